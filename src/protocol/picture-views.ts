@@ -129,6 +129,8 @@ export const gridSchema = z.object({
   perCell: z.int(),
   /** Base64 with one index into `pictureStates` per cell: the state in it that most needs attention. */
   states: z.string(),
+  /** The cells with a task that asks, if there are any. `states` counts such a task as `backoff`. */
+  asking: z.array(z.int()).optional(),
 });
 export type GridView = z.infer<typeof gridSchema>;
 

@@ -59,6 +59,15 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     await page.locator(".head-line").getByText("asleep").waitFor();
   });
 
+  test("the grid calls the tasks that ask so, and not retrying", async () => {
+    const page = await dashboard.page();
+    await go(page, `/jobs/${flow.asking}?tab=grid`);
+    expect(await page.locator("canvas").getAttribute("aria-label")).toBe(
+      "12 tasks: 9 succeeded, 3 asking",
+    );
+    expect(await page.locator(".grid .legend li").allInnerTexts()).toEqual(["asking", "succeeded"]);
+  });
+
   test("a viewer sees which tasks ask, and cannot answer", async () => {
     const page = await dashboard.pageOf(await dashboard.token("vic", "viewer"));
     await go(page, `/jobs/${flow.asking}?tab=tasks`);

@@ -12,6 +12,7 @@ import type {
   TaskView,
   UncountedPage,
 } from "../../../src/client/index.ts";
+import { pictureStates } from "../../../src/protocol/picture-states.ts";
 import { client } from "./client.ts";
 import { isRefused, listQuery, refetchMsOfPages } from "./lists.ts";
 import { roundsOf, type Member } from "./rounds.ts";
@@ -115,8 +116,12 @@ export const useGrid = (job: string, live: boolean) =>
     queryKey: ["grid", job],
     queryFn: async ({ signal }) => {
       const packed = await client.grid(job, { cells: 20_000 }, { signal });
-      const bytes = atob(packed.states);
-      return { ...packed, states: Uint8Array.from(bytes, (char) => char.charCodeAt(0)) };
+      const asking = new Set(packed.asking);
+      const states = Array.from(atob(packed.states), (char, cell) => {
+        const state = pictureStates[char.charCodeAt(0)] ?? "unknown";
+        return state === "backoff" && asking.has(cell) ? "asking" : state;
+      });
+      return { ...packed, states };
     },
     structuralSharing: false,
     refetchInterval: live ? fallbackMs : false,
@@ -220,9 +225,9 @@ export const useEvents = (filter: string) =>
     placeholderData: keepPreviousData,
   });
 
-/** A decoded grid, with one state byte per cell. */
+/** A decoded grid, with the name of a state for each cell. */
 export interface TaskGrid extends Omit<GridView, "states"> {
-  readonly states: Uint8Array;
+  readonly states: readonly string[];
 }
 
 export const useBlobs = () =>

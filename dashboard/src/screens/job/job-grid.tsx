@@ -4,12 +4,14 @@
 import { useNavigate } from "@tanstack/react-router";
 import { useCallback, useState, type PointerEvent } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
+import { pictureStates } from "../../../../src/protocol/picture-states.ts";
 import { useGrid, type TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { count, plural } from "../../ui/format.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { lookOf, wordOf } from "../../ui/states.tsx";
-import { stateName } from "./stream-drawing.ts";
+
+type States = TaskGrid["states"];
 
 export function Grid({ job }: { readonly job: JobView }) {
   const grid = useGrid(job.id, job.ended === null);
@@ -69,12 +71,12 @@ function Cells({ grid, job }: { readonly grid: TaskGrid; readonly job: string })
       </div>
       <p className="note">{pointed === undefined ? "\u00a0" : cellText(grid, pointed)}</p>
       <ul className="legend">
-        {[...new Set(states)]
-          .toSorted((a, b) => b - a)
-          .map((code) => (
-            <li key={code}>
-              <span className={`swatch bg-${lookOf(stateName(code)).tone}`} aria-hidden="true" />
-              {wordOf(stateName(code))}
+        {legendOrder
+          .filter((state) => states.includes(state))
+          .map((state) => (
+            <li key={state}>
+              <span className={`swatch ${swatchOf(state)}`} aria-hidden="true" />
+              {wordOf(state)}
             </li>
           ))}
       </ul>
@@ -82,36 +84,47 @@ function Cells({ grid, job }: { readonly grid: TaskGrid; readonly job: string })
   );
 }
 
+const legendOrder = ["asking", ...pictureStates.toReversed()];
+
+/** Tasks that ask have the color that they have in the job's bar. */
+const swatchOf = (state: string): string =>
+  state === "asking" ? "seg-asking" : `bg-${lookOf(state).tone}`;
+const colourOf = (state: string): string =>
+  themeColour(state === "asking" ? "tone-warn" : `fill-${lookOf(state).tone}`);
+
 /** The largest cell size that keeps the grid about 480 pixels high. */
 function cellSize(cells: number, width: number): number {
   const size = Math.floor(Math.sqrt((Math.max(1, width) * 480) / Math.max(1, cells)));
   return Math.max(2, Math.min(18, size));
 }
 
-function drawCells({ context }: Canvas, states: Uint8Array, size: number, across: number): void {
+function drawCells({ context }: Canvas, states: States, size: number, across: number): void {
   const gap = size >= 5 ? 1 : 0;
   const present = new Set(states);
-  for (const code of present) {
-    context.fillStyle = themeColour(`fill-${lookOf(stateName(code)).tone}`);
+  for (const state of present) {
+    context.fillStyle = colourOf(state);
     context.beginPath();
     for (let at = 0; at < states.length; at++) {
-      if (states[at] !== code) continue;
+      if (states[at] !== state) continue;
       const [x, y] = [(at % across) * size, Math.floor(at / across) * size];
       context.rect(x, y, size - gap, size - gap);
     }
     context.fill();
   }
-  if (size >= 9) drawCrosses({ context, width: 0, height: 0 }, states, size, across);
+  if (size >= 9) drawSigns({ context, width: 0, height: 0 }, states, size, across);
 }
 
-/** Marks failed cells with a cross, so that color is not the only cue. */
-function drawCrosses({ context }: Canvas, states: Uint8Array, size: number, across: number): void {
-  context.strokeStyle = themeColour("paper");
+/** Marks failed cells with a cross and asking ones with a question mark, so that color is not the only cue. */
+function drawSigns({ context }: Canvas, states: States, size: number, across: number): void {
+  context.strokeStyle = context.fillStyle = themeColour("paper");
+  context.font = `bold ${size - 3}px sans-serif`;
+  context.textAlign = "center";
   context.lineWidth = 1.5;
   context.beginPath();
   for (let at = 0; at < states.length; at++) {
-    if (stateName(states[at] ?? 0) !== "failed") continue;
     const [x, y] = [(at % across) * size, Math.floor(at / across) * size];
+    if (states[at] === "asking") context.fillText("?", x + (size - 1) / 2, y + size * 0.78);
+    if (states[at] !== "failed") continue;
     const [low, high] = [size * 0.28, size * 0.62];
     context.moveTo(x + low, y + low);
     context.lineTo(x + high, y + high);
@@ -121,15 +134,15 @@ function drawCrosses({ context }: Canvas, states: Uint8Array, size: number, acro
   context.stroke();
 }
 
-function tally(states: Uint8Array): string {
-  const counts = new Map<number, number>();
-  for (const code of states) counts.set(code, (counts.get(code) ?? 0) + 1);
-  return [...counts].map(([code, n]) => `${count(n)} ${wordOf(stateName(code))}`).join(", ");
+function tally(states: States): string {
+  const counts = new Map<string, number>();
+  for (const state of states) counts.set(state, (counts.get(state) ?? 0) + 1);
+  return [...counts].map(([state, n]) => `${count(n)} ${wordOf(state)}`).join(", ");
 }
 
 function cellText({ perCell, states, tasks }: TaskGrid, cell: number): string {
   const first = cell * perCell;
   const last = Math.min(tasks, first + perCell) - 1;
-  const state = wordOf(stateName(states[cell] ?? 0));
+  const state = wordOf(states[cell] ?? "");
   return perCell === 1 ? `task ${first}: ${state}` : `tasks ${first} to ${last}: ${state} at worst`;
 }

@@ -2,6 +2,7 @@
 // shows the most urgent state.
 
 import { stateOf } from "../../../core/columns.ts";
+import { asksOf, isAsking } from "../../../core/marks/asks.ts";
 import type { Job } from "../../../core/state.ts";
 import { taskState, taskStates } from "../../../protocol/model.ts";
 import { pictureStates, type PictureState } from "../../../protocol/picture-states.ts";
@@ -38,7 +39,8 @@ export async function handleGrid(context: ApiContext, call: Call<"grid">): Promi
   const live = await seeJob<GridView | number>(
     context,
     job,
-    (found) => packed(found.tasks.count, cells, liveState(context.master, found)),
+    (found) =>
+      withAsking(packed(found.tasks.count, cells, liveState(context.master, found)), found),
     (row) => viewOfRow(row).tasks,
   );
   if (typeof live !== "number") return live;
@@ -47,6 +49,15 @@ export async function handleGrid(context: ApiContext, call: Call<"grid">): Promi
     const code = codes[task] ?? noCode;
     return code === noCode ? 0 : pictureStates.indexOf(attemptStateOf(code));
   });
+}
+
+function withAsking(grid: GridView, job: Job): GridView {
+  if (!asksOf(job)) return grid;
+  const asking = new Set<number>();
+  for (let task = 0; task < grid.tasks; task++) {
+    if (isAsking(job, task)) asking.add(Math.floor(task / grid.perCell));
+  }
+  return { ...grid, asking: [...asking] };
 }
 
 function liveState(master: Master, job: Job): (task: number) => number {
