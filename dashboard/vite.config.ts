@@ -30,6 +30,8 @@ export default defineConfig({
   build: {
     // In kB. This is about the 250 kB of gzipped script that the page may have.
     chunkSizeWarningLimit: 750,
+    // The client loads some of its modules lazily, for the sake of short commands.
+    rolldownOptions: { output: { codeSplitting: false } },
     outDir,
     emptyOutDir: true,
     target: "es2023",

@@ -15,6 +15,7 @@ import "./style/parts.css";
 import "./style/screens.css";
 import "./style/schedules.css";
 import "./style/services.css";
+import "./style/past.css";
 
 applyTheme(currentTheme());
 // The new session may be another person's, with another role.

@@ -1,13 +1,23 @@
-// Maps URLs to screens. A screen's filter and open tab are part of its URL.
+// Maps URLs to screens. A screen's filter and open tab are part of its URL, and so is the moment that it shows.
 
-import { createRootRoute, createRoute, createRouter, Link } from "@tanstack/react-router";
+import {
+  createRootRoute,
+  createRoute,
+  createRouter,
+  Link,
+  retainSearchParams,
+} from "@tanstack/react-router";
+import { useIsPast, whenIn } from "./api/moment.ts";
 import { Data } from "./screens/data/data.tsx";
 import { Events } from "./screens/events.tsx";
+import { Incidents } from "./screens/incidents/incidents.tsx";
+import { IncidentReport, SpanReport } from "./screens/incidents/report.tsx";
 import { Job, jobTabs, type JobTab } from "./screens/job/job.tsx";
 import { Jobs } from "./screens/jobs/jobs.tsx";
 import { Login } from "./screens/login.tsx";
 import { Masters } from "./screens/masters.tsx";
 import { Overview } from "./screens/overview.tsx";
+import { PastOverview } from "./screens/past-overview.tsx";
 import { Queues } from "./screens/queues.tsx";
 import { Schedules } from "./screens/schedules/schedules.tsx";
 import { Service } from "./screens/services/service.tsx";
@@ -33,9 +43,33 @@ function NotHere() {
   );
 }
 
-const root = createRootRoute({ component: Shell, notFoundComponent: NotHere });
-const at = <Path extends string>(path: Path, component: () => React.ReactNode) =>
-  createRoute({ getParentRoute: () => root, path, component });
+function Home() {
+  return useIsPast() ? <PastOverview /> : <Overview />;
+}
+
+type When = string | number | undefined;
+
+const root = createRootRoute({
+  component: Shell,
+  notFoundComponent: NotHere,
+  validateSearch: (search: Record<string, unknown>): { at?: When } =>
+    "at" in search ? { at: whenIn(search["at"]) } : {},
+  search: { middlewares: [retainSearchParams(["at"])] },
+});
+const screen = <Path extends string>(
+  path: Path,
+  component: () => React.ReactNode,
+  noPast?: string,
+) => createRoute({ getParentRoute: () => root, path, component, staticData: { noPast } });
+
+const noPast = {
+  data: "Only the running masters and workers know where the copies of a file are.",
+  masters:
+    "Only a running master knows how it and its peers are doing. The Overview names the leader of this moment.",
+  events: "The timeline goes on until now. The time of each event in it links to that moment.",
+  incidents:
+    "Incidents and reports tell what is known now. Each report links to the moment at which it begins.",
+};
 
 const jobs = createRoute({
   getParentRoute: () => root,
@@ -57,24 +91,38 @@ const events = createRoute({
   path: "/events",
   validateSearch: filterOf,
   component: Events,
+  staticData: { noPast: noPast.events },
+});
+const report = createRoute({
+  getParentRoute: () => root,
+  path: "/incidents/report",
+  validateSearch: (search: Record<string, unknown>): { since?: When; until?: When } => ({
+    since: whenIn(search["since"]),
+    until: whenIn(search["until"]),
+  }),
+  component: SpanReport,
+  staticData: { noPast: noPast.incidents },
 });
 
 export const router = createRouter({
   routeTree: root.addChildren([
-    at("/", Overview),
-    at("/login", Login),
+    screen("/", Home),
+    screen("/login", Login),
     jobs,
     job,
-    at("/jobs/$job/$task", Task),
-    at("/schedules", Schedules),
-    at("/services", Services),
-    at("/services/$service", Service),
-    at("/workers", Workers),
-    at("/workers/$worker", Worker),
-    at("/queues", Queues),
-    at("/data", Data),
-    at("/masters", Masters),
+    screen("/jobs/$job/$task", Task),
+    screen("/schedules", Schedules),
+    screen("/services", Services),
+    screen("/services/$service", Service),
+    screen("/workers", Workers),
+    screen("/workers/$worker", Worker),
+    screen("/queues", Queues),
+    screen("/data", Data, noPast.data),
+    screen("/masters", Masters, noPast.masters),
     events,
+    screen("/incidents", Incidents, noPast.incidents),
+    report,
+    screen("/incidents/$incident", IncidentReport, noPast.incidents),
   ]),
   scrollRestoration: false,
 });
@@ -82,5 +130,9 @@ export const router = createRouter({
 declare module "@tanstack/react-router" {
   interface Register {
     router: typeof router;
+  }
+  interface StaticDataRouteOption {
+    /** Why the screen cannot be shown for a moment, if it cannot. */
+    noPast?: string | undefined;
   }
 }

@@ -156,6 +156,8 @@ describe.skipIf(chromiumFound === undefined)(
         "/schedules",
         "/masters",
         "/events",
+        "/incidents",
+        "/incidents/report?since=1",
         "/services",
         `/jobs/${versions[0]?.job}`,
         "/services/shop",

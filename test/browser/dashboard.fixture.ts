@@ -22,6 +22,7 @@ const boundMs = 120_000;
 export interface Look {
   readonly dark?: boolean;
   readonly width?: number;
+  readonly timezone?: string;
 }
 
 export class Dashboard implements AsyncDisposable {
@@ -44,10 +45,11 @@ export class Dashboard implements AsyncDisposable {
   }
 
   /** Opens a page in a new browser context that is not logged in. */
-  async stranger({ dark = false, width = 1440 }: Look = {}): Promise<Page> {
+  async stranger({ dark = false, width = 1440, timezone }: Look = {}): Promise<Page> {
     const context = await this.#browser.newContext({
       viewport: { width, height: 900 },
       colorScheme: dark ? "dark" : "light",
+      ...(timezone !== undefined && { timezoneId: timezone }),
       // The test injects axe, so the page's own policy can stay on.
       bypassCSP: false,
     });

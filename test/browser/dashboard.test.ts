@@ -16,6 +16,8 @@ test("its scripts are at most 250 kB, packed", () => {
   const sizes = scripts.map((name) => gzipSync(readFileSync(`${assets}/${name}`)).length);
   expect(sizes.reduce((a, b) => a + b, 0)).toBeLessThan(250_000);
   expect(scripts.every((name) => existsSync(`${assets}/${name}.gz`))).toBe(true);
+  // A page could not load a second script after its master has died.
+  expect(scripts).toHaveLength(1);
 });
 
 describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chromium)", () => {
@@ -145,6 +147,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
       ["d", "Data"],
       ["m", "Masters"],
       ["e", "Events"],
+      ["i", "Incidents"],
       ["j", "Jobs"],
     ] as const) {
       await press("g", key);
@@ -170,7 +173,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await press("Enter");
     await heading("Task 0");
     await press("c");
-    await page.getByText(`skein why ${failed.slice(0, 8)}/0`).waitFor();
+    await page.getByText(`skein why ${failed.slice(0, 8)}/0`, { exact: true }).waitFor();
   });
 
   test("nothing needs the single keys: the links before the content lead everywhere", async () => {

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
 import { Dashboard, type Look } from "./dashboard.fixture.ts";
 import { openStuckFlow } from "./flows.fixture.ts";
+import { passNight, type Night } from "./past.fixture.ts";
 import { openServices } from "./studio-services.ts";
 import { openStudio, type Studio } from "./studio.ts";
 
@@ -56,15 +57,24 @@ const ofFlow = (parent: string, asking: string): readonly Screen[] => [
   ["flow-tasks", `/jobs/${asking}?tab=tasks`, "Attempt"],
 ];
 
+const ofPast = ({ at, waiting, incident }: Night): readonly Screen[] => [
+  ["past-overview", `/?at=${at}`, "gallery"],
+  ["past-task", `/jobs/${waiting}/0?at=${at}`, "paused"],
+  ["past-incidents", "/incidents", "w2"],
+  ["past-report", `/incidents/${incident}`, "when it began"],
+];
+
 async function main(wanted: readonly string[]): Promise<void> {
   if (wanted.length === 0) await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { recursive: true });
   const isOfServices = (name: string) => ofServices.some(([one]) => one === name);
   const isOfFlow = (name: string) => name.startsWith("flow-");
-  const isOfStudio = (name: string) => !isOfServices(name) && !isOfFlow(name);
+  const isOfPast = (name: string) => name.startsWith("past-");
+  const isOfStudio = (name: string) => !isOfServices(name) && !isOfFlow(name) && !isOfPast(name);
   if (wanted.length === 0 || wanted.some(isOfStudio)) await takeStudio(wanted);
   if (wanted.length === 0 || wanted.some(isOfFlow)) await takeFlow(wanted);
   if (wanted.length === 0 || wanted.some(isOfServices)) await takeServices(wanted);
+  if (wanted.length === 0 || wanted.some(isOfPast)) await takePast(wanted);
 }
 
 async function takeStudio(wanted: readonly string[]): Promise<void> {
@@ -86,6 +96,11 @@ async function takeFlow(wanted: readonly string[]): Promise<void> {
   await using dashboard = await Dashboard.open({ workers: 1 });
   const { parent, asking } = await openStuckFlow(dashboard);
   await take(dashboard, ofFlow(parent, asking), wanted);
+}
+
+async function takePast(wanted: readonly string[]): Promise<void> {
+  await using dashboard = await Dashboard.open();
+  await take(dashboard, ofPast(await passNight(dashboard, "the license server is down")), wanted);
 }
 
 async function take(dashboard: Dashboard, screens: readonly Screen[], wanted: readonly string[]) {

@@ -4,6 +4,7 @@ import { useQuery } from "@tanstack/react-query";
 import { SkeinError, type JobView } from "../../../src/client/index.ts";
 import { may } from "../../../src/protocol/access/may.ts";
 import { client } from "./client.ts";
+import { useIsPast } from "./moment.ts";
 
 export interface Access {
   /** Undefined until it is known, and for the cluster's own token in a cluster on one machine. */
@@ -32,8 +33,10 @@ export function useAccess(): Access {
     staleTime: Infinity,
     refetchInterval: ({ state }) => (state.data ? false : askAgainMs),
   });
-  const maySubmit = may.submit.some((role) => role === data?.role);
-  const mayOperate = may.operate.some((role) => role === data?.role);
+  // Nobody acts in the past, because the action would hit the present (X9).
+  const isPast = useIsPast();
+  const maySubmit = !isPast && may.submit.some((role) => role === data?.role);
+  const mayOperate = !isPast && may.operate.some((role) => role === data?.role);
   const listens = data !== undefined && data.pin !== null;
   const own = listens ? { name: "Cluster’s token", role: "admin" } : undefined;
   return {

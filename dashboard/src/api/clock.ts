@@ -8,9 +8,6 @@ let aheadMs = 0;
 
 export const masterNow = (): number => Date.now() + aheadMs;
 
-/** The time since one of the master's timestamps. */
-export const sinceMs = (at: string): number => Math.max(0, masterNow() - Date.parse(at));
-
 /** `date` is the Date header. `asked` and `answered` are on this machine's clock. */
 export function noteDate(date: string | undefined, asked: number, answered: number): void {
   aheadMs = aheadAfter(aheadMs, Date.parse(date ?? ""), asked, answered);

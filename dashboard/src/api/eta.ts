@@ -1,17 +1,19 @@
 // A job's elapsed time, and its remaining time at its rate so far.
 
 import type { JobView } from "../../../src/client/index.ts";
-import { sinceMs } from "./clock.ts";
 
-export function etaOf(job: Pick<JobView, "counts" | "tasks" | "started" | "asks">): number | null {
+export function etaOf(
+  job: Pick<JobView, "counts" | "tasks" | "started" | "asks">,
+  now: number,
+): number | null {
   const { succeeded, failed, cancelled } = job.counts;
   const done = succeeded + failed + cancelled;
   // Nobody can tell when a person will answer.
   if (job.started === null || done === 0 || job.asks) return null;
-  return (sinceMs(job.started) / done) * (job.tasks - done);
+  return (Math.max(0, now - Date.parse(job.started)) / done) * (job.tasks - done);
 }
 
-export function tookMs({ started, ended }: JobView): number | null {
+export function tookMs({ started, ended }: JobView, now: number): number | null {
   if (started === null) return null;
-  return ended === null ? sinceMs(started) : Date.parse(ended) - Date.parse(started);
+  return Math.max(0, (ended === null ? now : Date.parse(ended)) - Date.parse(started));
 }

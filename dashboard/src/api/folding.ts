@@ -1,8 +1,8 @@
 // Leaves children out of the list of jobs, since one flow could fill it.
 
-import { useQuery } from "@tanstack/react-query";
 import { client } from "./client.ts";
 import { termsOf } from "./filter.ts";
+import { useRead } from "./reads.ts";
 
 /** A filter with one of these fields also finds children. */
 const unfolding = ["child", "parent", "asks", "label.flow"];
@@ -15,10 +15,10 @@ export interface Folding {
 
 export function useFolding(filter: string): Folding {
   const folds = !termsOf(filter).some(({ name }) => unfolding.includes(name));
-  const { data, isPending, errorUpdateCount } = useQuery({
-    queryKey: ["jobs", "children", filter],
+  const { data, isPending, errorUpdateCount } = useRead({
+    key: ["jobs", "children", filter],
     enabled: folds,
-    queryFn: ({ signal }) => client.jobs({ filter: `${filter} child:true`, limit: 1 }, { signal }),
+    ask: (options) => client.jobs({ filter: `${filter} child:true`, limit: 1 }, options),
   });
   if (folds && isPending && errorUpdateCount === 0) return { shown: undefined, folded: 0 };
   // The list itself reports an error. An older master refuses the term, and has no children.

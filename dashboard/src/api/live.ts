@@ -24,7 +24,7 @@ const invalidatedBy: Readonly<Partial<Record<ClusterEvent["event"], readonly str
   masters: ["masters"],
   services: serviceQueries,
   schedules: ["schedules", "schedule"],
-  timeline: ["events"],
+  timeline: ["events", "incidents"],
 };
 /** Longer minimum refetch intervals for responses that are large or change slowly. */
 const refetchMsByQuery: Readonly<Record<string, number>> = {
@@ -33,6 +33,7 @@ const refetchMsByQuery: Readonly<Record<string, number>> = {
   graph: 2_000,
   "job logs": 1_000,
   series: 5_000,
+  incidents: 5_000,
 };
 const refetchMs = 400;
 const flushMs = 200;

@@ -2,7 +2,7 @@
 
 import type { InfiniteData, UseInfiniteQueryResult } from "@tanstack/react-query";
 import { useCallback, useMemo } from "react";
-import type { Page } from "../../../src/client/index.ts";
+import type { Page } from "./reads.ts";
 
 export function usePages<Row>(
   list: UseInfiniteQueryResult<InfiniteData<Page<Row>>>,

@@ -1,20 +1,20 @@
 // A hook for each query of the screens. Data stays visible during a refetch. Events trigger refetches
-// (live.ts), with slow polling as a fallback.
+// (live.ts), with slow polling as a fallback. Only the hooks that are built on reads.ts may be used in the past.
 
-import { keepPreviousData, useInfiniteQuery, useQuery, type Query } from "@tanstack/react-query";
+import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
 import type {
   EventView,
   GridView,
   JobView,
   NameView,
-  ScheduleView,
   Page,
-  TaskView,
   UncountedPage,
 } from "../../../src/client/index.ts";
+import { parseWhen } from "../../../src/protocol/past/as-of.ts";
 import { pictureStates } from "../../../src/protocol/picture-states.ts";
 import { client } from "./client.ts";
 import { isRefused, listQuery, refetchMsOfPages } from "./lists.ts";
+import { pastKey, usePagedRead, useRead } from "./reads.ts";
 import { roundsOf, type Member } from "./rounds.ts";
 
 /** The polling interval for data that has events, in case one is missed. */
@@ -22,14 +22,19 @@ const fallbackMs = 15_000;
 /** The polling interval for data without events: worker reports, master liveness and reasons for waiting. */
 const pollMs = 5_000;
 /** Polls a filtered list, unless the master has rejected the filter. */
-const unlessRefused = ({ state }: { readonly state: Pick<Query["state"], "error" | "data"> }) =>
-  isRefused(state.error) ? false : Math.max(fallbackMs, refetchMsOfPages(state.data));
+const unlessRefused = ({ error, data }: { readonly error: unknown; readonly data: unknown }) =>
+  isRefused(error) ? false : Math.max(fallbackMs, refetchMsOfPages(data));
 
 export const useStatus = () =>
+  useRead({ key: ["status"], ask: (options) => client.status(options), pollMs: fallbackMs });
+
+/** The shell's first question about a moment. `useStatus` shares its answer. */
+export const useStatusAt = (at: string | undefined) =>
   useQuery({
-    queryKey: ["status"],
-    queryFn: ({ signal }) => client.status({ signal }),
-    refetchInterval: fallbackMs,
+    queryKey: [pastKey, at, "status"],
+    enabled: at !== undefined && parseWhen(at) !== undefined,
+    queryFn: ({ signal }) => client.status({ signal, at }),
+    staleTime: Infinity,
   });
 
 export const useOverview = () =>
@@ -50,50 +55,43 @@ export const useSeries = (span: "15m" | "24h") =>
 const pageSize = 200;
 
 export const useJobs = (filter: string | undefined) =>
-  useInfiniteQuery({
-    queryKey: ["jobs", filter],
+  usePagedRead({
+    key: ["jobs", filter],
     enabled: filter !== undefined,
-    queryFn: ({ signal, pageParam }): Promise<Page<JobView>> =>
-      client.jobs(listQuery(filter ?? "", pageSize, pageParam), { signal }),
-    initialPageParam: undefined as string | undefined,
-    getNextPageParam: (last) => last.nextCursor ?? undefined,
-    refetchInterval: unlessRefused,
-    placeholderData: keepPreviousData,
+    ask: (cursor, options) => client.jobs(listQuery(filter ?? "", pageSize, cursor), options),
+    pollMs: unlessRefused,
   });
 
 export const useJob = (job: string) =>
-  useQuery({
-    queryKey: ["job", job],
-    queryFn: ({ signal }) => client.job(job, { signal }),
-    refetchInterval: fallbackMs,
-  });
+  useRead({ key: ["job", job], ask: (options) => client.job(job, options), pollMs: fallbackMs });
 
 export const useTasks = (job: string, filter: string, enabled = true) =>
-  useInfiniteQuery({
-    queryKey: ["tasks", job, filter],
+  usePagedRead({
+    key: ["tasks", job, filter],
     enabled,
-    queryFn: ({ signal, pageParam }): Promise<Page<TaskView>> =>
-      client.tasks(job, listQuery(filter, pageSize, pageParam), { signal }),
-    initialPageParam: undefined as string | undefined,
-    getNextPageParam: (last) => last.nextCursor ?? undefined,
-    refetchInterval: unlessRefused,
-    placeholderData: keepPreviousData,
+    ask: (cursor, options) => client.tasks(job, listQuery(filter, pageSize, cursor), options),
+    pollMs: unlessRefused,
   });
 
 export const useTask = (job: string, task: number) =>
-  useQuery({
-    queryKey: ["task", job, task],
-    queryFn: ({ signal }) => client.task(job, task, { signal }),
+  useRead({
+    key: ["task", job, task],
+    ask: (options) => client.task(job, task, options),
     // Progress produces no events.
-    refetchInterval: ({ state }) =>
-      state.data?.state === "assigned" || state.data?.state === "running" ? 2_000 : fallbackMs,
+    pollMs: ({ data }) =>
+      data?.state === "assigned" || data?.state === "running" ? 2_000 : fallbackMs,
   });
 
 export const useWhy = (job: string, task: number) =>
-  useQuery({
-    queryKey: ["why", job, task],
-    queryFn: ({ signal }) => client.why(job, task, { signal }),
-    refetchInterval: pollMs,
+  useRead({ key: ["why", job, task], ask: (options) => client.why(job, task, options), pollMs });
+
+/** A master rebuilds many moments for this, so it is not repeated. */
+export const useWaited = (job: string, task: number, enabled: boolean) =>
+  useRead({
+    key: ["waited", job, task],
+    enabled,
+    once: true,
+    ask: (options) => client.why(job, task, { ...options, waited: true }),
   });
 
 export const useErrors = (job: string, failed: number) =>
@@ -135,18 +133,14 @@ export const useGraph = (job: string) =>
   });
 
 export const useWorkers = () =>
-  useQuery({
-    queryKey: ["workers"],
-    queryFn: ({ signal }) => client.workers({ limit: 1_000 }, { signal }),
-    refetchInterval: pollMs,
+  useRead({
+    key: ["workers"],
+    ask: (options) => client.workers({ limit: 1_000 }, options),
+    pollMs,
   });
 
 export const useWorker = (worker: string) =>
-  useQuery({
-    queryKey: ["worker", worker],
-    queryFn: ({ signal }) => client.worker(worker, { signal }),
-    refetchInterval: pollMs,
-  });
+  useRead({ key: ["worker", worker], ask: (options) => client.worker(worker, options), pollMs });
 
 export const useWorkerAttempts = (worker: string) =>
   useQuery({
@@ -197,10 +191,10 @@ export const useJobLogs = (job: string, grep: string, live: boolean) =>
   });
 
 export const useQueues = () =>
-  useQuery({
-    queryKey: ["queues"],
-    queryFn: ({ signal }) => client.queues({ limit: 1_000 }, { signal }),
-    refetchInterval: fallbackMs,
+  useRead({
+    key: ["queues"],
+    ask: (options) => client.queues({ limit: 1_000 }, options),
+    pollMs: fallbackMs,
   });
 
 export const useMasters = () =>
@@ -221,7 +215,7 @@ export const useEvents = (filter: string) =>
       client.eventList(listQuery(filter, pageSize, pageParam), { signal }),
     initialPageParam: undefined as string | undefined,
     getNextPageParam: (last) => last.nextCursor ?? undefined,
-    refetchInterval: unlessRefused,
+    refetchInterval: ({ state }) => unlessRefused(state),
     placeholderData: keepPreviousData,
   });
 
@@ -249,20 +243,13 @@ export const useNames = (prefix: string) =>
   });
 
 export const useSchedules = (prefix: string) =>
-  useInfiniteQuery({
-    queryKey: ["schedules", prefix],
-    queryFn: ({ signal, pageParam }): Promise<Page<ScheduleView>> =>
-      client.schedules({ prefix, limit: pageSize, cursor: pageParam }, { signal }),
-    initialPageParam: undefined as string | undefined,
-    getNextPageParam: (last) => last.nextCursor ?? undefined,
-    placeholderData: keepPreviousData,
+  usePagedRead({
+    key: ["schedules", prefix],
+    ask: (cursor, options) => client.schedules({ prefix, limit: pageSize, cursor }, options),
   });
 
 export const useSchedule = (name: string) =>
-  useQuery({
-    queryKey: ["schedule", name],
-    queryFn: ({ signal }) => client.schedule(name, { signal }),
-  });
+  useRead({ key: ["schedule", name], ask: (options) => client.schedule(name, options) });
 
 export const useNameInfo = (name: string) =>
   useQuery({

@@ -2,51 +2,56 @@
 // are not journaled and produce no events, so these queries also poll while the tab is visible.
 
 import { useQuery } from "@tanstack/react-query";
-import type { CallOptions, JobView } from "../../../src/client/index.ts";
+import type { JobView } from "../../../src/client/index.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "./client.ts";
 import { masterNow } from "./clock.ts";
 import { isRefused } from "./lists.ts";
 import { readNewest, type NewestLines } from "./newest-lines.ts";
+import { useRead, type ReadOptions } from "./reads.ts";
 
 const pollMs = 2_000;
 
 export const useServices = () =>
-  useQuery({
-    queryKey: ["services"],
-    queryFn: ({ signal }) =>
+  useRead({
+    key: ["services"],
+    ask: (first) =>
       withCalls(
-        (options) => client.services({ ...options, signal }),
+        first,
+        (options) => client.services(options),
         ({ items }) => items.every(({ calls }) => calls !== null),
       ),
-    refetchInterval: pollMs,
+    pollMs,
   });
 
 export const useService = (name: string) =>
-  useQuery({
-    queryKey: ["service", name],
-    queryFn: ({ signal }) =>
+  useRead({
+    key: ["service", name],
+    ask: (first) =>
       withCalls(
-        (options) => client.service(name, { ...options, signal }),
+        first,
+        (options) => client.service(name, options),
         ({ calls }) => calls !== null,
       ),
-    refetchInterval: pollMs,
+    pollMs,
   });
 
-/** Only the leader counts calls. If it cannot be reached, the view of a standby will do. */
+/** Only the leader counts calls, and only now. If it cannot be reached, the view of a standby will do. */
 async function withCalls<View>(
-  ask: (options: CallOptions) => Promise<View>,
+  options: ReadOptions,
+  ask: (options: ReadOptions) => Promise<View>,
   hasCalls: (view: View) => boolean,
 ): Promise<View> {
-  const view = await ask({});
-  return hasCalls(view) ? view : ask({ strong: true, retryMs: 1_000 }).catch(() => view);
+  const view = await ask(options);
+  if (options.at !== undefined || hasCalls(view)) return view;
+  return ask({ ...options, strong: true, retryMs: 1_000 }).catch(() => view);
 }
 
 export const useServiceWhy = (name: string) =>
-  useQuery({
-    queryKey: ["service why", name],
-    queryFn: ({ signal }) => client.serviceWhy(name, { signal }),
-    refetchInterval: pollMs,
+  useRead({
+    key: ["service why", name],
+    ask: (options) => client.serviceWhy(name, options),
+    pollMs,
   });
 
 /** The newest lines of all replicas of one version. Each poll fetches only what is new. */

@@ -124,6 +124,22 @@ function linkOf(event: EventView): string | undefined {
   return worker === undefined ? undefined : `/workers/${encodeURIComponent(worker)}`;
 }
 
+/** Leads to the event's subject, or else to the Overview, as it was after the event's batch. */
+function MomentLink({ event }: { readonly event: EventView }) {
+  const time = clockTime(event.at);
+  const to: string = linkOf(event) ?? (event.queue === undefined ? "/" : "/queues");
+  return (
+    <Link
+      to={to}
+      search={{ at: Number.parseInt(event.id, 10) }}
+      className="to-moment"
+      aria-label={`${time}: show that moment`}
+    >
+      {time}
+    </Link>
+  );
+}
+
 /** Full job ids are shortened in the master's sentences. Another column links to the job. */
 const longId = /\b[0-9a-f]{16}\b/g;
 
@@ -134,11 +150,11 @@ const columns: readonly Column<EventView>[] = [
     id: "at",
     head: "When",
     width: "150px",
-    cell: ({ at }) => (
-      <span className="num" title={exactTime(at)}>
-        {clockTime(at)}{" "}
+    cell: (event) => (
+      <span className="num" title={exactTime(event.at)}>
+        <MomentLink event={event} />{" "}
         <span className="dim">
-          <Ago at={at} />
+          <Ago at={event.at} />
         </span>
       </span>
     ),

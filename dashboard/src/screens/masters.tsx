@@ -41,7 +41,7 @@ export function Masters() {
             <Fact name="Engine">{status.data.journal.engine}</Fact>
             <Fact name="Batches">{count(status.data.journal.index)}</Fact>
             <Fact name="Trimmed to">{count(status.data.journal.trimmed)}</Fact>
-            <Fact name="Size">{bytes(status.data.journal.bytes)}</Fact>
+            <Fact name="Size">{bytes(status.data.journal.bytes ?? 0)}</Fact>
             <Fact name="Snapshot">
               {status.data.snapshot ? `at ${count(status.data.snapshot.index)}` : "none yet"}
             </Fact>

@@ -11,6 +11,7 @@ import { count, duration, percent, rate, shortId } from "../ui/format.ts";
 import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";
 import { StateBar } from "../ui/states.tsx";
+import { OngoingIncident } from "./incidents/incidents.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap } from "./workers/heat-map.tsx";
 
@@ -34,6 +35,7 @@ export function Overview() {
     return (
       <div className="page">
         {headline}
+        <OngoingIncident />
         <FirstSteps />
         <Workers view={data} />
       </div>
@@ -47,6 +49,7 @@ export function Overview() {
         <Spans span={span} onChoose={setSpan} />
       </div>
       <p className="dim">{status.data?.survives}</p>
+      <OngoingIncident />
       <Sparks view={data} span={span} />
       <div className="columns">
         <Card
@@ -178,7 +181,7 @@ const nothing: SeriesView = {
   oldestWaitMs: [],
 };
 
-function Running({ jobs }: { readonly jobs: OverviewView["running"] }) {
+export function Running({ jobs }: { readonly jobs: OverviewView["running"] }) {
   if (jobs.length === 0) {
     return (
       <Empty why="No job is running.">

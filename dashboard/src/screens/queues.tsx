@@ -8,6 +8,7 @@ import { rateText } from "../../../src/protocol/data/rate.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "../api/client.ts";
+import { useIsPast } from "../api/moment.ts";
 import { useQueues } from "../api/queries.ts";
 import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
@@ -59,6 +60,7 @@ function QueueCard(props: {
   readonly now: number;
 }) {
   const { queue, fair, now } = props;
+  const isPast = useIsPast();
   return (
     <li className="card">
       <header>
@@ -89,7 +91,7 @@ function QueueCard(props: {
       {isBusy(queue) ? (
         <>
           <Share name="fair share" percent={fair} tone="idle" />
-          <Share name="has now" percent={now} tone="run" />
+          <Share name={isPast ? "had then" : "has now"} percent={now} tone="run" />
         </>
       ) : (
         <p className="note">{queue.paused ? "Paused: it has no share." : "Nothing to run."}</p>

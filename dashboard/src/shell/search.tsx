@@ -1,13 +1,14 @@
 // The search dialog. An id jumps to its job or task, and a word finds screens, services, jobs, workers and queues.
 
 import { useRouter } from "@tanstack/react-router";
-import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "../api/client.ts";
+import { useMoment } from "../api/moment.ts";
 import { useQueues, useWorkers } from "../api/queries.ts";
+import { useRead } from "../api/reads.ts";
 import { useServices } from "../api/services.ts";
 import { Dialog } from "../ui/dialog.tsx";
 import { shortId } from "../ui/format.ts";
@@ -21,13 +22,21 @@ interface Hit {
 const idPattern = /^([0-9a-f]{4,16})(?:\/(\d{1,9}))?$/;
 const screens: readonly Hit[] = [
   { to: "/", kind: "screen", text: "Overview" },
-  ...["Jobs", "Schedules", "Services", "Workers", "Queues", "Data", "Masters", "Events"].map(
-    (text) => ({
-      to: `/${text.toLowerCase()}`,
-      kind: "screen",
-      text,
-    }),
-  ),
+  ...[
+    "Jobs",
+    "Schedules",
+    "Services",
+    "Workers",
+    "Queues",
+    "Data",
+    "Masters",
+    "Events",
+    "Incidents",
+  ].map((text) => ({
+    to: `/${text.toLowerCase()}`,
+    kind: "screen",
+    text,
+  })),
 ];
 
 export function SearchDialog(props: { readonly open: boolean; readonly onClose: () => void }) {
@@ -42,11 +51,15 @@ function Search({ onClose }: { readonly onClose: () => void }) {
   const [text, setText] = useState("");
   const [at, setAt] = useState(0);
   const router = useRouter();
+  const moment = useMoment();
   const hits = useHits(text.trim()).slice(0, 12);
   const go = (hit: Hit | undefined) => {
     if (!hit) return;
     onClose();
-    router.history.push(hit.to);
+    const kept = moment
+      ? `${hit.to.includes("?") ? "&" : "?"}at=${encodeURIComponent(moment.at)}`
+      : "";
+    router.history.push(hit.to + kept);
   };
   return (
     <div
@@ -97,10 +110,9 @@ function useHits(text: string): Hit[] {
   const workers = useWorkers().data?.items ?? [];
   const queues = useQueues().data?.items.filter(({ name }) => name !== servicesQueue) ?? [];
   const services = useServices().data?.items ?? [];
-  const jobs = useQuery({
-    queryKey: ["jobs to search"],
-    queryFn: ({ signal }) => client.jobs({ limit: 200 }, { signal }),
-    staleTime: 10_000,
+  const jobs = useRead({
+    key: ["jobs to search"],
+    ask: (options) => client.jobs({ limit: 200 }, options),
   });
   const id = idPattern.exec(text);
   const task = id?.[2];

@@ -5,8 +5,9 @@ import { useEffect, useMemo, useState, useSyncExternalStore } from "react";
 import { useAccess } from "../api/access.ts";
 import { freshness } from "../api/freshness.ts";
 import { useLive } from "../api/live.ts";
+import { useMoment } from "../api/moment.ts";
 import { isPaused, setPaused, subscribePaused } from "../api/pause.ts";
-import { useMasters, useOverview } from "../api/queries.ts";
+import { useMasters, useOverview, useStatusAt } from "../api/queries.ts";
 import { isLoggedOut, subscribeLogin, whyLoggedOut } from "../api/logged-out.ts";
 import { logOut } from "../api/session.ts";
 import { LoginNeeded } from "../screens/login.tsx";
@@ -14,8 +15,10 @@ import { duration } from "../ui/format.ts";
 import { Icon, type IconName } from "../ui/icons.tsx";
 import { useNow } from "../ui/parts.tsx";
 import { CliDialog, CliProvider } from "../ui/cli.tsx";
+import { AsOfField } from "./as-of-field.tsx";
 import { HelpDialog } from "./help.tsx";
 import { keysAreOn, turnKeys, useKeys } from "./keys.ts";
+import { MomentProvider, PastBand, Screen } from "./past.tsx";
 import { SearchDialog } from "./search.tsx";
 import { applyTheme, currentTheme, nextTheme } from "./theme.ts";
 
@@ -29,6 +32,7 @@ const places: readonly { to: string; name: string; icon: IconName; key: string }
   { to: "/data", name: "Data", icon: "data", key: "g d" },
   { to: "/masters", name: "Masters", icon: "masters", key: "g m" },
   { to: "/events", name: "Events", icon: "events", key: "g e" },
+  { to: "/incidents", name: "Incidents", icon: "incidents", key: "g i" },
 ];
 
 export function Shell() {
@@ -38,7 +42,9 @@ export function Shell() {
   if (loggedOut) return <LoginNeeded why={whyLoggedOut()} />;
   return (
     <CliProvider>
-      <Frame />
+      <MomentProvider>
+        <Frame />
+      </MomentProvider>
     </CliProvider>
   );
 }
@@ -50,51 +56,50 @@ function Frame() {
   const [keysOn, setKeysOn] = useState(keysAreOn);
   const [theme, setTheme] = useState(currentTheme);
   const paused = useSyncExternalStore(subscribePaused, isPaused);
+  const moment = useMoment();
+  const isPast = moment !== undefined;
   const navigate = useNavigate();
   useEffect(() => applyTheme(theme), [theme]);
-  useLive();
-  // Learn the other masters now, so that the client can fail over if this one dies.
-  useMasters();
   const actions = useMemo(
     () => ({
       "/": () => setOpen("search"),
       "?": () => setOpen("help"),
       c: () => setOpen("cli"),
-      p: () => setPaused(!isPaused()),
+      p: () => isPast || setPaused(!isPaused()),
       t: () => setTheme(nextTheme),
       ...Object.fromEntries(places.map(({ key, to }) => [key, () => void navigate({ to })])),
     }),
-    [navigate],
+    [navigate, isPast],
   );
   useKeys(actions, keysOn);
   /** A dialog's close event fires late, so it must not close another dialog that has opened since. */
   const closes = (one: Open) => () => setOpen((now) => (now === one ? "none" : now));
   return (
     <div className="frame">
+      {isPast ? null : <Following />}
       <a className="skip" href="#main">
         Skip to content
       </a>
       <Nav />
       <header className="top">
-        <Verdict />
+        {isPast ? <PastVerdict /> : <Verdict />}
         <span className="grow" />
-        <Freshness paused={paused} />
+        {isPast ? null : <Freshness paused={paused} />}
+        <AsOfField keysOn={keysOn} />
         <button type="button" className="find" aria-label="Search" onClick={actions["/"]}>
           <Icon name="search" /> <span>Search</span> <kbd aria-hidden="true">/</kbd>
         </button>
         <Tool icon="terminal" label="CLI: this screen as commands" onClick={actions.c} text="CLI" />
-        <Tool
-          icon={paused ? "play" : "pause"}
-          label={paused ? "Resume" : "Pause"}
-          onClick={actions.p}
-        />
+        {isPast ? null : <PauseTool paused={paused} />}
         <Tool icon="theme" label={`Theme: ${theme}`} onClick={actions.t} />
         <Tool icon="keyboard" label="Keyboard help" onClick={actions["?"]} />
         <Account />
       </header>
-      <Banner paused={paused} />
+      <div role="status" aria-live="polite" className="banners">
+        {moment ? <PastBand moment={moment} /> : <Banner paused={paused} />}
+      </div>
       <main id="main" tabIndex={-1}>
-        <Outlet />
+        <Screen />
       </main>
       <SearchDialog open={open === "search"} onClose={closes("search")} />
       <CliDialog open={open === "cli"} onClose={closes("cli")} />
@@ -109,6 +114,19 @@ function Frame() {
       />
     </div>
   );
+}
+
+/** Follows the present for as long as it is mounted. */
+function Following() {
+  useLive();
+  // Learn the other masters now, so that the client can fail over if this one dies.
+  useMasters();
+  return null;
+}
+
+function PauseTool({ paused }: { readonly paused: boolean }) {
+  const label = paused ? "Resume" : "Pause";
+  return <Tool icon={paused ? "play" : "pause"} label={label} onClick={() => setPaused(!paused)} />;
 }
 
 function Account() {
@@ -183,6 +201,17 @@ function Verdict() {
   );
 }
 
+function PastVerdict() {
+  const verdict = useStatusAt(useMoment()?.at).data?.verdict;
+  const isTold = useRouterState({ select: (state) => state.location.pathname === "/" });
+  return (
+    <Link to="/" className="verdict" title={verdict}>
+      <b>Then</b>
+      {isTold ? null : <span className="words">{verdict}</span>}
+    </Link>
+  );
+}
+
 function Freshness({ paused }: { readonly paused: boolean }) {
   const { at, master, cutSince, index, tick } = useSyncExternalStore(
     freshness.subscribe,
@@ -212,7 +241,7 @@ function Banner({ paused }: { readonly paused: boolean }) {
   const now = useNow();
   const isCut = cutSince !== undefined && now - cutSince > bannerAfterMs;
   return (
-    <div role="status" aria-live="polite" className="banners">
+    <>
       {isCut ? (
         <p className="banner">
           <b>No master answers.</b> What you see is {duration(Math.max(0, now - at))} old. The
@@ -227,6 +256,6 @@ function Banner({ paused }: { readonly paused: boolean }) {
           </button>
         </p>
       ) : null}
-    </div>
+    </>
   );
 }

@@ -1,6 +1,8 @@
 // The dialog that shows the current screen as CLI commands. Each screen registers its own with `useCli`.
 
 import { createContext, useContext, useEffect, useState, type ReactNode } from "react";
+import { shellWord } from "../../../src/protocol/command-line.ts";
+import { useMoment } from "../api/moment.ts";
 import { Dialog } from "./dialog.tsx";
 import { Command } from "./parts.tsx";
 
@@ -22,14 +24,28 @@ export function CliProvider({ children }: { readonly children: ReactNode }) {
 
 export function useCli(lines: readonly CliLine[]): void {
   const { set } = useContext(CliContext);
-  const text = JSON.stringify(lines);
-  useEffect(() => set(JSON.parse(text) as CliLine[]), [text, set]);
+  const at = useMoment()?.at;
+  const text = JSON.stringify(at === undefined ? lines : linesAt(lines, at));
+  useEffect(() => {
+    set(JSON.parse(text) as CliLine[]);
+    return () => set([]);
+  }, [text, set]);
+}
+
+const takesAt = /^skein (status|why|(job|task|worker|queue|service|schedule) (list|get))\b/;
+
+/** Keeps the commands that can show the moment. The others would read or change the present. */
+function linesAt(lines: readonly CliLine[], at: string): CliLine[] {
+  return lines
+    .filter(({ command }) => takesAt.test(command))
+    .map(({ does, command }) => ({ does, command: `${command} --at ${shellWord(at)}` }));
 }
 
 export function CliDialog(props: { readonly open: boolean; readonly onClose: () => void }) {
   const { lines } = useContext(CliContext);
   return (
     <Dialog title="This screen as commands" {...props}>
+      {lines.length === 0 ? <p className="dim">No command shows this screen.</p> : null}
       <dl className="commands">
         {lines.map(({ does, command }) => (
           <div key={command}>

@@ -1,5 +1,7 @@
 // Formats numbers, times and sizes. Components put the exact value in a tooltip.
 
+import { withLocalTimes } from "../../../src/protocol/past/local-times.ts";
+
 const grouped = new Intl.NumberFormat("en-US");
 const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
 
@@ -77,6 +79,18 @@ export function amount(name: string, thousandths: number): string {
 
 export const clockTime = (iso: string | number): string =>
   new Date(iso).toLocaleTimeString("en-GB", { hour12: false });
+
+/** Formats a time in the browser's zone, such as "17 Nov, 14:03:00". Only another year is named. */
+export function dayAndTime(iso: string | number, { zone = false } = {}): string {
+  const time = new Date(iso);
+  const year = time.getFullYear() === new Date().getFullYear() ? undefined : "numeric";
+  const day = time.toLocaleDateString("en-GB", { day: "numeric", month: "short", year });
+  const clock = time.toLocaleTimeString("en-GB", { timeStyle: zone ? "long" : "medium" });
+  return `${day}, ${clock}`;
+}
+
+/** Shows the times in a master's sentence in the browser's zone. */
+export const localTimes = (text: string): string => withLocalTimes(text, Date.now());
 
 export const exactTime = (iso: string | number): string =>
   new Date(iso).toISOString().replace("T", " ").replace("Z", " UTC");

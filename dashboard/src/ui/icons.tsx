@@ -19,6 +19,9 @@ const paths = {
   play: "M5 3l8 5-8 5z",
   close: "M4 4l8 8M12 4l-8 8",
   left: "M10 3 5 8l5 5",
+  right: "M6 3l5 5-5 5",
+  back: "M2.5 8a5.5 5.5 0 1 0 1.7-4M4 1.5v2.7h2.7M8 5.2V8l2 1.3",
+  incidents: "M8 2.5 14 13H2zM8 6.5v3M8 11.3h.01",
   out: "M6 3H3v10h3M10 5l3 3-3 3M13 8H6",
 } as const;
 export type IconName = keyof typeof paths;

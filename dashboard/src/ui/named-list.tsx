@@ -2,8 +2,8 @@
 
 import type { InfiniteData, UseInfiniteQueryResult } from "@tanstack/react-query";
 import { useState, type ReactNode } from "react";
-import type { Page } from "../../../src/client/index.ts";
 import { usePages } from "../api/pages.ts";
+import type { Page } from "../api/reads.ts";
 import { Dialog } from "./dialog.tsx";
 import { Command, Empty, Loaded, Loading, Name, Trouble } from "./parts.tsx";
 import { Table, type Column } from "./table.tsx";

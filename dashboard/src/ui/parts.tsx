@@ -1,9 +1,13 @@
 // Small components that many screens share.
 
+import { useQueryClient } from "@tanstack/react-query";
+import { Link } from "@tanstack/react-router";
 import { useEffect, useState, type ReactNode } from "react";
 import { SkeinError } from "../../../src/client/index.ts";
-import { sinceMs } from "../api/clock.ts";
-import { count, exactTime, roughly, shortId } from "./format.ts";
+import { errorKinds } from "../../../src/protocol/errors.ts";
+import { toNow, useIsPast, useShownTime } from "../api/moment.ts";
+import { pastKey } from "../api/reads.ts";
+import { count, exactTime, localTimes, roughly, shortId } from "./format.ts";
 import { Icon } from "./icons.tsx";
 
 /** Returns the current time, and re-renders every second. */
@@ -20,11 +24,13 @@ export function useNow(): number {
 export function Ago({ at }: { readonly at: string | null }) {
   // Re-render every second.
   useNow();
+  const now = useShownTime();
+  const isPast = useIsPast();
   if (at === null) return <span className="dim">–</span>;
-  const ms = sinceMs(at);
+  const ms = Math.max(0, now - Date.parse(at));
   return (
     <time dateTime={at} title={exactTime(at)}>
-      {ms < 1_000 ? "now" : `${roughly(ms)} ago`}
+      {ms < 1_000 && !isPast ? "now" : `${roughly(ms)} ago`}
     </time>
   );
 }
@@ -53,7 +59,7 @@ export function Copy({ text, label }: { readonly text: string; readonly label: s
     <button
       type="button"
       className="copy"
-      aria-label={label}
+      aria-label={done ? undefined : label}
       title={label}
       onClick={() => void copy()}
     >
@@ -149,12 +155,51 @@ export const messageOf = (error: unknown): string =>
 
 /** Shows the error of a failed query. */
 export function Trouble({ error, what }: { readonly error: unknown; readonly what: string }) {
-  const text = messageOf(error);
+  const text = localTimes(messageOf(error));
   const hint = error instanceof SkeinError ? (error.hint ?? "") : "";
+  const isPast = useIsPast();
   return (
     <div className="trouble" role="alert">
       <b>{what} cannot be shown.</b> <span>{text}</span> {hint === "" ? null : <span>{hint}</span>}
+      {isPast ? <WaysOn error={error} /> : null}
     </div>
+  );
+}
+
+/** Nothing is polled in the past, so the user has to repeat a question that may succeed later. */
+function WaysOn({ error }: { readonly error: unknown }) {
+  const queries = useQueryClient();
+  const mayPass = !(error instanceof SkeinError) || errorKinds[error.code].retryable;
+  const again = () =>
+    queries.refetchQueries({
+      queryKey: [pastKey],
+      type: "active",
+      predicate: ({ state }) => state.status === "error",
+    });
+  return (
+    <p className="row">
+      {mayPass ? (
+        <button type="button" onClick={() => void again()}>
+          Try again
+        </button>
+      ) : null}
+      <Link to="." search={toNow} className="button">
+        Show it as it is now
+      </Link>
+    </p>
+  );
+}
+
+/** Stands in for the parts of a screen that the state of a moment does not have. */
+export function OnlyNow({ what }: { readonly what: string }) {
+  return (
+    <p className="note">
+      {what} are shown only{" "}
+      <Link to="." search={toNow} className="to-moment">
+        in the present
+      </Link>
+      .
+    </p>
   );
 }
 

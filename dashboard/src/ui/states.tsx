@@ -37,6 +37,7 @@ const looks: Readonly<Record<string, Look>> = {
   paused: { tone: "warn", sign: "‖" },
   submitted: { tone: "run", sign: "▷" },
   skipped: { tone: "warn", sign: "↷" },
+  ongoing: { tone: "bad", sign: "●" },
   version: { tone: "off", sign: "⇄" },
 };
 /** For services, versions and replicas. A task that is `ready` still waits, whereas a ready replica works. */

@@ -24,6 +24,8 @@ export function replicasText({
 const urgency = ["failed", "short", "deploying", "starting", "removing", "ready", "asleep"];
 
 /** For lists that may be cut short. Services of one state keep their order. */
-export function worstFirst(services: readonly ServiceView[]): ServiceView[] {
+export function worstFirst<Service extends Pick<ServiceView, "state">>(
+  services: readonly Service[],
+): Service[] {
   return services.toSorted((a, b) => urgency.indexOf(a.state) - urgency.indexOf(b.state));
 }

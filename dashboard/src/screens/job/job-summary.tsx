@@ -5,7 +5,7 @@ import type { ErrorGroupsView, JobView } from "../../../../src/client/index.ts";
 import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { count, percent, plural } from "../../ui/format.ts";
-import { Ago, Card, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
 import { shownCounts } from "../../ui/states.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
 import { AskingCard } from "./asking.tsx";
@@ -44,6 +44,16 @@ export function Summary({ job }: { readonly job: JobView }) {
         {errors.data && failed > 0 ? <Groups job={job.id} errors={errors.data} /> : null}
       </Card>
       {stream}
+    </div>
+  );
+}
+
+export function PastSummary({ job }: { readonly job: JobView }) {
+  return (
+    <div className="stack">
+      {job.asks ? <AskingCard job={job.id} asks={job.asks} /> : null}
+      {versionOfJob(job) ? null : <JobWhy job={job} />}
+      <OnlyNow what="Errors, attempts, the grid, the graph and logs" />
     </div>
   );
 }
@@ -92,12 +102,15 @@ function OfFirst({ job }: { readonly job: JobView }) {
   const filter = job.asleep
     ? "state:assigned"
     : `state:ready,backoff,waiting${job.asks ? " asks:false" : ""}`;
-  const first = useTasks(job.id, filter).data?.pages[0]?.items[0];
+  const { data, error } = useTasks(job.id, filter);
+  const first = data?.pages[0]?.items[0];
+  if (error && !first) return <Trouble error={error} what="The reasons" />;
   return first ? <Reason job={job.id} task={first.task} /> : <Loading what="the reasons" />;
 }
 
 function Reason({ job, task }: { readonly job: string; readonly task: number }) {
-  const why = useWhy(job, task).data;
+  const { data: why, error } = useWhy(job, task);
+  if (error && !why) return <Trouble error={error} what="The reasons" />;
   if (!why) return <Loading what="the reasons" />;
   return (
     <>

@@ -2,11 +2,12 @@
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
-import type { JobView, TaskView } from "../../../../src/client/index.ts";
+import type { AnyItem, JobView } from "../../../../src/client/index.ts";
 import { taskStates } from "../../../../src/protocol/model.ts";
 import { useAccess } from "../../api/access.ts";
 import { valuesOf, withValues } from "../../api/filter.ts";
 import { isRefused } from "../../api/lists.ts";
+import { useIsPast } from "../../api/moment.ts";
 import { usePages } from "../../api/pages.ts";
 import { useTasks } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
@@ -16,9 +17,12 @@ import { shownCounts, shownState, TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { Answers } from "../task/answers.tsx";
 
+type TaskView = AnyItem<"tasks">;
+
 export function Tasks({ job }: { readonly job: JobView }) {
   const { filter = "" } = useSearch({ from: "/jobs/$job" });
   const navigate = useNavigate();
+  const isPast = useIsPast();
   const { tasks, rows, total, more } = useRows(job, filter);
   const [picked, setPicked] = useState<ReadonlySet<string>>(new Set());
   // A task that somebody else has answered drops out of the selection.
@@ -39,12 +43,14 @@ export function Tasks({ job }: { readonly job: JobView }) {
         <Trouble error={tasks.error} what="The tasks" />
       ) : null}
       {!tasks.data && !tasks.error ? <Loading what="tasks" /> : null}
-      {tasks.data && rows.length === 0 ? <Empty why="No task is in these states now." /> : null}
+      {tasks.data && rows.length === 0 ? <Empty why="No task is in these states." /> : null}
       {rows.length > 0 ? (
         <Table
           key={filter}
           label="Tasks"
-          columns={columnsOf(versionOfJob(job) !== undefined)}
+          columns={columnsOf(versionOfJob(job) !== undefined).filter(
+            ({ id }) => !isPast || id !== "took",
+          )}
           rows={rows}
           keyOf={keyOf}
           nameOf={({ task }) => `task ${task}`}
@@ -150,7 +156,7 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
     id: "worker",
     head: "Worker",
     width: "minmax(90px, 1fr)",
-    cell: ({ worker }) =>
+    cell: ({ worker = null }) =>
       worker === null ? <span className="dim">–</span> : <Name text={worker} />,
   },
   {
@@ -159,7 +165,7 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
     head: "Ran",
     width: "84px",
     end: true,
-    cell: ({ runMs }) => (runMs === null ? <span className="dim">–</span> : duration(runMs)),
+    cell: ({ runMs = null }) => (runMs === null ? <span className="dim">–</span> : duration(runMs)),
   },
   {
     id: "input",
@@ -180,7 +186,7 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
     from: 560,
     head: "Message",
     width: "minmax(120px, 3fr)",
-    cell: ({ progress, message, reason, asleep }) =>
+    cell: ({ progress = null, message, reason, asleep }) =>
       progress === null ? (
         <bdi dir="auto" title={message ?? ""}>
           {message?.split("\n", 1)[0] ?? reason ?? (asleep ? "waits for its children" : "")}

@@ -9,6 +9,7 @@ import { isTerm } from "../../../../src/protocol/filter.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useLiveJob } from "../../api/live.ts";
+import { useIsPast, useShownTime } from "../../api/moment.ts";
 import { useJob } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
@@ -32,7 +33,7 @@ import { Graph } from "./job-graph.tsx";
 import { Grid } from "./job-grid.tsx";
 import { JobLogs } from "./job-logs.tsx";
 import { Stream } from "./job-stream.tsx";
-import { Summary } from "./job-summary.tsx";
+import { PastSummary, Summary } from "./job-summary.tsx";
 import { Tasks } from "./job-tasks.tsx";
 import { VersionHead } from "./version-head.tsx";
 
@@ -42,6 +43,9 @@ export type JobTab = (typeof jobTabs)[number];
 
 /** The other tabs show progress, and the job of a service's version makes none. */
 const versionTabs: readonly JobTab[] = ["summary", "tasks", "logs"];
+
+/** The other tabs are made from the archive, which has no past. */
+const pastTabs: readonly JobTab[] = ["summary", "tasks", "children"];
 
 const tabNames: Readonly<Record<JobTab, string>> = {
   summary: "Summary",
@@ -61,9 +65,10 @@ export function Job() {
   const id = job.data?.id ?? asked;
   useLiveJob(job.data?.id);
   const version = job.data && versionOfJob(job.data);
-  const tabs = version
-    ? versionTabs
-    : jobTabs.filter((one) => one !== "children" || job.data?.children);
+  const isPast = useIsPast();
+  const tabs = (version ? versionTabs : jobTabs)
+    .filter((one) => one !== "children" || job.data?.children)
+    .filter((one) => !isPast || pastTabs.includes(one));
   const tab = tabs.includes(wanted) ? wanted : "summary";
   const ofVersion = [{ does: "Its service", command: `skein service get ${version?.service}` }];
   const ofJob = [
@@ -94,9 +99,10 @@ export function Job() {
 }
 
 function Panel({ job, tab }: { readonly job: JobView; readonly tab: JobTab }) {
+  const isPast = useIsPast();
   switch (tab) {
     case "summary":
-      return <Summary job={job} />;
+      return isPast ? <PastSummary job={job} /> : <Summary job={job} />;
     case "stream":
       return <Stream job={job} />;
     case "grid":
@@ -158,15 +164,15 @@ function Tabs(props: {
   );
 }
 
-function sentence(job: JobView): string {
+function sentence(job: JobView, now: number): string {
   const { succeeded, failed, cancelled } = job.counts;
   const done = succeeded + failed + cancelled;
-  const took = tookMs(job);
+  const took = tookMs(job, now);
   if (job.ended !== null) {
     const time = took === null ? "without having started" : `after ${duration(took)}`;
     return failed > 0 ? `${plural(failed, "task")} of ${count(job.tasks)}, ${time}` : time;
   }
-  const eta = etaOf(job);
+  const eta = etaOf(job, now);
   const perSecond = took ? (done / took) * 1_000 : 0;
   const parts = [
     `${percent(job.tasks === 0 ? 0 : done / job.tasks)} done`,
@@ -178,6 +184,7 @@ function sentence(job: JobView): string {
 }
 
 function JobHead({ job }: { readonly job: JobView }) {
+  const now = useShownTime();
   return (
     <header className="job-head">
       <p className="crumbs">
@@ -188,7 +195,7 @@ function JobHead({ job }: { readonly job: JobView }) {
           <Name text={job.task} />
         </h1>
         <State state={shownState(job)} />
-        <span className="dim">{sentence(job)}</span>
+        <span className="dim">{sentence(job, now)}</span>
         {job.reason === null ? null : <span>{job.reason}</span>}
         <span className="grow" />
         <Allowed job={job}>

@@ -10,6 +10,7 @@ import { etaOf, tookMs } from "../../api/eta.ts";
 import { filterOption, termsOf, valuesOf, without, withValues } from "../../api/filter.ts";
 import { useFolding } from "../../api/folding.ts";
 import { isRefused } from "../../api/lists.ts";
+import { useIsPast, useShownTime } from "../../api/moment.ts";
 import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
@@ -40,6 +41,7 @@ export function Jobs() {
   const jobs = useJobs(shown);
   const pages = usePages(jobs, idOf);
   const { rows, total } = pages;
+  const leftOut = useIsPast() ? jobs.data?.pages[0]?.partial : undefined;
   useCli(cliOf(filter));
   return (
     <div className="page full">
@@ -56,6 +58,7 @@ export function Jobs() {
           </Link>
         ) : null}
       </div>
+      {leftOut === undefined ? null : <p className="note">{leftOut}</p>}
       <Chips filter={filter} setFilter={setFilter} />
       {isRefused(jobs.error) ? <Refused error={jobs.error} /> : null}
       {jobs.error && !jobs.data && !isRefused(jobs.error) ? (
@@ -162,11 +165,12 @@ function Title({ job }: { readonly job: JobView }) {
 }
 
 function Left({ job }: { readonly job: JobView }) {
+  const now = useShownTime();
   if (job.ended !== null) {
-    const took = tookMs(job);
+    const took = tookMs(job, now);
     return <span className="dim">{took === null ? "–" : `took ${duration(took)}`}</span>;
   }
-  const eta = etaOf(job);
+  const eta = etaOf(job, now);
   return <>{eta === null ? <span className="dim">–</span> : `${duration(eta)} left`}</>;
 }
 
@@ -333,6 +337,7 @@ function Chips(props: { readonly filter: string; readonly setFilter: (filter: st
 }
 
 function NoJobs({ filter, onClear }: { readonly filter: string; readonly onClear: () => void }) {
+  const isPast = useIsPast();
   if (filter !== "") {
     return (
       <Empty why={`No job matches “${filter}”.`}>
@@ -342,6 +347,7 @@ function NoJobs({ filter, onClear }: { readonly filter: string; readonly onClear
       </Empty>
     );
   }
+  if (isPast) return <Empty why="There was no such job." />;
   return (
     <Empty why="No job has been submitted yet. Try one:">
       <Command text="skein run -- echo hi" />

@@ -9,7 +9,7 @@ import { localTime, missedWords } from "../../../../src/protocol/schedules/sched
 import { overlapWords, timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
-import { masterNow } from "../../api/clock.ts";
+import { useIsPast, useShownTime } from "../../api/moment.ts";
 import { useSchedule } from "../../api/queries.ts";
 import { exactTime, plural, roughly, shortId } from "../../ui/format.ts";
 import { Fact, Loading, messageOf, Name, Trouble, useNow } from "../../ui/parts.tsx";
@@ -129,10 +129,11 @@ function Actions({ schedule: { name, paused } }: { readonly schedule: ScheduleVi
 export function Until({ at }: { readonly at: string }) {
   // Re-render every second.
   useNow();
-  const ms = Date.parse(at) - masterNow();
+  const ms = Math.max(0, Date.parse(at) - useShownTime());
+  const isPast = useIsPast();
   return (
     <time dateTime={at} title={exactTime(at)}>
-      {ms < 1_000 ? "now" : `in ${roughly(ms)}`}
+      {ms < 1_000 && !isPast ? "now" : `in ${roughly(ms)}`}
     </time>
   );
 }

@@ -3,7 +3,7 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState, type ReactNode } from "react";
-import { SkeinError, type ServiceDetailView } from "../../../../src/client/index.ts";
+import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
 import type { ServiceVersionView } from "../../../../src/client/index.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { newestVersion } from "../../../../src/protocol/services/service-words.ts";
@@ -15,7 +15,7 @@ import { plural } from "../../ui/format.ts";
 import { messageOf } from "../../ui/parts.tsx";
 
 interface Of {
-  readonly service: ServiceDetailView;
+  readonly service: AnyView<"service">;
 }
 
 /** A rollback holds its version from the click on, so a colleague's deploy cannot change what is confirmed. */
@@ -23,7 +23,7 @@ type Asked =
   | { readonly kind: "scale" | "restart" | "remove" }
   | { readonly kind: "rollback"; readonly version: ServiceVersionView };
 
-function useMayChange(service: ServiceDetailView): boolean {
+function useMayChange(service: AnyView<"service">): boolean {
   return useAccess().mayChange(service) && service.state !== "removing";
 }
 
@@ -59,7 +59,7 @@ export function Actions({ service }: Of) {
 
 const verbs = { rollback: "Roll back", scale: "Scale", restart: "Restart", remove: "Remove" };
 
-const titleOf = ({ name }: ServiceDetailView, asked: Asked | undefined): string =>
+const titleOf = ({ name }: AnyView<"service">, asked: Asked | undefined): string =>
   asked ? `${verbs[asked.kind]} ${name}` : name;
 
 /** The button of one kept version. The version that the service runs, or is going to, has none. */
@@ -82,7 +82,7 @@ export function ReturnTo({ service, version }: Of & { readonly version: ServiceV
   );
 }
 
-const returnVerb = ({ current }: ServiceDetailView, { number }: ServiceVersionView): string =>
+const returnVerb = ({ current }: AnyView<"service">, { number }: ServiceVersionView): string =>
   number <= (current ?? 0) ? `Roll back to v${number}` : `Deploy v${number} again`;
 
 interface FormProps extends Of {

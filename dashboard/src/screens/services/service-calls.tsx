@@ -1,17 +1,17 @@
 // A service's calls, failures, latency and replicas over time.
 
-import type { ServiceDetailView } from "../../../../src/client/index.ts";
+import type { AnyView } from "../../../../src/client/index.ts";
 import { count, latency, percent, plural, rate, roughly } from "../../ui/format.ts";
 import { Spark } from "../../ui/spark.tsx";
 
-type Point = ServiceDetailView["series"][number];
+type Point = NonNullable<AnyView<"service">["series"]>[number];
 
 const stepMs = 5_000;
 /** The first few points of a new service are not stretched over the whole width. */
 const pointsMin = 13;
 
-export function Calls({ service }: { readonly service: ServiceDetailView }) {
-  const { calls, series, replicas } = service;
+export function Calls({ service }: { readonly service: AnyView<"service"> }) {
+  const { calls, series = [], replicas } = service;
   if (!calls) {
     return <p className="dim">Only the leader counts calls, and this page cannot reach it now.</p>;
   }

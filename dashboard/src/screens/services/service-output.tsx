@@ -1,7 +1,7 @@
 // The newest output of a service: all replicas of one version, merged by time.
 
 import { useMemo, useState } from "react";
-import type { ServiceDetailView, ServiceVersionView } from "../../../../src/client/index.ts";
+import type { AnyView, ServiceVersionView } from "../../../../src/client/index.ts";
 import { newestVersion } from "../../../../src/protocol/services/service-words.ts";
 import { useVersionLines } from "../../api/services.ts";
 import { plural } from "../../ui/format.ts";
@@ -10,7 +10,7 @@ import { Card, Loading, Trouble } from "../../ui/parts.tsx";
 import { Find, linesOf } from "../job/merged-logs.tsx";
 
 /** Until the user chooses a version, the output follows the service through its deploys. */
-export function Output({ service }: { readonly service: ServiceDetailView }) {
+export function Output({ service }: { readonly service: AnyView<"service"> }) {
   const [chosen, setChosen] = useState<number>();
   const shown = service.versions.find(({ number }) => number === chosen) ?? newestVersion(service);
   if (!shown) return null;

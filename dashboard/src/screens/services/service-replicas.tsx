@@ -1,14 +1,16 @@
 // A service's replicas. Each one is a task of its version's job, and links to that task's screen.
 
 import { Link, useNavigate } from "@tanstack/react-router";
-import type { ReplicaView, ServiceDetailView } from "../../../../src/client/index.ts";
+import type { AnyView } from "../../../../src/client/index.ts";
 import { replicaLabel } from "../../../../src/protocol/services/service-words.ts";
 import { count } from "../../ui/format.ts";
 import { Ago, Card, Empty, Name } from "../../ui/parts.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 
-export function Replicas({ service }: { readonly service: ServiceDetailView }) {
+type ReplicaView = AnyView<"service">["replicaList"][number];
+
+export function Replicas({ service }: { readonly service: AnyView<"service"> }) {
   const navigate = useNavigate();
   const { replicaList, state, replicas } = service;
   const wakes = state === "asleep" && replicas.max > 0;
@@ -19,7 +21,7 @@ export function Replicas({ service }: { readonly service: ServiceDetailView }) {
       ) : (
         <Table
           label="Replicas"
-          columns={columns}
+          columns={service.asOf ? columns.filter(({ id }) => id !== "calls") : columns}
           rows={replicaList}
           keyOf={({ job, task }) => `${job}/${task}`}
           onOpen={(replica) => void navigate(taskOf(replica))}
@@ -73,7 +75,7 @@ const columns: readonly Column<ReplicaView>[] = [
     head: "Calls",
     width: "44px",
     end: true,
-    cell: ({ calls }) => (calls === null ? none : count(calls)),
+    cell: ({ calls = null }) => (calls === null ? none : count(calls)),
   },
   {
     id: "restarts",

@@ -1,13 +1,13 @@
 // The versions that a service keeps, newest first, with their code and settings.
 
 import { Link } from "@tanstack/react-router";
-import type { ServiceDetailView, ServiceVersionView } from "../../../../src/client/index.ts";
+import type { AnyView, ServiceVersionView } from "../../../../src/client/index.ts";
 import { amount, count, duration, shortId } from "../../ui/format.ts";
 import { Ago, Card, Name } from "../../ui/parts.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { ReturnTo } from "./service-actions.tsx";
 
-export function Versions({ service }: { readonly service: ServiceDetailView }) {
+export function Versions({ service }: { readonly service: AnyView<"service"> }) {
   return (
     <Card title="Versions" wide>
       <ol className="versions">

@@ -1,12 +1,13 @@
 // The screen of one service: what it is doing and why, its calls, replicas, versions and output.
 
 import { Link, useParams } from "@tanstack/react-router";
-import { SkeinError, type ServiceDetailView } from "../../../../src/client/index.ts";
+import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
 import { shellWord } from "../../../../src/protocol/command-line.ts";
 import { replicasText } from "../../../../src/protocol/services/service-words.ts";
+import { useIsPast } from "../../api/moment.ts";
 import { useService, useServiceWhy } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { Command, Empty, Fact, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Command, Empty, Fact, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { Actions } from "./service-actions.tsx";
 import { Calls } from "./service-calls.tsx";
@@ -19,7 +20,8 @@ export function Service() {
   const { service: name } = useParams({ from: "/services/$service" });
   const { data, error } = useService(name);
   useCli(cliOf(shellWord(name), data));
-  if (error instanceof SkeinError && error.code === "unknown_service") {
+  const isPast = useIsPast();
+  if (!isPast && error instanceof SkeinError && error.code === "unknown_service") {
     return (
       <div className="page">
         <h1>There is no such service</h1>
@@ -35,15 +37,15 @@ export function Service() {
   return (
     <div className="page service" key={name}>
       <Head service={data} />
-      <Calls service={data} />
+      {isPast ? null : <Calls service={data} />}
       <Replicas service={data} />
       <Versions service={data} />
-      <Output service={data} />
+      {isPast ? <OnlyNow what="Calls and output" /> : <Output service={data} />}
     </div>
   );
 }
 
-function cliOf(name: string, service: ServiceDetailView | undefined) {
+function cliOf(name: string, service: AnyView<"service"> | undefined) {
   const { min = 1, max = 1 } = service?.replicas ?? {};
   const range = min === max ? min : `${min}..${max}`;
   const to = service?.rollbackTo ? ` --to ${service.rollbackTo}` : "";
@@ -58,7 +60,7 @@ function cliOf(name: string, service: ServiceDetailView | undefined) {
   ];
 }
 
-function Head({ service }: { readonly service: ServiceDetailView }) {
+function Head({ service }: { readonly service: AnyView<"service"> }) {
   const { name, state, routes, functions } = service;
   return (
     <header className="job-head">
@@ -100,8 +102,10 @@ function Head({ service }: { readonly service: ServiceDetailView }) {
 const levels: Readonly<Record<string, string>> = { failed: "level-bad", short: "level-warn" };
 
 /** The reasons leave out what their own verdict says, so the two are taken from one response. */
-function Why({ service }: { readonly service: ServiceDetailView }) {
+function Why({ service }: { readonly service: AnyView<"service"> }) {
   const why = useServiceWhy(service.name).data;
+  // Advice for then could do harm now.
+  const change = service.asOf ? [] : why?.change;
   const { verdict, state } = why ?? service;
   return (
     <section className="service-why" aria-label="Why">
@@ -109,7 +113,7 @@ function Why({ service }: { readonly service: ServiceDetailView }) {
       {why?.reasons.map((text, at) => (
         <p key={at}>{text}</p>
       ))}
-      {why?.change.map(({ text, command }) => (
+      {change?.map(({ text, command }) => (
         <p key={command} className="row">
           <span className="dim">{text}</span> <Command text={command} />
         </p>

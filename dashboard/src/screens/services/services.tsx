@@ -1,7 +1,7 @@
 // The Services screen: each service's state, version, replicas and calls.
 
 import { useNavigate } from "@tanstack/react-router";
-import type { ServiceView } from "../../../../src/client/index.ts";
+import type { AnyItem } from "../../../../src/client/index.ts";
 import { replicasText } from "../../../../src/protocol/services/service-words.ts";
 import { useServices } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
@@ -10,6 +10,8 @@ import { Command, Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
+
+type ServiceView = AnyItem<"services">;
 
 const first = "skein serve ./web.ts --route /";
 
@@ -41,7 +43,7 @@ export function Services() {
       ) : (
         <Table
           label="Services"
-          columns={columns}
+          columns={services.data.asOf ? pastColumns : columns}
           rows={items}
           keyOf={({ name }) => name}
           onOpen={({ name }) =>
@@ -147,3 +149,6 @@ const columns: readonly Column<ServiceView>[] = [
       ),
   },
 ];
+
+/** Calls are not journaled. */
+const pastColumns = columns.filter(({ id }) => !["calls", "p50", "p99", "failed"].includes(id));

@@ -1,9 +1,12 @@
 // Shows the master's explanation of a task's state, in the same sentences as `skein why`.
 
 import { Link } from "@tanstack/react-router";
-import type { WhyView } from "../../../../src/client/index.ts";
+import type { AnyView } from "../../../../src/client/index.ts";
+import { useIsPast } from "../../api/moment.ts";
 import { count } from "../../ui/format.ts";
 import { Command, Loading, Name } from "../../ui/parts.tsx";
+
+type WhyView = AnyView<"why">;
 
 /** Whether the explanation has more to show than its verdict. */
 export const saysMore = (why: WhyView | undefined): boolean =>
@@ -12,7 +15,7 @@ export const saysMore = (why: WhyView | undefined): boolean =>
     why.line !== null ||
     why.forecast !== null ||
     why.change.length > 0 ||
-    why.attempts.length > 0);
+    (why.attempts?.length ?? 0) > 0);
 
 export function Why({ why }: { readonly why: WhyView | undefined }) {
   if (!why) return <Loading what="the reasons" />;
@@ -62,22 +65,23 @@ function Reasons({ reasons }: { readonly reasons: WhyView["reasons"] }) {
 
 /** Shows the task's place in line, its expected start, and the changes that would let it run. */
 function Ahead({ why: { line, forecast, change } }: { readonly why: WhyView }) {
+  const isPast = useIsPast();
   const said = [line?.text, forecast?.text].filter((text) => text !== undefined);
   return (
     <>
       {said.length > 0 ? <p>{said.join(" ")}</p> : null}
-      {change.length > 0 ? <h3>What would let it run</h3> : null}
+      {change.length > 0 ? <h3>What would {isPast ? "have " : ""}let it run</h3> : null}
       {change.map(({ text, command }) => (
         <div key={command}>
           <p dir="auto">{text}</p>
-          <Command text={command} />
+          {isPast ? null : <Command text={command} />}
         </div>
       ))}
     </>
   );
 }
 
-function Told({ attempts }: { readonly attempts: WhyView["attempts"] }) {
+function Told({ attempts = [] }: { readonly attempts: WhyView["attempts"] }) {
   if (attempts.length === 0) return null;
   return (
     <>

@@ -2,21 +2,23 @@
 
 import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
-import type { TaskDetailView, WhyView } from "../../../../src/client/index.ts";
+import type { AnyView, TaskDetailView } from "../../../../src/client/index.ts";
 import { plainParsed } from "../../../../src/protocol/data/decode.ts";
 import { masterNow } from "../../api/clock.ts";
 import { useLiveJob } from "../../api/live.ts";
+import { useIsPast } from "../../api/moment.ts";
 import { useJob, useTask, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { clockTime, count, duration, exactTime, shortId } from "../../ui/format.ts";
 import { LogView } from "../../ui/log-view.tsx";
-import { Card, Command, Copy, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Card, Command, Copy, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
 import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { Answers } from "./answers.tsx";
 import { saysMore, Why } from "./task-why.tsx";
+import { Waited } from "./waited.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];
 
@@ -32,31 +34,34 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
   const why = useWhy(job, number);
   useLiveJob(task.data?.job);
   const [chosen, setChosen] = useState<number>();
+  const isPast = useIsPast();
   const id = `${job}/${text}`;
   const view = useJob(job).data;
   const isReplica = view !== undefined && versionOfJob(view) !== undefined;
   useCli([
     { does: "This task", command: `skein task get ${id}` },
     { does: "Why it is where it is", command: `skein why ${id}` },
+    { does: "What it waited for", command: `skein why ${id} --waited` },
     { does: "What it printed", command: `skein logs ${id}` },
     ...(isReplica ? [] : changesOf(id)),
   ]);
   if (task.error && !task.data) return <Trouble error={task.error} what={`Task ${id}`} />;
   if (!task.data) return <Loading what={`task ${id}`} />;
   const { data } = task;
-  const attempt = data.attempts.find((one) => one.attempt === chosen) ?? data.attempts.at(-1);
+  const { attempts = [] } = data;
+  const attempt = attempts.find((one) => one.attempt === chosen) ?? attempts.at(-1);
   const error = data.error ?? attempt?.error;
   return (
     <div className="page">
       <Head job={job} task={data} why={why.data} />
       {error === undefined || error === null ? null : <ErrorCard error={error} task={data} />}
-      {data.attempts.length === 0 ? null : (
+      {attempts.length === 0 ? null : (
         <Card
           title="Attempts"
           wide
-          note={data.attempts.length > 1 ? "choose one to see its output" : undefined}
+          note={attempts.length > 1 ? "choose one to see its output" : undefined}
         >
-          <Attempts attempts={data.attempts} chosen={attempt?.attempt} onChoose={setChosen} />
+          <Attempts attempts={attempts} chosen={attempt?.attempt} onChoose={setChosen} />
         </Card>
       )}
       <div className="columns">
@@ -65,12 +70,9 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
             <Why why={why.data} />
           </Card>
         ) : null}
-        {isReplica ? null : (
-          <Card title="Input and result">
-            <Values task={data} />
-          </Card>
-        )}
+        {isReplica ? null : <Values task={data} />}
       </div>
+      {isReplica ? null : <Waited job={job} task={number} />}
       {attempt ? (
         <Card title="Output" wide>
           <LogView
@@ -81,13 +83,18 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
           />
         </Card>
       ) : null}
-      {isReplica ? null : (
-        <Card title="Reproduce it locally" wide>
-          <p className="dim">This command prints the task’s exact input and all its details:</p>
-          <Command text={`skein task get ${id} --json`} />
-        </Card>
-      )}
+      {isReplica || isPast ? null : <Reproduce id={id} />}
+      {isPast ? <OnlyNow what="Attempts, the error, the result and the output" /> : null}
     </div>
+  );
+}
+
+function Reproduce({ id }: { readonly id: string }) {
+  return (
+    <Card title="Reproduce it locally" wide>
+      <p className="dim">This command prints the task’s exact input and all its details:</p>
+      <Command text={`skein task get ${id} --json`} />
+    </Card>
   );
 }
 
@@ -100,13 +107,13 @@ function changesOf(id: string) {
 
 function Head(props: {
   readonly job: string;
-  readonly task: TaskDetailView;
-  readonly why: WhyView | undefined;
+  readonly task: AnyView<"task">;
+  readonly why: AnyView<"why"> | undefined;
 }) {
   const { job, task, why } = props;
   const view = useJob(job).data;
   const version = view && versionOfJob(view);
-  const { progress } = task;
+  const { progress = null, worker = null } = task;
   return (
     <header className="job-head">
       <p className="crumbs">
@@ -138,11 +145,11 @@ function Head(props: {
             a replica of <ServiceLink name={version.service} />
           </span>
         ) : null}
-        {task.worker === null ? null : (
+        {worker === null ? null : (
           <span className="dim">
             on{" "}
-            <Link to="/workers/$worker" params={{ worker: task.worker }}>
-              <Name text={task.worker} />
+            <Link to="/workers/$worker" params={{ worker }}>
+              <Name text={worker} />
             </Link>
           </span>
         )}
@@ -232,7 +239,7 @@ interface SaidError {
   readonly cut?: boolean;
 }
 
-function ErrorCard({ error, task }: { readonly error: unknown; readonly task: TaskDetailView }) {
+function ErrorCard({ error, task }: { readonly error: unknown; readonly task: AnyView<"task"> }) {
   const { name, message, stack, exitCode, signal, tail, cut } = error as SaidError;
   const title = [name, message].filter((part) => part !== undefined && part !== "").join(": ");
   // Drop the stack's first line if it repeats the title.
@@ -267,12 +274,15 @@ function ErrorCard({ error, task }: { readonly error: unknown; readonly task: Ta
   );
 }
 
-function Values({ task }: { readonly task: TaskDetailView }) {
+function Values({ task }: { readonly task: AnyView<"task"> }) {
+  const isPast = useIsPast();
+  // The state of a moment has no results, and the inputs only of unfinished tasks.
+  if (isPast && task.input === undefined) return null;
   return (
-    <>
+    <Card title={isPast ? "Its input" : "Input and result"}>
       <Value name="Input" value={task.input} />
-      <Value name="Result" value={task.result} />
-    </>
+      {isPast ? null : <Value name="Result" value={task.result} />}
+    </Card>
   );
 }
 

@@ -1,12 +1,23 @@
 // A tile for each worker. A symbol and border show its state, and a fill and number show its load.
 
 import { Link } from "@tanstack/react-router";
-import type { OverviewView } from "../../../../src/client/index.ts";
+import type { AnyItem, OverviewView } from "../../../../src/client/index.ts";
 import { percent } from "../../ui/format.ts";
 import { Command, Empty } from "../../ui/parts.tsx";
 import { lookOf } from "../../ui/states.tsx";
 
 type WorkerTile = OverviewView["workers"]["items"][number];
+
+export const tilesOf = (workers: readonly AnyItem<"workers">[]): WorkerTile[] =>
+  workers
+    .filter(({ state }) => state !== "gone")
+    .map(({ id, state, used, amounts, running }) => ({
+      id,
+      state,
+      used: used["cpu"] ?? 0,
+      total: amounts["cpu"] ?? 0,
+      running,
+    }));
 
 /** Beyond this many the tiles are too small for names. */
 const namedMax = 60;

@@ -3,8 +3,9 @@
 import { Link, useNavigate, useParams } from "@tanstack/react-router";
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { SkeinError, type WorkerDetailView } from "../../../../src/client/index.ts";
+import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
 import { client } from "../../api/client.ts";
+import { useIsPast } from "../../api/moment.ts";
 import { useWorker } from "../../api/queries.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
@@ -19,15 +20,19 @@ import {
   Loading,
   messageOf,
   Name,
+  OnlyNow,
   Trouble,
 } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { WorkerAttempts } from "./worker-attempts.tsx";
 import { Meter } from "./workers.tsx";
 
+type WorkerDetailView = AnyView<"worker">;
+
 export function Worker() {
   const { worker: id } = useParams({ from: "/workers/$worker" });
   const worker = useWorker(id);
+  const isPast = useIsPast();
   useCli([
     { does: "This worker", command: `skein worker get ${id}` },
     { does: "Let it take nothing new", command: `skein worker cordon ${id}` },
@@ -36,7 +41,7 @@ export function Worker() {
     { does: "Forget it, when it is lost or gone", command: `skein worker remove ${id}` },
     { does: "All workers", command: "skein worker list" },
   ]);
-  if (worker.error instanceof SkeinError && worker.error.code === "not_found") {
+  if (!isPast && worker.error instanceof SkeinError && worker.error.code === "not_found") {
     return (
       <div className="page">
         <Empty why={`There is no worker named ${id}.`}>
@@ -51,7 +56,7 @@ export function Worker() {
 }
 
 function Shown({ worker }: { readonly worker: WorkerDetailView }) {
-  const { id, state, amounts, used, labels } = worker;
+  const { id, state, amounts, used, connected } = worker;
   return (
     <div className="page">
       <header className="job-head">
@@ -64,13 +69,15 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
           </h1>
           <State state={state} />
           <Since worker={worker} />
-          <span className="dim">{worker.connected ? "connected" : "not connected"}</span>
+          {connected === undefined ? null : (
+            <span className="dim">{connected ? "connected" : "not connected"}</span>
+          )}
           <span className="grow" />
           <Allowed>
             <Actions worker={worker} />
           </Allowed>
         </div>
-        <Fault text={worker.fault} />
+        <Fault text={worker.fault ?? null} />
       </header>
       <div className="columns">
         <Card title="In use">
@@ -94,29 +101,41 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
             slot.
           </p>
         </Card>
-        <Card title="Details">
-          <dl className="facts tall">
-            <Fact name="Host">
-              <Name text={worker.hostname} />
-            </Fact>
-            <Fact name="Process">{worker.pid}</Fact>
-            <Fact name="Address">
-              <code>{worker.address}</code>
-            </Fact>
-            <Fact name="Pool">
-              <Name text={worker.pool} />
-            </Fact>
-            <Fact name="Version">
-              {worker.version}, node {worker.node}
-            </Fact>
-            <Fact name="Labels">
-              <Labels labels={labels} />
-            </Fact>
-          </dl>
-        </Card>
+        <Details worker={worker} />
       </div>
-      <WorkerAttempts worker={id} />
+      {worker.asOf ? (
+        <OnlyNow what="Its attempts and its connection" />
+      ) : (
+        <WorkerAttempts worker={id} />
+      )}
     </div>
+  );
+}
+
+function Details({ worker }: { readonly worker: WorkerDetailView }) {
+  return (
+    <Card title="Details">
+      <dl className="facts tall">
+        <Fact name="Host">
+          <Name text={worker.hostname} />
+        </Fact>
+        <Fact name="Process">{worker.pid}</Fact>
+        {worker.address === undefined ? null : (
+          <Fact name="Address">
+            <code>{worker.address}</code>
+          </Fact>
+        )}
+        <Fact name="Pool">
+          <Name text={worker.pool} />
+        </Fact>
+        <Fact name="Version">
+          {worker.version}, node {worker.node}
+        </Fact>
+        <Fact name="Labels">
+          <Labels labels={worker.labels} />
+        </Fact>
+      </dl>
+    </Card>
   );
 }
 

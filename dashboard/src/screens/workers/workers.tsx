@@ -1,7 +1,8 @@
 // The Workers screen: each worker's state, resources and load.
 
 import { Link, useNavigate } from "@tanstack/react-router";
-import type { WorkerView } from "../../../../src/client/index.ts";
+import type { AnyItem } from "../../../../src/client/index.ts";
+import { useIsPast } from "../../api/moment.ts";
 import { useWorkers } from "../../api/queries.ts";
 import { AddMachine } from "../../ui/add-machine.tsx";
 import { useCli } from "../../ui/cli.tsx";
@@ -9,11 +10,14 @@ import { amount, count, percent, plural } from "../../ui/format.ts";
 import { Command, Empty, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
-import { HeatMap } from "./heat-map.tsx";
+import { HeatMap, tilesOf } from "./heat-map.tsx";
+
+type WorkerView = AnyItem<"workers">;
 
 export function Workers() {
   const workers = useWorkers();
   const navigate = useNavigate();
+  const isPast = useIsPast();
   useCli([
     { does: "This list", command: "skein worker list" },
     { does: "Let one finish and take nothing new", command: "skein worker drain ID" },
@@ -38,18 +42,10 @@ export function Workers() {
         </Empty>
       ) : (
         <>
-          <HeatMap
-            workers={here.map(({ id, state, used, amounts, running }) => ({
-              id,
-              state,
-              used: used["cpu"] ?? 0,
-              total: amounts["cpu"] ?? 0,
-              running,
-            }))}
-          />
+          <HeatMap workers={tilesOf(items)} />
           <Table
             label="Workers"
-            columns={columns}
+            columns={isPast ? pastColumns : columns}
             rows={items}
             keyOf={({ id, incarnation }) => `${id} ${incarnation}`}
             onOpen={({ id }) => void navigate({ to: "/workers/$worker", params: { worker: id } })}
@@ -134,7 +130,7 @@ const columns: readonly Column<WorkerView>[] = [
     head: "Failed",
     width: "84px",
     end: true,
-    cell: ({ lastHour: { ended, failed }, fault }) =>
+    cell: ({ lastHour: { ended = 0, failed = 0 } = {}, fault = null }) =>
       failed === 0 ? null : (
         <span
           className={fault === null ? "dim" : "tone-bad"}
@@ -169,3 +165,6 @@ const columns: readonly Column<WorkerView>[] = [
   },
   { id: "version", from: 1100, head: "Version", width: "72px", cell: ({ version }) => version },
 ];
+
+/** Only a running master counts the failures of the last hour. */
+const pastColumns = columns.filter(({ id }) => id !== "failed");

@@ -32,6 +32,7 @@ const screens = new Set([
   "data",
   "masters",
   "events",
+  "incidents",
 ]);
 
 /** The first path segments that belong to the API, the probes and the assets. */

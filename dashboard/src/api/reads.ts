@@ -1,0 +1,65 @@
+// The queries of routes that answer for a moment, too. In the past they send it, and they ask only once,
+// because the answer cannot change. Their keys then begin with the moment, so no cached answer about another
+// time is shown, and no event makes them stale.
+
+import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
+import type { CallOptions } from "../../../src/client/index.ts";
+import { useMoment } from "./moment.ts";
+
+export type ReadOptions = CallOptions & { readonly at: string | undefined };
+
+/** A page of a list, about now or about a moment. */
+export interface Page<Row> {
+  readonly items: readonly Row[];
+  readonly total: number;
+  readonly nextCursor: string | null;
+  readonly partial?: string | undefined;
+}
+
+interface Read<Data> {
+  readonly key: readonly unknown[];
+  readonly enabled?: boolean;
+  /** Do not ask again when the window gets the focus. */
+  readonly once?: boolean;
+  /** The polling interval in the present. */
+  readonly pollMs?:
+    | number
+    | ((state: { data: Data | undefined; error: Error | null }) => number | false);
+}
+
+export function useRead<View>(read: Read<View> & { ask(options: ReadOptions): Promise<View> }) {
+  const at = useMoment()?.at;
+  return useQuery({
+    ...optionsOf(read, at),
+    queryFn: ({ signal }) => read.ask({ signal, at }),
+  });
+}
+
+/** The rows stay visible while those of another filter are loaded. */
+export function usePagedRead<Row>(
+  read: Read<unknown> & {
+    ask(cursor: string | undefined, options: ReadOptions): Promise<Page<Row>>;
+  },
+) {
+  const at = useMoment()?.at;
+  return useInfiniteQuery({
+    ...optionsOf(read, at),
+    queryFn: ({ signal, pageParam }) => read.ask(pageParam, { signal, at }),
+    initialPageParam: undefined as string | undefined,
+    getNextPageParam: (last: Page<Row>) => last.nextCursor ?? undefined,
+    // The shell mounts a screen anew for each moment, so these are never the rows of another time.
+    placeholderData: keepPreviousData,
+  });
+}
+
+export const pastKey = "past";
+
+function optionsOf<Data>(
+  { key, enabled = true, once, pollMs }: Read<Data>,
+  at: string | undefined,
+) {
+  if (at !== undefined) return { queryKey: [pastKey, at, ...key], enabled, staleTime: Infinity };
+  const refetchInterval = ({ state }: { state: { data: Data | undefined; error: Error | null } }) =>
+    typeof pollMs === "function" ? pollMs(state) : (pollMs ?? false);
+  return { queryKey: key, enabled, refetchInterval, ...(once && { refetchOnWindowFocus: false }) };
+}

@@ -1,0 +1,91 @@
+// The Incidents screen: what went wrong in the last week, and a form that asks for a report on any span.
+
+import { Link } from "@tanstack/react-router";
+import type { IncidentView } from "../../../../src/protocol/past/incident-routes.ts";
+import { useIncidents } from "../../api/incidents.ts";
+import { useCli } from "../../ui/cli.tsx";
+import { count, dayAndTime, duration, exactTime, localTimes } from "../../ui/format.ts";
+import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { State } from "../../ui/states.tsx";
+import { SpanForm } from "./span-form.tsx";
+
+export function Incidents() {
+  const { data, error } = useIncidents();
+  useCli([
+    { does: "This list", command: "skein incident" },
+    { does: "A report on the last hour", command: "skein incident --since 1h" },
+  ]);
+  return (
+    <div className="page">
+      <div className="head-line">
+        <h1>Incidents</h1>
+        {data ? <span className="dim">{count(data.items.length)} in the last week</span> : null}
+      </div>
+      <SpanForm />
+      {error && !data ? <Trouble error={error} what="The incidents" /> : null}
+      {!error && !data ? <Loading what="incidents" /> : null}
+      {data?.partial === undefined ? null : <p className="partial">{localTimes(data.partial)}</p>}
+      {data?.items.length === 0 ? (
+        <Empty why="No incident was recorded. One begins with a trouble that lasts, a lost worker, or a lost leader." />
+      ) : null}
+      {data?.items.length ? (
+        <ol className="card incidents" aria-label="Incidents">
+          {data.items.map((incident) => (
+            <Row key={incident.id} incident={incident} />
+          ))}
+        </ol>
+      ) : null}
+    </div>
+  );
+}
+
+/** A table would cut the sentence off, and the sentence is what people read here. */
+function Row({
+  incident: { id, since, until, text, findings },
+}: {
+  readonly incident: IncidentView;
+}) {
+  return (
+    <li>
+      <time dateTime={since} title={exactTime(since)}>
+        {dayAndTime(since)}
+      </time>
+      <Lasted since={since} until={until} />
+      <p>
+        <Link to="/incidents/$incident" params={{ incident: id }}>
+          {localTimes(text)}
+        </Link>{" "}
+        {findings.length > 1 ? (
+          <span className="dim">And {count(findings.length - 1)} more.</span>
+        ) : null}
+      </p>
+      <code className="dim">{id}</code>
+    </li>
+  );
+}
+
+export function Lasted({ since, until }: Pick<IncidentView, "since" | "until">) {
+  if (until === null) return <State state="ongoing" />;
+  const ms = Date.parse(until) - Date.parse(since);
+  return <span className="dim num">{ms > 0 ? duration(ms) : ""}</span>;
+}
+
+/** The Overview's pointer to the newest incident that goes on. */
+export function OngoingIncident() {
+  const [newest, ...others] =
+    useIncidents().data?.items.filter(({ until }) => until === null) ?? [];
+  if (!newest) return null;
+  return (
+    <p className="ongoing">
+      <b>An incident has gone on since {dayAndTime(newest.since)}.</b> {localTimes(newest.text)}{" "}
+      <Link to="/incidents/$incident" params={{ incident: newest.id }}>
+        Read the report
+      </Link>
+      {others.length > 0 ? (
+        <>
+          , or see <Link to="/incidents">{count(others.length)} more</Link>
+        </>
+      ) : null}
+    </p>
+  );
+}
