@@ -17,7 +17,12 @@ const outcome: Outcome = await playRound(fault, {
   started: () => process.send?.("started"),
 }).then(
   (played) => ({ kind: "played", ...played }),
-  (error: unknown) => ({ kind: "void", why: reasonOf(error) }),
+  (error: unknown) => {
+    // The lines after the first are the cluster's log, which does not belong into the results.
+    const [why = "", ...log] = reasonOf(error).split("\n");
+    if (log.length > 0) console.error(`${name}: ${log.join("\n").slice(-2_000)}`);
+    return { kind: "void", why };
+  },
 );
 // Exit explicitly, because Node 20 spins forever in its cleanup after sockets were reset (chaos/links.ts).
 process.send?.(outcome, () => process.exit(0));
@@ -25,5 +30,5 @@ process.send?.(outcome, () => process.exit(0));
 /** If the cleanup fails too, the first error is in `suppressed`. */
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  return "suppressed" in error ? reasonOf(error.suppressed) : error.message.slice(0, 2_000);
+  return "suppressed" in error ? reasonOf(error.suppressed) : error.message;
 }
