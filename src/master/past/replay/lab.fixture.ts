@@ -1,19 +1,16 @@
 // Makes histories for the tests of replays: a core with scripted workers and programs, whose messages take
 // time. It shares no code with the replay, so a second run with other workers can judge a prediction.
 
-import { apply } from "../../../core/apply.ts";
 import { Cluster, lines, plainSpec, type Submitted } from "../../../core/cluster.fixture.ts";
 import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
 import { present } from "../../../core/invariants.ts";
 import { openTurn, type AnswerOf, type Request } from "../../../core/machine.ts";
-import { createState, type Job, type State } from "../../../core/state.ts";
+import type { Job } from "../../../core/state.ts";
 import { nextTimerAt } from "../../../core/timers.ts";
-import { emit, openBatch, type BatchPosition } from "../../../core/turn.ts";
-import type { StoredBatch } from "../../../journal/journal.ts";
+import { emit } from "../../../core/turn.ts";
 import type { WorkerInfo } from "../../../protocol/model.ts";
-import type { When } from "../../../protocol/past/as-of.ts";
-import type { Moment, Visitor } from "../moments.ts";
+import { historyOf, type Batch } from "./history.fixture.ts";
 import type { History } from "./what-if.ts";
 
 /** Yields a time to let it pass, or jobs to wait for their ends. A task returns its end reason, or succeeds. */
@@ -43,7 +40,7 @@ export class Lab extends Cluster {
   readonly behaviors = new Map<string, Behavior>();
   /** When the last attempt was reported. */
   endedTime = 0;
-  readonly #batches: (BatchPosition & { entries: readonly Entry[] })[] = [];
+  readonly #batches: Batch[] = [];
   /** The clock's lead over cluster time, from a batch on. */
   readonly #leads: { index: number; ms: number }[] = [];
   #events: { time: number; act: () => void }[] = [];
@@ -231,46 +228,6 @@ export class Lab extends Cluster {
 
   /** What the process of the past would read. */
   get history(): History {
-    const batches = this.#batches;
-    const last = present(batches.at(-1), "batch");
-    const indexOf = (when: When) =>
-      "index" in when
-        ? when.index
-        : (batches.findLast(({ wall }) => wall <= when.wall)?.index ?? 0);
-    const walk = async (since: When, until: When, visitor: Visitor) => {
-      const state = createState("test");
-      for (const batch of batches.slice(0, indexOf(since))) fold(state, batch, {});
-      visitor.begin?.(momentOf(state, since));
-      for (const batch of batches.slice(state.index, indexOf(until))) fold(state, batch, visitor);
-      return momentOf(state, until);
-    };
-    return {
-      present: { index: last.index, wall: last.wall + this.time - last.time, isCurrent: true },
-      oldest: async () => present(batches[0], "batch"),
-      at: (when) => walk(when, when, {}),
-      walk,
-    };
+    return historyOf(this.#batches, this.time - this.state.time);
   }
-}
-
-function fold(
-  state: State,
-  batch: BatchPosition & { entries: readonly Entry[] },
-  visitor: Visitor,
-): void {
-  // A replay reads only the position of a batch.
-  const stored = batch as unknown as StoredBatch;
-  const effects: Effect[] = [];
-  openBatch(state, batch);
-  for (const entry of batch.entries) {
-    visitor.entry?.(state, entry, stored);
-    apply(state, entry, effects);
-  }
-  visitor.batch?.(state, stored, effects);
-}
-
-function momentOf(state: State, when: When): Moment {
-  const wall = "wall" in when ? when.wall : state.wall;
-  const asOf = { time: "", batch: state.index, recorded: "" };
-  return { state, time: state.time + wall - state.wall, wall, asOf };
 }
