@@ -36,6 +36,8 @@ const unbounded = new Set<RouteName>([
   "retryJob",
   "cancelJobs",
   "retryJobs",
+  // The process of the past has a timeout of its own.
+  "whatIf",
 ]);
 
 export function bindRoutes(
