@@ -4,7 +4,6 @@ import { digestOf } from "../core/digest.ts";
 import { asError } from "../lib/as-error.ts";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
 import { readMoment } from "./api/past/read-moment.ts";
-import { readArrivals } from "./incidents/arrivals.ts";
 import { countSpan } from "./incidents/tally.ts";
 import { Moments } from "./past/moments.ts";
 import type { Asked, QuestionName, Questions, Replied } from "./past/questions.ts";
@@ -18,7 +17,6 @@ type Answers = {
 };
 
 const answers: Answers = {
-  arrivals: readArrivals,
   span: countSpan,
   read: readMoment,
   // Other questions need not wait for the code of placement to load.

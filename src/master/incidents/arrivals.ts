@@ -1,31 +1,52 @@
-// Reads what the timeline does not keep of an election: the incarnation, and the silence before it. This runs
-// in the process of the past, and rebuilds no state.
+// Reads what the timeline does not keep of an election: the incarnation, and the silence before it.
+//
+// The master reads these two batches itself, once, and rebuilds no state. The process of the past has the lowest
+// priority, so on an overloaded machine the list would be late just when it is needed.
 
 import { pastLevel } from "../../core/commands/feature-level.ts";
-import type { Arrival } from "../past/incident-facts.ts";
-import type { Moments } from "../past/moments.ts";
+import { decodeBatch } from "../../journal/batch.ts";
+import { StoreTrouble } from "../archive/trouble.ts";
+import type { History, HistoryRecord } from "../history/history.ts";
 import { decodeEntries } from "../replica/codec.ts";
 
-/** Batches that the history lacks are left out. */
-export async function readArrivals(
-  moments: Moments,
-  indexes: readonly number[],
-): Promise<Arrival[]> {
-  const arrivals: Arrival[] = [];
-  for (const index of indexes.toSorted((a, b) => a - b)) {
-    const before = await moments.batch(index - 1);
-    const batch = await moments.batch(index);
-    if (!batch) continue;
-    const entries = decodeEntries(batch.bytes, batch.format);
-    const masters = entries.filter((one) => one.kind === "elected" || one.kind === "masterJoined");
-    // The first election after an upgrade raises the feature level.
-    const isUpgrade = entries.some((one) => one.kind === "featureLevel" && one.level === pastLevel);
-    arrivals.push({
-      index,
-      incarnations: Object.fromEntries(masters.map(({ id, incarnation }) => [id, incarnation])),
-      wallBefore: before?.wall ?? null,
-      followsOld: isUpgrade || masters.some(({ levels }) => (levels?.[1] ?? 1) < pastLevel),
-    });
+/** A batch in which a master was elected or joined. */
+export interface Arrival {
+  readonly index: number;
+  /** The incarnation of each master that arrived in it. */
+  readonly incarnations: Readonly<Record<string, string>>;
+  /** When the batch before it was made, or null if the history lacks that one. */
+  readonly wallBefore: number | null;
+  /** The master before it may have run a version that does not resign when it is the only one. */
+  readonly followsOld: boolean;
+}
+
+type Batches = Pick<History, "read">;
+
+/** Returns undefined if the history lacks the batch. */
+export async function readArrival(history: Batches, index: number): Promise<Arrival | undefined> {
+  const both = await recordsOf(history, index - 1, index);
+  const record = both[1] ?? (await recordsOf(history, index, index))[0];
+  if (!record) return undefined;
+  const batch = decodeBatch(record.bytes);
+  const entries = decodeEntries(batch.bytes, batch.format);
+  const masters = entries.filter((one) => one.kind === "elected" || one.kind === "masterJoined");
+  // The first election after an upgrade raises the feature level.
+  const isUpgrade = entries.some((one) => one.kind === "featureLevel" && one.level === pastLevel);
+  return {
+    index,
+    incarnations: Object.fromEntries(masters.map(({ id, incarnation }) => [id, incarnation])),
+    wallBefore: both[0]?.wall ?? null,
+    followsOld: isUpgrade || masters.some(({ levels }) => (levels?.[1] ?? 1) < pastLevel),
+  };
+}
+
+async function recordsOf(history: Batches, from: number, to: number): Promise<HistoryRecord[]> {
+  const records: HistoryRecord[] = [];
+  try {
+    for await (const record of history.read(from, to)) records.push(record);
+  } catch (error) {
+    // The list can do without a batch that is gone or damaged.
+    if (!(error instanceof StoreTrouble)) throw error;
   }
-  return arrivals;
+  return records;
 }

@@ -90,6 +90,14 @@ describe("a leader that did not resign", () => {
   });
 });
 
+test("a lone master's death is listed without the history, with the doubt that then remains", async () => {
+  const story = new Story("m1").at(100).elected("m1", { process: 2 });
+  story.hasHistory = false;
+  expect(await story.lines()).toEqual([
+    "Master m1 started again at 12:01:40. It had died, unless its version was older than 0.6.0.",
+  ]);
+});
+
 describe("there is no incident for", () => {
   test("a hand-over, and a master that is started again", async () => {
     const story = new Story("m1", "m2")

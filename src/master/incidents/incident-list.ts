@@ -5,7 +5,7 @@ import type { Term } from "../../protocol/filter.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import type { ArchiveReads } from "../archive/archive.ts";
 import { isBefore } from "../archive/timeline/timeline-order.ts";
-import type { Arrival } from "../past/incident-facts.ts";
+import type { Arrival } from "./arrivals.ts";
 import { incidentsOf, type Incident } from "./group.ts";
 import { batchesOf, leaderFinding, takeoversIn, type LeaderEvidence } from "./leaders.ts";
 import { lostWorkersIn } from "./lost-workers.ts";

@@ -6,7 +6,7 @@ import { limits } from "../../protocol/limits.ts";
 import { sentenceTime } from "../../protocol/past/local-times.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import type { TimelineRow } from "../archive/archive.ts";
-import type { Arrival } from "../past/incident-facts.ts";
+import type { Arrival } from "./arrivals.ts";
 import { took, type Fate, type Finding } from "./finding.ts";
 
 /** An election that followed another one, with no resignation between the two. */
@@ -87,7 +87,7 @@ export function leaderFinding(takeover: Takeover, evidence: LeaderEvidence): Fin
   const last = Math.min(arrival?.wallBefore ?? next.wall, next.wall);
   const gap = arrival?.wallBefore == null ? null : next.wall - last;
   const { fate, back } = fateOf(takeover, evidence, gap);
-  if (isAlone && fate === "died" && arrival?.followsOld !== false) return undefined;
+  if (isAlone && fate === "died" && arrival?.followsOld) return undefined;
   const facts = { old: old.master, next: next.master, last, elected: next.wall, gap, back };
   return {
     kind: fate === "silent" || fate === "journal" ? "LeaderSilent" : "LeaderLost",
@@ -170,7 +170,10 @@ interface Facts {
   readonly back: number | null;
 }
 
-function aloneText({ old, last, elected }: Facts): string {
+function aloneText({ old, last, elected, gap }: Facts): string {
+  if (gap === null) {
+    return `Master ${old} started again at ${sentenceTime(elected)}. It had died, unless its version was older than 0.6.0.`;
+  }
   const between = `${sentenceTime(last)}, its last batch, and ${sentenceTime(elected)}`;
   return `Master ${old} died some time between ${between}, when it was back.`;
 }

@@ -5,7 +5,7 @@ import { holds } from "../../protocol/filter.ts";
 import type { TroubleName } from "../../protocol/past/troubles.ts";
 import type { TimelineQuery, TimelineRow } from "../archive/archive.ts";
 import { noteWords } from "../archive/timeline/timeline-words.ts";
-import type { Arrival } from "../past/incident-facts.ts";
+import type { Arrival } from "./arrivals.ts";
 import type { Incident } from "./group.ts";
 import { listIncidents } from "./incident-list.ts";
 

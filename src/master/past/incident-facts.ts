@@ -1,15 +1,4 @@
-// What the process of the past finds out for incidents: facts about elections, and the counts of a span.
-
-/** A batch in which a master was elected or joined. */
-export interface Arrival {
-  readonly index: number;
-  /** The incarnation of each master that arrived in it. */
-  readonly incarnations: Readonly<Record<string, string>>;
-  /** When the batch before it was made, or null if the history lacks that one. */
-  readonly wallBefore: number | null;
-  /** The master before it may have run a version that does not resign when it is the only one. */
-  readonly followsOld: boolean;
-}
+// What the process of the past counts in a span, for a report.
 
 /** The workers, tasks and queues that a report is about. Their harm is counted apart from the rest. */
 export interface Suspects {

@@ -87,11 +87,6 @@ export class Moments {
     return this.#momentOf(held, until);
   }
 
-  /** One batch as it is stored, or undefined if the history lacks it. */
-  batch(index: number): Promise<StoredBatch | undefined> {
-    return this.#files.batch(index);
-  }
-
   /** The first moment that can be rebuilt. */
   async oldest(): Promise<HistoryPoint> {
     const first = await firstAfter(this.#sources, 0);

@@ -5,10 +5,10 @@ import type { Problem } from "../../protocol/errors.ts";
 import type { AsOf, When } from "../../protocol/past/as-of.ts";
 import type { WhatIfQuestion, WhatIfView } from "../../protocol/past/what-if-routes.ts";
 import type { MomentAnswer, MomentRead, Waited, WaitedQuestion } from "./read-questions.ts";
-import type { Arrival, SpanFacts, SpanQuestion } from "./incident-facts.ts";
+import type { SpanFacts, SpanQuestion } from "./incident-facts.ts";
 
 export interface Questions {
-  arrivals: { input: readonly number[]; answer: Arrival[] };
+  /** Counts what happened in a span, for a report. */
   span: { input: SpanQuestion; answer: SpanFacts };
   /** Answers a route for a moment. */
   read: { input: MomentRead; answer: MomentAnswer };

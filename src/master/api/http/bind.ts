@@ -38,6 +38,8 @@ const unbounded = new Set<RouteName>([
   "retryJobs",
   // The process of the past has a timeout of its own.
   "whatIf",
+  "incidents",
+  "report",
 ]);
 
 export function bindRoutes(

@@ -4,38 +4,29 @@ import { outlook } from "../../../core/explain/outlook.ts";
 import { stuckTasks } from "../../../core/explain/stuck.ts";
 import type { State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/work/trouble.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { firstFailingJob, type Advice, type Now } from "../../incidents/advice.ts";
+import { readArrival, type Arrival } from "../../incidents/arrivals.ts";
 import type { Finding } from "../../incidents/finding.ts";
 import type { LeaderEvidence } from "../../incidents/leaders.ts";
 import type { Master } from "../../parts.ts";
-import type { Arrival, SpanFacts } from "../../past/incident-facts.ts";
+import type { SpanFacts } from "../../past/incident-facts.ts";
 import { mastersIn } from "../cluster/masters.ts";
 import { toStep } from "../tasks/why.ts";
 
-/** A batch never changes. So a list that is read again and again does not keep the process of the past alive. */
+/** A batch never changes, so each master reads it only once. */
 const known = new WeakMap<Master, Map<number, Arrival | undefined>>();
 
 export async function arrivalsOf(
   master: Master,
   indexes: readonly number[],
 ): Promise<Map<number, Arrival>> {
-  const before = known.get(master);
-  const kept = new Map([...(before ?? [])].filter(([index]) => indexes.includes(index)));
-  const wanted = [...new Set(indexes)].filter((index) => !kept.has(index));
-  try {
-    const read = wanted.length === 0 ? [] : await master.past.ask("arrivals", wanted);
-    for (const index of wanted)
-      kept.set(
-        index,
-        read.find((one) => one.index === index),
-      );
-  } catch (error) {
-    // The list can do without these details, and the next one asks again.
-    if (!(error instanceof SkeinError)) throw error;
-  }
+  const kept = known.get(master) ?? new Map<number, Arrival | undefined>();
   known.set(master, kept);
+  for (const index of kept.keys()) if (!indexes.includes(index)) kept.delete(index);
+  for (const index of indexes) {
+    if (!kept.has(index)) kept.set(index, await readArrival(master.history, index));
+  }
   return new Map([...kept.values()].flatMap((one) => (one ? [[one.index, one]] : [])));
 }
 
