@@ -97,19 +97,28 @@ function taskTable(tasks: readonly AnyItem<"tasks">[], cli: Cli): string {
 
 function defineGet(get: Command, cli: Cli): void {
   described(get, "Show a task and its attempts.", ["skein task get 4f2a/17"]);
-  readOptions(
-    jsonOption(get).argument(
-      "<job/task>",
-      "such as 4f2a/17, or just the id of a job with one task",
-    ),
-  ).action(async (text: string, options: ReadOptions) => {
-    const client = await cli.reader(options);
-    const { signal } = cli.io;
-    const { job, task } = await oneTask(client, text, { signal });
-    const view = withPlainValues(await client.task(job, task, { signal }));
-    if (options.json) return cli.json(view);
-    cli.print(taskPage(view, cli));
-  });
+  readOptions(jsonOption(oneTaskArgument(get))).action(
+    async (text: string, options: ReadOptions) => {
+      const { client, job, task, signal } = await namedTask(await cli.reader(options), text, cli);
+      const view = withPlainValues(await client.task(job, task, { signal }));
+      if (options.json) return cli.json(view);
+      cli.print(taskPage(view, cli));
+    },
+  );
+}
+
+function oneTaskArgument(command: Command): Command {
+  return command.argument("<job/task>", "such as 4f2a/17, or just the id of a job with one task");
+}
+
+/** Finds the task that the argument names, and returns it with all that a call about it needs. */
+async function namedTask<C extends Parameters<typeof oneTask>[0]>(
+  client: C,
+  text: string,
+  cli: Cli,
+) {
+  const { signal } = cli.io;
+  return { client, signal, ...(await oneTask(client, text, { signal })) };
 }
 
 function withPlainValues<View extends AnyView<"task">>(view: View): View {
@@ -127,17 +136,11 @@ function defineCancel(cancel: Command, cli: Cli): void {
   ]);
   clusterOptions(
     jsonOption(
-      dryRunOption(
-        cancel
-          .argument("<job/task>", "such as 4f2a/17, or just the id of a job with one task")
-          .option("--reason <text>", "shown as the task's error"),
-      ),
+      dryRunOption(oneTaskArgument(cancel).option("--reason <text>", "shown as the task's error")),
     ),
   ).action(async (text: string, options: CancelOptions) => {
-    const client = await cli.client(options);
-    const { signal } = cli.io;
+    const { client, job, task, signal } = await namedTask(await cli.client(options), text, cli);
     const { dryRun = false, reason } = options;
-    const { job, task } = await oneTask(client, text, { signal });
     const before = withPlainValues(await client.task(job, task, { signal }));
     const idle = dryRun || hasEnded(before);
     const body = reason === undefined ? {} : { reason };
@@ -155,21 +158,16 @@ function defineRetry(retry: Command, cli: Cli): void {
     "Give a task that asks another attempt, in its own job.\n" +
     "A task asks if it has failed for good, and its job has --on-failure ask.";
   described(retry, about, ["skein task retry 4f2a/17"]);
-  clusterOptions(
-    jsonOption(retry).argument(
-      "<job/task>",
-      "such as 4f2a/17, or just the id of a job with one task",
-    ),
-  ).action(async (text: string, options: ClusterOptions) => {
-    const client = await cli.client(options);
-    const { signal } = cli.io;
-    const { job, task } = await oneTask(client, text, { signal });
-    const view = await client.retryTask(job, task, { signal });
-    if (options.json) return cli.json(view);
-    const name = `${shortId(view.job)}/${task}`;
-    const said = `${cli.err.symbols.ok} Task ${name} gets another attempt.`;
-    cli.sayNext(said, ["watch", `skein watch ${shortId(view.job)}`]);
-  });
+  clusterOptions(jsonOption(oneTaskArgument(retry))).action(
+    async (text: string, options: ClusterOptions) => {
+      const { client, job, task, signal } = await namedTask(await cli.client(options), text, cli);
+      const view = await client.retryTask(job, task, { signal });
+      if (options.json) return cli.json(view);
+      const name = `${shortId(view.job)}/${task}`;
+      const said = `${cli.err.symbols.ok} Task ${name} gets another attempt.`;
+      cli.sayNext(said, ["watch", `skein watch ${shortId(view.job)}`]);
+    },
+  );
 }
 
 function taskPage(task: AnyView<"task">, cli: Cli): string {
