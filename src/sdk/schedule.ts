@@ -2,6 +2,7 @@
 
 import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
 import type { Overlap } from "../protocol/model.ts";
 import { checkNames, checkObject, ms, type SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
@@ -30,7 +31,10 @@ export type ScheduleTiming = (
 };
 
 /** The options of each run. Aborting `signal` ends only the request. */
-export type ScheduleOptions = Omit<SubmitOptions, (typeof notRepeated)[number] | "overlap">;
+export type ScheduleOptions = Omit<SubmitOptions, (typeof notRepeated)[number] | "overlap"> & {
+  /** Each run is a gang of this many tasks, which all get the same input. */
+  readonly gangSize?: number | undefined;
+};
 
 /** These are about one submit. */
 const notRepeated = ["key", "after"] as const;
@@ -40,13 +44,14 @@ interface Submit {
   readonly options: SubmitOptions;
   readonly bundle: Payloads;
   readonly part: InputPart;
+  readonly gangSize: number | undefined;
 }
 
 export async function setSchedule(
   { client, uploads }: { readonly client: Client; readonly uploads: Uploads },
   name: string,
   timing: ScheduleTiming,
-  { spec: whole, options, bundle, part }: Submit,
+  { spec: whole, options, bundle, part, gangSize }: Submit,
 ): Promise<ScheduleChangedView> {
   checkObject("The timing", timing, '{ cron: "30 2 * * *" } or { every: "1h" }');
   checkNames("", timing, ["cron", "timezone", "every", "missed", "overlap"]);
@@ -56,11 +61,21 @@ export async function setSchedule(
       hint: "Leave it out. To run jobs in order, schedule a task that submits them.",
     });
   }
+  if (
+    gangSize !== undefined &&
+    !(Number.isInteger(gangSize) && gangSize >= 2 && gangSize <= limits.gangMax)
+  ) {
+    throw new SkeinError("invalid", `A gang has 2 to ${limits.gangMax} tasks, not ${gangSize}.`, {
+      hint: "Change gangSize, or leave it out.",
+    });
+  }
   const { signal } = options;
   const { cron, timezone, every, missed } = timing;
   const { overlap: ofJob, ...spec } = whole;
   const overlap = timing.overlap ?? ofJob;
-  const lines = Buffer.from(part.body).toString();
+  const lines = Buffer.from(part.body)
+    .toString()
+    .repeat(gangSize ?? 1);
   const body = { cron, timezone, everyMs: ms(every, "every"), missed, overlap, spec, lines };
   const payloads = new Map([...bundle, ...part.payloads]);
   const send = () => client.setSchedule(name, body, { signal });

@@ -34,6 +34,7 @@ import { PartBuilder } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
 import { traced } from "./submit/trace-submit.ts";
 import { Uploads, type Payloads } from "./submit/uploads.ts";
+import { wholeIds } from "./submit/whole-ids.ts";
 
 /**
  * The inputs of a map, one per task. They may be promises: the first tasks then run while later inputs are
@@ -156,16 +157,16 @@ export class Skein implements AsyncDisposable {
     { traceparent, rejected }: Pick<JobPlan, "traceparent"> & Pick<Feeding, "rejected">,
   ): Promise<JobHandle<Output>> {
     const { signal, onJob } = options;
-    const paired = isOutputs(inputs) ? inputs : undefined;
+    const paired = isOutputs(inputs) && (await wholeIds(this.client, signal)(inputs.job));
     const plan = await this.#plan(task, options, {
-      dependencies: paired ? [{ job: paired.job, mode: "each" }] : [],
+      dependencies: paired ? [{ job: paired, mode: "each" }] : [],
       onJob:
         onJob &&
         ((job) => onJob(new JobHandle(this.client, job.id, { isNew: this.#isNew(job, options) }))),
       traceparent,
     });
-    const items = paired ? await this.#pairs(paired.job, signal) : inputs;
-    const builder = new PartBuilder(task, fileMaker(this.client));
+    const items = paired ? await this.#pairs(paired, signal) : inputs;
+    const builder = this.#builder(task, options);
     const writer = new JobWriter(this.client, this.#uploads, plan);
     try {
       // An `outputs` reference was expanded into an array above.
@@ -213,12 +214,17 @@ export class Skein implements AsyncDisposable {
     input: NoInfer<Input>,
     options: ScheduleOptions = {},
   ): Promise<ScheduleChangedView> {
-    const plan = await this.#plan(task, options, {});
-    const builder = new PartBuilder(task, fileMaker(this.client));
+    const { gangSize, ...ofJob } = options;
+    const plan = await this.#plan(
+      task,
+      gangSize === undefined ? ofJob : { ...ofJob, gang: true },
+      {},
+    );
+    const builder = this.#builder(task, options);
     await builder.add(input === undefined ? noInputFor(task) : input);
     const { setSchedule } = await import("./schedule.ts");
     const cluster = { client: this.client, uploads: this.#uploads };
-    return setSchedule(cluster, name, timing, { ...plan, part: builder.take() });
+    return setSchedule(cluster, name, timing, { ...plan, part: builder.take(), gangSize });
   }
 
   /**
@@ -343,13 +349,17 @@ export class Skein implements AsyncDisposable {
   #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions, waitMs?: number) {
     const submitting = traced(task.name, options.queue, async (traceparent) => {
       const plan = await this.#plan(task, options, { traceparent });
-      const builder = new PartBuilder(task, fileMaker(this.client));
+      const builder = this.#builder(task, options);
       const late = builder.add(input === undefined ? noInputFor(task) : input);
       if (late) await late;
       const writer = new JobWriter(this.client, this.#uploads, plan);
       return writer.whole(builder.take(), builder.jobs, waitMs);
     });
     return this.#tracked(submitting);
+  }
+
+  #builder(task: Task<never, unknown>, { signal }: Pick<CallOptions, "signal">): PartBuilder {
+    return new PartBuilder(task, fileMaker(this.client), wholeIds(this.client, signal));
   }
 
   #tracked<T>(change: Promise<T>): Promise<T> {

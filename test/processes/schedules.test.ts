@@ -40,6 +40,12 @@ test("schedules outlast their leader, and a restored copy has them paused, with 
   const bare = skein.schedule("bare", "30 2 * * *" as never, measure, "x");
   await expect(bare).rejects.toThrow("The timing must be an object, not a string.");
 
+  const pair = ["pair", "--every", "365d", "--gang", "2", "--needs", "cpu=0.1"];
+  await skeinAt(cluster, "schedule", "set", ...pair, "--", "sh", "-c", "echo $RANK/$WORLD_SIZE");
+  const gang = skein.job((await client.runSchedule("pair", {})).id);
+  expect(await gang.results()).toMatchObject([{ stdout: "0/2\n" }, { stdout: "1/2\n" }]);
+  await client.removeSchedule("pair");
+
   const ticks = async () =>
     (await client.jobs({ filter: "label.schedule=tick", limit: 1_000 })).items;
   await until(async () => (await ticks()).length > 0);

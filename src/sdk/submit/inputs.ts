@@ -12,6 +12,7 @@ import { encodeValue, type EncodeOptions } from "../../protocol/data/encode.ts";
 import { storedLine } from "../values/stored-line.ts";
 import { fileTag, isTooLong, mayHaveTags } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { OutputRef } from "../../protocol/lines.ts";
 import type { Task } from "../task.ts";
@@ -26,6 +27,9 @@ export interface InputPart {
   /** The stored payloads that the lines reference, by hash. */
   readonly payloads: ReadonlyMap<string, Uint8Array>;
 }
+
+/** Returns the id of the job whose id begins with this text. */
+type WholeId = (job: string) => Promise<string>;
 
 interface StoredInput {
   readonly line: string;
@@ -62,10 +66,16 @@ export class PartBuilder {
     onReference: (job, task) => this.#refs.push(task === undefined ? { job } : { job, task }) - 1,
   };
   readonly #makeFile: MakeFile;
+  readonly #wholeId: WholeId;
 
   /** `makeFile` makes the files that the schema sees. */
-  constructor({ input, kind }: Pick<Task<never, unknown>, "input" | "kind">, makeFile: MakeFile) {
+  constructor(
+    { input, kind }: Pick<Task<never, unknown>, "input" | "kind">,
+    makeFile: MakeFile,
+    wholeId: WholeId = async (job) => job,
+  ) {
     this.#makeFile = makeFile;
+    this.#wholeId = wholeId;
     this.#schema = input;
     this.#isCommand = kind === "command";
   }
@@ -83,14 +93,18 @@ export class PartBuilder {
   }
 
   /**
-   * Adds one input. Returns a promise only if the schema is async. Check `full` after each call.
+   * Adds one input. Returns a promise only if the schema is async, or a job's id is short. Check `full`
+   * after each call.
    *
    * @throws SkeinError `bad_input` or `too_large`
    */
   add(input: unknown): void | Promise<void> {
     const index = this.taken++;
     const json = this.#encode(input, index);
-    if (this.#refs.length > 0) return this.#addReferring(json, index);
+    if (this.#refs.length > 0) {
+      const isWhole = this.#refs.every(({ job }) => jobIdPattern.test(job));
+      return isWhole ? this.#addReferring(json, index) : this.#addResolving(json, index);
+    }
     const schema = this.#schema?.["~standard"];
     if (!schema) return this.#addValue(json, index);
     const result = validateJson(
@@ -131,6 +145,14 @@ export class PartBuilder {
     if (result.issues) throw refusal(result.issues, index);
     // Slots do not apply a command's schema, so send the parsed value, which includes defaults.
     this.#addValue(this.#isCommand ? this.#encode(result.value ?? null, index) : json, index);
+  }
+
+  /** Workers take only whole ids, because a prefix may fit a second job by the time the task runs. */
+  async #addResolving(json: string, index: number): Promise<void> {
+    this.#refs = await Promise.all(
+      this.#refs.map(async (ref) => ({ ...ref, job: await this.#wholeId(ref.job) })),
+    );
+    this.#addReferring(json, index);
   }
 
   #addReferring(json: string, index: number): void {

@@ -328,7 +328,8 @@ export class JobWriter {
       ...allDependencies(this.#plan.options, []).map(({ job }) => job),
     ]);
     for (const job of jobs) {
-      if (named.has(job)) continue;
+      // `after` may name the job by a prefix.
+      if (named.has(job) || [...named].some((one) => job.startsWith(one))) continue;
       throw new SkeinError("bad_input", `An input refers to outputs of job ${job} too late.`, {
         hint: "For a large map, list every job that the inputs refer to in `after`.",
       });

@@ -53,6 +53,21 @@ describe.each(["new", "old"])("on the %s worker", (age) => {
     expect(value).toEqual([{ $skein: 0 }, { $skein: [result] }]);
   });
 
+  test("the outputs of a job can be named by the beginning of its id", async () => {
+    const { id } = await skein.map(look, [1, 2], on(age));
+    const { outputs } = skein.job<{ value: unknown }>(id.slice(0, 8));
+    const { value } = await skein.run(look, outputs, on(age));
+    expect(value).toMatchObject([{ value: 1 }, { value: 2 }]);
+    const paired = await skein.map(look, outputs, on(age));
+    expect(await paired.results()).toMatchObject([
+      { value: { value: 1 } },
+      { value: { value: 2 } },
+    ]);
+    expect((await paired.view()).after).toEqual([{ job: id, mode: "each" }]);
+    const unknown = skein.run(look, skein.job("0000000000").outputs);
+    await expect(unknown).rejects.toMatchObject({ code: "unknown_dependency" });
+  });
+
   test("a schema validates real values, also those that a reference brings", async () => {
     const { output } = await skein.submit(total, new Map([["a", 2n ** 64n]]), on(age));
     expect(await skein.run(total, new Map([["b", output]]), on(age))).toBe(2n ** 64n);

@@ -1,12 +1,19 @@
 // skein schedule set NAME --cron … | --every …, followed by a command or a task module.
 
 import { Command } from "commander";
+import { limits } from "../../../protocol/limits.ts";
 import type { Task } from "../../../sdk/task.ts";
 import type { ScheduleTiming } from "../../../sdk/schedule.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import { oneInput } from "../../inputs/one-input.ts";
 import type { Cli } from "../../invocation/cli.ts";
-import { clusterOptions, described, jsonOption, oneOf } from "../../invocation/options.ts";
+import {
+  clusterOptions,
+  described,
+  jsonOption,
+  oneOf,
+  wholeNumber,
+} from "../../invocation/options.ts";
 import { commandFiles, commandFlags, commandTask } from "../../submit/command-options.ts";
 import type { CommandFlags } from "../../submit/command-options.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../../submit/job-options.ts";
@@ -23,6 +30,7 @@ interface SetOptions
   readonly timezone?: string;
   readonly every?: string;
   readonly input?: string;
+  readonly gang?: number;
 }
 
 const about = `Create a schedule, or replace all settings of the one with this name.
@@ -57,7 +65,8 @@ export function defineSet(set: Command, cli: Cli): void {
       "if the run before goes on: follow (default) or replace it, skip this one, or allow both",
       oneOf("follow", "replace", "skip", "allow"),
     )
-    .option("--input <json>", "the input of each run");
+    .option("--input <json>", "the input of each run")
+    .option("--gang <n>", "run n copies at once, as one gang", wholeNumber(2, limits.gangMax));
   jsonOption(commandFlags(set));
   for (const option of jobOptions(new Command()).options) {
     if (!notOfSchedules.includes(option.long ?? "")) set.addOption(option);
@@ -65,8 +74,8 @@ export function defineSet(set: Command, cli: Cli): void {
   clusterOptions(set).action(
     async (name: string, words: readonly string[], options: SetOptions) => {
       const timing = timingOf(options);
-      const { overlap: _, ...ofJob } = options;
-      const wanted = { ...toSubmitOptions(ofJob), signal: cli.io.signal };
+      const { overlap: _, gang: gangSize, ...ofJob } = options;
+      const wanted = { ...toSubmitOptions(ofJob), gangSize, signal: cli.io.signal };
       const input = options.input === undefined ? undefined : oneInput(options.input);
       const task = await taskOf(words, options, cli);
       const { Skein } = await import("../../../sdk/skein.ts");

@@ -82,7 +82,7 @@ function checkSpec({ spec, overlap }: Body, tasks: number): void {
   }
   if (spec.gang && (tasks < 2 || tasks > limits.gangMax)) {
     const message = `A gang has 2 to ${limits.gangMax} tasks, and this schedule has ${tasks}.`;
-    throw invalid(message, "Schedule a task that submits the gang.");
+    throw invalid(message, "Give its size with --gang, or with gangSize in a program.");
   }
   if (Object.keys({ ...spec.labels, schedule: "", scheduled: "" }).length > limits.labelsMax) {
     const message = `A schedule has at most ${limits.labelsMax - 2} labels, because each run adds two.`;
