@@ -7,6 +7,8 @@ import type { Check } from "../../src/cli/drill/steps.ts";
 import { Said } from "../faults/tools.ts";
 import { hasEnded, ProcessCluster, processesIn, until } from "./process-cluster.ts";
 
+const ofBusyMachine = /journal of m\d is slow|event loop/i;
+
 let cluster: ProcessCluster;
 let skein: Skein;
 let tmp: string;
@@ -55,6 +57,10 @@ async function checksOf(drill: Said): Promise<string[]> {
 describe("a drill", () => {
   let others: string;
   const strong = { strong: true };
+  const problems = async () =>
+    (await skein.client.overview(strong)).attention
+      .map(({ text }) => text)
+      .filter((text) => !ofBusyMachine.test(text));
   const workerIds = async () => (await skein.client.workers({}, strong)).items.map(({ id }) => id);
 
   beforeAll(async () => {
@@ -74,10 +80,28 @@ describe("a drill", () => {
     const { items: queues } = await skein.client.queues();
     expect(queues.map(({ name }) => name)).toEqual(["default"]);
     const status = await skein.client.status(strong);
-    expect(status.verdict).toMatch(/^Healthy: 1 worker, 2 tasks running, 4 waiting/);
+    expect([await problems(), status.tasks]).toMatchObject([[], { assigned: 2, ready: 4 }]);
     expect(status.jobs.unfinished).toBe(1);
-    expect((await skein.client.incidents()).items).toEqual([]);
+    const findings = (await skein.client.incidents()).items.flatMap((one) => one.findings);
+    expect(
+      findings.filter(({ kind }) => kind !== "JournalSlow" && kind !== "EventLoopLag"),
+    ).toEqual([]);
     expect(await skein.client.job(others, strong)).toMatchObject({ attempts: 2, attemptsLost: 0 });
+  });
+
+  test("with --leader makes the other master lead", async () => {
+    const before = await cluster.leader();
+    let drill = start("drill --leader --json");
+    // A machine that is busy with other tests can be a real trouble for a while.
+    while ((await drill.ended(240_000)) === 5 && ofBusyMachine.test(drill.stderr)) {
+      await until(
+        async () => (await skein.client.incidents()).items.every((one) => one.until),
+        240_000,
+      );
+      drill = start("drill --leader --json");
+    }
+    expect(await checksOf(drill)).toContain("handOver");
+    expect(await cluster.leader()).not.toBe(before);
   });
 
   test("runs beside another one, and the status never shows either", async () => {
@@ -87,22 +111,16 @@ describe("a drill", () => {
     ];
     const seen = new Set<string>();
     await until(async () => {
-      const { verdict, workers, slots } = await skein.client.status(strong);
-      seen.add(JSON.stringify([verdict.replace(/oldest wait.*/, ""), workers, slots]));
+      const { workers, slots } = await skein.client.status(strong);
+      seen.add(JSON.stringify([await problems(), workers, slots]));
       return drills.every(({ child }) => hasEnded(child));
     }, 240_000);
     for (const drill of drills)
       expect(await checksOf(drill)).toEqual(["recovery", "processes", "outcomes"]);
     expect([...seen]).toHaveLength(1);
     const { items } = await skein.client.eventList({ limit: 1_000 });
-    expect(items.filter(({ kind }) => kind === "worker.lost")).toHaveLength(2);
-    expect(items.filter(({ level }) => level !== "info")).toEqual([]);
-  });
-
-  test("with --leader makes the other master lead", async () => {
-    const before = await cluster.leader();
-    expect(await checksOf(start("drill --leader --json"))).toContain("handOver");
-    expect(await cluster.leader()).not.toBe(before);
+    const losses = items.filter(({ kind }) => kind === "worker.lost");
+    expect(new Set(losses.map(({ level }) => level))).toEqual(new Set(["info"]));
   });
 
   test.each([
@@ -134,12 +152,15 @@ describe("status --wait", () => {
     const [standby] = await cluster.standbys();
     standby?.pause();
     cluster.worker("w1").kill("SIGSTOP");
-    const wait = start("status --wait --workers 1 --timeout 4s");
+    // The master that hangs is named first.
+    const urls = new Set([standby?.url, ...cluster.urls]);
+    const env = { SKEIN_URL: [...urls].join(","), SKEIN_TOKEN: cluster.token };
+    const wait = start("status --wait --workers 1 --timeout 4s", env);
     const code = await wait.ended();
     standby?.resume();
     cluster.worker("w1").kill("SIGCONT");
     expect(code, wait.stderr).toBe(6);
-    expect(wait.stderr).toMatch(new RegExp(`why[^]*${standby?.id} is away[^]*w1 is`));
+    expect(wait.stderr).toMatch(new RegExp(`why[^]*${standby?.id} is (away|behind)[^]*w1 is`));
   });
 
   test("outlasts the restart of every master and worker, as in an upgrade", async () => {

@@ -4,7 +4,7 @@
 // So a master or a worker counts only when the same process has been present for longer than that, in one term.
 
 import type { Client, MastersView, WorkerView } from "../../client/index.ts";
-import { delay } from "../../lib/abort.ts";
+import { delay, linkAbortController } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isDrillWorker } from "../../protocol/model.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
@@ -30,7 +30,7 @@ export interface Sight {
 }
 
 const lookMs = 250;
-/** A master that hangs must not keep the others from being asked. */
+/** After this time, a leader that hangs is looked for anew. */
 const answerMs = 10_000;
 /** Waiting mends these errors. A wrong token, for example, stays wrong. */
 const passing = new Set(["unreachable", "not_leading", "stalled", "overloaded"]);
@@ -49,11 +49,15 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
   let said = "";
   for (;;) {
     try {
-      client ??= await clientOf(await cli.cluster(options), cli.io.env, () => {});
-      roll.saw(await sightOf(client, workers > 0, cli), performance.now());
+      const found = await firstSight(
+        client ? [client] : await clientsOf(options, cli),
+        workers > 0,
+        cli,
+      );
+      ({ client } = found);
+      roll.saw(found.sight, performance.now());
     } catch (error) {
-      const isLate = error instanceof Error && error.name === "TimeoutError";
-      if (!isLate && !(error instanceof SkeinError && passing.has(error.code))) throw error;
+      if (!isPassing(error)) throw error;
       // A master that restarts may come back at another address.
       client = undefined;
       roll.sawNoLeader(error.message);
@@ -78,8 +82,39 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
   }
 }
 
-async function sightOf(client: Client, withWorkers: boolean, cli: Cli): Promise<Sight> {
-  const signal = AbortSignal.any([cli.io.signal, AbortSignal.timeout(answerMs)]);
+function isPassing(error: unknown): error is SkeinError {
+  return error instanceof SkeinError && passing.has(error.code);
+}
+
+/** Each master gets a client of its own, so that one that hangs does not hide the others. */
+async function clientsOf(options: WaitOptions, cli: Cli): Promise<Client[]> {
+  const cluster = await cli.cluster(options);
+  return Promise.all(
+    cluster.masters.map((url) => clientOf({ ...cluster, masters: [url] }, cli.io.env, () => {})),
+  );
+}
+
+async function firstSight(clients: readonly Client[], withWorkers: boolean, cli: Cli) {
+  const over = linkAbortController(cli.io.signal);
+  const late = () =>
+    new SkeinError("unreachable", `No leader has answered for ${duration(answerMs)}.`);
+  const timer = setTimeout(() => over.abort(late()), answerMs);
+  const look = async (client: Client) => ({
+    client,
+    sight: await sightOf(client, withWorkers, over.signal),
+  });
+  try {
+    return await Promise.any(clients.map(look));
+  } catch (all) {
+    const errors: unknown[] = all instanceof AggregateError ? all.errors : [all];
+    throw errors.find((error) => !isPassing(error)) ?? errors[0];
+  } finally {
+    clearTimeout(timer);
+    over.abort();
+  }
+}
+
+async function sightOf(client: Client, withWorkers: boolean, signal: AbortSignal): Promise<Sight> {
   const how = { signal, strong: true, retryMs: 2_000 };
   const masters = await client.masters(how);
   if (!withWorkers) return { masters, workers: [] };

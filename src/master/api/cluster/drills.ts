@@ -6,6 +6,7 @@ import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillWorkers } from "../../../protocol/model.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { requireAccess } from "../../access/bearer.ts";
 import { ask, look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
@@ -34,12 +35,17 @@ export async function handleBeginDrill(
 
 /** Returns a standby that has applied all batches so far. @throws SkeinError `conflict` if a hand-over is risky */
 async function successorOf(master: Master): Promise<string> {
-  const { index, isAlone, trouble } = await look(master, (state, time) => ({
-    index: state.index,
-    isAlone: state.masters.size < 2,
-    trouble: (problemsOf(master, state, time)[0] ?? [...state.troubles.values()][0])?.text,
-  }));
-  if (trouble !== undefined) {
+  const { index, isAlone, texts } = await look(master, (state, time) => {
+    const present = problemsOf(master, state, time);
+    const all = present.length > 0 ? present : [...state.troubles.values()];
+    return {
+      index: state.index,
+      isAlone: state.masters.size < 2,
+      texts: all.map(({ text }) => text),
+    };
+  });
+  if (texts.length > 0) {
+    const trouble = texts.slice(0, pastLimits.troublesEachMax).join(" ");
     throw new SkeinError("conflict", `The leader does not hand over during a trouble. ${trouble}`, {
       hint: "Mend that first, or leave out --leader. A trouble stays open for a minute after it is gone.",
     });
