@@ -80,17 +80,12 @@ function ask<R extends Request>(
   done: (answer: Yes<R>) => void = () => {},
 ): void {
   const { asker = request.asker } = world;
-  world.loop.request(askedBy(request, asker), 64, (answer) => {
+  world.loop.request<R>({ ...request, asker }, 64, (answer) => {
     const given: Answer = answer;
-    if (given.ok) return done(answer as Yes<R>); // its `ok` is true
+    if (given.ok) return done(answer as unknown as Yes<R>); // its `ok` is true
     const again = given.retryAfter === undefined ? "" : ` (again in ${given.retryAfter} s)`;
     world.say(`!! ${request.kind}: ${given.code}: ${given.message}${again}`);
   });
-}
-
-/** With `Request` as its bound, the spread would have more variants than the compiler accepts. */
-function askedBy<R extends object>(request: R, asker: Request["asker"]): R {
-  return { ...request, asker };
 }
 
 // ── jobs ─────────────────────────────────────────────────────────────────────────────────

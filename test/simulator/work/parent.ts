@@ -131,7 +131,7 @@ export class SimParent {
         return this.#later(random.float() * 1_000, () => this.#insist(make, child, settle, done));
       }
       // The compiler cannot narrow a generic answer.
-      if (answer.ok) return done(answer as Exclude<AnswerOf<R>, Refusal>);
+      if (answer.ok) return done(answer as unknown as Exclude<AnswerOf<R>, Refusal>);
       world.timeline.trace(`${child.body} is refused: ${answer.message}`);
       world.check(child.outlive || expected.has(answer.code), `F4: a child gets ${answer.code}`);
       if (answer.code === "cannot_wait") counts.cannotWait++;
