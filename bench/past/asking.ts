@@ -1,6 +1,6 @@
 /** Asks one master about the past by plain HTTP, so that no client retries or turns to another master. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { descendantsOf, hasEnded, until } from "../../test/processes/process-cluster.ts";
+import { descendantsOf, until } from "../../test/processes/process-cluster.ts";
 import type { ProcessCluster } from "../../test/processes/process-cluster.ts";
 
 export async function ask<Answer>(
@@ -17,11 +17,10 @@ export async function ask<Answer>(
 
 /** Ends the process of the past, the master's only child, so that the next question is a first one. */
 export async function endPastProcess(cluster: ProcessCluster): Promise<void> {
-  for (const pid of descendantsOf(cluster.master.pid ?? 0).slice(1)) {
-    process.kill(pid, "SIGKILL");
-    await until(() => hasEnded(pid));
-  }
-  await sleep(50); // The master learns of it.
+  const children = () => descendantsOf(cluster.master.pid ?? 0).slice(1);
+  for (const pid of children()) process.kill(pid, "SIGKILL");
+  // A killed child stays listed until the master has learned of its end.
+  await until(() => children().length === 0);
 }
 
 /** Keeps the process of the past of every master busy. The earlier of two batches makes it rebuild each time. */

@@ -13,6 +13,6 @@ export function runPast(args: readonly string[]): Promise<void> {
     answers: () => momentAnswers(quick ? 1 : 20, quick ? 200 : 20_000),
     beside: () => besideReading(quick ? 1 : 20, quick ? 0.02 : 1),
     failover: () => failoverBesideReading(quick ? 1 : 10),
-    spans: () => spanAnswers(quick ? 1 : 5, quick ? 1_000 : 100_000),
+    spans: () => spanAnswers(quick ? 1 : 3, quick ? 1_000 : 100_000),
   }));
 }

@@ -163,7 +163,7 @@ test("a copy that the disk refuses costs no moment, and is made later", async ()
 test("after a crash, half a copy is removed and made again", async () => {
   await open(week);
   await snapshotsEvery(3, 1, 100);
-  const { file = "" } = (await listKept(dir()))[0] ?? {};
+  const file = (await listKept(dir()))[0]?.file ?? "";
   await history[Symbol.asyncDispose]();
   rmSync(file);
   writeFileSync(`${file}.draft`, "half");
