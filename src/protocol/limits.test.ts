@@ -12,7 +12,7 @@ const all = { ...limits, ...pastLimits };
 
 const path = new URL("../../docs/limits.md", import.meta.url);
 /** The document without the padding in its tables. */
-const document = readFileSync(path, "utf8").replaceAll(/ +\|/g, " |");
+const document = readFileSync(path, "utf8").replaceAll(/ +/g, " ");
 
 const grouped = (value: number): string => value.toLocaleString("en-US");
 
