@@ -127,7 +127,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
         [then(`/jobs/${night.waiting}/0`), "paused"],
         [then("/masters"), "no past"],
         ["/workers?at=yesterday", "is not a time"],
-        ["/incidents", "w2"],
+        ["/incidents", "in the last week"],
         [`/incidents/${night.incident}`, "when it began"],
       ] as const) {
         await go(page, path);
@@ -254,7 +254,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     await amend(page, "/v1/report", (report) => ({ ...report, todo, errors }));
     await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
     await follow(page, "Incidents");
-    await page.getByRole("list", { name: "Incidents" }).getByRole("link", { name: "w2" }).click();
+    await page.locator(`.incidents a[href="/incidents/${night.incident}"]`).click();
     await page.getByRole("button", { name: "Copy: skein worker cordon w2" }).click();
     await page.getByText("copied").waitFor();
     expect(await page.evaluate(() => navigator.clipboard.readText())).toBe(todo[0]?.command);
