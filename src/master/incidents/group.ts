@@ -1,6 +1,7 @@
 // Groups findings into incidents (X15). One thing is one finding, so a finding first absorbs its own echoes.
 // Then whatever began within a minute forms an incident, with the likeliest root first.
 
+import { limits } from "../../protocol/limits.ts";
 import { formatPosition } from "../../protocol/outcome-stream.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { subjectOf } from "../../protocol/past/troubles.ts";
@@ -136,11 +137,15 @@ function rootFirst(findings: readonly Finding[]): Finding[] {
   const sorted = findings.toSorted(byRank);
   const [first] = sorted;
   if (first?.kind !== "LeaderSilent") return sorted;
-  // A master that was slow before it fell silent has probably lost its term by that.
-  const slow = sorted.find(
-    ({ kind, since }) => (kind === "JournalSlow" || kind === "EventLoopLag") && since < first.since,
-  );
+  const slow = sorted.find((one) => one.since < first.since && couldCostTerm(one, first));
   return slow ? [slow, ...sorted.filter((one) => one !== slow)] : sorted;
+}
+
+/** Delays of a tenth of a second do not explain why a leader was silent for longer than its lease. */
+function couldCostTerm({ kind, about, said = "" }: Finding, leader: Finding): boolean {
+  if (kind !== "JournalSlow" && kind !== "EventLoopLag") return false;
+  const usualMs = Number(/([\d,]+) ms/.exec(said)?.[1]?.replaceAll(",", ""));
+  return about.some((id) => leader.about.includes(id)) && usualMs >= limits.renewMs;
 }
 
 function byRank(a: Finding, b: Finding): number {

@@ -33,7 +33,7 @@ export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefine
     harm.push(
       findings.length > 0 || hasBlamed ? apart + failuresText(others) : failuresText(others),
     );
-  } else if (!hasBlamed && findings.length > 0) harm.push("No task failed.");
+  } else if (!hasBlamed && findings.length > 0 && facts.cut === null) harm.push("No task failed.");
   return harm;
 }
 

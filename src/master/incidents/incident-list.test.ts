@@ -186,6 +186,16 @@ describe("one thing is one finding", () => {
 });
 
 describe("incidents", () => {
+  test.each([
+    ["1,200", "JournalSlow m1"],
+    ["112", "LeaderSilent m1"],
+  ])("with appends of %s ms before a leader's silence begin with %s", async (ms, first) => {
+    const text = `The journal of m1 is slow: appends take about ${ms} ms, and up to 2,600 ms.`;
+    const story = new Story("m1", "m2").at(80).trouble("JournalSlow", "m1", { since: 70, text });
+    story.at(102).elected("m2", { gap: 2 }).running = { m1: 1, m2: 1 };
+    expect((await story.kinds())[0]?.[0]).toBe(first);
+  });
+
   test("take what begins within a minute, even while an older one goes on", async () => {
     const story = new Story().at(700).trouble("QueuePaused", "film", { since: 100 });
     story

@@ -85,7 +85,7 @@ export function leaderFinding(takeover: Takeover, evidence: LeaderEvidence): Fin
   const arrival = evidence.arrivals.get(next.index);
   const isAlone = standbys.length === 0 && old.master === next.master;
   const last = Math.min(arrival?.wallBefore ?? next.wall, next.wall);
-  const gap = arrival?.wallBefore == null ? null : next.wall - last;
+  const gap = typeof arrival?.wallBefore === "number" ? next.wall - last : null;
   const { fate, back } = fateOf(takeover, evidence, gap);
   if (isAlone && fate === "died" && arrival?.followsOld) return undefined;
   const facts = { old: old.master, next: next.master, last, elected: next.wall, gap, back };

@@ -146,9 +146,10 @@ function missing({ since, facts, findings }: ReportSources): string[] {
     );
   }
   if (facts.cut) {
-    const why =
-      facts.cut === "gap" ? "the history has a gap there" : "the span is too long for one report";
-    said.push(`Nothing after ${sentenceTime(facts.until)} is counted, because ${why}.`);
+    const why = facts.cut === "gap" ? "the history has a gap there" : "counting took too long";
+    said.push(
+      `Nothing after ${sentenceTime(facts.until)} is counted, because ${why}. Ask again from a later time.`,
+    );
   }
   return said;
 }

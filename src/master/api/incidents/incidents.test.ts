@@ -60,7 +60,7 @@ test("the list has the incidents that overlap the span", async () => {
 });
 
 test("the report on an incident counts its harm, and says what to do and what had changed", async () => {
-  const [{ id = "" } = {}] = await incidents();
+  const id = (await incidents())[0]?.id;
   const said = await report(`incident=${id}`);
   const job = failedJob.slice(0, 8);
   expect(said.text).toBe("Worker w3 is failing tasks that other workers finish.");
