@@ -27,7 +27,7 @@ export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefine
   if (waitingMax > 0 && findings.some(({ kind }) => blocking.includes(kind))) {
     harm.push(`Up to ${counted(waitingMax, "task")} waited.`);
   }
-  if (findings.length > 0) harm.push(...slowdown(facts));
+  if (findings.some(({ kind }) => !kind.startsWith("Leader"))) harm.push(...slowdown(facts));
   if (others.attempts + others.tasks > 0) {
     const apart = hasBlamed ? "Apart from that, " : "In the same time, ";
     harm.push(

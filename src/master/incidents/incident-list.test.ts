@@ -45,10 +45,11 @@ describe("a leader that did not resign", () => {
     expect(await again.kinds()).toEqual([["LeaderSilent m1"], ["MasterAway m1"]]);
   });
 
-  test("is not taken for alive just because its absence could not be recorded", async () => {
-    const story = new Story("m1", "m2").at(102).elected("m2", { gap: 2 }).at(400);
+  test("is not taken for alive if its absence is recorded late, nor for gone if it dies much later", async () => {
+    const story = new Story("m1", "m2").at(102).elected("m2", { gap: 2 });
     story.down = ["m1"];
-    expect(await story.kinds()).toEqual([["LeaderLost m1"]]);
+    expect(await story.at(160).kinds()).toEqual([["LeaderLost m1"]]);
+    expect(await story.at(400).kinds()).toEqual([["LeaderSilent m1"]]);
   });
 
   test.each(["m1", "m2"])(

@@ -35,6 +35,7 @@ export interface LeaderEvidence {
   readonly absences: readonly Finding[];
   /** The feature level allows troubles. */
   readonly hasTroubles: boolean;
+  /** When the newest batch was made. What a stalled journal has not recorded proves nothing. */
   readonly now: number;
 }
 
@@ -152,7 +153,10 @@ function cameBackAlive(takeover: Takeover, evidence: LeaderEvidence): boolean {
     if (absence.since > next.wall + journalSilenceMs) return true;
     return !wasForgotten && (absence.until ?? Infinity) < restarted - journalSilenceMs;
   }
-  if (wasForgotten || (!oldAfter && evidence.down.has(old.master))) return false;
+  // A busy leader may be late to record an absence.
+  const isStillDown =
+    !oldAfter && evidence.down.has(old.master) && restarted - next.wall < 3 * missedMs;
+  if (wasForgotten || isStillDown) return false;
   const recordsTroubles =
     evidence.hasTroubles && evidence.arrivals.get(next.index)?.followsOld === false;
   return restarted - next.wall > (recordsTroubles ? missedMs : forgottenMs);
@@ -200,7 +204,8 @@ function textOf(fate: Fate, { old, next, last, gap, back }: Facts): string {
 }
 
 function proofOf(fate: Fate, { old, next, elected, back }: Facts): string {
-  const election = `${next} was elected at ${sentenceTime(elected)}, and ${old} had not resigned.`;
+  const who = old === next ? "it" : old;
+  const election = `${next} was elected at ${sentenceTime(elected)}, and ${who} had not resigned.`;
   if (fate === "silent" || fate === "journal") return `${election} ${old} was not restarted.`;
   if (back !== null) return `${election} ${old} came back as a new process.`;
   return fate === "died" ? `${election} Only a closed port causes so fast an election.` : election;

@@ -78,14 +78,15 @@ async function report({ master }: ApiContext, span: Span, findings: readonly Fin
   return reportOf({ ...span, findings, rows, facts, now });
 }
 
-function incidentsAt({ master, clock }: ApiContext): Promise<IncidentList> {
+function incidentsAt({ master }: ApiContext): Promise<IncidentList> {
   const present = master.loop.peek((state) => ({
     elected: new Map(state.elections.map(({ index, incarnation }) => [index, incarnation])),
     ...mastersNow(master, state),
+    now: state.wall,
     hasTroubles: state.featureLevel >= pastLevel,
   }));
   const arrivals = (indexes: readonly number[]) => arrivalsOf(master, indexes);
-  return listIncidents({ ...present, archive: master.archive, arrivals, now: clock.wall() });
+  return listIncidents({ ...present, archive: master.archive, arrivals });
 }
 
 /** The id of any event that belongs to the incident finds it, too. */
