@@ -33,7 +33,7 @@ class DrillCluster extends ServiceCluster {
     return { job: this.job(answer.job), workers, add };
   }
 
-  end(id: string) {
+  endDrill(id: string) {
     return this.ask({ kind: "endDrill", id, by: "olga" });
   }
 
@@ -115,7 +115,7 @@ describe("a drill's workers", () => {
     const join = () => cluster.worker(drillWorkers(a)[0] ?? "");
     expect(join).toThrow("no drill that is running");
     cluster.begin(a);
-    cluster.end(a);
+    cluster.endDrill(a);
     expect(join).toThrow("no drill that is running");
   });
 });
@@ -164,7 +164,7 @@ describe("a drill", () => {
     const cluster = new DrillCluster();
     const answer = cluster.begin(a, hashes);
     expect([cluster.begin(a, hashes), cluster.entries]).toEqual([answer, []]);
-    cluster.end(a);
+    cluster.endDrill(a);
     expect(cluster.begin(a, hashes)).toMatchObject({ code: "conflict" });
   });
 
@@ -172,7 +172,7 @@ describe("a drill", () => {
     const cluster = new DrillCluster();
     const job = cluster.submit({ open: true });
     expect(cluster.begin(job.id)).toMatchObject({ code: "conflict" });
-    expect([cluster.end(job.id), cluster.entries]).toEqual([{ ok: true, done: true }, []]);
+    expect([cluster.endDrill(job.id), cluster.entries]).toEqual([{ ok: true, done: true }, []]);
     cluster.begin(a, hashes);
     expect(cluster.begin(b, hashes)).toMatchObject({ code: "conflict" });
   });
@@ -182,7 +182,10 @@ describe("a drill", () => {
     const { job, add } = cluster.drill(a, hashes);
     const other = cluster.drill(b);
     add(2);
-    expect([cluster.end(a), cluster.end(a)]).toMatchObject([{ done: false }, { done: true }]);
+    expect([cluster.endDrill(a), cluster.endDrill(a)]).toMatchObject([
+      { done: false },
+      { done: true },
+    ]);
     const { workers, tokens, wall } = cluster.state;
     expect([job.ended, other.job.ended]).toEqual(["cancelled", ""]);
     expect([...workers.keys()]).toEqual(other.workers);

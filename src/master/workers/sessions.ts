@@ -47,12 +47,14 @@ export class WorkerSessions {
   readonly #strangers: Strangers;
   readonly #clones: Clones;
   readonly conditions: Conditions;
+  readonly lostAfterMs: number;
   readonly #serving: ServingReplicas;
   #hints = new Hints();
   #term = 0;
 
   constructor(ports: SessionsPorts) {
     this.#ports = ports;
+    this.lostAfterMs = ports.lostAfterMs ?? limits.lostAfterMs;
     this.recalls = new Recalls(ports.clock);
     this.#strangers = new Strangers(ports);
     this.#clones = new Clones(ports);
@@ -75,11 +77,6 @@ export class WorkerSessions {
   }
 
   // ── queries from the API ───────────────────────────────────────────────────────────────
-
-  /** How long a worker may be silent before it is lost. */
-  get lostAfterMs(): number {
-    return this.#ports.lostAfterMs ?? limits.lostAfterMs;
-  }
 
   isConnected(state: State, worker: number): boolean {
     // A standby's sessions are idle, so it knows only whether it hears the worker.
