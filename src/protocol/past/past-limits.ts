@@ -60,7 +60,7 @@ export const pastLimits = {
   replayTasksMax: 1_000_000,
   replayJobsMax: 100_000,
   /** A replay gives up after this, so that it can name a shorter span before its process is ended. */
-  replayMs: 50_000,
+  replayMs: 40_000,
   /** A job that comes this soon after the end of its program's last one is taken to have waited for it. */
   replayFollowMs: 1_000,
   /** An answer has the numbers of this many queues. */

@@ -11,6 +11,19 @@ export type ReplayLimits = Readonly<
 /** The history is read once and replayed twice. This share of what one pass managed leaves time for all three. */
 const safeShare = 0.25;
 
+/** Estimates that cover the load, the states of the replays, and their garbage. */
+const bytesPer = { task: 800, job: 8_000 };
+
+/** The limits on a machine with this much free memory. */
+export function limitsFor(freeBytes: number): ReplayLimits {
+  const bytes = freeBytes * pastLimits.pastMemoryShare;
+  return {
+    replayTasksMax: Math.min(pastLimits.replayTasksMax, Math.floor(bytes / bytesPer.task)),
+    replayJobsMax: Math.min(pastLimits.replayJobsMax, Math.floor(bytes / bytesPer.job)),
+    replayMs: pastLimits.replayMs,
+  };
+}
+
 export class Budget {
   readonly #limits: ReplayLimits;
   readonly #now: () => number;
@@ -28,7 +41,7 @@ export class Budget {
     if (tasks <= replayTasksMax && jobs <= replayJobsMax) return;
     const [most, what] =
       tasks > replayTasksMax ? [replayTasksMax, "tasks"] : [replayJobsMax, "jobs"];
-    const message = `That span has more than the ${most.toLocaleString("en-US")} ${what} that a replay takes.`;
+    const message = `That span has more than the ${most.toLocaleString("en-US")} ${what} that a replay takes on this master.`;
     throw tooLarge(message, sinceWall, fitWall);
   }
 

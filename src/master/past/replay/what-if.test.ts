@@ -4,7 +4,7 @@ import { present } from "../../../core/invariants.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { WhatIfQuestion, WhatIfView } from "../../../protocol/past/what-if-routes.ts";
-import { Budget } from "./budget.ts";
+import { Budget, limitsFor } from "./budget.ts";
 import { epoch, Lab, takes, type Behavior } from "./lab.fixture.ts";
 import { whatIf } from "./what-if.ts";
 
@@ -340,7 +340,7 @@ describe("bad input gets one sentence", () => {
     });
   });
 
-  test.each([{ replayTasksMax: 15 }, { replayJobsMax: 6 }])(
+  test.each([{ replayTasksMax: 15 }, { replayJobsMax: 6 }, { ...limitsFor(24_000), replayJobsMax: 99 }])(
     "a span beyond %j names one that fits",
     async (less) => {
       const budget = new Budget(() => 0, { ...pastLimits, ...less });

@@ -9,7 +9,7 @@ import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { WhatIfQuestion, WhatIfView } from "../../../protocol/past/what-if-routes.ts";
 import { decodeWhole, encodeSnapshot } from "../../snapshots/snapshot-state.ts";
 import type { Moment, Moments } from "../moments.ts";
-import { Budget } from "./budget.ts";
+import { Budget, limitsFor } from "./budget.ts";
 import { changeOf, noChange, type Change } from "./change.ts";
 import { assumptions, leftBehind, unfitForWorkers, unlikeReality } from "./doubts.ts";
 import type { Measured } from "./meter.ts";
@@ -38,7 +38,7 @@ interface Replayed {
 export async function whatIf(
   history: History,
   question: WhatIfQuestion,
-  budget = new Budget(() => performance.now()),
+  budget = new Budget(() => performance.now(), limitsFor(process.availableMemory())),
 ): Promise<WhatIfView> {
   const until = question.until ?? { wall: history.present.wall };
   const { since, isCut } = question.since
