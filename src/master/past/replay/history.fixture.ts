@@ -35,11 +35,7 @@ export function historyOf(batches: readonly Batch[], quietMs = 0): History {
   };
 }
 
-function fold(
-  state: State,
-  batch: Batch,
-  visitor: Visitor,
-): void {
+function fold(state: State, batch: Batch, visitor: Visitor): void {
   // A replay reads only the position of a batch.
   const stored = batch as unknown as StoredBatch;
   const effects: Effect[] = [];

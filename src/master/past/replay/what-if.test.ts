@@ -340,20 +340,19 @@ describe("bad input gets one sentence", () => {
     });
   });
 
-  test.each([{ replayTasksMax: 15 }, { replayJobsMax: 6 }, { ...limitsFor(24_000), replayJobsMax: 99 }])(
-    "a span beyond %j names one that fits",
-    async (less) => {
-      const budget = new Budget(() => 0, { ...pastLimits, ...less });
-      const error: unknown = await whatIf(lab.history, {}, budget).catch(
-        (thrown: unknown) => thrown,
-      );
-      expect(error).toMatchObject({ code: "too_large" });
-      const [, since = "", until = ""] =
-        /--since (\S+) --until ([\w:.-]+)/.exec(JSON.stringify(error, ["hint"])) ?? [];
-      const span = { since: { wall: Date.parse(since) }, until: { wall: Date.parse(until) } };
-      expect((await whatIf(lab.history, span, budget)).really.tasks).toBeGreaterThan(6);
-    },
-  );
+  test.each([
+    { replayTasksMax: 15 },
+    { replayJobsMax: 6 },
+    { ...limitsFor(24_000), replayJobsMax: 99 },
+  ])("a span beyond %j names one that fits", async (less) => {
+    const budget = new Budget(() => 0, { ...pastLimits, ...less });
+    const error: unknown = await whatIf(lab.history, {}, budget).catch((thrown: unknown) => thrown);
+    expect(error).toMatchObject({ code: "too_large" });
+    const [, since = "", until = ""] =
+      /--since (\S+) --until ([\w:.-]+)/.exec(JSON.stringify(error, ["hint"])) ?? [];
+    const span = { since: { wall: Date.parse(since) }, until: { wall: Date.parse(until) } };
+    expect((await whatIf(lab.history, span, budget)).really.tasks).toBeGreaterThan(6);
+  });
 
   test("a replay that runs out of time gives up", async () => {
     const { index } = lab.history.present;
