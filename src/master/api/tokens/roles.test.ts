@@ -79,7 +79,7 @@ const table: Readonly<Record<string, string>> = {
   "DELETE /v1/services/:service": "SOAC",
   "GET /v1/incidents": people,
   "GET /v1/report": people,
-  "POST /v1/what-if": "SOAC",
+  "POST /v1/what-if": "SsOAC",
   "GET /v1/schedules": people,
   "GET /v1/schedules/:schedule": people,
   "PUT /v1/schedules/:schedule": "SOAC",
@@ -189,8 +189,9 @@ test.each(Object.entries(table))(
     expect(stateOf(world)).toEqual(before);
     // A read may lack its query or its file, and this cluster has no standby and no lost worker.
     const conflicts = /step-down|task\/retry|DELETE \/v1\/workers|leave/.test(route) ? [409] : [];
-    const isRead = route.startsWith("GET") || route === "POST /v1/what-if";
-    const admitted = [101, 200, 201, ...(isRead ? [400, 404] : conflicts)];
+    // It also has no history that could be replayed.
+    if (route === "POST /v1/what-if") conflicts.push(410);
+    const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];
     for (const [who, caller] of Object.entries(callers).filter(([one]) => allowed.includes(one))) {
       await keepAsOwner(route);
       expect(admitted, who).toContain(await statusOf(route, caller));
