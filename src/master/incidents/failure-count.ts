@@ -15,6 +15,7 @@ export interface Failure {
 /** The jobs and the errors that are told apart, and how many of them a report names. */
 const keptMax = 10_000;
 const shownMax = 5;
+const lineMax = 200;
 
 export class FailureCount {
   readonly #jobs = new Map<string, FailedJob>();
@@ -29,7 +30,7 @@ export class FailureCount {
   add({ id, spec }: Job, end: Failure): void {
     const reason = endReason(end.code);
     if (reason.charged) this.#attempts++;
-    const message = (end.error && errorHead(end.error)) || reason.text;
+    const message = (end.error && messageOf(end.error)) || reason.text;
     const alike = withoutParticulars(message);
     const error = this.#errors.get(alike) ?? { message, count: 0 };
     if (error.count++ === 0 && this.#errors.size < keptMax) this.#errors.set(alike, error);
@@ -48,4 +49,14 @@ export class FailureCount {
       errors: [...this.#errors.values()].toSorted((a, b) => b.count - a.count).slice(0, shownMax),
     };
   }
+}
+
+/** A command's message is only its exit code, so the last line of its output is added. */
+function messageOf(error: Uint8Array): string | undefined {
+  const head = errorHead(error);
+  if (head === undefined) return undefined;
+  // `errorHead` has found a message, so this is the JSON of an object.
+  const { tail } = JSON.parse(new TextDecoder().decode(error)) as { tail?: unknown };
+  const last = typeof tail === "string" ? tail.trimEnd().split("\n").at(-1) : undefined;
+  return last ? `${head}: ${last.slice(0, lineMax)}` : head;
 }

@@ -28,7 +28,8 @@ beforeAll(async () => {
   const w3 = await world.register("w3", { cpu: 4_000 });
   times.since = await between();
   failedJob = await world.submit([1, 2, 3, 4, 5, 6, 7, 8], {}, { retry: { attempts: 1 } });
-  const error = (task: number) => JSON.stringify({ message: `ENOSPC: cannot write frame ${task}` });
+  const error = (task: number) =>
+    JSON.stringify({ message: "exit code 1", tail: `starting\nENOSPC: frame ${task}\n` });
   await world.work(w3, failedJob, (task) => ({ code: endReasons.exit.code, text: error(task) }));
   await world.work(w1, failedJob);
   const text = "Worker w3 is failing tasks that other workers finish.";
@@ -72,7 +73,9 @@ test("the report on an incident counts its harm, and says what to do and what ha
   expect(said.proof).toEqual([
     "w3 failed 4 of 4 attempts. Other workers failed 0 of 4 attempts of the same tasks.",
   ]);
-  expect(said.errors).toEqual([{ count: 4, message: expect.stringContaining("ENOSPC") as string }]);
+  expect(said.errors).toEqual([
+    { count: 4, message: expect.stringContaining("exit code 1: ENOSPC: frame ") as string },
+  ]);
   expect(said.before.map(({ text }) => text).join()).toMatch(/w3\b.* joined/);
   expect(said.unknown).toEqual([
     "Nothing in the history explains why this happened, apart from the errors.",
