@@ -63,7 +63,7 @@ class Tally implements Visitor {
   readonly #ends = new Map<string, Ends>();
   readonly #before = { succeeded: 0, first: 0 };
   readonly #counts = { submitted: 0, succeeded: 0, waitingMax: 0 };
-  #startedAt = 0;
+  #spentMs = () => 0;
   #wall = 0;
 
   constructor(question: SpanQuestion, from: number, countMs: number) {
@@ -77,7 +77,7 @@ class Tally implements Visitor {
   }
 
   begin({ state }: Moment): void {
-    this.#startedAt = performance.now();
+    this.#spentMs = stopwatch();
     this.#novelties.begin(state);
     this.#counts.waitingMax = this.#waiting(state);
   }
@@ -94,7 +94,7 @@ class Tally implements Visitor {
     counts.waitingMax = Math.max(this.hasBegun ? counts.waitingMax : 0, this.#waiting(state));
     // The minutes before the span get only a part of the time.
     const allowedMs = this.hasBegun ? this.#countMs : this.#countMs / 3;
-    if (performance.now() - this.#startedAt > allowedMs) throw new OutOfTime();
+    if (this.#spentMs() > allowedMs) throw new OutOfTime();
   }
 
   facts(cut: SpanFacts["cut"]): SpanFacts {
@@ -190,4 +190,13 @@ class Tally implements Visitor {
 /** A streak of failures begins when its first batch is durable, which is a little later than that batch's time. */
 function earlyMs({ suspects }: SpanQuestion): number {
   return suspects.workers.length + suspects.tasks.length > 0 ? 1_000 : 0;
+}
+
+/** Counts processor time, because this process has the lowest priority. A quarter of all time counts at least. */
+function stopwatch(): () => number {
+  const [used, startedAt] = [process.cpuUsage(), performance.now()];
+  return () => {
+    const { user, system } = process.cpuUsage(used);
+    return Math.max((user + system) / 1_000, (performance.now() - startedAt) / 4);
+  };
 }

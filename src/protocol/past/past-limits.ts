@@ -50,7 +50,7 @@ export const pastLimits = {
   /** Incidents are found in this many of the newest rows about troubles, about masters, and about losses. */
   incidentRowsMax: 5_000,
   incidentsListed: 200,
-  /** A report counts harm for this long, and says how far it has come. */
+  /** A report counts harm for this much processor time, and says how far it has come. */
   reportCountMs: 10_000,
 
   // Replays.

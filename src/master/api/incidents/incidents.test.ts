@@ -22,6 +22,8 @@ async function between(): Promise<number> {
 
 beforeAll(async () => {
   world = await ApiWorld.open({}, "m1", undefined, { keepsHistory: true });
+  // These workers have no session, so a slow test would see them lost.
+  world.master.sessions.stop();
   const w1 = await world.register("w1", { cpu: 4_000 });
   await world.work(w1, await world.submit([1, 2, 3]));
   times.quiet = await between();
