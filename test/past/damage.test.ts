@@ -85,9 +85,11 @@ async function gone(): Promise<number[]> {
 const range = (first: number, last: number) =>
   Array.from({ length: last - first + 1 }, (_, n) => first + n);
 
+/** One bit would not do: in a compressed file it may only make a match point at other, equal bytes. */
 function flip(file: string): void {
   const bytes = readFileSync(file);
-  bytes.writeUInt8(bytes.readUInt8(bytes.length >> 1) ^ 1, bytes.length >> 1);
+  const middle = bytes.length >> 1;
+  for (let at = middle; at < middle + 8; at++) bytes.writeUInt8(bytes.readUInt8(at) ^ 0xff, at);
   writeFileSync(file, bytes);
 }
 

@@ -50,7 +50,7 @@ test("the pass of a service that the cluster's own token deployed is still only 
   expect((await leader.post("/v1/login-codes", {}, pass)).status).toBe(403);
 });
 
-test("a pass may do what a submitter may, except change services and schedules, and touch tokens", async () => {
+test("a pass may do what a submitter may, except change services and schedules, replay, and touch tokens", async () => {
   const ana = await holder(leader, "submitter", "ana");
   const { pass } = await replicaOf(leader, "ana");
   const isForbidden = async (route: string, who: Holder) => {
@@ -64,6 +64,7 @@ test("a pass may do what a submitter may, except change services and schedules, 
     "PATCH /v1/schedules/:schedule",
     "DELETE /v1/schedules/:schedule",
     "POST /v1/schedules/:schedule/run",
+    "POST /v1/what-if",
     "POST /v1/login-codes",
     "POST /v1/leave",
     "DELETE /v1/tokens/:name",
