@@ -11,7 +11,7 @@ export interface JoinedMaster {
   /** The hash of the invitation, by which the same line is recognized. */
   readonly invitation: string;
   /** The options of `skein join` for the master, and for its workers. */
-  readonly flags?: { readonly history?: string | undefined };
+  readonly flags?: object;
   readonly workerWords?: readonly string[];
   /** The addresses of the masters to copy from. */
   readonly masters: readonly string[];

@@ -14,7 +14,6 @@ import { ownProcess } from "../lib/own-process.ts";
 import { version } from "../lib/version.ts";
 import { openPayloadStore } from "../payloads/payload-store.ts";
 import { SkeinError, withSkeinCode } from "../protocol/errors.ts";
-import { limits } from "../protocol/limits.ts";
 import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
 import type { Master, Stores } from "./parts.ts";
 import { openDataDir, type DataDir } from "./disk/data-dir.ts";
@@ -25,6 +24,7 @@ import { isReadOnly, OwnFolder } from "./disk/own-folder.ts";
 import { MasterRetention } from "./disk/retention.ts";
 import { EngineWarnings, UsageWatch } from "./disk/usage-watch.ts";
 import { handOver } from "./hand-over.ts";
+import { retentionOf } from "./history/history-size.ts";
 import { openHistory } from "./history/history.ts";
 import { replaceSecrets, takeKey, untilKeyIsNoted, workersNeedingTls } from "./keying.ts";
 import { openLogStore } from "./logs/log-store.ts";
@@ -57,7 +57,7 @@ export interface MasterOptions extends ListenOptions {
   /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
   readonly scalingTimes?: ScalingTimes | undefined;
-  /** The disk space of the history. If it is given, the history has no limit of age. */
+  /** The disk space of the history. It replaces the limit of age, and the master remembers it. */
   readonly historyBytes?: number | undefined;
   /** How much the journal grows between snapshots. */
   readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
@@ -201,6 +201,7 @@ function elsewhere(options: MasterOptions, dir: DataDir, master: Master): Duplic
 
 async function openStores(options: MasterOptions, dir: DataDir, opening: Closer): Promise<Stores> {
   const { log } = options;
+  const retain = retentionOf(dir.own, options.historyBytes, log);
   const journalUrl = journalUrlOf(dir, options.journalUrl);
   const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
   for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
@@ -224,10 +225,6 @@ async function openStores(options: MasterOptions, dir: DataDir, opening: Closer)
   const path = join(dir.own, "archive.db");
   const archive = known ?? opening.use(await openArchive({ path, journalId }));
   const payloads = await openPayloadStore({ dir: join(dir.own, "payloads"), log });
-  const retain =
-    options.historyBytes === undefined
-      ? { ms: limits.historyMs, bytes: limits.historyBytesMax }
-      : { ms: Infinity, bytes: options.historyBytes };
   const historyDir = join(dir.own, "history");
   const recent = () => recentSnapshots(join(dir.own, "snapshots"), journalId);
   const keepHistory = { dir: historyDir, journalId, retain, snapshots: recent, log };

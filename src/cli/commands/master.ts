@@ -105,9 +105,7 @@ export async function runMaster(
   const dataDir = given.data ?? defaultDataDir(cli.io.env);
   // A master that has joined keeps its name, and the other machines must always be able to reach it.
   const joined = readJoinedMaster(dataDir);
-  const options: MasterOptions = joined
-    ? { id: joined.id, listen: true, history: joined.flags?.history, ...given }
-    : given;
+  const options: MasterOptions = joined ? { id: joined.id, listen: true, ...given } : given;
   const log = makeLog(options, cli);
   const isText = logsAsText(options, cli);
   // Imported lazily to keep --help fast.

@@ -84,7 +84,9 @@ export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void>
   const words = wordsExcept(command, [...masterFlags, ...processFlags]);
   const workerWords = chooseWords(words, joined.workerWords, (text) => cli.say(text));
   const masters = [...new Set([url ?? [], joined.masters].flat())];
-  writeJoinedMaster(dataDir, { ...joined, id, masters, flags, workerWords });
+  // The master remembers the history's size. A second copy could undo a later `skein master --history`.
+  const { history: _, ...remembered } = flags;
+  writeJoinedMaster(dataDir, { ...joined, id, masters, flags: remembered, workerWords });
   checkCertificates(dataDir);
   const hasLevel = command.getOptionValueSource("logLevel") === "cli";
   const logLevel: string = hasLevel ? command.getOptionValue("logLevel") : "warn";
