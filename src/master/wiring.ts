@@ -237,13 +237,14 @@ async function rebuild(
 }
 
 function wireTroubles(
-  { identity, dir, workersDir }: WiringOptions,
+  { identity, dir, workersDir, log }: WiringOptions,
   { loop, peers, metrics }: Pick<Master, "loop" | "peers" | "metrics">,
   parts: () => Master,
 ): Troubles {
   return watchTroubles({
     clock: systemClock,
     loop,
+    log,
     metrics,
     own: identity.id,
     dataDir: workersDir === undefined ? dir : dirname(workersDir),

@@ -15,7 +15,7 @@ export interface Troubles {
   readonly disk: DiskSpace;
 }
 
-export interface TroublesOptions extends Pick<WatchPorts, "loop" | "own"> {
+export interface TroublesOptions extends Pick<WatchPorts, "loop" | "log" | "own"> {
   readonly clock: Clock;
   readonly dataDir: string;
   readonly metrics: Pick<Metrics, "lookAtSpeed">;
@@ -25,7 +25,7 @@ export interface TroublesOptions extends Pick<WatchPorts, "loop" | "own"> {
 }
 
 export function watchTroubles(options: TroublesOptions): Troubles {
-  const { clock, loop, own, metrics, live, problems } = options;
+  const { clock, loop, log, own, metrics, live, problems } = options;
   const evidence = new Evidence(clock);
   const disk = new DiskSpace(options.dataDir, clock);
   const find = (state: State) => {
@@ -37,5 +37,5 @@ export function watchTroubles(options: TroublesOptions): Troubles {
   };
   const isUndecided: WatchPorts["isUndecided"] = (state, trouble) =>
     evidence.isUndecided(state, trouble, live());
-  return { watch: new TroubleWatch({ clock, loop, own, find, isUndecided }), evidence, disk };
+  return { watch: new TroubleWatch({ clock, loop, log, own, find, isUndecided }), evidence, disk };
 }

@@ -1,6 +1,6 @@
 // When troubles are journaled, with which times and words, and what happens if the journal or the leader fails.
 
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { createDigestMemory, digest, touchAll } from "../../core/digest.ts";
 import { decodeState, encodeState } from "../../core/snapshot.ts";
 import type { State } from "../../core/state.ts";
@@ -39,6 +39,18 @@ describe("a trouble", () => {
     expect(cluster.story).toEqual(["DiskFull m1 since 101", "DiskFull m1 101 to 130"]);
     expect(texts()).toEqual(["The disk is 91 % full.", "The disk is 95 % full."]);
     expect(cluster.state.troubles.size).toBe(0);
+  });
+
+  test("is found after a look has failed, which ends no master and is logged once", () => {
+    const troubles = vi.fn(() => {
+      throw new Error("a bug");
+    });
+    cluster.own = [Object.defineProperty(fullDisk(), "troubles", { get: troubles })];
+    cluster.run(5);
+    expect(troubles).toHaveBeenCalledTimes(5);
+    expect(cluster.logged).toEqual([expect.stringContaining("a bug")]);
+    fullFor(11);
+    expect(cluster.story).toEqual(["DiskFull m1 since 106"]);
   });
 
   test("that comes and goes makes two entries", () => {

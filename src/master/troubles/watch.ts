@@ -13,6 +13,7 @@ import { pastLevel } from "../../core/commands/feature-level.ts";
 import type { State } from "../../core/state.ts";
 import { troubleKey, type Trouble } from "../../core/work/trouble.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { subjectOf } from "../../protocol/past/troubles.ts";
@@ -24,6 +25,7 @@ import type { Sighting } from "./problem.ts";
 export interface WatchPorts {
   readonly clock: Clock;
   readonly loop: Pick<Loop, "leads" | "rebuilding" | "peek" | "request">;
+  readonly log: Log;
   readonly own: string;
   /** The troubles of this moment. A standby finds only its own. */
   readonly find: (state: State) => readonly Sighting[];
@@ -64,6 +66,7 @@ export class TroubleWatch {
   #term = 0;
   /** When this master was elected, or woke up. */
   #wokeAt = -Infinity;
+  #isFailing = false;
   #cancel: CancelTimer;
 
   constructor(ports: WatchPorts) {
@@ -93,7 +96,7 @@ export class TroubleWatch {
   }
 
   #tick(): void {
-    const { clock, loop } = this.#ports;
+    const { clock, loop, log } = this.#ports;
     this.#cancel = clock.after(lookMs, () => this.#tick());
     const [now, wall] = [clock.now(), Math.floor(clock.wall())];
     // Some systems stop the monotonic clock while they sleep, so both clocks are read.
@@ -103,7 +106,15 @@ export class TroubleWatch {
       this.#wokeAt = now;
       for (const [key, { hasLasted }] of this.#seen) if (!hasLasted) this.#seen.delete(key);
     }
-    if (!loop.rebuilding) loop.peek((state) => this.#look(state, now));
+    if (loop.rebuilding) return;
+    try {
+      loop.peek((state) => this.#look(state, now));
+      this.#isFailing = false;
+    } catch (error) {
+      // A look only reads. If a state made it end this master, that state would end each next leader too.
+      if (!this.#isFailing) log.error("looking for troubles failed", { error });
+      this.#isFailing = true;
+    }
   }
 
   #look(state: State, now: number): void {

@@ -8,6 +8,7 @@ import { refuse } from "../../core/refusal.ts";
 import type { Job, State } from "../../core/state.ts";
 import type { TroubleSet } from "../../core/work/trouble.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { createLog } from "../../lib/log.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
 import type { Standby } from "../peers/peers.ts";
 import { Evidence } from "./evidence.ts";
@@ -27,6 +28,7 @@ export type Behaviour = (worker: string, job: Job, task: number) => "succeeds" |
 export class WatchedCluster extends Cluster {
   readonly clock = new HandClock(startWall);
   readonly written: TroubleSet[] = [];
+  readonly logged: string[] = [];
   readonly ailing = new Map<number, string>();
   evidence = new Evidence(this.clock);
   watch: TroubleWatch;
@@ -162,6 +164,7 @@ export class WatchedCluster extends Cluster {
         wall: () => clock.wall() + this.jumpMs,
         after: (ms, fire) => clock.after(ms, fire),
       },
+      log: createLog({ level: "warn", write: (line) => void this.logged.push(line) }),
       own: "m1",
       loop: {
         get leads() {
