@@ -8,6 +8,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import type { Archive } from "../archive/archive.ts";
 import { listSegments } from "../history/history-folder.ts";
 import { isKeptName, listKept } from "../history/kept-snapshots.ts";
+import { isPlainName, sealedSpan } from "../history/segment.ts";
 import { latestUsableFile } from "../snapshots/snapshots.ts";
 
 export interface PeerFile {
@@ -89,8 +90,10 @@ export class PeerFiles {
   /** Undefined if the segment or snapshot does not exist or has been pruned. */
   async historyFile(name: string): Promise<PeerFile | undefined> {
     const dir = join(this.#options.dir, "history");
-    const files = isKeptName(name) ? await listKept(dir) : await listSegments(dir);
-    const found = files.find(({ file }) => basename(file) === name);
+    // A new master asks for each of many thousand files, so only a growing one may cost a listing.
+    if (isKeptName(name) || sealedSpan(name)) return fileAt(join(dir, name)).catch(() => undefined);
+    if (!isPlainName(name)) return undefined;
+    const found = (await listSegments(dir)).find(({ file }) => basename(file) === name);
     return found && { ...(await fileAt(found.file)), size: found.bytes };
   }
 
