@@ -42,6 +42,14 @@ const rootsFirst = [
   "ServiceShort",
   "NoGateway",
 ];
+/** The kinds of which each kind can be an echo, if it is about the same worker or master. */
+const rootsOfEchoes = new Map([
+  ["MasterAway", ["LeaderLost", "LeaderSilent"]],
+  ["JournalSlow", ["LeaderSilent"]],
+  ["EventLoopLag", ["LeaderSilent"]],
+  ["WorkerSilent", ["WorkerLost", "WorkersSilent"]],
+  ["WorkerLost", ["WorkersSilent"]],
+]);
 /** Masters notice one event at slightly different times. */
 const atOnceMs = 5_000;
 
@@ -75,44 +83,42 @@ function isLeader({ kind }: Finding): boolean {
 
 function withoutEchoes(findings: readonly Finding[]): Finding[] {
   const left = new Set(findings);
-  const bySubject = new Map<string, Finding[]>();
+  // One worker can have thousands of findings. The master's loop waits, so not all pairs may be compared.
+  const candidates = new Map<string, Finding[]>();
   for (const finding of findings) {
-    const [subject = ""] = finding.about;
-    const same = bySubject.get(subject);
-    if (same) same.push(finding);
-    else bySubject.set(subject, [finding]);
+    for (const rootKind of rootsOfEchoes.get(finding.kind) ?? []) {
+      const key = `${rootKind} ${finding.about[0] ?? ""}`;
+      const same = candidates.get(key);
+      if (same) same.push(finding);
+      else candidates.set(key, [finding]);
+    }
   }
   return findings.toSorted(byRank).flatMap((root) => {
     if (!left.delete(root)) return [];
-    const near = root.about.flatMap((subject) => bySubject.get(subject) ?? []);
-    const echoes = near.filter((one) => isEcho(root, one) && left.delete(one));
+    const echoes = root.about.flatMap((subject) => {
+      const near = candidates.get(`${root.kind} ${subject}`) ?? [];
+      return near.filter((one) => isEcho(root, one) && left.delete(one));
+    });
     // A lost worker does not keep an incident open, and neither does its silence.
     const { until } = root;
     return [{ ...absorb(root, echoes), ...(root.kind === "WorkerLost" && { until }) }];
   });
 }
 
-/** Whether `other`, which is about the same worker or master, is only another sign of `root`. */
+/** Whether `other`, whose kind and subject fit `root`, came at a time that makes it only another sign of it. */
 function isEcho(root: Finding, other: Finding): boolean {
-  const beginsBy = (wall: number) =>
-    other.since >= root.since - atOnceMs && other.since <= wall + atOnceMs;
-  const overlaps =
-    other.since <= (root.until ?? Infinity) + atOnceMs &&
-    root.since <= (other.until ?? Infinity) + atOnceMs;
-  switch (other.kind) {
-    case "MasterAway":
-      return isLeader(root) && beginsBy(root.back ?? Infinity);
-    case "JournalSlow":
-    case "EventLoopLag":
-      // A process that stood still finds afterwards that everything took long.
-      return root.kind === "LeaderSilent" && beginsBy(root.recorded + pastLimits.incidentJoinMs);
-    case "WorkerSilent":
-      return (root.kind === "WorkerLost" || root.kind === "WorkersSilent") && overlaps;
-    case "WorkerLost":
-      return root.kind === "WorkersSilent" && overlaps;
-    default:
-      return false;
+  if (!isLeader(root)) {
+    return (
+      other.since <= (root.until ?? Infinity) + atOnceMs &&
+      root.since <= (other.until ?? Infinity) + atOnceMs
+    );
   }
+  // A process that stood still finds afterwards that everything took long.
+  const latest =
+    other.kind === "MasterAway"
+      ? (root.back ?? Infinity)
+      : root.recorded + pastLimits.incidentJoinMs;
+  return other.since >= root.since - atOnceMs && other.since <= latest + atOnceMs;
 }
 
 /** Findings of one kind become one if they began at once, or are about the same worker or master. */
@@ -123,7 +129,8 @@ function merged(group: readonly Finding[]): Finding[] {
     const canMerge = kind === "WorkerLost" || ["worker", "master"].includes(subjectOf(kind) ?? "");
     const isLike = (one: Finding) =>
       one.kind === kind && (Math.abs(one.since - since) <= atOnceMs || one.about[0] === about[0]);
-    const same = canMerge ? alike.find((ones) => ones.some(isLike)) : undefined;
+    // The latest is the likeliest to match.
+    const same = canMerge ? alike.find((ones) => ones.findLast(isLike)) : undefined;
     if (same) same.push(finding);
     else alike.push([finding]);
   }

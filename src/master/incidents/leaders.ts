@@ -53,7 +53,7 @@ export function takeoversIn(rows: readonly TimelineRow[]): Takeover[] {
   for (const [i, row] of rows.entries()) {
     if (row.kind === "master.elected" && old) {
       const { master } = old;
-      const after = rows.slice(i).filter((one) => one.master === master);
+      const after = rowsUntilBack(rows, i, master);
       takeovers.push({
         old,
         next: row,
@@ -69,6 +69,18 @@ export function takeoversIn(rows: readonly TimelineRow[]): Takeover[] {
     if (isArrival(row)) arrived.set(row.master, row);
   }
   return takeovers;
+}
+
+/** The rows about a master from a place on, up to its next arrival. */
+function rowsUntilBack(rows: readonly TimelineRow[], from: number, master: string): TimelineRow[] {
+  const own: TimelineRow[] = [];
+  for (let i = from; i < rows.length; i++) {
+    const row = rows[i];
+    if (row?.master !== master) continue;
+    own.push(row);
+    if (isArrival(row)) break;
+  }
+  return own;
 }
 
 function isArrival({ kind }: TimelineRow): boolean {
