@@ -275,8 +275,8 @@ export function createClient(options: ClientOptions): PresentClient | PastClient
 
 /** The extra time allowed for a bulk change. */
 const bulkMs = 300_000;
-/** The extra time allowed for a master to read its history. */
-const reportMs = 60_000;
+/** The extra time allowed for a master to read its history: `pastTurnMs` and `pastAnswerMs`. */
+const reportMs = 130_000;
 /** A stream that sends nothing for this long, not even a heartbeat, is reopened. */
 const streamSilenceMs = 45_000;
 /** The event stream has a heartbeat every second, so its timeout is shorter. */

@@ -27,6 +27,7 @@ const ofOneMaster: readonly ErrorCode[] = ["too_large", "history_gone", "not_yet
 const answeringStatuses = new Set([400, 404, 409]);
 /** The master needs this much longer than its process of the past to say that the time is up. */
 const marginMs = 15_000;
+const silenceMs = pastLimits.pastTurnMs + pastLimits.pastAnswerMs + marginMs;
 
 /** The value of `?at=` for a call. A client's own moment applies only to the routes that can answer for one. */
 export function momentFor(
@@ -48,7 +49,7 @@ export async function askPast<T>(
   options: CallOptions,
 ): Promise<T> {
   const path = pathOf(name, params, { ...query, at });
-  const request = { method: "GET", path, silenceMs: pastLimits.pastAnswerMs + marginMs };
+  const request = { method: "GET", path, silenceMs };
   const answer = await askAnyMaster(caller, request, options, {
     inspect: (master, response) => {
       if (at === undefined || !isAboutNow(response)) return;
@@ -74,7 +75,7 @@ export function askWhatIf(
 ): Promise<WhatIfView> {
   const [method, path] = addresses.whatIf;
   const sent = { headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
-  const request = { method, path, ...sent, silenceMs: pastLimits.pastAnswerMs + marginMs };
+  const request = { method, path, ...sent, silenceMs };
   let master = "";
   return askAnyMaster(caller, request, options, {
     inspect: (from) => void (master = from),

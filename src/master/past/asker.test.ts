@@ -91,6 +91,52 @@ test("a question whose client has left is not sent", async () => {
   expect((await last).pid).toBe((await first).pid);
 });
 
+test("a question whose client has left gives up its place in line at once", async () => {
+  const left = new AbortController();
+  const first = ask("hang").catch(() => {});
+  const dropped = Promise.allSettled(Array.from({ length: 7 }, () => ask("die", left.signal)));
+  left.abort(new Error("left"));
+  await dropped;
+  const next = ask("answer");
+  await isStarted();
+  process.kill(asker.pid!, "SIGKILL");
+  await first;
+  expect((await next).pid).toBe(asker.pid);
+});
+
+test("a slow question whose client has left is ended, so that the next one does not wait for it", async () => {
+  const left = new AbortController();
+  const [slow, next] = [ask("hang", left.signal), ask("answer")];
+  await isStarted();
+  const pid = asker.pid!;
+  left.abort(new Error("left"));
+  clock.pass(pastLimits.pastAbandonedMs);
+  await expect(slow).rejects.toThrow("left");
+  expect((await next).pid).not.toBe(pid);
+});
+
+test("a quick question whose client has left costs no process, and its answer goes to nobody else", async () => {
+  const { pid } = await ask("answer");
+  const left = new AbortController();
+  const [quick, next] = [ask("refuse", left.signal).catch(() => {}), ask("answer")];
+  await new Promise(setImmediate);
+  left.abort(new Error("left"));
+  await quick;
+  expect((await next).pid).toBe(pid);
+  clock.pass(pastLimits.pastAbandonedMs);
+  expect(asker.pid).toBe(pid);
+});
+
+test("a question that gets no turn is refused before its client gives up", async () => {
+  const before = Promise.allSettled([ask("hang"), ask("hang")]);
+  const late = ask("answer");
+  await isStarted();
+  clock.pass(pastLimits.pastTurnMs);
+  await expect(late).rejects.toThrow("kept this one waiting");
+  asker.stop();
+  await before;
+});
+
 test("a question waits until the newest batch is in a file", async () => {
   written = 6;
   const answer = ask("answer");

@@ -8,6 +8,7 @@ import { fork, type ChildProcess } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { constants, setPriority } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import { asError } from "../../lib/as-error.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { runnableFile } from "../../lib/thread.ts";
@@ -34,9 +35,9 @@ const stderrCharsMax = 2_000;
 export class PastAsker {
   readonly #options: PastAskerOptions;
   #child: ChildProcess | undefined;
-  /** Settles when the last question in line has been answered. */
-  #line: Promise<unknown> = Promise.resolve();
-  #waiting = 0;
+  #isBusy = false;
+  /** What begins the turn of each question that waits, oldest first. */
+  readonly #line = new Set<() => void>();
   #cancelIdle: CancelTimer | undefined;
   #isStopped = false;
 
@@ -49,33 +50,50 @@ export class PastAsker {
     return this.#child?.pid;
   }
 
-  /** Rejects with the process's SkeinError. A question is dropped if `signal` aborts before its turn. */
+  /** Rejects with the process's SkeinError. A question is given up if `signal` aborts. */
   async ask<Name extends QuestionName>(
     name: Name,
     input: Questions[Name]["input"],
     signal?: AbortSignal,
   ): Promise<Questions[Name]["answer"]> {
-    if (this.#waiting >= pastLimits.pastQuestionsMax) throw lineIsFull();
-    this.#waiting++;
+    signal?.throwIfAborted();
     this.#cancelIdle?.();
-    const turn = this.#line.then(async () => {
-      signal?.throwIfAborted();
-      return this.#send({
-        owner: this.#options.owner,
-        present: await this.#present(),
-        name,
-        input,
-      });
-    });
-    this.#line = turn.catch(() => {});
+    if (this.#isBusy) await this.#turn(signal);
+    this.#isBusy = true;
     try {
+      const asked = { owner: this.#options.owner, present: await this.#present(), name, input };
+      signal?.throwIfAborted();
       // The cast is safe, because the process's table of answers has the same types.
-      return (await turn) as Questions[Name]["answer"];
+      return (await this.#send(asked, signal)) as Questions[Name]["answer"];
     } finally {
-      if (--this.#waiting === 0 && this.#child) {
-        this.#cancelIdle = this.#options.clock.after(pastLimits.pastIdleMs, () => this.#end());
-      }
+      this.#next();
     }
+  }
+
+  /** Waits in line. A question that leaves the line frees its place at once. */
+  #turn(signal: AbortSignal | undefined): Promise<void> {
+    if (this.#line.size + 1 >= pastLimits.pastQuestionsMax) throw lineIsFull();
+    return new Promise((resolve, reject) => {
+      const leave = (then: () => void) => {
+        this.#line.delete(begin);
+        cancelTimer();
+        forget();
+        then();
+      };
+      const begin = () => leave(resolve);
+      const refuse = () => leave(() => reject(gotNoTurn()));
+      const cancelTimer = this.#options.clock.after(pastLimits.pastTurnMs, refuse);
+      const forget = whenLeft(signal, () => leave(() => reject(asError(signal?.reason))));
+      this.#line.add(begin);
+    });
+  }
+
+  #next(): void {
+    const [begin] = this.#line;
+    if (begin) return begin();
+    this.#isBusy = false;
+    if (!this.#child) return;
+    this.#cancelIdle = this.#options.clock.after(pastLimits.pastIdleMs, () => this.#end());
   }
 
   stop(): void {
@@ -94,12 +112,12 @@ export class PastAsker {
     return now;
   }
 
-  #send(asked: Asked): Promise<unknown> {
+  #send(asked: Asked, signal: AbortSignal | undefined): Promise<unknown> {
     if (this.#isStopped) throw this.#ended();
     const child = (this.#child ??= this.#start());
     return new Promise((resolve, reject) => {
       const settle = (then: () => void) => {
-        cancelTimer();
+        for (const cancel of cancels) cancel();
         child.off("message", onReply).off("exit", onEnd).off("error", onEnd);
         then();
       };
@@ -108,10 +126,17 @@ export class PastAsker {
           "answer" in reply ? resolve(reply.answer) : reject(fromProblem(reply.problem)),
         );
       const onEnd = () => settle(() => reject(this.#ended()));
-      const cancelTimer = this.#options.clock.after(pastLimits.pastAnswerMs, () => {
-        settle(() => reject(tookTooLong()));
-        this.#end();
-      });
+      // The process must end, or its late reply would answer the next question.
+      const giveUpAfter = (ms: number, why: () => Error) =>
+        this.#options.clock.after(ms, () => {
+          settle(() => reject(why()));
+          this.#end();
+        });
+      const cancels = [giveUpAfter(pastLimits.pastAnswerMs, tookTooLong)];
+      // A quick question may finish, because the process's state is of use to the next one.
+      const onLeft = () =>
+        cancels.push(giveUpAfter(pastLimits.pastAbandonedMs, () => asError(signal?.reason)));
+      cancels.push(whenLeft(signal, onLeft));
       child.on("message", onReply).on("exit", onEnd).on("error", onEnd);
       // Without an open channel, `send` emits an error.
       if (child.pid !== undefined) child.send(asked);
@@ -159,6 +184,12 @@ export class PastAsker {
   }
 }
 
+/** Returns a function that stops listening. */
+function whenLeft(signal: AbortSignal | undefined, act: () => void): () => void {
+  signal?.addEventListener("abort", act);
+  return () => signal?.removeEventListener("abort", act);
+}
+
 /** Makes a process the last to get the processor, and the first to be killed when memory runs out. */
 function putLast(pid: number): void {
   const steps = [
@@ -177,6 +208,14 @@ function putLast(pid: number): void {
 function lineIsFull(): SkeinError {
   const message = `${pastLimits.pastQuestionsMax} questions about the past are waiting.`;
   return new SkeinError("overloaded", message, { hint: "Try again in 5 s.", retryAfter: 5 });
+}
+
+function gotNoTurn(): SkeinError {
+  const message = `Other questions about the past have kept this one waiting for ${pastLimits.pastTurnMs / 1_000} s.`;
+  return new SkeinError("overloaded", message, {
+    hint: "Try again, or ask another master.",
+    retryAfter: 5,
+  });
 }
 
 /** This error is not retryable, because the same question would take as long again. */

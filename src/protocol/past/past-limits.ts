@@ -12,6 +12,10 @@ export const pastLimits = {
   pastIdleMs: 60_000,
   /** The process is ended if one question takes longer. */
   pastAnswerMs: 60_000,
+  /** A question waits this long for its turn, which is enough for the slowest one before it. */
+  pastTurnMs: 70_000,
+  /** A question is worked on for this long after its client has left. Then its process is ended. */
+  pastAbandonedMs: 2_000,
   /** Questions that wait, including the one that is being answered. */
   pastQuestionsMax: 8,
   /** A state may take this share of the machine's free memory. */

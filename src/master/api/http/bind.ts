@@ -179,7 +179,8 @@ function bounded(
 ): Promise<unknown> {
   const { wait } = request.query as { wait?: string };
   const waitMs = wait === undefined ? preferredWaitMs(request) : Number(wait);
-  const ms = answerMs + (waitMs || 0) + (looksBack(request) ? pastLimits.pastAnswerMs : 0);
+  const pastMs = looksBack(request) ? pastLimits.pastTurnMs + pastLimits.pastAnswerMs : 0;
+  const ms = answerMs + (waitMs || 0) + pastMs;
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
       if (!reply.sent) reject(tooLate(request, ms));

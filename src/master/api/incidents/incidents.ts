@@ -13,6 +13,7 @@ import type { Incident } from "../../incidents/group.ts";
 import { listIncidents, type IncidentList } from "../../incidents/incident-list.ts";
 import { incidentView, reportOf, suspectsOf } from "../../incidents/report.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { untilClosed } from "../http/open-requests.ts";
 import { arrivalsOf, mastersNow, nowOf } from "./present.ts";
 
 interface Span {
@@ -38,13 +39,14 @@ export async function handleIncidents(
 
 export async function handleReport(
   context: ApiContext,
-  { query }: Call<"report">,
+  { query, reply }: Call<"report">,
 ): Promise<ReportView> {
   if (query.incident !== undefined && (query.since ?? query.until) !== undefined) {
     throw new SkeinError("bad_request", "An incident has its own span.", {
       hint: "Give either the incident, or since and until.",
     });
   }
+  const left = untilClosed(reply);
   const span = await spanOf(context, query, hourMs);
   const { incidents } = await incidentsAt(context);
   if (query.incident === undefined) {
@@ -57,17 +59,24 @@ export async function handleReport(
       context,
       span,
       ordered.flatMap(({ findings }) => findings),
+      left,
     );
   }
   const { since, until, findings } = findIncident(incidents, query.incident);
   const end = Math.min(until ?? Infinity, span.until);
-  return report(context, { since: Math.min(since, end), until: end }, findings);
+  return report(context, { since: Math.min(since, end), until: end }, findings, left);
 }
 
-async function report({ master }: ApiContext, span: Span, findings: readonly Finding[]) {
+async function report(
+  { master }: ApiContext,
+  span: Span,
+  findings: readonly Finding[],
+  left: AbortSignal,
+) {
+  const question = { ...span, suspects: suspectsOf(findings) };
   const [rows, facts] = await Promise.all([
     changeRows(master.archive, span.since - pastLimits.incidentBeforeMs, span.until + 1),
-    master.past.ask("span", { ...span, suspects: suspectsOf(findings) }).catch((error: unknown) => {
+    master.past.ask("span", question, left).catch((error: unknown) => {
       // The timeline still says what happened.
       if (error instanceof SkeinError) return error.message;
       throw error;
