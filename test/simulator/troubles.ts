@@ -5,6 +5,7 @@ import type { Entry } from "../../src/core/entry.ts";
 import type { State } from "../../src/core/state.ts";
 import { troubleKey } from "../../src/core/work/trouble.ts";
 import type { Clock } from "../../src/lib/clock.ts";
+import { createLog } from "../../src/lib/log.ts";
 import type { Loop } from "../../src/master/loop/loop.ts";
 import { ofQueues, ofStuck } from "../../src/master/troubles/of-tasks.ts";
 import { ofWorkers } from "../../src/master/troubles/of-workers.ts";
@@ -29,7 +30,12 @@ export function watchIn(clock: Clock, loop: Loop, own: string): void {
       .flatMap(({ troubles = [] }) => troubles)
       .map((trouble) => ({ ...trouble, ages: { firstMs: 0, lastMs: 0 } }));
   };
-  void new TroubleWatch({ clock, loop, own, find, isUndecided: () => false });
+  // A master only logs a look that fails. Here it must fail the run.
+  const write = (line: string) => {
+    throw new Error(line);
+  };
+  const log = createLog({ level: "error", write });
+  void new TroubleWatch({ clock, loop, log, own, find, isUndecided: () => false });
 }
 
 export class TroubleChecker {

@@ -31,7 +31,7 @@ type Seen = { pid: number; env: Record<string, string>; nice: number };
 const ask = (how: keyof typeof behaviours, signal?: AbortSignal) =>
   asker.ask("moment", { index: behaviours[how] }, signal) as unknown as Promise<Seen>;
 const isGone = (pid: number) => expect.poll(() => existsSync(`/proc/${pid}`)).toBe(false);
-const isStarted = () => expect.poll(() => asker.pid).toBeDefined();
+const isStarted = () => vi.waitUntil(() => asker.pid, 20_000);
 
 test("the process starts with the first question, and ends after a minute without one", async () => {
   expect(asker.pid).toBeUndefined();
@@ -66,8 +66,7 @@ test("a process that dies fails its question alone", async () => {
 
 test("a question that takes too long ends the process, and the next one is answered", async () => {
   const [slow, next] = [ask("hang"), ask("answer")];
-  await isStarted();
-  const pid = asker.pid!;
+  const pid = await isStarted();
   clock.pass(pastLimits.pastAnswerMs);
   await expect(slow).rejects.toMatchObject({ code: "too_large" });
   await isGone(pid);
@@ -98,8 +97,7 @@ test("a question whose client has left gives up its place in line at once", asyn
   left.abort(new Error("left"));
   await dropped;
   const next = ask("answer");
-  await isStarted();
-  process.kill(asker.pid!, "SIGKILL");
+  process.kill(await isStarted(), "SIGKILL");
   await first;
   expect((await next).pid).toBe(asker.pid);
 });
@@ -107,8 +105,7 @@ test("a question whose client has left gives up its place in line at once", asyn
 test("a slow question whose client has left is ended, so that the next one does not wait for it", async () => {
   const left = new AbortController();
   const [slow, next] = [ask("hang", left.signal), ask("answer")];
-  await isStarted();
-  const pid = asker.pid!;
+  const pid = await isStarted();
   left.abort(new Error("left"));
   clock.pass(pastLimits.pastAbandonedMs);
   await expect(slow).rejects.toThrow("left");

@@ -42,13 +42,15 @@ describe("a trouble", () => {
   });
 
   test("is found after a look has failed, which ends no master and is logged once", () => {
+    const logged: string[] = [];
+    cluster.onLog = (line) => void logged.push(line);
     const troubles = vi.fn(() => {
       throw new Error("a bug");
     });
     cluster.own = [Object.defineProperty(fullDisk(), "troubles", { get: troubles })];
     cluster.run(5);
     expect(troubles).toHaveBeenCalledTimes(5);
-    expect(cluster.logged).toEqual([expect.stringContaining("a bug")]);
+    expect(logged).toEqual([expect.stringContaining("a bug")]);
     fullFor(11);
     expect(cluster.story).toEqual(["DiskFull m1 since 106"]);
   });

@@ -28,7 +28,10 @@ export type Behaviour = (worker: string, job: Job, task: number) => "succeeds" |
 export class WatchedCluster extends Cluster {
   readonly clock = new HandClock(startWall);
   readonly written: TroubleSet[] = [];
-  readonly logged: string[] = [];
+  /** A look that fails must fail the test, or it would pass for a look that found nothing. */
+  onLog = (line: string): void => {
+    throw new Error(line);
+  };
   readonly ailing = new Map<number, string>();
   evidence = new Evidence(this.clock);
   watch: TroubleWatch;
@@ -164,7 +167,7 @@ export class WatchedCluster extends Cluster {
         wall: () => clock.wall() + this.jumpMs,
         after: (ms, fire) => clock.after(ms, fire),
       },
-      log: createLog({ level: "warn", write: (line) => void this.logged.push(line) }),
+      log: createLog({ level: "warn", write: (line) => this.onLog(line) }),
       own: "m1",
       loop: {
         get leads() {
