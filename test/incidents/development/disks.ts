@@ -65,7 +65,7 @@ export const diskFaults: readonly Fault[] = [
     strike: async ({ probes, hold }) => {
       const job = await probes.run(["sh", "-c", "head -c 150000000 /dev/zero > $SKEIN_OUT/x"]);
       await hold({
-        cause: signs("DiskFull", leader),
+        cause: [...signs("DiskFull", leader), ...signs("ResultsWait")],
         effects: signs("WorkerAiling", ...workers),
         shows: () => probes.says("has no room for its 150 MB"),
       });
