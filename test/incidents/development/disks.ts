@@ -63,11 +63,11 @@ export const diskFaults: readonly Fault[] = [
     text: "the master's disk has no room for the output of a task",
     setup: { ...onSmallDisk, workerArgs: ["--data-max", "0"] },
     strike: async ({ probes, hold }) => {
-      const job = await probes.run(["sh", "-c", "head -c 150000000 /dev/zero > $SKEIN_OUT/x"]);
+      const job = await probes.run(["sh", "-c", "head -c 250000000 /dev/zero > $SKEIN_OUT/x"]);
       await hold({
         cause: [...signs("DiskFull", leader), ...signs("ResultsWait")],
         effects: signs("WorkerAiling", ...workers),
-        shows: () => probes.says("has no room for its 150 MB"),
+        shows: () => probes.says("has no room for its 250 MB"),
       });
       await probes.client.cancelJob(job);
     },
