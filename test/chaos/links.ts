@@ -59,9 +59,10 @@ export class Links implements Disposable {
     this.#apply();
   }
 
-  flows(from: string, to: string): Flows {
+  /** `from` is called only if a rule needs it, because finding a caller takes milliseconds. */
+  flows(from: () => string, to: string): Flows {
     const rule = this.#rules.findLast(
-      (one) => (one.from?.includes(from) ?? true) && (one.to?.includes(to) ?? true),
+      (one) => (one.to?.includes(to) ?? true) && (one.from?.includes(from()) ?? true),
     );
     return rule ?? open;
   }
@@ -133,7 +134,9 @@ export class Gate {
   }
 
   #enter(socket: Socket): void {
-    const from = this.#links.nameOf(socket.remotePort ?? 0, this.#port);
+    const { remotePort = 0 } = socket;
+    let name: string | undefined;
+    const from = () => (name ??= this.#links.nameOf(remotePort, this.#port));
     const flows = () => this.#links.flows(from, this.name);
     const port = this.#target();
     if (flows().there === "cut" || flows().back === "cut" || port === 0) {
