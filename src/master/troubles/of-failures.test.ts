@@ -88,6 +88,24 @@ describe("a worker that fails what others finish", () => {
       );
     },
   );
+
+  test("is named in a task's first job, while that task keeps running on the others", () => {
+    cluster.workers(3);
+    cluster.render(1_000);
+    cluster.behaviour = (worker) => (worker === "w3" ? "fails" : "runs");
+    cluster.run(30);
+    expect(cluster.story).toEqual(["WorkerFailing w3 since 1"]);
+  });
+
+  test("is not blamed for a task that never worked, while the others are busy with another", () => {
+    cluster.workers(3);
+    cluster.render(2, "a", { task: "encode" });
+    cluster.behaviour = (_, { spec }) => (spec.task === "encode" ? "runs" : "fails");
+    cluster.run(1);
+    cluster.render(1_000);
+    cluster.run(30);
+    expect(cluster.story).toEqual([]);
+  });
 });
 
 describe("a task that fails everywhere", () => {

@@ -159,7 +159,8 @@ function isWorse(own: Ends, elsewhere: Ends): boolean {
 
 /**
  * A worker that fails at once is always free, so it gets all tasks while the others are busy. If another worker
- * is idle, the tasks only happen to go to this one, and nothing speaks against it.
+ * is idle, the tasks only happen to go to this one, and nothing speaks against it. Neither does a task that
+ * has never worked, unless it keeps running on another worker.
  */
 function isLonelyFault(state: State, record: TaskRecord, worker: Worker, streak: Streak): boolean {
   if (record.workers.size > 1 || streak.succeeded > 0) return false;
@@ -168,7 +169,11 @@ function isLonelyFault(state: State, record: TaskRecord, worker: Worker, streak:
   const others = [...state.workers.values()].filter(
     (other) => other !== worker && other.state === "active" && couldEverRun(state, job, other),
   );
-  return others.length > 0 && others.every(({ activeCount }) => activeCount > 0);
+  if (others.length === 0 || others.some(({ activeCount }) => activeCount === 0)) return false;
+  const isOfTask = (number: number) => state.jobs.get(number)?.spec.task === job.spec.task;
+  return (
+    record.worked !== undefined || others.some(({ active }) => [...active.keys()].some(isOfTask))
+  );
 }
 
 function workerProblem({ info: { id } }: Worker, all: readonly Charge[], now: number): Problem {
