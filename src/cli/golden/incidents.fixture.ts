@@ -25,8 +25,23 @@ const died = {
   until: "2026-11-19T23:40:07.100Z",
 };
 
+const slow = (master: string) => ({
+  kind: "JournalSlow",
+  about: [master],
+  text: `Master ${master} was waiting for a slow journal for 17m.`,
+  since: "2026-11-20T11:42:40.000Z",
+  until: null,
+  stopped: "2026-11-20T11:59:40.000Z",
+});
+
 const items: IncidentView[] = [
-  { id: "4711", since: failing.since, until: null, text: failing.text, findings: [failing, lost] },
+  {
+    id: "4711",
+    since: failing.since,
+    until: null,
+    text: failing.text,
+    findings: [failing, lost, ...["m1", "m2", "m3"].map(slow)],
+  },
   { id: "3980", since: died.since, until: died.until, text: died.text, findings: [died] },
 ];
 
@@ -34,10 +49,17 @@ const report: ReportView = {
   since: failing.since,
   until: "2026-11-20T12:00:00.000Z",
   text: failing.text,
-  findings: [failing, lost],
+  findings: [failing, lost, slow("m1")],
   todo: [
     { text: "Keep tasks away from w3.", command: "skein worker cordon w3" },
-    { text: "Afterwards, retry the tasks that failed.", command: "skein job retry 4f2a9c01" },
+    {
+      text: 'Look on the machine of w3 for the cause of its commonest error, "ENOSPC: no space left on device".',
+      command: null,
+    },
+    {
+      text: "When the failures have stopped, retry the failed tasks of 1 job.",
+      command: "skein job retry 4f2a9c01",
+    },
   ],
   harm: ["212 attempts failed. 9 tasks of job 4f2a9c01 (render) failed for good."],
   proof: [
@@ -54,7 +76,7 @@ const report: ReportView = {
     },
   ],
   during: [],
-  unknown: ["Nothing in the history explains why this happened, apart from the errors."],
+  unknown: ["Only the errors can tell why tasks failed on w3."],
 };
 
 export const incidentRoutes: FakeRoutes = {

@@ -1,11 +1,10 @@
 import { expect, test } from "vitest";
 import type { SpanFacts } from "../past/incident-facts.ts";
 import type { Now } from "./advice.ts";
-import { reportOf } from "./report.ts";
+import { none, reportOn } from "./report.fixture.ts";
 import { noon, Story } from "./story.fixture.ts";
 
 const job = "4f2a0011";
-const none = { attempts: 0, tasks: 0, jobs: [], jobCount: 0, errors: [] };
 const failed = {
   ...none,
   attempts: 9,
@@ -15,26 +14,7 @@ const failed = {
 };
 
 async function commandsOf(story: Story, now: Partial<Now> = {}, facts: Partial<SpanFacts> = {}) {
-  const span = { since: noon, until: noon + 600_000 };
-  const counts = { submitted: 0, succeeded: 0, waitingMax: 0, paceBefore: null, cut: null };
-  const lists = { lost: [], ends: [], newCode: [], newVersions: [], blamed: none, others: none };
-  const [masters, down, pausedQueues] = [new Set(["m2"]), new Set<string>(), new Set<string>()];
-  const { todo } = reportOf({
-    ...span,
-    findings: (await story.incidents()).flatMap(({ findings }) => findings),
-    rows: [],
-    facts: { ...span, ...counts, ...lists, ...facts },
-    now: {
-      workers: new Map(),
-      jobs: new Map(),
-      remedies: new Map(),
-      leader: "m2",
-      masters,
-      down,
-      pausedQueues,
-      ...now,
-    },
-  });
+  const { todo } = await reportOn(story, now, facts);
   return todo.flatMap(({ command }) => command ?? []);
 }
 
@@ -47,7 +27,9 @@ test("a failing worker is cordoned only while it fails and takes work", async ()
   expect(await commandsOf(failing(), w3Is("gone"))).toEqual([]);
   const over = failing().trouble("WorkerFailing", "w3", { since: 100, until: 105 });
   expect(await commandsOf(over, w3Is("active"))).toEqual([]);
-  const ends = [{ task: "render", worker: "w3", ended: 40, failed: 20, calm: 20 }];
+  const ends = [
+    { task: "render", worker: "w3", ended: 40, failed: 20, calm: 20, failedAt: noon + 130_000 },
+  ];
   expect(await commandsOf(failing(), w3Is("active"), { ends })).toEqual([]);
 });
 

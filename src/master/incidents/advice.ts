@@ -1,16 +1,27 @@
 // Says what to do about a finding. The advice depends on the cluster as it is now, because a report may be
 // read long after: nobody should cordon a worker that has recovered, or start a master that runs.
+// Each piece of advice has an action. A guess only says why that action is worth it.
 
 import { listed } from "../../core/explain/explain.ts";
 import type { ReportView } from "../../protocol/past/incident-routes.ts";
+import { limits } from "../../protocol/limits.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { sentenceTime } from "../../protocol/past/local-times.ts";
+import { counted } from "../archive/timeline/timeline-words.ts";
 import type { SpanFacts } from "../past/incident-facts.ts";
-import type { Finding } from "./finding.ts";
+import { sizeText } from "../relay/words.ts";
+import { goesOn, type Finding } from "./finding.ts";
 
 export type Advice = ReportView["todo"][number];
 
 /** What the advice needs to know of the present. */
 export interface Now {
+  readonly wall: number;
+  /** The master that answers. Only a leader sees all masters, and the troubles that have just stopped. */
+  readonly own: string;
+  readonly journal: { readonly engine: string; readonly bytes: number };
+  /** The free space on the disk of the master that answers. */
+  readonly freeBytes: number | undefined;
   /** The state of each worker that the cluster knows. */
   readonly workers: ReadonlyMap<string, string>;
   /** The masters that are known to run. */
@@ -25,11 +36,8 @@ export interface Now {
   readonly remedies: ReadonlyMap<string, readonly Advice[]>;
 }
 
-/** A worker with this many successes since its last failure has recovered. */
-const calmMin = 5;
-
 export function adviceFor(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
-  const { kind, about, until } = finding;
+  const { kind, about } = finding;
   switch (kind) {
     case "LeaderLost":
     case "LeaderSilent":
@@ -41,14 +49,16 @@ export function adviceFor(finding: Finding, now: Now, facts: SpanFacts | undefin
     case "TaskFailing":
       return aboutTask(finding, now, facts);
     case "MasterAway":
-      return startAgain(about.filter((id) => now.down.has(id) || isForgotten(id, finding, now)));
+      return startAgain(
+        about.filter((id) => now.down.has(id) || isForgotten(id, finding, now)),
+        now,
+      );
     default: {
-      const guess = guesses[kind];
       const lost = kind === "WorkersSilent" ? removal(about, now) : [];
       return [
-        ...(guess ? [say(guess)] : []),
+        ...whereToLook(finding, now),
         ...lost,
-        ...(until === null ? remedy(finding, now) : []),
+        ...(goesOn(finding) ? remedy(finding, now) : []),
       ];
     }
   }
@@ -58,16 +68,56 @@ function say(text: string, command: string | null = null): Advice {
   return { text, command };
 }
 
-const silenceGuess =
-  "Probably the worker's machine swapped, slept or was too busy, or its network failed.";
-const guesses: Readonly<Record<string, string>> = {
-  WorkersSilent: "Probably the network or the power failed where these workers are.",
-  WorkerSilent: silenceGuess,
-  JournalSlow: "Probably the journal's disk was busy, or etcd or the network to it was slow.",
-  EventLoopLag: "Probably the master's machine was too busy, or it swapped.",
-};
+function lookAtMachine(ids: readonly string[]): string {
+  return `Look in the system log of ${listed(ids)} for swapping, sleep, overload or a network failure. Probably one of these caused the silence.`;
+}
 
-function remedy({ kind, about, hint = null }: Finding, now: Now): Advice[] {
+/** The search for a cause is worth it even when the trouble is over. */
+function whereToLook({ kind, about }: Finding, { journal }: Now): Advice[] {
+  const who = listed(about);
+  switch (kind) {
+    case "WorkersSilent":
+      return [
+        say(
+          "Check the network and the power where these workers are. Probably one of the two failed.",
+        ),
+      ];
+    case "WorkerSilent":
+      return [say(lookAtMachine(about))];
+    case "EventLoopLag":
+      return [
+        say(
+          `Check the load and the memory of the machine of ${who}. Probably it was too busy, or it swapped.`,
+        ),
+      ];
+    case "JournalSlow":
+      return [
+        say(
+          journal.engine === "etcd"
+            ? `Check the disks of etcd, which holds the journal, and the network from ${who} to etcd. Probably one of them was slow.`
+            : `Look for what else writes to the disk of ${who} that holds the journal's SQLite file. Probably that disk was busy.`,
+        ),
+      ];
+    default:
+      return [];
+  }
+}
+
+/** Work stops when the reserve is gone, or when the journal takes too much of the room that it could have. */
+function aboutSpace({ about, said = "" }: Finding, { own, journal, freeBytes }: Now): string {
+  const isEtcd = journal.engine === "etcd";
+  if (isEtcd && said.startsWith("The journal")) {
+    return `Raise etcd's quota with --quota-backend-bytes, until the journal takes less than ${pastLimits.diskFullShare * 100} % of it.`;
+  }
+  const forJournal = isEtcd ? 0 : journal.bytes * (1 / pastLimits.diskFullShare - 1);
+  const needed = Math.max(limits.diskReserveBytes, forJournal);
+  const isShort = freeBytes !== undefined && freeBytes < needed && about.includes(own);
+  const more = isShort ? `, which is ${sizeText(needed - freeBytes)} more than ${own} has now` : "";
+  return `Free space on the disk with the data directory of ${listed(about)}. Skein needs ${sizeText(needed)} free${more}.`;
+}
+
+function remedy(finding: Finding, now: Now): Advice[] {
+  const { kind, about, hint = null } = finding;
   const canHandOver = now.masters.size > 1 && about.length === 1 && about[0] === now.leader;
   const stepDown = canHandOver
     ? [say("Let another master lead meanwhile.", "skein master step-down")]
@@ -75,9 +125,7 @@ function remedy({ kind, about, hint = null }: Finding, now: Now): Advice[] {
   switch (kind) {
     case "DiskFull":
       return [
-        say(
-          `Free space on the disk of ${listed(about)}. Results are kept, and work goes on by itself.`,
-        ),
+        say(`${aboutSpace(finding, now)} Results are kept, and work then goes on by itself.`),
       ];
     case "ArchiveTrouble":
       return [
@@ -87,7 +135,7 @@ function remedy({ kind, about, hint = null }: Finding, now: Now): Advice[] {
     case "EventLoopLag":
       return stepDown;
     case "JournalSlow":
-      return [say("Look for what else writes to that disk.")];
+      return [];
     case "QueuePaused":
       return about
         .filter((queue) => now.pausedQueues.has(queue))
@@ -114,7 +162,12 @@ function remedy({ kind, about, hint = null }: Finding, now: Now): Advice[] {
     case "WorkerAiling":
       return about
         .slice(0, 3)
-        .map((id) => say("Repair what the worker complains of.", `skein worker get ${id}`));
+        .map((id) =>
+          say(
+            `Log in to the machine of ${id}, and mend what keeps it from starting tasks. To see its reason:`,
+            `skein worker get ${id}`,
+          ),
+        );
     case "WorkerSilent":
     case "WorkersSilent": {
       const isAnySilent = about.some((id) => now.workers.get(id) === "suspect");
@@ -125,17 +178,24 @@ function remedy({ kind, about, hint = null }: Finding, now: Now): Advice[] {
   }
 }
 
-function aboutLeader({ about, alsoDown = [], fate, back, since }: Finding, now: Now): Advice[] {
+function aboutLeader(finding: Finding, now: Now): Advice[] {
+  const { about, alsoDown = [], fate, back, since, noStandby } = finding;
   const [old = ""] = about;
   if (fate === "silent") {
-    return [say(`Probably the machine of ${old} swapped or was too busy, or its network failed.`)];
+    return [
+      ...startAgain(
+        about.filter((id) => now.down.has(id)),
+        now,
+      ),
+      say(lookAtMachine(about)),
+    ];
   }
   if (fate === "journal") {
-    return [
-      say(
-        "Probably the journal did not answer: etcd had no majority or was out of reach, or the disk hung.",
-      ),
-    ];
+    const text =
+      now.journal.engine === "etcd"
+        ? "Read the logs of etcd, which holds the journal. Probably it had no majority, or was out of reach."
+        : `Look in the system log of ${old} for errors of the disk with the journal's SQLite file. Probably that disk hung.`;
+    return [say(text)];
   }
   const from = sentenceTime(since - 60_000)
     .replace("T", " ")
@@ -148,18 +208,30 @@ function aboutLeader({ about, alsoDown = [], fate, back, since }: Finding, now: 
   const away = [...(isAway ? [old] : []), ...alsoDown.filter((id) => now.down.has(id))];
   const shared =
     fate === "all"
-      ? [say("Probably the masters share a machine, a power supply or a script that ended them.")]
+      ? [
+          say(
+            "Look for a machine, a power supply or a script that the masters share. Probably it ended them all.",
+          ),
+        ]
       : [];
-  return [...startAgain(away), ...shared, log];
+  const isStillAlone = noStandby === "before" && now.masters.size + now.down.size === 1;
+  const standby = isStillAlone
+    ? [say("Start a second master as a standby. It takes over when the leader dies.")]
+    : [];
+  return [...startAgain(away, now), ...shared, log, ...standby];
 }
 
 function isForgotten(id: string, { fate }: Finding, now: Now): boolean {
   return fate === "gone" && !now.masters.has(id);
 }
 
-function startAgain(ids: readonly string[]): Advice[] {
+function startAgain(ids: readonly string[], { own, leader, masters }: Now): Advice[] {
   if (ids.length === 0) return [];
-  const text = `Start ${listed(ids)} again: one more failure could stop the cluster. To see who runs:`;
+  const risk =
+    own === leader && masters.size === 1
+      ? `No master stands by now, so the cluster stops if ${own} fails. `
+      : "";
+  const text = `${risk}Start ${listed(ids)} again. To see who runs:`;
   return [say(text, "skein master list")];
 }
 
@@ -171,9 +243,11 @@ function removal(ids: readonly string[], now: Now): Advice[] {
 }
 
 function lossText({ about, fate }: Finding): string {
-  if (fate === "silent") return silenceGuess;
-  if (fate !== "died") return "Probably the machine is off or hangs, or its network failed.";
-  return `Read the log of ${listed(about)}. If it just stops, the process was killed, perhaps for lack of memory.`;
+  const who = listed(about);
+  if (fate === "silent") return lookAtMachine(about);
+  if (fate !== "died")
+    return `See whether you can reach the machine of ${who}. Probably it is off or hangs, or its network failed.`;
+  return `Read the log of ${who}. If the log ends without an error, the process was killed, perhaps for lack of memory.`;
 }
 
 function aboutFailing(
@@ -183,21 +257,26 @@ function aboutFailing(
   facts: SpanFacts | undefined,
 ): Advice[] {
   const state = now.workers.get(id);
+  if (state === undefined || state === "gone") return [];
+  // The errors of several suspects are counted together.
+  const isOnly = facts?.ends.every(({ worker, failed }) => worker === id || failed === 0);
+  const error = isOnly ? facts?.blamed.errors[0]?.message : undefined;
+  const what = error === undefined ? "its errors" : `its commonest error, ${JSON.stringify(error)}`;
+  const look = say(`Look on the machine of ${id} for the cause of ${what}.`);
   if (state === "draining" || state === "drained") {
-    return [say(`${id} takes no work now. When it is repaired:`, `skein worker uncordon ${id}`)];
+    return [
+      look,
+      say(`${id} takes no work now. When it is repaired:`, `skein worker uncordon ${id}`),
+    ];
   }
-  if (finding.until !== null || (state !== "active" && state !== "suspect")) return [];
-  // A trouble stays open for a minute after its last failure.
-  const failing =
-    facts?.cut === null ? facts.ends.filter((one) => one.worker === id && one.failed > 0) : [];
-  if (failing.length > 0 && failing.every(({ calm }) => calm >= calmMin)) {
-    return [say(`${id} finishes its tasks again, so it needs no cordon now.`)];
-  }
+  if (state === "lost") return [look];
+  if (!goesOn(finding))
+    return [say(`${look.text} The failures have stopped, so ${id} needs no cordon now.`)];
   const isCompared = !finding.text.startsWith("Task");
   const text = isCompared
     ? `Keep tasks away from ${id}.`
     : `Cordon ${id}. If the task then works, it was ${id}.`;
-  return [say(text, `skein worker cordon ${id}`)];
+  return [say(text, `skein worker cordon ${id}`), look];
 }
 
 /** The short id of the job with which a task began to fail. The trouble's hint names it. */
@@ -212,20 +291,17 @@ export function hasNewCode({ kind, text }: Finding): boolean {
 function aboutTask(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
   const job = firstFailingJob(finding);
   if (!hasNewCode(finding)) {
-    const text = "Probably the inputs have changed, or something that the task needs from outside.";
+    const text =
+      "Check the task's inputs, and what it needs from outside. Probably one of them has changed.";
     const failed = facts?.blamed.jobs.find(({ task }) => finding.about.includes(task));
     const shown = failed?.id.slice(0, 8) ?? job;
     return [say(text, shown === undefined ? null : `skein why ${shown}`)];
   }
   const probably = "Probably the new code is at fault.";
+  const submit = "submit the failed work again with the old code or with a fix.";
   return job !== undefined && now.jobs.get(job) === "unfinished"
-    ? [
-        say(
-          `${probably} Cancel the job, and submit it with the old code.`,
-          `skein job cancel ${job}`,
-        ),
-      ]
-    : [say(`${probably} Submit the work with the old code, unless that is done.`)];
+    ? [say(`${probably} Cancel the job, and ${submit}`, `skein job cancel ${job}`)]
+    : [say(`${probably} A retry would run the same code, so ${submit}`)];
 }
 
 /** Retries of the jobs that the incident made fail. A retry has the same code, so it cannot mend a bad deploy. */
@@ -235,18 +311,28 @@ export function retries(
   facts: SpanFacts | undefined,
 ): Advice[] {
   const broken = findings.filter(hasNewCode).flatMap(({ about }) => about);
-  const isOver = findings.every(({ until }) => until !== null);
-  return (facts?.blamed.jobs ?? [])
-    .map(({ id, task }) => ({ id: id.slice(0, 8), task }))
-    .filter(({ id, task }) => now.jobs.get(id) !== "retried" && !broken.includes(task))
-    .slice(0, 3)
-    .map(({ id }) => {
-      const when =
-        now.jobs.get(id) === "unfinished"
-          ? "When the job has ended, retry"
-          : isOver
-            ? "Retry"
-            : "Afterwards, retry";
-      return say(`${when} the tasks that failed.`, `skein job retry ${id}`);
-    });
+  const { jobs = [], jobCount = 0 } = facts?.blamed ?? {};
+  const ids = jobs.filter(({ task }) => !broken.includes(task)).map(({ id }) => id.slice(0, 8));
+  const ended = ids.filter((id) => !now.jobs.has(id));
+  const unfinished = ids.filter((id) => now.jobs.get(id) === "unfinished");
+  const stillFails = findings.some(
+    (one) => goesOn(one) && one.kind.endsWith("Failing") && !hasNewCode(one),
+  );
+  const retry = (start: string, some: readonly string[]) =>
+    some.length === 0
+      ? []
+      : [
+          say(
+            `${start} the failed tasks of ${counted(some.length, "job")}.`,
+            `skein job retry ${some.join(" ")}`,
+          ),
+        ];
+  const left = ids.length > 0 ? jobCount - jobs.length : 0;
+  const rest = `Find the ${counted(left, "other job")} with failed tasks among these:`;
+  const runs = unfinished.length === 1 ? "it has" : "they have";
+  return [
+    ...retry(stillFails ? "When the failures have stopped, retry" : "Retry", ended),
+    ...retry(`When ${runs} ended, retry`, unfinished),
+    ...(left > 0 ? [say(rest, "skein job list --filter state:failed")] : []),
+  ];
 }

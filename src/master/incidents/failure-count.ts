@@ -2,6 +2,7 @@
 
 import type { Job } from "../../core/state.ts";
 import { endReason } from "../../protocol/model.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { errorHead, withoutParticulars } from "../archive/pictures/codes-and-errors.ts";
 import type { ErrorCount, FailedJob, Failures } from "../past/incident-facts.ts";
 
@@ -12,7 +13,7 @@ export interface Failure {
   readonly isLast: boolean;
 }
 
-/** The jobs and the errors that are told apart, and how many of them a report names. */
+/** The jobs and the errors that are told apart, and how many errors a report names. */
 const keptMax = 10_000;
 const shownMax = 5;
 const lineMax = 200;
@@ -44,7 +45,9 @@ export class FailureCount {
     return {
       attempts: this.#attempts,
       tasks: this.#tasks,
-      jobs: [...this.#jobs.values()].toSorted((a, b) => b.failed - a.failed).slice(0, shownMax),
+      jobs: [...this.#jobs.values()]
+        .toSorted((a, b) => b.failed - a.failed)
+        .slice(0, pastLimits.reportJobsMax),
       jobCount: this.#jobs.size,
       errors: [...this.#errors.values()].toSorted((a, b) => b.count - a.count).slice(0, shownMax),
     };

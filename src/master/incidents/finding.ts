@@ -1,6 +1,5 @@
 // A finding is one thing that went wrong: a leader that ended, lost workers, or a trouble.
 
-import { lasting } from "../../core/explain/forecast.ts";
 import { listed } from "../../core/explain/explain.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
 
@@ -12,6 +11,8 @@ export interface Finding {
   readonly since: number;
   /** Null while it goes on. */
   readonly until: number | null;
+  /** When it was last seen, if it has stopped and its end is not recorded yet. */
+  readonly stopped?: number | undefined;
   /** The time in which it began, for grouping. It is a span if the journal was silent meanwhile. */
   readonly began: readonly [first: number, last: number];
   /** The rows that recorded it, and those of everything that it has absorbed. */
@@ -28,6 +29,8 @@ export interface Finding {
   readonly alsoDown?: readonly string[];
   /** When that leader or worker was back, or null if it is not. */
   readonly back?: number | null;
+  /** No master stood by: when this leader died, or while this master was away. */
+  readonly noStandby?: "before" | "meanwhile";
 }
 
 /**
@@ -43,6 +46,7 @@ export function absorb(root: Finding, others: readonly Finding[]): Finding {
     ...root,
     since: Math.min(...all.map(({ since }) => since)),
     until: endOf(all),
+    stopped: stopOf(all),
     began: [Math.min(...all.map(({ began }) => began[0])), root.began[1]],
     rows: all.flatMap(({ rows }) => rows),
     recorded: Math.max(...all.map(({ recorded }) => recorded)),
@@ -55,6 +59,16 @@ export function endOf(findings: readonly Finding[]): number | null {
   return end === Infinity ? null : end;
 }
 
+/** When the last of them stopped, or undefined if one goes on. */
+export function stopOf(findings: readonly Finding[]): number | undefined {
+  const end = Math.max(...findings.map(({ until, stopped }) => until ?? stopped ?? Infinity));
+  return end === Infinity ? undefined : end;
+}
+
+export function goesOn({ until, stopped }: Finding): boolean {
+  return until === null && stopped === undefined;
+}
+
 /** "Worker w3", or "3 workers (w1, w2, w3)". */
 export function named(what: "Worker" | "Master", ids: readonly string[]): string {
   return ids.length === 1
@@ -62,7 +76,15 @@ export function named(what: "Worker" | "Master", ids: readonly string[]): string
     : `${ids.length} ${what.toLowerCase()}s (${listed(ids)})`;
 }
 
-/** A failover takes less than a second, so short times keep their tenths. */
+/** A failover takes less than a second, so short times keep their tenths. It rounds as the list's column does. */
 export function took(ms: number): string {
-  return ms < 10_000 ? `${Math.max(0.1, ms / 1_000).toFixed(1)} s` : lasting(ms);
+  if (ms < 9_950) return `${Math.max(0.1, ms / 1_000).toFixed(1)} s`;
+  const seconds = Math.round(ms / 1_000);
+  if (seconds < 60) return `${seconds} s`;
+  const minutes = Math.floor(seconds / 60);
+  const parts =
+    minutes < 60
+      ? [`${minutes}m`, `${seconds % 60}s`]
+      : [`${Math.floor(minutes / 60)}h`, `${minutes % 60}m`];
+  return parts.filter((part) => !part.startsWith("0")).join(" ");
 }

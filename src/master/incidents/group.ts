@@ -7,6 +7,7 @@ import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { subjectOf } from "../../protocol/past/troubles.ts";
 import { isBefore } from "../archive/timeline/timeline-order.ts";
 import { absorb, endOf, type Finding } from "./finding.ts";
+import { withEchoes } from "./leaders.ts";
 import { mergeLosses } from "./lost-workers.ts";
 import { mergeTroubles } from "./trouble-findings.ts";
 
@@ -99,6 +100,7 @@ function withoutEchoes(findings: readonly Finding[]): Finding[] {
       const near = candidates.get(`${root.kind} ${subject}`) ?? [];
       return near.filter((one) => isEcho(root, one) && left.delete(one));
     });
+    if (isLeader(root)) return [withEchoes(root, echoes)];
     // A lost worker does not keep an incident open, and neither does its silence.
     const { until } = root;
     return [{ ...absorb(root, echoes), ...(root.kind === "WorkerLost" && { until }) }];

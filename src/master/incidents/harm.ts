@@ -3,15 +3,16 @@
 import { listed } from "../../core/explain/explain.ts";
 import { counted } from "../archive/timeline/timeline-words.ts";
 import type { Ends, Failures, SpanFacts, Suspects } from "../past/incident-facts.ts";
-import { took, type Finding } from "./finding.ts";
+import { goesOn, took, type Finding } from "./finding.ts";
 
 /** Findings of these kinds keep tasks waiting. With any other, a queue is normal (X13). */
 const blocking = ["DiskFull", "ArchiveTrouble", "NoWorker", "QueuePaused", "WorkersSilent"];
 /** A shorter span says nothing about the pace. */
 const paceSpanMs = 10_000;
+const jobsNamed = 10;
 
 export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefined): string[] {
-  const harm = findings.flatMap(withoutLeader);
+  const harm = [...findings.flatMap(withoutLeader), ...new Set(findings.flatMap(withoutStandby))];
   if (!facts) return harm;
   const { lost, blamed, others, waitingMax } = facts;
   const attemptsLost = lost.reduce((sum, [, attempts]) => sum + attempts, 0);
@@ -45,13 +46,28 @@ function withoutLeader({ kind, since, recorded, rows, began }: Finding): string[
   return [`No work was accepted or started for ${most}${took(gap)}.`];
 }
 
+function withoutStandby(finding: Finding): string[] {
+  if (finding.noStandby !== "meanwhile") return [];
+  const away = listed(finding.about);
+  return goesOn(finding)
+    ? [`No master has stood by since ${away} went away.`]
+    : [
+        `No master stood by while ${away} was away. One more failure would have stopped the cluster.`,
+      ];
+}
+
 function failuresText({ attempts, tasks, jobs, jobCount }: Failures): string {
   const failed = attempts === 0 ? "" : `${counted(attempts, "attempt")} failed. `;
   if (tasks === 0) return `${failed}No task failed for good.`;
-  const names = jobs.map(({ id, task }) => `${id.slice(0, 8)} (${task})`);
-  const whose = jobCount === 1 ? `job ${listed(names)}` : counted(jobCount, "job");
-  const most =
-    jobCount === 1 ? "" : `${jobCount > jobs.length ? ", among them" : ":"} ${listed(names)}`;
+  const shown = jobs.slice(0, jobsNamed);
+  const names = [...new Set(shown.map(({ task }) => task))]
+    .map((task) => {
+      const ids = shown.filter((job) => job.task === task).map(({ id }) => id.slice(0, 8));
+      return `${ids.join(", ")} (${task})`;
+    })
+    .join("; ");
+  const whose = jobCount === 1 ? `job ${names}` : counted(jobCount, "job");
+  const most = jobCount === 1 ? "" : `${jobCount > shown.length ? ", among them" : ":"} ${names}`;
   return `${failed}${counted(tasks, "task")} of ${whose} failed for good${most}.`;
 }
 

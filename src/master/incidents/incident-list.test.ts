@@ -78,7 +78,7 @@ describe("a leader that did not resign", () => {
     story.at(7_200).elected("m1", { gap: 7_000, process: 2 }).at(7_202).lost("w1", noSession);
     expect(await story.kinds()).toEqual([["LeaderLost m1", "WorkerLost w1"]]);
     expect(await story.lines()).toEqual([
-      "Master m1 died some time between 12:03:20, its last batch, and 14:00:00, when it was back.",
+      "Master m1 died some time between 12:03:20, its last batch, and 14:00:00, when it was back. No other master stood by.",
     ]);
   });
 

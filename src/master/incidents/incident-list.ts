@@ -9,13 +9,14 @@ import type { Arrival } from "./arrivals.ts";
 import { incidentsOf, type Incident } from "./group.ts";
 import { batchesOf, leaderFinding, takeoversIn, type LeaderEvidence } from "./leaders.ts";
 import { lostWorkersIn } from "./lost-workers.ts";
-import { troublesIn } from "./trouble-findings.ts";
+import { troublesIn, type StoppedAt } from "./trouble-findings.ts";
 
 export interface ListSources extends Pick<
   LeaderEvidence,
   "elected" | "running" | "down" | "hasTroubles" | "now"
 > {
   readonly archive: Pick<ArchiveReads, "timeline">;
+  readonly stoppedAt: StoppedAt;
   readonly arrivals: (indexes: readonly number[]) => Promise<ReadonlyMap<number, Arrival>>;
 }
 
@@ -47,7 +48,7 @@ export async function listIncidents(sources: ListSources): Promise<IncidentList>
   const rows = pages.flatMap((page) => page.rows).toSorted((a, b) => (isBefore(a, b) ? -1 : 1));
   const ofMasters = rows.filter(({ kind, master }) => kind.startsWith("master.") && master !== "");
 
-  const troubles = troublesIn(rows);
+  const troubles = troublesIn(rows, sources.stoppedAt);
   const takeovers = takeoversIn(ofMasters);
   const arrivals = await sources.arrivals(takeovers.slice(-takeoversRead).flatMap(batchesOf));
   const absences = troubles.filter(({ kind }) => kind === "MasterAway");

@@ -7,7 +7,7 @@ import { sentenceTime } from "../../protocol/past/local-times.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import type { TimelineRow } from "../archive/archive.ts";
 import type { Arrival } from "./arrivals.ts";
-import { took, type Fate, type Finding } from "./finding.ts";
+import { absorb, stopOf, took, type Fate, type Finding } from "./finding.ts";
 
 /** An election that followed another one, with no resignation between the two. */
 export interface Takeover {
@@ -114,6 +114,7 @@ export function leaderFinding(takeover: Takeover, evidence: LeaderEvidence): Fin
     rows: [next],
     recorded: next.wall,
     proof: [proofOf(fate, facts)],
+    ...(standbys.length === 0 && { noStandby: "before" }),
     fate,
     back,
   };
@@ -186,12 +187,33 @@ interface Facts {
   readonly back: number | null;
 }
 
+/** Makes a leader's echoes a part of it. An absence was noted while nobody knew its fate, so it is told anew. */
+export function withEchoes(leader: Finding, echoes: readonly Finding[]): Finding {
+  const absences = echoes.filter(({ kind }) => kind === "MasterAway");
+  const [old = ""] = leader.about;
+  const end = absences.length > 0 ? stopOf(absences) : undefined;
+  const retold = (one: Finding) => {
+    if (one.kind !== "MasterAway") return one;
+    const until = stopOf([one]);
+    const to = until === undefined ? "" : ` to ${sentenceTime(until)}`;
+    return { ...one, proof: [`${old} was out of touch from ${sentenceTime(one.since)}${to}.`] };
+  };
+  // Only a return shows that a process stayed alive. One that was elected again has said so already.
+  const isBack = leader.fate === "silent" && leader.text.includes(" took over");
+  const back = ` ${old} came back${end === undefined ? "" : ` at ${sentenceTime(end)}`}.`;
+  return {
+    ...absorb(leader, echoes.map(retold)),
+    text: leader.text + (isBack ? back : ""),
+    ...(absences.some(({ noStandby }) => noStandby) && { noStandby: "meanwhile" }),
+  };
+}
+
 function aloneText({ old, last, elected, gap }: Facts): string {
   if (gap === null) {
     return `Master ${old} started again at ${sentenceTime(elected)}. It had died, unless its version was older than 0.6.0.`;
   }
   const between = `${sentenceTime(last)}, its last batch, and ${sentenceTime(elected)}`;
-  return `Master ${old} died some time between ${between}, when it was back.`;
+  return `Master ${old} died some time between ${between}, when it was back. No other master stood by.`;
 }
 
 function textOf(fate: Fate, { old, next, last, gap, back }: Facts): string {
@@ -216,8 +238,11 @@ function textOf(fate: Fate, { old, next, last, gap, back }: Facts): string {
 }
 
 function proofOf(fate: Fate, { old, next, elected, back }: Facts): string {
-  const who = old === next ? "it" : old;
-  const election = `${next} was elected at ${sentenceTime(elected)}, and ${who} had not resigned.`;
+  const at = sentenceTime(elected);
+  const election =
+    old === next
+      ? `${old} never resigned, as a master does when it is stopped. It began a new term at ${at}.`
+      : `${old} never resigned, as a master does when it is stopped. ${next} was elected at ${at}.`;
   if (fate === "silent" || fate === "journal") return `${election} ${old} was not restarted.`;
   if (back !== null) return `${election} ${old} came back as a new process.`;
   return fate === "died" ? `${election} Only a closed port causes so fast an election.` : election;

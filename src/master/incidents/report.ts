@@ -6,11 +6,13 @@ import { sentenceTime } from "../../protocol/past/local-times.ts";
 import type { TimelineRow } from "../archive/archive.ts";
 import { counted } from "../archive/timeline/timeline-words.ts";
 import type { SpanFacts, Suspects } from "../past/incident-facts.ts";
-import { adviceFor, hasNewCode, retries, type Advice, type Now } from "./advice.ts";
+import { adviceFor, retries, type Advice, type Now } from "./advice.ts";
 import { changesOf, type Change } from "./changes.ts";
-import type { Finding } from "./finding.ts";
+import { goesOn, stopOf, type Finding } from "./finding.ts";
 import type { Incident } from "./group.ts";
 import { comparisons, harmOf } from "./harm.ts";
+import { inWords } from "./trouble-findings.ts";
+import { unknownsOf } from "./unknowns.ts";
 
 export interface ReportSources {
   readonly since: number;
@@ -26,10 +28,9 @@ export interface ReportSources {
 const findingsMax = 50;
 const proofsEach = 3;
 const changesMax = 10;
-/** While one of these goes on, the master may refuse submits and the gateways may fail calls. */
-const refusing = ["LeaderLost", "LeaderSilent", "DiskFull", "ArchiveTrouble"];
-/** The finding itself names the reason, or the person who gave it. */
-const selfExplaining = ["QueuePaused", "NothingFits", "WorkerAiling", "JournalEngine", "NoWorker"];
+/** A worker has recovered after this many successes and this much time since its last failure. */
+const calmMin = 5;
+const calmMs = 10_000;
 
 export function incidentView({ id, since, until, findings }: Incident): IncidentView {
   const views = findings.slice(0, findingsMax).map(findingView);
@@ -37,6 +38,7 @@ export function incidentView({ id, since, until, findings }: Incident): Incident
     id,
     since: iso(since),
     until: until === null ? null : iso(until),
+    ...stoppedView(until, stopOf(findings)),
     text: views[0]?.text ?? "",
     findings: views,
   };
@@ -52,7 +54,9 @@ export function suspectsOf(findings: readonly Finding[]): Suspects {
 export function reportOf(sources: ReportSources): ReportView {
   const { since, until, now } = sources;
   const facts = typeof sources.facts === "string" ? undefined : sources.facts;
-  const findings = sources.findings.slice(0, findingsMax);
+  const findings = sources.findings
+    .slice(0, findingsMax)
+    .map((one) => withRecovery(one, facts, now));
   const suspects = suspectsOf(findings);
   const changes = changesOf(sources.rows, facts, suspects.tasks);
   const began = Math.max(since, findings[0]?.since ?? since);
@@ -76,17 +80,41 @@ export function reportOf(sources: ReportSources): ReportView {
       changes.filter(({ wall }) => wall >= began),
       findings,
     ),
-    unknown: [...missing(sources), ...unexplained(findings, facts), ...unrecorded(findings)],
+    unknown: [...missing(sources), ...unknownsOf(findings, facts, now)],
   };
 }
 
-function findingView({ kind, about, text, since, until }: Finding): ReportView["findings"][number] {
+/** The counts show a worker's recovery sooner than its trouble does, if they reach up to the present. */
+function withRecovery(finding: Finding, facts: SpanFacts | undefined, { wall }: Now): Finding {
+  if (finding.kind !== "WorkerFailing" || !goesOn(finding) || !facts) return finding;
+  const failing = facts.ends.filter(
+    ({ worker, failed }) => failed > 0 && finding.about.includes(worker),
+  );
+  const stopped = Math.max(finding.since, ...failing.map(({ failedAt }) => failedAt));
+  const isCalm = failing.length > 0 && failing.every(({ calm }) => calm >= calmMin);
+  const isRecovered = isCalm && facts.until - stopped >= calmMs && wall - facts.until < calmMs;
+  return isRecovered ? inWords({ ...finding, stopped }) : finding;
+}
+
+function stoppedView(until: number | null, stopped: number | undefined): { stopped?: string } {
+  return until === null && stopped !== undefined ? { stopped: iso(stopped) } : {};
+}
+
+function findingView({
+  kind,
+  about,
+  text,
+  since,
+  until,
+  stopped,
+}: Finding): ReportView["findings"][number] {
   return {
     kind,
     about: [...about],
     text,
     since: iso(since),
     until: until === null ? null : iso(until),
+    ...stoppedView(until, stopped),
   };
 }
 
@@ -152,27 +180,6 @@ function missing({ since, facts, findings }: ReportSources): string[] {
     );
   }
   return said;
-}
-
-function unexplained(findings: readonly Finding[], facts: SpanFacts | undefined): string[] {
-  const [first] = findings;
-  if (!first) {
-    const hasFailures = facts && facts.others.attempts + facts.blamed.tasks > 0;
-    return hasFailures
-      ? ["Nothing in the history explains the failures, apart from their errors."]
-      : [];
-  }
-  if (hasNewCode(first) || selfExplaining.includes(first.kind)) return [];
-  const apart = facts?.blamed.errors.length ? ", apart from the errors" : "";
-  return [`Nothing in the history explains why this happened${apart}.`];
-}
-
-function unrecorded(findings: readonly Finding[]): string[] {
-  const has = (...kinds: string[]) => findings.some(({ kind }) => kinds.includes(kind));
-  return [
-    ...(has(...refusing) ? ["Submits that were refused are not recorded."] : []),
-    ...(has("ServiceShort") ? ["Calls of services that failed are not recorded."] : []),
-  ];
 }
 
 function iso(wall: number): string {

@@ -26,6 +26,8 @@ export class Story {
   running: Record<string, number> = {};
   down: string[] = [];
   hasHistory = true;
+  /** The second at which the leader last saw each open trouble that has stopped, by its name. */
+  stopped: Record<string, number> = {};
   readonly #elected = new Map<number, string>();
   #wall = noon;
 
@@ -105,6 +107,10 @@ export class Story {
         Object.entries(this.running).map(([id, process]) => [id, `${id}-${process}`]),
       ),
       down: new Set(this.down),
+      stoppedAt: ({ name }) => {
+        const second = this.stopped[name];
+        return second === undefined ? undefined : noon + second * 1_000;
+      },
       hasTroubles: true,
       now: this.#wall,
     });

@@ -177,11 +177,12 @@ class Tally implements Visitor {
     ends.ended++;
     ends.failed++;
     ends.calm = 0;
+    ends.failedAt = this.#wall;
   }
 
   #endsOf({ spec: { task } }: Job, worker: string): Ends {
     const key = `${worker} ${task}`;
-    const ends = this.#ends.get(key) ?? { task, worker, ended: 0, failed: 0, calm: 0 };
+    const ends = this.#ends.get(key) ?? { task, worker, ended: 0, failed: 0, calm: 0, failedAt: 0 };
     if (this.#ends.size < endsMax) this.#ends.set(key, ends);
     return ends;
   }

@@ -1,9 +1,10 @@
 // Makes a finding of the two rows of each trouble. The trouble's own words speak of the present and have the
-// numbers of their moment. So they serve as proof, and a trouble that is over gets a sentence in the past.
+// numbers of their moment. So they serve as proof, and a trouble that has stopped gets a sentence in the past.
 
 import { listed } from "../../core/explain/explain.ts";
 import { isDrillWorker } from "../../protocol/model.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { sentenceTime } from "../../protocol/past/local-times.ts";
 import type { TroubleName } from "../../protocol/past/troubles.ts";
 import type { TimelineRow } from "../archive/archive.ts";
 import { absorb, named, took, type Finding } from "./finding.ts";
@@ -11,8 +12,11 @@ import { absorb, named, took, type Finding } from "./finding.ts";
 /** The leader looks for troubles once a second, so their times differ a little from those of other rows. */
 const noticedMs = 5_000;
 
+/** When an open trouble was last seen, if it has stopped. */
+export type StoppedAt = (trouble: { name: string; about: string }) => number | undefined;
+
 /** `rows` are those about troubles, workers and masters, oldest first. */
-export function troublesIn(rows: readonly TimelineRow[]): Finding[] {
+export function troublesIn(rows: readonly TimelineRow[], stoppedAt: StoppedAt): Finding[] {
   const findings = new Map<string, Finding>();
   for (const row of rows) {
     const { trouble } = row;
@@ -22,6 +26,7 @@ export function troublesIn(rows: readonly TimelineRow[]): Finding[] {
     const since = Date.parse(trouble.since);
     const silences = trouble.name === "WorkersSilent" && !begun ? silentAt(rows, since) : [];
     const first = Math.min(since, ...silences.map(({ wall }) => wall));
+    const noted = trouble.until === null ? `At ${sentenceTime(row.wall)}` : "While it went on,";
     const finding: Finding = {
       kind: trouble.name,
       about:
@@ -34,8 +39,10 @@ export function troublesIn(rows: readonly TimelineRow[]): Finding[] {
       text: "",
       said: trouble.text,
       until: trouble.until === null ? null : Date.parse(trouble.until),
+      stopped: trouble.until === null ? stoppedAt(trouble) : undefined,
       hint: trouble.hint,
-      proof: [`The master noted: ${trouble.text}`],
+      proof: [`${noted} the master noted: ${trouble.text}`],
+      ...(trouble.text.endsWith("No other master stands by.") && { noStandby: "meanwhile" }),
     };
     findings.set(key, finding);
   }
@@ -68,7 +75,7 @@ export function mergeTroubles(first: Finding, others: readonly Finding[]): Findi
   return inWords({ ...absorb(first, others), about });
 }
 
-function inWords(finding: Finding): Finding {
+export function inWords(finding: Finding): Finding {
   return { ...finding, text: sentenceOf(finding) };
 }
 
@@ -98,7 +105,9 @@ const sentences: Readonly<Partial<Record<TroubleName, Sentence>>> = {
   ServiceShort: (about, was) => `Service ${listed(about)} ${was} short of replicas`,
 };
 
-function sentenceOf({ kind, about, said: text = "", since, until, fate }: Finding): string {
+function sentenceOf(finding: Finding): string {
+  const { kind, about, said: text = "", since, fate } = finding;
+  const until = finding.until ?? finding.stopped ?? null;
   if (fate === "gone")
     return `${ofMasters(about)} stayed away for so long that the cluster stopped waiting.`;
   const isMany = about.length > 1;
@@ -106,17 +115,29 @@ function sentenceOf({ kind, about, said: text = "", since, until, fate }: Findin
   // These say what no sentence here could: where the workers are, which job it was, and who paused.
   const isLonely = kind === "WorkerFailing" && !isMany && text.startsWith("Task");
   if (kind === "WorkersSilent" || kind === "TaskFailing" || isLonely) {
-    return (
-      text.replace(/ [\d,]+ of [\d,]+ attempts failed\.$/, "") +
-      (lasted && ` This went on${lasted}.`)
-    );
+    const told = text.replace(/ [\d,]+ of [\d,]+ attempts failed\.$/, "");
+    return lasted ? `${inThePast(told)} This went on${lasted}.` : told;
   }
   if (kind === "QueuePaused" && lasted) {
-    return `${text.replace(/ [\d,]+ tasks? waits?\.$/, "")} Tasks waited${lasted}.`;
+    return `${inThePast(text.replace(/ [\d,]+ tasks? waits?\.$/, ""))} Tasks waited${lasted}.`;
   }
   const hasOwnWords = until === null && !isMany && kind !== "WorkerFailing";
   const sentence = Object.entries(sentences).find(([name]) => name === kind)?.[1];
   if (!sentence || hasOwnWords) return text;
   const [present, past] = isMany ? ["are", "were"] : ["is", "was"];
-  return `${sentence(about, until === null ? present : past)}${lasted}.`;
+  return `${sentence(about, until === null ? present : past)}${lasted}${isMany ? "" : complaintIn(text)}.`;
+}
+
+function inThePast(said: string): string {
+  return said
+    .replace(/^(Task \S+) has failed/, "$1 failed")
+    .replace("its code has not changed", "its code had not changed")
+    .replace("has finished one since", "finished one meanwhile")
+    .replace(/^(Queue \S+) is paused/, "$1 was paused");
+}
+
+/** An ailing worker's reason, without what it tells people to do. */
+function complaintIn(said: string): string {
+  const why = / can start nothing now: (.*?)(?:;|\.$)/s.exec(said)?.[1];
+  return why === undefined ? "" : `. It reported: ${why}`;
 }

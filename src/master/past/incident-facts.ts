@@ -21,6 +21,8 @@ export interface Ends {
   failed: number;
   /** The successes since the last failure. */
   calm: number;
+  /** When the last failure came, or 0. */
+  failedAt: number;
 }
 
 export interface FailedJob {

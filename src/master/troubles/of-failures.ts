@@ -107,8 +107,8 @@ function taskProblem(
   now: number,
 ): Problem {
   const id = streak.newCode?.id ?? streak.firstJob;
-  const many =
-    failing.length === all ? `all ${all} workers` : `${failing.length} of ${all} workers`;
+  const every = all === 2 ? "both workers" : `all ${all} workers`;
+  const many = failing.length === all ? every : `${failing.length} of ${all} workers`;
   const where = all === 1 ? `${listed(failing)}, the only worker that ran it,` : many;
   const code = streak.newCode ? "which brought new code" : "although its code has not changed";
   const since = `since job ${shortId(id)}, ${code}`;

@@ -41,6 +41,18 @@ describe("a trouble", () => {
     expect(cluster.state.troubles.size).toBe(0);
   });
 
+  test("is known to have stopped long before its end is journaled, unless it returns", () => {
+    const stoppedAt = () => cluster.watch.stoppedAt({ name: "DiskFull", about: "m1" });
+    fullFor(30);
+    cluster.run(1);
+    expect(stoppedAt()).toBeUndefined();
+    cluster.run(3);
+    const [open] = cluster.state.troubles.values();
+    expect(stoppedAt()).toBe((open?.since ?? 0) + 29_000);
+    fullFor(1);
+    expect(stoppedAt()).toBeUndefined();
+  });
+
   test("is found after a look has failed, which ends no master and is logged once", () => {
     const logged: string[] = [];
     cluster.onLog = (line) => void logged.push(line);

@@ -84,6 +84,15 @@ export class TroubleWatch {
     return this.#seen.get(troubleKey(trouble))?.hasLasted ?? false;
   }
 
+  /** When an open trouble was last seen, if this leader finds it no longer. The journal learns that a minute later. */
+  stoppedAt(trouble: Pick<Trouble, "name" | "about">): number | undefined {
+    const { loop } = this.#ports;
+    const seen = this.#seen.get(troubleKey(trouble));
+    if (!seen || seen.foundAt === null || !loop.leads || loop.rebuilding || this.#isFailing)
+      return undefined;
+    return this.#looked.at - seen.foundAt >= flickerMs ? seen.lastWall : undefined;
+  }
+
   /** What this master sends to the leader while it stands by. */
   offered(): PeerTrouble[] {
     const now = this.#ports.clock.now();

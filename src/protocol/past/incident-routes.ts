@@ -15,6 +15,8 @@ const findingSchema = z.object({
   text: z.string(),
   since: z.string(),
   until: z.string().nullable(),
+  /** When it was last seen, if it has stopped. `until` follows a minute later, unless it returns. */
+  stopped: z.string().optional(),
 });
 
 const incidentSchema = z.object({
@@ -23,6 +25,8 @@ const incidentSchema = z.object({
   since: z.string(),
   /** Null while it goes on. */
   until: z.string().nullable(),
+  /** When the last of its findings stopped, while `until` is still null. */
+  stopped: z.string().optional(),
   /** The text of its first finding. */
   text: z.string(),
   findings: z.array(findingSchema),

@@ -54,6 +54,10 @@ export const pastLimits = {
   /** Incidents are found in this many of the newest rows about troubles, about masters, and about losses. */
   incidentRowsMax: 5_000,
   incidentsListed: 200,
+  /** A list shows this many findings of each incident. */
+  findingsListed: 4,
+  /** A report's command retries at most this many jobs. */
+  reportJobsMax: 100,
   /** A report counts harm for this much processor time, and says how far it has come. */
   reportCountMs: 10_000,
 

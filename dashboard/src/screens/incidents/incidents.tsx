@@ -2,6 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { IncidentView } from "../../../../src/protocol/past/incident-routes.ts";
+import { pastLimits } from "../../../../src/protocol/past/past-limits.ts";
 import { useIncidents } from "../../api/incidents.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { count, dayAndTime, duration, exactTime, localTimes } from "../../ui/format.ts";
@@ -40,44 +41,56 @@ export function Incidents() {
 }
 
 /** A table would cut the sentence off, and the sentence is what people read here. */
-function Row({
-  incident: { id, since, until, text, findings },
-}: {
-  readonly incident: IncidentView;
-}) {
+function Row({ incident }: { readonly incident: IncidentView }) {
+  const { id, since, text, findings } = incident;
+  const [first = incident, ...others] = findings.slice(0, pastLimits.findingsListed);
+  const more = findings.length - pastLimits.findingsListed;
   return (
     <li>
       <time dateTime={since} title={exactTime(since)}>
         {dayAndTime(since)}
       </time>
-      <Lasted since={since} until={until} />
+      <Lasted {...first} />
       <p>
         <Link to="/incidents/$incident" params={{ incident: id }}>
           {localTimes(text)}
-        </Link>{" "}
-        {findings.length > 1 ? (
-          <span className="dim">And {count(findings.length - 1)} more.</span>
-        ) : null}
+        </Link>
+        {others.map((finding, at) => (
+          <span key={at}>
+            <br />
+            {localTimes(finding.text)} <Lasted {...finding} />
+          </span>
+        ))}
+        {more > 0 ? <span className="dim"> The report has {count(more)} more.</span> : null}
       </p>
       <code className="dim">{id}</code>
     </li>
   );
 }
 
-export function Lasted({ since, until }: Pick<IncidentView, "since" | "until">) {
-  if (until === null) return <State state="ongoing" />;
-  const ms = Date.parse(until) - Date.parse(since);
+export function Lasted({
+  since,
+  until,
+  stopped,
+}: Pick<IncidentView, "since" | "until" | "stopped">) {
+  const end = until ?? stopped;
+  if (end === undefined) return <State state="ongoing" />;
+  const ms = Date.parse(end) - Date.parse(since);
   return <span className="dim num">{ms > 0 ? duration(ms) : ""}</span>;
+}
+
+function goesOn({ until, stopped }: Pick<IncidentView, "until" | "stopped">): boolean {
+  return until === null && stopped === undefined;
 }
 
 /** The Overview's pointer to the newest incident that goes on. */
 export function OngoingIncident() {
-  const [newest, ...others] =
-    useIncidents().data?.items.filter(({ until }) => until === null) ?? [];
+  const [newest, ...others] = useIncidents().data?.items.filter(goesOn) ?? [];
   if (!newest) return null;
+  const { text } = newest.findings.find(goesOn) ?? newest;
   return (
     <p className="ongoing">
-      <b>An incident has gone on since {dayAndTime(newest.since)}.</b> {localTimes(newest.text)}{" "}
+      <b>An incident has gone on since {dayAndTime(newest.since)}.</b> {localTimes(text)}{" "}
       <Link to="/incidents/$incident" params={{ incident: newest.id }}>
         Read the report
       </Link>

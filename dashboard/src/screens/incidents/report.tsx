@@ -85,12 +85,12 @@ function Sections({ report }: { readonly report: ReportView }) {
         )}
       </Section>
       <ScreensThen report={report} />
-      <Section title="What happened" items={findings.length > 1 ? findings : []} paired>
-        {({ since, until, text }) => (
+      <Section title="What happened" items={findings} paired>
+        {({ since, until, stopped, text }) => (
           <>
             <At time={since} />
             <p>
-              {localTimes(text)} <Lasted since={since} until={until} />
+              {localTimes(text)} <Lasted since={since} until={until} stopped={stopped} />
             </p>
           </>
         )}

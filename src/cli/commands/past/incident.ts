@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import type { IncidentView, ReportView } from "../../../client/index.ts";
 import { withLocalTimes } from "../../../protocol/past/local-times.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
@@ -18,6 +19,8 @@ interface IncidentOptions extends ClusterOptions {
   readonly until?: string;
   readonly list?: boolean;
 }
+
+type Finding = ReportView["findings"][number];
 
 /** The columns that the names of a report's fields take. */
 const namesWidth = "Unknown  ".length;
@@ -80,24 +83,36 @@ function local(sentence: string, today: number): string {
   return terminalText(withLocalTimes(sentence, today));
 }
 
+/** Each finding has a row with its own times, because one may be over while another goes on. */
 function listPage(incidents: readonly IncidentView[], { out, io }: Cli): string {
   const now = io.now();
-  const what = ({ text, since, findings }: IncidentView) =>
-    local(text, Date.parse(since)) +
-    (findings.length > 1 ? ` (and ${findings.length - 1} more)` : "");
-  return table<IncidentView>(
+  const rows = incidents.flatMap(({ id, findings }) => {
+    const shown = findings.slice(0, pastLimits.findingsListed).map((finding, i) => ({
+      id: i === 0 ? id : "",
+      began: local(finding.since, now).replace(/:\d\d$/, ""),
+      lasted: lastedText(finding, now),
+      what: local(finding.text, Date.parse(finding.since)),
+    }));
+    const more = findings.length - shown.length;
+    const rest = { id: "", began: "", lasted: "", what: `The report has ${more} more.` };
+    return more > 0 ? [...shown, rest] : shown;
+  });
+  return table<(typeof rows)[number]>(
     [
       { title: "ID", cell: ({ id }) => id },
-      { title: "BEGAN", cell: ({ since }) => local(since, now).replace(/:\d\d$/, "") },
-      {
-        title: "LASTED",
-        cell: ({ since, until }) => (until ? between(since, until, now) : "ongoing"),
-      },
-      { title: "WHAT", cell: what, prose: true },
+      { title: "BEGAN", cell: ({ began }) => began },
+      { title: "LASTED", cell: ({ lasted }) => lasted },
+      { title: "WHAT", cell: ({ what }) => what, prose: true },
     ],
-    incidents,
+    rows,
     out,
   );
+}
+
+function lastedText({ since, until, stopped }: Finding, now: number): string {
+  const end = until ?? stopped;
+  if (end === undefined) return "ongoing";
+  return end === since ? "-" : between(since, end, now);
 }
 
 function reportPage(report: ReportView, { out: style, io }: Cli): string {
@@ -112,9 +127,11 @@ function reportPage(report: ReportView, { out: style, io }: Cli): string {
   const errors = report.errors.map(
     (one) => `${plural(one.count, "time")}: ${terminalText(JSON.stringify(one.message))}`,
   );
+  const [first, ...others] = report.findings;
+  const when = (finding: Finding) => whenText(finding, said, io.now());
   const fields: PageField[] = [
-    ["Also", lines(report.findings.slice(1).map(({ text }) => text))],
-    ["When", report.findings.length > 0 ? whenText(report, io.now()) : ""],
+    ["When", first && when(first)],
+    ...others.map((one): PageField => ["Also", `${said(one.text)}\n${when(one)}`]),
     ["Do", todo.join("\n"), "verbatim"],
     ["Harm", lines(report.harm)],
     ["Proof", lines(report.proof)],
@@ -122,16 +139,27 @@ function reportPage(report: ReportView, { out: style, io }: Cli): string {
     ["Before", changes(report.before)],
     ["During", changes(report.during)],
     ["Unknown", lines(report.unknown)],
+    ["Date", dateText(new Date(report.since))],
   ];
   return `${style.bold(linesOf(said(report.text), style).trimEnd())}\n${fieldList(fields, style)}`;
 }
 
-function whenText({ findings }: ReportView, now: number): string {
-  const [since = ""] = findings.map((one) => one.since).toSorted();
-  const ends = findings.flatMap(({ until }) => until ?? []).toSorted();
-  const until = ends.length < findings.length ? undefined : ends.at(-1);
-  if (until === undefined)
-    return `Since ${local(since, now)}, for ${between(since, null, now)} so far.`;
-  const [from, to] = [local(since, now), local(until, Date.parse(since))];
-  return from.endsWith(to) ? `At ${from}.` : `From ${from} to ${to}.`;
+function whenText(
+  { since, until, stopped }: Finding,
+  said: (text: string) => string,
+  now: number,
+): string {
+  const end = until ?? stopped;
+  if (end === undefined)
+    return `Since ${said(since)}. It still goes on, after ${between(since, null, now)}.`;
+  const [from, to] = [said(since), said(end)];
+  const span = from === to ? `At ${from}.` : `From ${from} to ${to}.`;
+  return until === null ? `${span} It has stopped, and counts as over after a quiet minute.` : span;
+}
+
+/** A report is passed on, so it says which day and which zone its times mean. */
+function dateText(date: Date): string {
+  const day = date.toLocaleDateString("en-GB", { dateStyle: "long" });
+  const zone = date.toTimeString().replace(/^.* GMT([+-]\d\d)(\d\d).*$/, "UTC$1:$2");
+  return `${day}. Times are in ${zone.replace("+00:00", "")}.`;
 }

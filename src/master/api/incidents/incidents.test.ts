@@ -69,6 +69,7 @@ test("the report on an incident counts its harm, and says what to do and what ha
   expect(said.text).toBe("Worker w3 is failing tasks that other workers finish.");
   expect(said.todo.map(({ command }) => command)).toEqual([
     "skein worker cordon w3",
+    null,
     `skein job retry ${job}`,
   ]);
   expect(said.harm).toEqual([`4 attempts failed. 4 tasks of job ${job} (echo) failed for good.`]);
@@ -79,9 +80,7 @@ test("the report on an incident counts its harm, and says what to do and what ha
     { count: 4, message: expect.stringContaining("exit code 1: ENOSPC: frame ") as string },
   ]);
   expect(said.before.map(({ text }) => text).join()).toMatch(/w3\b.* joined/);
-  expect(said.unknown).toEqual([
-    "Nothing in the history explains why this happened, apart from the errors.",
-  ]);
+  expect(said.unknown).toEqual(["Only the errors can tell why tasks failed on w3."]);
 });
 
 test("the report on a quiet span says what happened in it, and where the history begins", async () => {
@@ -127,7 +126,7 @@ describe("without a history", () => {
     await rm(join(world.folder, "history"), { recursive: true });
     const said = await report("");
     expect(said.findings).toMatchObject([{ kind: "WorkerFailing" }]);
-    expect(said.todo.map(({ command }) => command)).toEqual(["skein worker cordon w3"]);
+    expect(said.todo.map(({ command }) => command)).toEqual(["skein worker cordon w3", null]);
     expect(said.harm).toEqual([]);
     expect(said.unknown[0]).toMatch(/^Harm, .* were not counted\. The history of m1 /);
   });

@@ -12,6 +12,7 @@ import type { Finding } from "../../incidents/finding.ts";
 import type { Incident } from "../../incidents/group.ts";
 import { listIncidents, type IncidentList } from "../../incidents/incident-list.ts";
 import { incidentView, reportOf, suspectsOf } from "../../incidents/report.ts";
+import type { StoppedAt } from "../../incidents/trouble-findings.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { untilClosed } from "../http/open-requests.ts";
 import { arrivalsOf, mastersNow, nowOf } from "./present.ts";
@@ -68,7 +69,7 @@ export async function handleReport(
 }
 
 async function report(
-  { master }: ApiContext,
+  { master, clock }: ApiContext,
   span: Span,
   findings: readonly Finding[],
   left: AbortSignal,
@@ -84,7 +85,7 @@ async function report(
   ]);
   const counts = typeof facts === "string" ? undefined : facts;
   const now = master.loop.peek((state) => nowOf(master, state, findings, counts));
-  return reportOf({ ...span, findings, rows, facts, now });
+  return reportOf({ ...span, findings, rows, facts, now: { ...now, wall: clock.wall() } });
 }
 
 function incidentsAt({ master }: ApiContext): Promise<IncidentList> {
@@ -95,7 +96,8 @@ function incidentsAt({ master }: ApiContext): Promise<IncidentList> {
     hasTroubles: state.featureLevel >= pastLevel,
   }));
   const arrivals = (indexes: readonly number[]) => arrivalsOf(master, indexes);
-  return listIncidents({ ...present, archive: master.archive, arrivals });
+  const stoppedAt: StoppedAt = (trouble) => master.troubles.watch.stoppedAt(trouble);
+  return listIncidents({ ...present, archive: master.archive, arrivals, stoppedAt });
 }
 
 /** The id of any event that belongs to the incident finds it, too. */

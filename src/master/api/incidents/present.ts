@@ -46,7 +46,7 @@ export function nowOf(
   state: State,
   findings: readonly Finding[],
   facts: SpanFacts | undefined,
-): Now {
+): Omit<Now, "wall"> {
   const { running, down } = mastersNow(master, state);
   const paused = [...state.queues.values()].filter((queue) => queue.paused);
   const isStuck = findings.some(({ kind, until }) => kind === "NothingFits" && until === null);
@@ -55,6 +55,9 @@ export function nowOf(
     ...findings.flatMap((finding) => firstFailingJob(finding) ?? []),
   ];
   return {
+    own: master.identity.id,
+    journal: { engine: master.journal.engine, bytes: master.usage().journalBytes },
+    freeBytes: master.troubles.disk.space?.freeBytes,
     workers: new Map([...state.workers.values()].map((worker) => [worker.info.id, worker.state])),
     masters: new Set(running.keys()),
     down,
