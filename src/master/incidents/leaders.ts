@@ -241,8 +241,8 @@ function proofOf(fate: Fate, { old, next, elected, back }: Facts): string {
   const at = sentenceTime(elected);
   const election =
     old === next
-      ? `${old} never resigned, as a master does when it is stopped. It began a new term at ${at}.`
-      : `${old} never resigned, as a master does when it is stopped. ${next} was elected at ${at}.`;
+      ? `${old} neither handed over nor shut down cleanly. It began a new term at ${at}.`
+      : `${old} neither handed over nor shut down cleanly. ${next} was elected at ${at}.`;
   if (fate === "silent" || fate === "journal") return `${election} ${old} was not restarted.`;
   if (back !== null) return `${election} ${old} came back as a new process.`;
   return fate === "died" ? `${election} Only a closed port causes so fast an election.` : election;

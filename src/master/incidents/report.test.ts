@@ -101,7 +101,7 @@ describe("a leader", () => {
     const { text, proof, harm } = await reportOn(story);
     expect(text).toMatch(/m1 came back at 12:02:20\.$/);
     expect(proof).toEqual([
-      "m1 never resigned, as a master does when it is stopped. m2 was elected at 12:01:42. m1 was not restarted.",
+      "m1 neither handed over nor shut down cleanly. m2 was elected at 12:01:42. m1 was not restarted.",
       "m1 was out of touch from 12:01:43 to 12:02:20.",
     ]);
     expect(harm.join()).toContain("No master stood by while m1 was away.");

@@ -134,6 +134,17 @@ describe("a task that fails everywhere", () => {
     expect(cluster.story).toEqual(["TaskFailing render since 6", "TaskFailing render 6 to 35"]);
   });
 
+  test("is said to fail on both workers if there are two", () => {
+    cluster = new WatchedCluster();
+    cluster.workers(2);
+    cluster.render(6);
+    cluster.run(5);
+    cluster.behaviour = failsWithNewCode;
+    cluster.render(1_000, "b");
+    cluster.run(30);
+    expect(lastText()).toContain("has failed on both workers");
+  });
+
   test("is found even if its job has failed within seconds", () => {
     cluster.render(18, "b");
     cluster.run(80);
