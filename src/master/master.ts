@@ -289,7 +289,7 @@ async function createMaster(
   opening.defer(() => master.tail.stop());
   opening.defer(() => master.leadership.stop());
   opening.defer(() => master.absences.stop());
-  opening.defer(() => master.troubles.watch.stop());
+  opening.defer(() => master.troubles.stop());
   opening.defer(() => master.series.stop());
   opening.defer(() => master.past.stop());
   opening.defer(() => master.metrics.stop());

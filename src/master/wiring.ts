@@ -176,13 +176,21 @@ function wirePayloads(
 function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics): LoopPorts {
   const { stores, usage, log, halt } = options;
   const ofJournal = journalPorts(stores.journal, halt);
+  const append = metrics.timed(ofJournal.append);
   const isStored = (hash: string) => stores.payloads.has(hash);
   const isOnWorkers = (hash: string) => parts().blobs.has(hash);
   return {
     clock: systemClock,
     log,
     ...ofJournal,
-    append: metrics.timed(ofJournal.append),
+    append(expected, batch, done) {
+      const { stalls } = parts().troubles;
+      stalls.appending(batch.index);
+      append(expected, batch, (result) => {
+        if (result.kind === "refused") stalls.refused();
+        done(result);
+      });
+    },
     look: (done) => parts().tail.look(done),
     perform(durable) {
       const { loop } = parts();
@@ -192,6 +200,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
         metrics.performed(state, durable, loop.leads);
         parts().workerEnds.performed(state, durable.effects);
         parts().troubles.evidence.performed(state, durable.effects);
+        if (durable.bytes.length > 0) parts().troubles.stalls.performed(state);
         if (loop.leads) traceQueued(state, durable);
       });
     },

@@ -18,6 +18,8 @@ export interface Arrival {
   readonly wallBefore: number | null;
   /** The master before it may have run a version that does not resign when it is the only one. */
   readonly followsOld: boolean;
+  /** A master that arrived in it runs such a version. */
+  readonly isOld: boolean;
 }
 
 type Batches = Pick<History, "read">;
@@ -32,11 +34,13 @@ export async function readArrival(history: Batches, index: number): Promise<Arri
   const masters = entries.filter((one) => one.kind === "elected" || one.kind === "masterJoined");
   // The first election after an upgrade raises the feature level.
   const isUpgrade = entries.some((one) => one.kind === "featureLevel" && one.level === pastLevel);
+  const isOld = masters.some(({ levels }) => (levels?.[1] ?? 1) < pastLevel);
   return {
     index,
     incarnations: Object.fromEntries(masters.map(({ id, incarnation }) => [id, incarnation])),
     wallBefore: both[0]?.wall ?? null,
-    followsOld: isUpgrade || masters.some(({ levels }) => (levels?.[1] ?? 1) < pastLevel),
+    followsOld: isUpgrade || isOld,
+    isOld,
   };
 }
 

@@ -99,7 +99,34 @@ test("a lone master's death is listed without the history, with the doubt that t
   ]);
 });
 
+test("a leader that stalled and kept its term is a silent one, and its slowness is no second finding", async () => {
+  const story = new Story("m1", "m2").at(136).trouble("JournalSlow", "m1", { since: 101 });
+  story.trouble("JournalStalled", "m1", { since: 100, until: 135 });
+  expect(await story.kinds()).toEqual([["LeaderSilent m1"]]);
+  expect(await story.lines()).toEqual([
+    "Leader m1 could not write to the journal for 35 s from 12:01:40, so no work was accepted or started.",
+  ]);
+});
+
 describe("there is no incident for", () => {
+  test.each(["m1", "m2"])(
+    "a stopped cluster of an older version, after which %s leads",
+    async (next) => {
+      const old = () => new Story("m1", "m2").at(10).resigned("m1").elected("m2", { isOld: true });
+      expect(await old().at(140).elected(next, { gap: 40, process: 2 }).kinds()).toEqual([]);
+      // Such a leader would have handed over to a standby that was alive.
+      expect(await old().at(140).elected("m1").kinds()).toEqual([["LeaderLost m2"]]);
+    },
+  );
+
+  test("masters that are stopped at once, of which one is still elected", async () => {
+    const handedOver = () => new Story("m1", "m2").at(100).resigned("m1").elected("m2").at(200);
+    expect(await handedOver().elected("m1", { gap: 100, process: 2 }).kinds()).toEqual([]);
+    expect(await handedOver().elected("m1", { gap: 90, process: 2 }).kinds()).toEqual([
+      ["LeaderLost m2"],
+    ]);
+  });
+
   test("a hand-over, and a master that is started again", async () => {
     const story = new Story("m1", "m2")
       .at(100)

@@ -7,7 +7,13 @@ import type { ArchiveReads } from "../archive/archive.ts";
 import { isBefore } from "../archive/timeline/timeline-order.ts";
 import type { Arrival } from "./arrivals.ts";
 import { incidentsOf, type Incident } from "./group.ts";
-import { batchesOf, leaderFinding, takeoversIn, type LeaderEvidence } from "./leaders.ts";
+import {
+  batchesOf,
+  leaderFinding,
+  stallAsSilence,
+  takeoversIn,
+  type LeaderEvidence,
+} from "./leaders.ts";
 import { lostWorkersIn } from "./lost-workers.ts";
 import { troublesIn, type StoppedAt } from "./trouble-findings.ts";
 
@@ -54,7 +60,7 @@ export async function listIncidents(sources: ListSources): Promise<IncidentList>
   const absences = troubles.filter(({ kind }) => kind === "MasterAway");
   const evidence = { ...sources, arrivals, absences };
   const leaders = takeovers.flatMap((takeover) => leaderFinding(takeover, evidence) ?? []);
-  const findings = [...leaders, ...lostWorkersIn(rows, leaders), ...troubles];
+  const findings = [...leaders, ...lostWorkersIn(rows, leaders), ...troubles.map(stallAsSilence)];
   return {
     incidents: incidentsOf(findings),
     wholeSince: Math.max(0, ...cuts.map(({ wall }) => wall)),

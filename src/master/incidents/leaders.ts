@@ -1,10 +1,11 @@
 // Finds the leaders that ended without resigning (X15), and tells what became of them. A process gets a new
 // incarnation at each start. So a leader that returns with a new one has died, and a leader that returns with
-// its old one only stood still or was cut off.
+// its old one only stood still or was cut off. A leader that stalled and kept its term is a silent one too.
 
 import { limits } from "../../protocol/limits.ts";
 import { sentenceTime } from "../../protocol/past/local-times.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { isStall } from "../../protocol/past/troubles.ts";
 import type { TimelineRow } from "../archive/archive.ts";
 import type { Arrival } from "./arrivals.ts";
 import { absorb, stopOf, took, type Fate, type Finding } from "./finding.ts";
@@ -19,6 +20,8 @@ export interface Takeover {
   readonly oldAfter: TimelineRow | undefined;
   /** The cluster stopped waiting for the old leader before it arrived again. */
   readonly wasForgotten: boolean;
+  /** When the leader before the old one resigned, if it did. */
+  readonly handedOver: number | undefined;
   /** The other masters that the cluster knew. */
   readonly standbys: readonly string[];
 }
@@ -41,6 +44,8 @@ export interface LeaderEvidence {
 
 /** A live standby takes over much sooner than this, unless it cannot write either. */
 const journalSilenceMs = 8_000;
+/** Masters that are told to stop at once have all ended within this time. */
+const stoppingMs = 3_000;
 /** By these times the leader has surely recorded a master that stayed away: as a trouble, and as having left. */
 const missedMs = 2 * pastLimits.troubleReturnMs;
 const forgottenMs = limits.masterForgottenMs + 60_000;
@@ -50,6 +55,7 @@ export function takeoversIn(rows: readonly TimelineRow[]): Takeover[] {
   const takeovers: Takeover[] = [];
   const arrived = new Map<string, TimelineRow>();
   let old: TimelineRow | undefined;
+  let handedOver: number | undefined;
   for (const [i, row] of rows.entries()) {
     if (row.kind === "master.elected" && old) {
       const { master } = old;
@@ -60,11 +66,13 @@ export function takeoversIn(rows: readonly TimelineRow[]): Takeover[] {
         nextBefore: arrived.get(row.master),
         oldAfter: after.find(isArrival),
         wasForgotten: after[0]?.kind === "master.left",
+        handedOver,
         standbys: [...arrived.keys()].filter((id) => id !== master),
       });
+      handedOver = undefined;
     }
     if (row.kind === "master.elected") old = row;
-    if (row.kind === "master.resigned") old = undefined;
+    if (row.kind === "master.resigned") [old, handedOver] = [undefined, row.wall];
     if (row.kind === "master.left") arrived.delete(row.master);
     if (isArrival(row)) arrived.set(row.master, row);
   }
@@ -88,8 +96,8 @@ function isArrival({ kind }: TimelineRow): boolean {
 }
 
 /** The batches that `leaderFinding` wants to know more about. */
-export function batchesOf({ next, nextBefore, oldAfter }: Takeover): number[] {
-  return [next, nextBefore, oldAfter].flatMap((row) => (row ? [row.index] : []));
+export function batchesOf({ old, next, nextBefore, oldAfter }: Takeover): number[] {
+  return [old, next, nextBefore, oldAfter].flatMap((row) => (row ? [row.index] : []));
 }
 
 /** Returns undefined if the leader may just as well have been stopped. */
@@ -101,6 +109,7 @@ export function leaderFinding(takeover: Takeover, evidence: LeaderEvidence): Fin
   const gap = typeof arrival?.wallBefore === "number" ? next.wall - last : null;
   const { fate, back } = fateOf(takeover, evidence, gap);
   if (isAlone && fate === "died" && arrival?.followsOld) return undefined;
+  if (wasStoppedLast(takeover, evidence, fate, last)) return undefined;
   const facts = { old: old.master, next: next.master, last, elected: next.wall, gap, back };
   return {
     kind: fate === "silent" || fate === "journal" ? "LeaderSilent" : "LeaderLost",
@@ -118,6 +127,33 @@ export function leaderFinding(takeover: Takeover, evidence: LeaderEvidence): Fin
     fate,
     back,
   };
+}
+
+/** Whether the last master of a cluster that was stopped would have left the same rows (X16). */
+function wasStoppedLast(
+  takeover: Takeover,
+  evidence: LeaderEvidence,
+  fate: Fate,
+  last: number,
+): boolean {
+  const { old, next, nextBefore, handedOver = -Infinity } = takeover;
+  // A successor that is stopping too may win its election after it has decided that it need not resign.
+  if (fate === "all" && last - handedOver < stoppingMs) return true;
+  // Before 0.6.0, a leader resigned only if a standby was left.
+  const hadStoodBy = incarnationOf(nextBefore, evidence) === incarnationOf(next, evidence);
+  return evidence.arrivals.get(old.index)?.isOld === true && !hadStoodBy;
+}
+
+/** A stall does the harm of a silent leader, whether or not an election follows. Other findings stay as they are. */
+export function stallAsSilence(finding: Finding): Finding {
+  const { kind, about, since, until, recorded } = finding;
+  if (!isStall(kind)) return finding;
+  const end = until ?? recorded;
+  const isJournal = kind === "JournalStalled";
+  const what = isJournal ? "could not write to the journal" : "stood still";
+  const text = `Leader ${about.join()} ${what} for ${took(end - since)} from ${sentenceTime(since)}, so no work was accepted or started.`;
+  const fate = isJournal ? "journal" : "silent";
+  return { ...finding, kind: "LeaderSilent", text, began: [since, end], fate, back: end };
 }
 
 function fateOf(

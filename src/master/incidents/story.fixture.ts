@@ -141,6 +141,7 @@ export class Story {
       incarnations,
       wallBefore: this.#wall - gap * 1_000,
       followsOld: isOld,
+      isOld,
     });
     return this;
   }

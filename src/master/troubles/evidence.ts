@@ -6,9 +6,10 @@ import type { Note } from "../../core/note.ts";
 import type { State } from "../../core/state.ts";
 import type { Trouble } from "../../core/work/trouble.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { limits } from "../../protocol/limits.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { subjectOf } from "../../protocol/past/troubles.ts";
 import type { Standby } from "../peers/peers.ts";
+import type { Excuse } from "./of-standbys.ts";
 import type { Pause } from "./of-tasks.ts";
 import { RecentAttempts } from "./recent-attempts.ts";
 
@@ -16,12 +17,16 @@ export class Evidence {
   readonly attempts: RecentAttempts;
   readonly pauses = new Map<string, Pause>();
   readonly #clock: Clock;
-  /** When each master resigned or said goodbye. */
-  readonly #farewells = new Map<string, number>();
+  /** The masters that resigned or said goodbye: when each was last missed, and when its excuse ends. */
+  readonly #farewells = new Map<string, { awayAt: number; endsAt: number }>();
+  /** The masters that have not been seen since a leader resigned, and whether none has been elected since. */
+  readonly #unseen = new Set<string>();
+  #isVacant = false;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, state: State) {
     this.#clock = clock;
     this.attempts = new RecentAttempts(clock);
+    if (state.leader === null) this.#vacated(state);
   }
 
   performed(state: State, effects: readonly Effect[]): void {
@@ -32,18 +37,25 @@ export class Evidence {
   }
 
   saidGoodbye(id: string): void {
-    this.#farewells.set(id, this.#clock.now());
+    this.#farewells.set(id, { awayAt: this.#clock.now(), endsAt: Infinity });
   }
 
-  wasStopped(id: string): boolean {
-    return this.#farewells.has(id);
+  excuseOf(id: string): Excuse | undefined {
+    if (this.#farewells.has(id)) return "stopped";
+    return this.#unseen.has(id) ? "maybeStopped" : undefined;
   }
 
-  /** A master that is still here some time after its farewell has only handed over, or is back. */
+  /**
+   * A master that stays for a while after its farewell has only handed over, or is back. A short visit proves nothing:
+   * a master lingers before it ends, and on a busy machine it falls silent again just after its start.
+   */
   standBy(live: readonly Standby[]): void {
-    const before = this.#clock.now() - limits.suspectAfterMs;
-    for (const { id } of live) {
-      if ((this.#farewells.get(id) ?? Infinity) < before) this.#farewells.delete(id);
+    const now = this.#clock.now();
+    for (const { id } of live) this.#unseen.delete(id);
+    for (const [id, farewell] of this.#farewells) {
+      if (!live.some((one) => one.id === id)) farewell.awayAt = now;
+      const hasStayed = now - farewell.awayAt >= pastLimits.troubleAfterMs;
+      if (hasStayed || now >= farewell.endsAt) this.#farewells.delete(id);
     }
   }
 
@@ -71,19 +83,33 @@ export class Evidence {
     return [...state.workers.values()].some(({ active }) => [...active.keys()].some(isOfTask));
   }
 
-  #noted({ wall }: State, note: Note): void {
+  #noted(state: State, note: Note): void {
+    const { wall } = state;
     if (note.about === "queue.changed") {
       if (!note.after.paused) this.pauses.delete(note.queue);
       else if (!note.before?.paused) this.pauses.set(note.queue, { wall, by: "" });
     } else if (note.about === "user.asked") {
       if (note.what === "pauseQueue") this.pauses.set(note.on, { wall, by: note.by });
-    } else if (note.about === "master.resigned") this.saidGoodbye(note.master);
-    else if (
-      note.about === "master.joined" ||
-      note.about === "master.left" ||
-      note.about === "master.elected"
-    ) {
+    } else if (note.about === "master.resigned") {
+      this.saidGoodbye(note.master);
+      this.#vacated(state);
+    } else if (note.about === "master.joined") {
+      // A standby does not see who stays, and a master that keeps dying at its start never does.
+      const farewell = this.#farewells.get(note.master);
+      const endsAt = this.#clock.now() + pastLimits.troubleGoneMs;
+      if (farewell) farewell.endsAt = Math.min(farewell.endsAt, endsAt);
+    } else if (note.about === "master.left" || note.about === "master.elected") {
       this.#farewells.delete(note.master);
+      this.#unseen.delete(note.master);
+      if (note.about === "master.left") return;
+      if (!this.#isVacant) this.#unseen.clear();
+      this.#isVacant = false;
     }
+  }
+
+  /** A standby says goodbye only to the leader. So after a resignation, nobody knows which ones were stopped. */
+  #vacated({ masters }: State): void {
+    this.#isVacant = true;
+    for (const id of masters.keys()) this.#unseen.add(id);
   }
 }

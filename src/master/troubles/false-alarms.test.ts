@@ -143,8 +143,44 @@ test("masters are upgraded one by one, and each takes minutes", () => {
     cluster.run(200);
     cluster.live = standbys;
     cluster.run(10);
-    expect(cluster.evidence.wasStopped(id)).toBe(false);
+    expect(cluster.evidence.excuseOf(id)).toBeUndefined();
   }
+});
+
+test("a stopped master lingers, takes long to start, and falls silent again after its hello", () => {
+  const standby = cluster.standby("m2");
+  cluster.evidence.saidGoodbye("m2");
+  cluster.live = [standby];
+  cluster.run(6);
+  cluster.live = [];
+  cluster.run(30);
+  cluster.standby("m2", { incarnation: "2" });
+  cluster.run(10);
+  cluster.live = [standby];
+  cluster.run(60);
+});
+
+test("all masters are stopped, and the second is started minutes after the first", () => {
+  const standby = cluster.standby("m2");
+  cluster.state.leader = null;
+  cluster.restart(night);
+  cluster.run(200);
+  cluster.live = [standby];
+  cluster.run(1);
+  expect(cluster.evidence.excuseOf("m2")).toBeUndefined();
+});
+
+test("appends that are often a little slow count after minutes, and always or very slow ones soon", () => {
+  const secondsUntilSlow = (...waits: number[]) => {
+    const slowness = new Slowness(50);
+    for (let second = 0; ; second++) {
+      for (const ms of waits) slowness.waited(ms);
+      slowness.look(second * 1_000);
+      if (slowness.spell) return second;
+    }
+  };
+  expect(secondsUntilSlow(20, 60, 87, 120)).toBe(300);
+  expect([secondsUntilSlow(60, 60), secondsUntilSlow(20, 200)]).toEqual([20, 20]);
 });
 
 test("the only worker, and the only one that fits, is drained for minutes", () => {

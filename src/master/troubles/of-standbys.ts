@@ -11,22 +11,26 @@ import { asTrouble, patient, warn, type Problem } from "./problem.ts";
 
 const link = "/masters";
 
-/** `wasStopped` says whether somebody stopped that master, as for an upgrade. */
+/** Why a master may be away for minutes: somebody stopped it, as for an upgrade, or may have done so. */
+export type Excuse = "stopped" | "maybeStopped";
+
 export function ofStandbys(
   { masters, leader }: State,
   live: readonly Standby[],
-  wasStopped: (id: string) => boolean,
+  excuseOf: (id: string) => Excuse | undefined,
 ): Problem[] {
   const here = new Set([leader?.id, ...live.map(({ id }) => id)]);
   const away = [...masters.keys()].filter((id) => !here.has(id));
   const left = here.size === 1 ? "No other master stands by" : `${here.size} masters are left`;
   const absences = away.map((about) => {
-    const isPlanned = wasStopped(about);
-    const what = isPlanned
-      ? "was stopped, and has not come back"
-      : "is away: it died or was cut off";
+    const excuse = excuseOf(about);
+    // The leader cannot tell a master that died from one that hangs or is cut off.
+    const what =
+      excuse === "stopped"
+        ? "was stopped, and has not come back"
+        : "is away: the leader does not hear from it";
     const problem = warn(`Master ${about} ${what}. ${left}.`, "skein master list", link);
-    const patienceMs = isPlanned ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
+    const patienceMs = excuse ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
     return asTrouble(patient(problem), { name: "MasterAway", about, patienceMs });
   });
   return [...live.flatMap(sentBy), ...absences, ...ofClocks(leader?.id ?? "", live)];

@@ -7,12 +7,15 @@ import type { Standby } from "../peers/peers.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { Evidence } from "./evidence.ts";
 import type { Problem } from "./problem.ts";
+import { Stalls } from "./stalls.ts";
 import { TroubleWatch, type WatchPorts } from "./watch.ts";
 
 export interface Troubles {
   readonly watch: TroubleWatch;
   readonly evidence: Evidence;
   readonly disk: DiskSpace;
+  readonly stalls: Stalls;
+  stop(): void;
 }
 
 export interface TroublesOptions extends Pick<WatchPorts, "loop" | "log" | "own"> {
@@ -26,16 +29,25 @@ export interface TroublesOptions extends Pick<WatchPorts, "loop" | "log" | "own"
 
 export function watchTroubles(options: TroublesOptions): Troubles {
   const { clock, loop, log, own, metrics, live, problems } = options;
-  const evidence = new Evidence(clock);
+  const evidence = loop.peek((state) => new Evidence(clock, state));
+  const stalls = new Stalls({ clock, loop, own, countsSleep: process.platform !== "linux" });
+  const continued = () => stalls.continued();
+  process.on("SIGCONT", continued);
   const disk = new DiskSpace(options.dataDir, clock);
   const find = (state: State) => {
     metrics.lookAtSpeed();
     evidence.standBy(live());
     const found = problems(state).flatMap(({ troubles = [] }) => troubles);
     disk.look(found.some(({ name, about }) => name === "DiskFull" && about === own));
-    return found;
+    return [...found, ...stalls.found(state)];
   };
   const isUndecided: WatchPorts["isUndecided"] = (state, trouble) =>
     evidence.isUndecided(state, trouble, live());
-  return { watch: new TroubleWatch({ clock, loop, log, own, find, isUndecided }), evidence, disk };
+  const watch = new TroubleWatch({ clock, loop, log, own, find, isUndecided });
+  const stop = () => {
+    process.off("SIGCONT", continued);
+    stalls.stop();
+    watch.stop();
+  };
+  return { watch, evidence, disk, stalls, stop };
 }

@@ -287,7 +287,7 @@ describe("within half a minute the leader records", () => {
     cluster.standby("m2");
     cluster.run(30);
     expect(texts()).toEqual([
-      "Master m2 is away: it died or was cut off. No other master stands by.",
+      "Master m2 is away: the leader does not hear from it. No other master stands by.",
     ]);
   });
 

@@ -16,7 +16,7 @@ import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
-import { subjectOf } from "../../protocol/past/troubles.ts";
+import { isStall, subjectOf } from "../../protocol/past/troubles.ts";
 import type { PeerTrouble } from "../../protocol/peer-messages.ts";
 import type { Loop } from "../loop/loop.ts";
 import { truncateText } from "../sockets/message-fields.ts";
@@ -196,6 +196,7 @@ export class TroubleWatch {
   }
 
   #isOver(state: State, seen: Seen, now: number): boolean {
+    if (isStall(seen.trouble.name)) return seen.foundAt !== now;
     const goneMs = now - Math.max(seen.lastAt, this.#wokeAt);
     if (seen.foundAt === now || goneMs < pastLimits.troubleGoneMs) return false;
     if (seen.foundAt !== null || goneMs >= pastLimits.troubleUndecidedMs) return true;

@@ -17,7 +17,8 @@ import { ofStandbys } from "./of-standbys.ts";
 import { ofQueues, ofStuck } from "./of-tasks.ts";
 import { ofAiling, ofWorkers } from "./of-workers.ts";
 import type { Problem } from "./problem.ts";
-import { TroubleWatch } from "./watch.ts";
+import { Stalls } from "./stalls.ts";
+import { TroubleWatch, type WatchPorts } from "./watch.ts";
 
 /** The wall clock of `Cluster` when its time is 1,000. */
 const startWall = 1_700_000_001_000;
@@ -33,7 +34,9 @@ export class WatchedCluster extends Cluster {
     throw new Error(line);
   };
   readonly ailing = new Map<number, string>();
-  evidence = new Evidence(this.clock);
+  evidence: Evidence;
+  stalls!: Stalls; // made with each watch
+  countsSleep = true;
   watch: TroubleWatch;
   live: Standby[] = [];
   /** The problems of the master's own process. */
@@ -50,14 +53,16 @@ export class WatchedCluster extends Cluster {
   constructor() {
     super();
     this.state.featureLevel = pastLevel;
-    this.watch = this.#newWatch();
     this.#elect();
+    this.evidence = new Evidence(this.clock, this.state);
+    this.watch = this.#newWatch();
   }
 
   override ask<R extends Request>(request: R): AnswerOf<R> {
     this.time = 1_000 + this.clock.now();
     const answer = super.ask(request);
     this.evidence.performed(this.state, this.effects);
+    this.stalls.performed(this.state);
     this.written.push(...this.entries.filter((entry) => entry.kind === "troubleSet"));
     return answer;
   }
@@ -105,15 +110,17 @@ export class WatchedCluster extends Cluster {
   /** The master's process ends, and another leads after `downMs` with nothing in its memory. */
   restart(downMs = 0): void {
     this.watch.stop();
+    this.stalls.stop();
     this.clock.pass(downMs);
-    this.evidence = new Evidence(this.clock);
+    this.evidence = new Evidence(this.clock, this.state);
     this.watch = this.#newWatch();
     this.#elect();
   }
 
   /** Makes another master known. It stands by once a test puts it into `live`. */
   standby(id: string, more: Partial<Standby> = {}): Standby {
-    const master = { id, incarnation: "1", addresses: [], levels: [1, pastLevel] } as const;
+    const { incarnation = "1" } = more;
+    const master = { id, incarnation, addresses: [], levels: [1, pastLevel] } as const;
     this.ask({ kind: "joinMaster", ...master });
     const progress = { applied: 0, watermark: 0, snapshot: 0, doubts: 0, clockMs: 0 };
     return { ...master, version: "0.6.0", ...progress, ...more };
@@ -124,7 +131,7 @@ export class WatchedCluster extends Cluster {
     if (!this.leads) return this.own;
     return [
       ...this.own,
-      ...ofStandbys(state, this.live, (id) => evidence.wasStopped(id)),
+      ...ofStandbys(state, this.live, (id) => evidence.excuseOf(id)),
       ...ofWorkers(state, time, isScaled),
       ...ofAiling(state, ailing),
       ...ofStuck(state, time, ailing, isScaled),
@@ -161,7 +168,7 @@ export class WatchedCluster extends Cluster {
   #newWatch(): TroubleWatch {
     const { clock } = this;
     const leads = () => this.leads;
-    return new TroubleWatch({
+    const ports: Omit<WatchPorts, "find" | "isUndecided"> = {
       clock: {
         now: () => clock.now(),
         wall: () => clock.wall() + this.jumpMs,
@@ -177,9 +184,14 @@ export class WatchedCluster extends Cluster {
         peek: (see) => see(this.state),
         request: (request, _bytes, done) => this.#request(request, done),
       },
+    };
+    this.stalls = new Stalls({ ...ports, countsSleep: this.countsSleep });
+    return new TroubleWatch({
+      ...ports,
       find: (state) => {
         this.evidence.standBy(this.live);
-        return this.problems(state).flatMap(({ troubles = [] }) => troubles);
+        const found = this.problems(state).flatMap(({ troubles = [] }) => troubles);
+        return [...found, ...this.stalls.found(state)];
       },
       isUndecided: (state, trouble) => this.evidence.isUndecided(state, trouble, this.live),
     });

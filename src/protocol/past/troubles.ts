@@ -15,7 +15,9 @@ export const troubleSubjects = {
   DiskFull: "master",
   JournalEngine: "master",
   JournalSlow: "master",
+  JournalStalled: "master",
   EventLoopLag: "master",
+  MasterStalled: "master",
   MasterAway: "master",
   ClockSkew: "master",
   ServiceShort: "service",
@@ -26,6 +28,11 @@ export type TroubleName = keyof typeof troubleSubjects;
 
 export function isTroubleName(name: string): name is TroubleName {
   return Object.hasOwn(troubleSubjects, name);
+}
+
+/** A stall keeps the leader from appending, so it is over by the time that it is recorded (X12). */
+export function isStall(name: string): boolean {
+  return name === "JournalStalled" || name === "MasterStalled";
 }
 
 /** Returns undefined for a name that only a newer version knows. */

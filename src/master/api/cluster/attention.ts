@@ -73,10 +73,10 @@ function findWatched(master: Master, state: State, time: number) {
   const { evidence } = master.troubles;
   const ailing = master.sessions.conditions.ailing(state);
   const isScaled = master.pools.isAnyHeard(state);
-  const wasStopped = (id: string) => evidence.wasStopped(id);
+  const excuseOf = (id: string) => evidence.excuseOf(id);
   return {
     self: ofOwnProcess(master, state),
-    standbys: master.loop.leads ? ofStandbys(state, master.peers.live(), wasStopped) : [],
+    standbys: master.loop.leads ? ofStandbys(state, master.peers.live(), excuseOf) : [],
     workers: ofWorkers(state, time, isScaled),
     ailing: ofAiling(state, ailing),
     services: serviceProblems(master, state, time),
