@@ -74,6 +74,8 @@ test("--waited says what a task waited for, although it has ended", async () => 
 
 test.each([
   ["status --at 2h", 3, /history of m1 begins at .*\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/],
+  ["what-if --since 8h", 3, /history of m1 begins at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(/],
+  ["what-if --until 1", 3, /between [\d-]+ [\d:]+ and [\d-]+ [\d:]+, so/],
   ["status --at 99999", 2, /Batch 99999 is in the future/],
   ["status --at noon", 2, /"noon" is not a moment/],
   ["job get JOB --at 1", 3, /was submitted at [\d-]+ [\d:]+, after that moment/],
@@ -82,6 +84,15 @@ test.each([
 ])("skein %s is refused", async (line, code, said) => {
   const stderr = expect.stringMatching(said);
   expect(await skein(line.replace("JOB", job))).toMatchObject({ code, stdout: "", stderr });
+});
+
+test("why says of a job's tasks that they have succeeded, and that they are cancelled", async () => {
+  await skein("queue resume default");
+  await skein(`worker uncordon ${worker}`);
+  const done = (await skein("map --detach --input 1..2 -- true")).stdout.slice(0, 8);
+  await skein(`job get ${done} --wait`);
+  expect((await skein(`why ${done}`)).stdout).toContain("The first of 2 that have succeeded:");
+  expect((await skein(`why ${job}`)).stdout).toContain("The first of 2 that are cancelled:");
 });
 
 test("the answer of a master that ignores the moment is not shown", async () => {

@@ -61,12 +61,14 @@ export function defineWhy(why: Command, cli: Cli): void {
       if (job.tasks > 1) {
         const { task, like } = telling;
         const word = task.asks ? "asking" : task.state;
+        const [is, are] =
+          word === "succeeded" || word === "failed" ? ["has", "have"] : ["is", "are"];
         const all = jobCountsText(job, cli.out);
         head =
           `Job ${shortId(job.id)}, ${state(job.state, cli.out)}: ${all}.\n` +
           (like === 1
-            ? `The one that is ${word}:\n`
-            : `The first of ${count(like)} that are ${word}:\n`);
+            ? `The one that ${is} ${word}:\n`
+            : `The first of ${count(like)} that ${are} ${word}:\n`);
       }
     }
     const said = await client.why(name.job, number, { signal, waited: options.waited });

@@ -32,14 +32,11 @@ export class LookBack {
 
   /** Shows the times in a master's sentence as `--at` takes them. */
   localText(text: string): string {
-    return text.replaceAll(isoTime, (iso) => local(iso).join(" "));
+    return localText(text);
   }
 
   localError(error: unknown): unknown {
-    // A usage error quotes what was typed.
-    if (!(error instanceof SkeinError) || error.code === "usage") return error;
-    const details = { ...error.details, hint: this.localText(error.hint) };
-    return new SkeinError(error.code, this.localText(error.message), details);
+    return localError(error);
   }
 
   /** Drops the commands that change something, since their reason may be gone by now. */
@@ -50,6 +47,18 @@ export class LookBack {
       return isTimeless.test(command) ? [[what, command.replace(/ -f$/, "")]] : [];
     });
   }
+}
+
+function localText(text: string): string {
+  return text.replaceAll(isoTime, (iso) => local(iso).join(" "));
+}
+
+/** Shows the times in a master's error as `--at`, `--since` and `--until` take them. */
+export function localError(error: unknown): unknown {
+  // A usage error quotes what was typed.
+  if (!(error instanceof SkeinError) || error.code === "usage") return error;
+  const details = { ...error.details, hint: localText(error.hint) };
+  return new SkeinError(error.code, localText(error.message), details);
 }
 
 function asOfLines({ time, batch, recorded, silentUntil, contradiction }: AsOf): string[] {

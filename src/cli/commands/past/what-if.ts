@@ -6,6 +6,7 @@ import { withLocalTimes } from "../../../protocol/past/local-times.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, collected, described, jsonOption } from "../../invocation/options.ts";
+import { localError } from "../../past/look-back.ts";
 import { parseMoment } from "../../past/moment-flag.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
 import { usageError } from "../../text/errors.ts";
@@ -45,7 +46,9 @@ export function defineWhatIf(whatIf: Command, cli: Cli): void {
     };
     const client = await cli.client(options);
     cli.progress("Replaying …");
-    const view = await client.whatIf(body, { signal: cli.io.signal });
+    const view = await client.whatIf(body, { signal: cli.io.signal }).catch((error: unknown) => {
+      throw localError(error);
+    });
     cli.progress("");
     if (view.refused !== null) cli.exitCode = exitCodes.failed;
     if (options.json) return cli.json(view);
