@@ -201,7 +201,7 @@ function aboutLeader(finding: Finding, now: Now): Advice[] {
     .replace("T", " ")
     .replace("Z", " UTC");
   const log = say(
-    `Read the log of ${old} for the reason. With systemd, on its machine:`,
+    `Read the log of ${old} for the reason. \`skein up\` prints it. With systemd, on its machine:`,
     `journalctl -u skein-master --since "${from}"`,
   );
   const isAway = back === null && !now.masters.has(old);

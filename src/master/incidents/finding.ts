@@ -75,16 +75,3 @@ export function named(what: "Worker" | "Master", ids: readonly string[]): string
     ? `${what} ${listed(ids)}`
     : `${ids.length} ${what.toLowerCase()}s (${listed(ids)})`;
 }
-
-/** A failover takes less than a second, so short times keep their tenths. It rounds as the list's column does. */
-export function took(ms: number): string {
-  if (ms < 9_950) return `${Math.max(0.1, ms / 1_000).toFixed(1)} s`;
-  const seconds = Math.round(ms / 1_000);
-  if (seconds < 60) return `${seconds} s`;
-  const minutes = Math.floor(seconds / 60);
-  const parts =
-    minutes < 60
-      ? [`${minutes}m`, `${seconds % 60}s`]
-      : [`${Math.floor(minutes / 60)}h`, `${minutes % 60}m`];
-  return parts.filter((part) => !part.startsWith("0")).join(" ");
-}

@@ -1,9 +1,10 @@
 // Puts the counts of a span into words: the harm that was done, and the numbers that prove a finding.
 
 import { listed } from "../../core/explain/explain.ts";
+import { took } from "../../protocol/past/took.ts";
 import { counted } from "../archive/timeline/timeline-words.ts";
 import type { Ends, Failures, SpanFacts, Suspects } from "../past/incident-facts.ts";
-import { goesOn, took, type Finding } from "./finding.ts";
+import { goesOn, type Finding } from "./finding.ts";
 
 /** Findings of these kinds keep tasks waiting. With any other, a queue is normal (X13). */
 const blocking = ["DiskFull", "ArchiveTrouble", "NoWorker", "QueuePaused", "WorkersSilent"];

@@ -6,9 +6,10 @@ import { limits } from "../../protocol/limits.ts";
 import { sentenceTime } from "../../protocol/past/local-times.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { isStall } from "../../protocol/past/troubles.ts";
+import { took } from "../../protocol/past/took.ts";
 import type { TimelineRow } from "../archive/archive.ts";
 import type { Arrival } from "./arrivals.ts";
-import { absorb, stopOf, took, type Fate, type Finding } from "./finding.ts";
+import { absorb, stopOf, type Fate, type Finding } from "./finding.ts";
 
 /** An election that followed another one, with no resignation between the two. */
 export interface Takeover {

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import type { ReportView } from "../../protocol/past/incident-routes.ts";
-import { took } from "./finding.ts";
+import { took } from "../../protocol/past/took.ts";
 import { none, reportOn } from "./report.fixture.ts";
 import { incidentView } from "./report.ts";
 import { noon, Story } from "./story.fixture.ts";

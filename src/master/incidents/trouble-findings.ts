@@ -6,8 +6,9 @@ import { isDrillWorker } from "../../protocol/model.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { sentenceTime } from "../../protocol/past/local-times.ts";
 import type { TroubleName } from "../../protocol/past/troubles.ts";
+import { took } from "../../protocol/past/took.ts";
 import type { TimelineRow } from "../archive/archive.ts";
-import { absorb, named, took, type Finding } from "./finding.ts";
+import { absorb, named, type Finding } from "./finding.ts";
 
 /** The leader looks for troubles once a second, so their times differ a little from those of other rows. */
 const noticedMs = 5_000;

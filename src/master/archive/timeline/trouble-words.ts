@@ -1,7 +1,7 @@
 // The timeline's rows about troubles.
 
-import { lasting } from "../../../core/explain/forecast.ts";
 import type { TroubleNote } from "../../../core/work/trouble.ts";
+import { took } from "../../../protocol/past/took.ts";
 import { subjectOf } from "../../../protocol/past/troubles.ts";
 import type { TimelineEvent } from "../archive.ts";
 
@@ -15,7 +15,7 @@ export function troubleWords({ trouble, until }: TroubleNote): Words {
   const said = text.replace(/\.$/, "");
   return {
     level: until === null ? level : "info",
-    text: until === null ? said : `This ended after ${lasting(until - since)}: ${said}`,
+    text: until === null ? said : `This ended after ${took(until - since)}: ${said}`,
     worker: subject === "worker" ? about : "",
     queue: subject === "queue" ? about : "",
     master: subject === "master" ? about : "",
