@@ -170,7 +170,11 @@ function reportingFailures(
       if (request.signal?.aborted || cause instanceof DialRefused) throw cause;
       const why = (await import("./network-reason.ts")).networkReason(cause);
       // A connection that timed out has been failing all the time.
-      const timedOut = cause instanceof Error && "code" in cause && cause.code === "ETIMEDOUT";
+      const code = cause instanceof Error && "code" in cause ? cause.code : undefined;
+      const timedOut = code === "ETIMEDOUT";
+      // A master that died during this change may have recorded it, so it is worth the full wait.
+      if (code === "ECONNRESET" && request.method !== "GET" && !isElsewhere(cluster))
+        answered = true;
       troubleSince ??= timedOut ? begin : performance.now();
       const spentMs = performance.now() - troubleSince;
       const { host } = new URL(request.url);
