@@ -232,18 +232,24 @@ describe("what a client can make the gateway hold", () => {
     const call = httpRequest({ host: "127.0.0.1", port, method: "POST", agent: false });
     Readable.from(blocks).pipe(call);
     const held = { up: 0, down: 0 };
-    let pieces = 0;
-    for await (const piece of (await once(call, "response"))[0]) {
-      got.update(piece);
-      if (pieces++ % 20 === 0) await new Promise((resolve) => setTimeout(resolve, 2));
+    const measure = () => {
       const [incoming, toReplica] = [requests[0], sockets.at(-1)];
       const up = (incoming?.readableLength ?? NaN) + (toReplica?.writableLength ?? NaN);
       const down = (toReplica?.readableLength ?? NaN) + (incoming?.socket.writableLength ?? NaN);
       [held.up, held.down] = [Math.max(held.up, up), Math.max(held.down, down)];
+      return Math.min(held.up, held.down);
+    };
+    const [response] = await once(call, "response");
+    // Nothing is read until both ways are jammed. Otherwise the kernel's buffers may hold all that waits.
+    await until(() => expect(measure()).toBeGreaterThan(0));
+    let pieces = 0;
+    for await (const piece of response) {
+      got.update(piece);
+      if (pieces++ % 20 === 0) await new Promise((resolve) => setTimeout(resolve, 2));
+      measure();
     }
     expect(got.digest("hex")).toBe(sent.digest("hex"));
     expect(sockets.at(-1)).not.toBe(call.socket);
-    expect(Math.min(held.up, held.down)).toBeGreaterThan(0);
     expect(Math.max(held.up, held.down)).toBeLessThanOrEqual(256 * 1_024);
   });
 
