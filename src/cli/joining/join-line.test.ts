@@ -10,7 +10,7 @@ test.each([
   '"atlas $"\r\n',
   "“atlas”\u00a0`$`.",
   "\uFEFFatlas $\u200b",
-  "npx skein@0.6.0 join atlas $",
+  "npx skein@0.7.0 join atlas $",
 ])("the line %j is understood", (line) => {
   expect(parseJoinLine(line.replace("$", token))).toEqual({
     kind: "new",

@@ -22,8 +22,11 @@ export const workLevel = 5;
 /** The level that has troubles and drills. */
 export const pastLevel = 6;
 
+/** The level of version 0.7.0. */
+export const safetyLevel = 7;
+
 /** The levels that this version can read and write. */
-export const featureLevels = [1, pastLevel] as const;
+export const featureLevels = [1, safetyLevel] as const;
 
 /**
  * Returns the entry that raises the level, if all masters can read a higher one. A master that is away still
