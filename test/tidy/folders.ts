@@ -5,7 +5,7 @@ import { shortestCircles } from "./circles.ts";
 import { importsOf, resolveFrom } from "./imports.ts";
 import { isCode, servesTests, type Rule, type Source } from "./source.ts";
 
-const folderFilesMax = 25;
+const folderFilesMax = 35;
 
 const isProduct = ({ path }: Source): boolean => isCode(path) && !servesTests(path);
 

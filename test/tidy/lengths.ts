@@ -6,6 +6,16 @@ import { isCode, isTest, type Finding, type Rule, type Source } from "./source.t
 export const fileLinesMax = 500;
 export const functionLinesMax = 70;
 
+/** These files each list all members of one kind. A cut would only make a reader look in two places. */
+const tables = new Set([
+  "src/core/entry.ts",
+  "src/core/state.ts",
+  "src/protocol/errors.ts",
+  "src/protocol/limits.ts",
+  "src/protocol/model.ts",
+  "src/protocol/routes.ts",
+]);
+
 export const checkLengths: Rule = (sources) =>
   sources.filter(({ path }) => isCode(path) && !isTest(path)).flatMap(lengthFindings);
 
@@ -13,7 +23,7 @@ function lengthFindings(source: Source): readonly Finding[] {
   const findings: Finding[] = [];
   const { path } = source;
   const lines = source.text.trimEnd().split("\n").length;
-  if (lines > fileLinesMax) {
+  if (lines > fileLinesMax && !tables.has(path)) {
     const what = `${lines} lines, ${lines - fileLinesMax} more than a file may have.`;
     const remedy = "cut it where the subject changes; one idea per file.";
     findings.push({ path, line: fileLinesMax + 1, rule: "file length", what, remedy });

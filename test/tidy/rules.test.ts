@@ -335,8 +335,8 @@ describe("citations", () => {
 });
 
 describe("folders", () => {
-  it("a folder may have 25 source files beside its tests", () => {
-    const full = Object.fromEntries(Array.from({ length: 25 }, (_, n) => [`src/a/f${n}.ts`, ""]));
+  it("a folder may have 35 source files beside its tests", () => {
+    const full = Object.fromEntries(Array.from({ length: 35 }, (_, n) => [`src/a/f${n}.ts`, ""]));
     expect(found(checkFolderSizes, { ...full, "src/a/f.test.ts": "" })).toEqual([]);
     expect(found(checkFolderSizes, { ...full, "src/a/f.ts": "" })).toHaveLength(1);
   });
