@@ -72,7 +72,7 @@ test("every alert and every trouble has its runbook, and there is no other", () 
   const alerts = [...read(alertsPath).matchAll(/- alert: (\w+)/g)].map(([, name]) => name ?? "");
   const urls = [...read(alertsPath).matchAll(/runbook_url: (\S+)/g)].map(([, url]) => url);
   const sections = [...read("docs/runbooks.md").matchAll(/^## (.+)$/gm)].map(([, name]) => name);
-  expect(alerts).toHaveLength(16);
+  expect(alerts).toHaveLength(18);
   const troubles = Object.keys(troubleSubjects).filter((name) => !alerts.includes(`Skein${name}`));
   expect(sections.toSorted()).toEqual([...alerts, ...troubles].toSorted());
   expect(urls).toEqual(alerts.map((name) => `docs/runbooks.md#${name.toLowerCase()}`));
@@ -82,7 +82,7 @@ test("a trouble has the threshold of the alert with its name (X14)", () => {
   const rules = read(alertsPath).matchAll(/- alert: Skein(\w+)\s+expr:([^]*?)\n +for:/g);
   const thresholds = [...rules]
     .filter(([, name = ""]) => isTroubleName(name))
-    .map(([, name, expr = ""]) => [name, Number(/> ([\d.]+)$/.exec(expr)?.[1] ?? 0)]);
+    .map(([, name, expr = ""]) => [name, Number(/[<>] ([\d.]+)$/.exec(expr)?.[1] ?? 0)]);
   // A threshold of 0 means that any case counts.
   expect(Object.fromEntries(thresholds)).toEqual({
     MasterAway: 0,
@@ -94,6 +94,8 @@ test("a trouble has the threshold of the alert with its name (X14)", () => {
     ClockSkew: limits.clockSkewMs / 1_000,
     ServiceShort: 0,
     NoGateway: 0,
+    ScheduleStopped: 0,
+    TokenEnding: pastLimits.tokenEndingMs / 1_000,
   });
 });
 

@@ -141,3 +141,19 @@ groups:
         annotations:
           summary: The leader hears no gateway, so calls may not reach any service.
           runbook_url: docs/runbooks.md#skeinnogateway
+      - alert: SkeinScheduleStopped
+        expr: max(skein_schedules{job="skein", state="refused"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} schedules cannot make their runs.'
+          runbook_url: docs/runbooks.md#skeinschedulestopped
+      - alert: SkeinTokenEnding
+        expr: max by (owner) (skein_token_left_seconds{job="skein"}) < 604800
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The last token of {{ $labels.owner }} has {{ $value | humanizeDuration }} left, and a schedule or service needs it.'
+          runbook_url: docs/runbooks.md#skeintokenending

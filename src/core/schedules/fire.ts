@@ -27,6 +27,9 @@ export interface FireRequest extends NewRun {
   readonly name: string;
 }
 
+/** The reason of the only pause that the leader makes by itself. */
+export const noNextTime = "the leader finds no next time for its cron expression and time zone";
+
 export type Fired = Answer<{ outcome: "started" | Skip["kind"] | "nothing" }>;
 
 export function fire(turn: Turn, request: FireRequest): Fired {
@@ -37,8 +40,7 @@ export function fire(turn: Turn, request: FireRequest): Fired {
   const nextWall = timeAfter(calendar, plan, turn.wall);
   const byLeader = { name, by: "", key: null };
   if (nextWall === 0) {
-    const reason = "the leader finds no next time for its cron expression and time zone";
-    change(turn, byLeader, { kind: "paused", reason });
+    change(turn, byLeader, { kind: "paused", reason: noNextTime });
     return { ok: true, outcome: "nothing" };
   }
   const wall = Math.max(schedule.nextWall, latestTime(calendar, plan, turn.wall));
@@ -137,7 +139,11 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
 function checkSubmitter({ state, wall }: Turn, by: string): Refusal | undefined {
   if (by === ownTokenName) return undefined;
   for (const token of state.tokens.values()) if (vouchesFor(token, by, wall)) return undefined;
-  return refuse("conflict", `Its owner, ${by}, no longer has a token that may submit.`, {
+  return refuse("conflict", ownerGone(by), {
     hint: `Run \`skein token create ${by}\`, or set the schedule again with another token.`,
   });
+}
+
+export function ownerGone(by: string): string {
+  return `Its owner, ${by}, no longer has a token that may submit.`;
 }

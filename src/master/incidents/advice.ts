@@ -159,6 +159,10 @@ function remedy(finding: Finding, now: Now): Advice[] {
         : [say("Give the tasks a worker.", hint ?? "skein worker")];
     case "ServiceShort":
       return about.map((service) => say("Ask why replicas are missing.", `skein why ${service}`));
+    case "ScheduleStopped":
+      return [say("Let the schedule make its runs again.", hint)];
+    case "TokenEnding":
+      return [say(`Make a new token for ${listed(about)}.`, hint)];
     case "WorkerAiling":
       return about
         .slice(0, 3)

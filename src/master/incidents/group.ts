@@ -42,6 +42,8 @@ const rootsFirst = [
   "NothingFits",
   "ServiceShort",
   "NoGateway",
+  "TokenEnding",
+  "ScheduleStopped",
 ];
 /** The kinds of which each kind can be an echo, if it is about the same worker or master. */
 const rootsOfEchoes = new Map([

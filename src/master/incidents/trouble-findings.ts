@@ -104,6 +104,8 @@ const sentences: Readonly<Partial<Record<TroubleName, Sentence>>> = {
   MasterAway: (about, was) => `${ofMasters(about)} ${was} away`,
   ClockSkew: (about, was) => `${ofMasters(about)} ${was} running with a wrong clock`,
   ServiceShort: (about, was) => `Service ${listed(about)} ${was} short of replicas`,
+  ScheduleStopped: (about, was) => `Schedule ${listed(about)} ${was} unable to make its runs`,
+  TokenEnding: (about, was) => `The last token of ${listed(about)} ${was} near or past its end`,
 };
 
 function sentenceOf(finding: Finding): string {

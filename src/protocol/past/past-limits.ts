@@ -47,6 +47,7 @@ export const pastLimits = {
   archiveBehindBatches: 10_000,
   journalSlowMs: 50,
   eventLoopLagMs: 200,
+  tokenEndingMs: 604_800_000,
   /** What begins this soon after an incident's beginning belongs to it. */
   incidentJoinMs: 60_000,
   /** A report lists the changes of this time before its span. */

@@ -23,6 +23,8 @@ export const troubleSubjects = {
   ServiceShort: "service",
   NoGateway: "cluster",
   ResultsWait: "cluster",
+  ScheduleStopped: "schedule",
+  TokenEnding: "owner",
 } as const;
 export type TroubleName = keyof typeof troubleSubjects;
 

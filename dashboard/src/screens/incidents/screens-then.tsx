@@ -55,7 +55,7 @@ function namedIn({ since: at, text, findings, harm }: ReportView) {
   ];
 }
 
-/** Masters get no link, because their screen has no past. */
+/** Only a subject that has a screen with a past gets a link. */
 function linkTo(kind: string, name: string, at: string) {
   const subject = kind === "WorkerLost" ? "worker" : subjectOf(kind);
   const text = `${subject} ${name}`;
@@ -65,6 +65,6 @@ function linkTo(kind: string, name: string, at: string) {
     queue: linkOptions({ to: "/jobs", search: { filter: isTerm("queue", name), at } }),
     task: linkOptions({ to: "/jobs", search: { filter: isTerm("task", name), at } }),
   };
-  if (subject === undefined || subject === "cluster" || subject === "master") return [];
-  return [{ text, link: links[subject] }];
+  const link = Object.entries(links).find(([one]) => one === subject)?.[1];
+  return link ? [{ text, link }] : [];
 }

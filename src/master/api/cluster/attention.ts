@@ -7,6 +7,7 @@ import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import type { Master } from "../../parts.ts";
 import { ofFailures } from "../../troubles/of-failures.ts";
+import { ofSchedules, ofTokens } from "../../troubles/of-owners.ts";
 import { ofSelf } from "../../troubles/of-self.ts";
 import { ofStandbys } from "../../troubles/of-standbys.ts";
 import { ofQueues, ofStuck } from "../../troubles/of-tasks.ts";
@@ -15,7 +16,6 @@ import { asTrouble, bad, shortId, warn, type Problem } from "../../troubles/prob
 import { blobProblems } from "../data/problems.ts";
 import { freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
-import { scheduleProblems } from "../schedules/health.ts";
 import { recordedServiceProblems, serviceProblems } from "../services/problems.ts";
 import { askingProblems } from "./asking.ts";
 
@@ -38,13 +38,14 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ...found.workers,
     ...found.ailing.slice(0, eachMax),
     ...found.services,
-    ...scheduleProblems(state),
+    ...found.schedules.slice(0, eachMax),
     ...found.results,
     ...blobProblems(master, state).map((problem) => ({ ...problem, link: "/data" })),
     ...found.stuck.slice(0, eachMax),
     ...found.failures.slice(0, eachMax),
     ...ofLastHour(master, state, found.failures).slice(0, eachMax),
     ...found.queues.slice(0, eachMax),
+    ...found.tokens.slice(0, eachMax),
     ...ofAsking(state),
   ];
   return all.filter(isShown).map(({ level, text, hint, link }) => ({ level, text, hint, link }));
@@ -55,7 +56,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
   return [
     ...ofWorkers(state, time),
     ...recordedServiceProblems(state, time),
-    ...scheduleProblems(state),
+    ...ofSchedules(state, state.wall).slice(0, eachMax),
     ...ofStuck(state, time, new Map()).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
     ...ofAsking(state),
@@ -80,6 +81,8 @@ function findWatched(master: Master, state: State, time: number) {
     workers: ofWorkers(state, time, isScaled),
     ailing: ofAiling(state, ailing),
     services: serviceProblems(master, state, time),
+    schedules: ofSchedules(state, systemClock.wall()),
+    tokens: ofTokens(state, systemClock.wall()),
     results: ofResults(master, state),
     stuck: ofStuck(state, time, ailing, isScaled),
     failures: ofFailures(state, evidence.attempts.failing(state), systemClock.now()),

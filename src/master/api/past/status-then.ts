@@ -17,6 +17,7 @@ const shownByState: ReadonlySet<string> = new Set<TroubleName>([
   "QueuePaused",
   "NothingFits",
   "ServiceShort",
+  "ScheduleStopped",
 ]);
 
 export function statusThen(state: State, time: number): StateView<"status"> {

@@ -1,28 +1,9 @@
-// What `skein status` and the metrics say about schedules.
+// What the metrics say about schedules, and about the tokens that schedules and services need.
 
-import type { State } from "../../../core/state.ts";
-import type { Schedule } from "../../../core/work/schedule.ts";
+import { systemClock } from "../../../lib/clock.ts";
 import type { GaugeSample, Registry } from "../../metrics/registry.ts";
 import type { Master } from "../../parts.ts";
-
-const shownMax = 3;
-
-/** A run that fails is a job like any other. A run that is refused leaves no job that anybody would notice. */
-export function scheduleProblems({ schedules }: State) {
-  const refused = [...schedules.values()].filter((one) => healthOf(one) === "refused");
-  return refused.slice(0, shownMax).map(({ name, skipped }) => ({
-    level: "warn" as const,
-    text: `Schedule ${name} could not make its last run. ${skipped?.why}`,
-    hint: `skein schedule get ${name}`,
-    link: "/schedules",
-  }));
-}
-
-function healthOf({ paused, skipped, failures }: Schedule) {
-  if (paused !== null) return "paused";
-  if (skipped?.kind === "refused") return "refused";
-  return failures > 0 ? "failing" : "ok";
-}
+import { endingOwners, stoppedSchedules } from "../../troubles/of-owners.ts";
 
 export function addScheduleMetrics(
   registry: Registry,
@@ -31,14 +12,20 @@ export function addScheduleMetrics(
   registry.gauge(
     {
       name: "skein_schedules",
-      help: "Schedules: ok, paused, failing (the last run failed), or refused (the last run could not be submitted). The same on every master that keeps up: use the maximum.",
+      help: "Schedules: ok, paused, failing (the last run failed), or refused (its runs cannot be submitted). The same on every master that keeps up: use the maximum.",
       labels: ["state"],
     },
-    () => {
-      const counts = { ok: 0, paused: 0, failing: 0, refused: 0 };
-      for (const one of loop.peek(({ schedules }) => schedules.values())) counts[healthOf(one)]++;
-      return samplesOf(counts);
-    },
+    () =>
+      loop.peek((state) => {
+        const counts = { ok: 0, paused: 0, failing: 0, refused: 0 };
+        const stopped = stoppedSchedules(state, systemClock.wall());
+        for (const { name, paused, failures } of state.schedules.values()) {
+          if (stopped.has(name)) counts.refused++;
+          else if (paused !== null) counts.paused++;
+          else counts[failures > 0 ? "failing" : "ok"]++;
+        }
+        return samplesOf(counts);
+      }),
   );
   registry.totals(
     {
@@ -47,6 +34,19 @@ export function addScheduleMetrics(
       labels: ["outcome"],
     },
     () => samplesOf(planner.totals),
+  );
+  registry.gauge(
+    {
+      name: "skein_token_left_seconds",
+      help: "The time until the last token of an owner of schedules or services ends. An owner whose token has no end is not listed. The same on every master that keeps up: use the maximum.",
+      labels: ["owner"],
+    },
+    () => {
+      const wall = systemClock.wall();
+      return loop
+        .peek((state) => endingOwners(state, wall))
+        .map(({ name, untilWall }): GaugeSample => [Math.max(0, untilWall - wall) / 1_000, name]);
+    },
   );
 }
 
