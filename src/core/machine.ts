@@ -115,9 +115,11 @@ export function openTurn(
   time: number,
   wall: number,
   blobs = noBlobs,
+  believedWall = wall,
 ): Turn {
   const index = state.index + 1;
-  return { state, index, term, time, wall, blobs, entries: [], effects: [], swept: 0, fold: apply };
+  const times = { time, wall, believedWall };
+  return { state, index, term, ...times, blobs, entries: [], effects: [], swept: 0, fold: apply };
 }
 
 /** The answer type for each kind of request. */

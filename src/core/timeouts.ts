@@ -187,7 +187,7 @@ function retireSome(turn: Turn): void {
 function forgetSome(turn: Turn): void {
   const jobs: number[] = [];
   for (const [number, { endedWall }] of turn.state.kept) {
-    if (endedWall > turn.wall - limits.archiveMs || jobs.length >= 256) break;
+    if (endedWall > turn.believedWall - limits.archiveMs || jobs.length >= 256) break;
     jobs.push(number);
   }
   if (jobs.length > 0) emit(turn, { kind: "forgotten", v: 1, jobs });

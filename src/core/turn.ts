@@ -13,6 +13,8 @@ export interface Turn {
   /** The cluster time and wall-clock time of this turn's batch. */
   readonly time: number;
   readonly wall: number;
+  /** The wall-clock time without the jumps ahead that have not lasted. What is deleted by age goes by it (T4). */
+  readonly believedWall: number;
   readonly blobs: BlobFacts;
   readonly entries: Entry[];
   readonly effects: Effect[];

@@ -5,9 +5,11 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
 import { featureLevels } from "../core/commands/feature-level.ts";
+import type { State } from "../core/state.ts";
 import { openJournal } from "../journal/engines.ts";
 import { systemClock } from "../lib/clock.ts";
 import { Closer } from "../lib/closer.ts";
+import { openConservativeClock } from "../lib/conservative-clock.ts";
 import { readJoinedMaster, writeJoinedMaster, type JoinedMaster } from "../lib/joined-master.ts";
 import type { Log } from "../lib/log.ts";
 import { ownProcess } from "../lib/own-process.ts";
@@ -225,9 +227,17 @@ async function openStores(options: MasterOptions, dir: DataDir, opening: Closer)
   const path = join(dir.own, "archive.db");
   const archive = known ?? opening.use(await openArchive({ path, journalId }));
   const payloads = await openPayloadStore({ dir: join(dir.own, "payloads"), log });
+  const retentionClock = opening.use(await openConservativeClock(join(dir.own, "clock")));
   const historyDir = join(dir.own, "history");
   const recent = () => recentSnapshots(join(dir.own, "snapshots"), journalId);
-  const keepHistory = { dir: historyDir, journalId, retain, snapshots: recent, log };
+  const keepHistory = {
+    dir: historyDir,
+    journalId,
+    retain,
+    snapshots: recent,
+    log,
+    retentionClock,
+  };
   const history = opening.use(await openHistory(keepHistory));
   const { bytes, batches } = options.snapshotEvery ?? {};
   const every = { everyBytes: bytes, everyBatches: batches };
@@ -235,8 +245,10 @@ async function openStores(options: MasterOptions, dir: DataDir, opening: Closer)
     copySnapshot({ ...others, addresses: () => [...known, ...others.addresses()] });
   const keep = { dir: dir.own, journal, archive, history, log, copy, ...every };
   const snapshots = opening.use(new SnapshotKeeper(keep));
-  const logStore = opening.use(await openLogStore({ dir: join(dir.own, "logs"), log }));
-  return { journal, archive, history, payloads, snapshots, logStore };
+  const logStore = opening.use(
+    await openLogStore({ dir: join(dir.own, "logs"), log, retentionClock }),
+  );
+  return { journal, archive, history, payloads, snapshots, logStore, retentionClock };
 }
 
 async function createMaster(
@@ -294,9 +306,7 @@ async function createMaster(
   opening.defer(() => master.past.stop());
   opening.defer(() => master.metrics.stop());
   opening.defer(() => master.peers.stop("this master stops"));
-  const { loop, copies } = master;
-  const clears = { loop, archive, payloads, copies, logs: stores.logStore };
-  const retention = new MasterRetention({ ...clears, clock: systemClock, log });
+  const retention = startRetention(master);
   opening.defer(() => retention.stop());
   opening.defer(() => master.sessions.stop());
   opening.defer(() => master.services.deposed());
@@ -304,6 +314,17 @@ async function createMaster(
   opening.defer(() => master.copies.stop());
   opening.defer(() => master.relay.stop());
   return master;
+}
+
+function startRetention(master: Master): MasterRetention {
+  master.retentionClock.beginAt(master.loop.peek(lastKnownWall));
+  return new MasterRetention({ ...master, logs: master.logStore, clock: systemClock });
+}
+
+/** The time that the journal has certainly reached. The leader's clock may have jumped since its election. */
+function lastKnownWall({ index, wall, time, leader }: State): number {
+  if (index === 0) return systemClock.wall();
+  return leader ? Math.min(wall, leader.electedWall + time - leader.electedAt) : wall;
 }
 
 function watchUsage({ log }: MasterOptions, stores: Stores, halt: (why: Error) => void) {

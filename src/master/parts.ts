@@ -1,6 +1,7 @@
 // The one description of a running master. wiring.ts creates it, and code that needs less takes a `Pick`.
 
 import type { Journal } from "../journal/journal.ts";
+import type { SavedClock } from "../lib/conservative-clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import type { PayloadStore } from "../payloads/payload-store.ts";
@@ -60,6 +61,8 @@ export interface Master {
   readonly payloads: PayloadStore;
   readonly snapshots: SnapshotKeeper;
   readonly logStore: LogStore;
+  /** The time by which old data is deleted (T4). */
+  readonly retentionClock: Pick<SavedClock, "wall" | "beginAt">;
   /** How full the journal and disk are, measured at most a second ago. */
   readonly usage: () => Usage;
   /** The condition of this master's folder. Set once the master serves. */
@@ -114,7 +117,7 @@ export interface Master {
 
 export type Stores = Pick<
   Master,
-  "journal" | "archive" | "history" | "payloads" | "snapshots" | "logStore"
+  "journal" | "archive" | "history" | "payloads" | "snapshots" | "logStore" | "retentionClock"
 >;
 
 export interface MasterSettings {

@@ -170,7 +170,8 @@ function wirePayloads(
     return address === undefined ? undefined : nearest(address);
   };
   const parts = { log, loop, payloads: stores.payloads, copies, blobs };
-  return { copies, relay: new Relay({ ...parts, token, dialer, leader, dir, workersDir }) };
+  const own = { dir, workersDir, retentionClock: stores.retentionClock };
+  return { copies, relay: new Relay({ ...parts, ...own, token, dialer, leader }) };
 }
 
 function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics): LoopPorts {
@@ -217,6 +218,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     get blobs() {
       return parts().blobs.facts;
     },
+    retentionClock: stores.retentionClock,
     dispatchMax: () => usage.dispatchMax(),
     recalling: () => parts().sessions.recalls.recalling(),
     hostOf: (worker) => workerHost(parts(), worker),

@@ -10,6 +10,7 @@
 
 import { readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
+import type { Clock } from "../lib/clock.ts";
 import { takeFileLock, waitForFileLock } from "../lib/files/file-lock.ts";
 import type { Log } from "../lib/log.ts";
 import { namePattern } from "../protocol/ids.ts";
@@ -23,6 +24,7 @@ export interface LeftBehindOptions {
   /** The worker that is about to start. */
   readonly own: string;
   readonly log: Log;
+  readonly retentionClock: Pick<Clock, "wall">;
   /** Undefined if the token is good for one id only. The outcomes then stay in their folder. */
   readonly start: ((id: string, dataDir: string) => Promise<RunningWorker>) | undefined;
 }
@@ -51,18 +53,18 @@ export async function deliverLeftBehind(options: LeftBehindOptions): Promise<voi
 }
 
 async function lookAfter(id: string, dir: string, options: LeftBehindOptions): Promise<void> {
-  const { log, start } = options;
+  const { log, start, retentionClock } = options;
   const spool = join(dir, "spool.skein");
-  const usedAt = (await stat(dir)).mtimeMs;
+  const isOld = retentionClock.wall() - (await stat(dir)).mtimeMs > unusedMs;
   const hasSpool = await isThere(spool);
-  if (!hasSpool && Date.now() - usedAt < unusedMs) return;
+  if (!hasSpool && !isOld) return;
   const lock = takeFileLock(join(dir, "worker.lock"));
   if (!lock.taken) return; // that worker is running
   let reports = 0;
   try {
     reports = (await loadSpool(spool, log)).reports.length;
     if (reports === 0) await rm(spool, { force: true });
-    if (reports === 0 && Date.now() - usedAt > unusedMs) await remove(dir);
+    if (reports === 0 && isOld) await remove(dir);
   } finally {
     lock.release();
   }

@@ -1,6 +1,7 @@
 // A worker's options. They are validated before anything is opened, so that masters need not reject them.
 
 import { isIP } from "node:net";
+import type { Clock } from "../lib/clock.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
@@ -32,6 +33,8 @@ export interface WorkerOptions extends DataOptions {
   readonly slotsMax?: number;
   /** Runs every slot in bubblewrap. */
   readonly sandbox?: SandboxOptions | undefined;
+  /** The time by which logs and bundles expire (T4). Without it, none expire on the worker's first day. */
+  readonly retentionClock?: Pick<Clock, "wall">;
   /** Set by `skein drill`, and by no option of the command line. */
   readonly ofDrill?: boolean;
 }

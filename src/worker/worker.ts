@@ -6,7 +6,8 @@ import { randomBytes } from "node:crypto";
 import { availableParallelism, hostname } from "node:os";
 import { join } from "node:path";
 import { delay } from "../lib/abort.ts";
-import { systemClock } from "../lib/clock.ts";
+import { systemClock, type Clock } from "../lib/clock.ts";
+import { ConservativeClock } from "../lib/conservative-clock.ts";
 import { networkId } from "../lib/network-id.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken } from "../protocol/access/token.ts";
@@ -133,6 +134,7 @@ class WorkerProcess implements Life {
   readonly #data: WorkerData;
   readonly #unstored = new UnstoredResults();
   readonly #health: Health;
+  readonly #retentionClock: Pick<Clock, "wall">;
   /** Aborts all requests to masters. */
   readonly #ending = busyController();
   #resolveClosed: (exit: WorkerExit) => void = () => {};
@@ -141,6 +143,7 @@ class WorkerProcess implements Life {
 
   constructor(options: WorkerOptions, parts: Parts) {
     this.#o = options;
+    this.#retentionClock = options.retentionClock ?? new ConservativeClock(systemClock);
     this.#parts = parts;
     this.info = parts.info;
     this.closed = new Promise((resolve) => {
@@ -260,6 +263,7 @@ class WorkerProcess implements Life {
       workerId: id,
       log,
       sandbox: this.#o.sandbox,
+      retentionClock: this.#retentionClock,
       bundlePath: (hash) => this.#bundles.path(hash),
       fetchPieces: (pieces, file) => fetchPieces(this.#http, pieces, file, this.#ending.signal),
       storeResult: (source, _encoding, wishes) => this.#data.results.store(source, wishes),
@@ -285,7 +289,7 @@ class WorkerProcess implements Life {
   #removeBundles(): void {
     if (this.#exit) return;
     try {
-      this.#bundles.removeUnused(this.agent.attempts.bundles, systemClock.wall());
+      this.#bundles.removeUnused(this.agent.attempts.bundles, this.#retentionClock.wall());
     } catch (error) {
       this.#o.log.warn("old bundles could not be removed; trying again in an hour", { error });
     }

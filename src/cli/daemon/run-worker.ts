@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import type { Command } from "commander";
+import { openConservativeClock } from "../../lib/conservative-clock.ts";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { canExport } from "../../lib/tracing.ts";
@@ -96,10 +97,12 @@ export async function runWorker(
   const common = { masters, token, dialer, version, hostname, pool: options.pool, log };
   const start = (other: string, dataDir: string) =>
     startWorker({ id: other, dataDir, labels: {}, ...common });
+  await using retentionClock = await openConservativeClock(join(workersDir, ".clock"));
   await deliverLeftBehind({
     workersDir,
     own: id,
     log,
+    retentionClock,
     start: parseToken(token) ? undefined : start,
   });
   let connect: ((url: string) => void) | undefined;
@@ -116,6 +119,7 @@ export async function runWorker(
     ...dataLimitsOf(options),
     onConnected: connect,
     onMasters,
+    retentionClock,
     ...common,
   });
   const { amounts } = worker.info;

@@ -126,7 +126,7 @@ export function freeOldResults(
 ): Answer<{ jobs: number; bytes: number; rest?: ResultsFreed["jobs"] }> {
   const { state, blobs } = turn;
   const readers = readersOfResults(state);
-  const endedBefore = turn.wall - limits.resultsKeptMs;
+  const endedBefore = turn.believedWall - limits.resultsKeptMs;
   const old = [...blobUsers(state)]
     .filter(({ id, endedWall }) => endedWall > 0 && endedWall <= endedBefore && !readers.has(id))
     .toSorted((a, b) => a.endedWall - b.endedWall || a.job - b.job);

@@ -2,7 +2,9 @@ import { expect, it } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { dataCluster, filesJson } from "../data/data-cluster.fixture.ts";
 import { present } from "../invariants.ts";
+import { decide, openTurn } from "../machine.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
+import { expire } from "../timeouts.ts";
 import { findName } from "./names.ts";
 
 const removal = {
@@ -59,6 +61,22 @@ it("a name expires on time, also after a restart, unless it was kept again", () 
   expect([after(4_999), after(5_000)]).toEqual(["short", undefined]);
   cluster.wait(5_000);
   expect([...cluster.state.names.keys()]).toEqual(["renewed"]);
+});
+
+it("a clock that is ahead removes no name and no result until it is believed", () => {
+  const cluster = dataCluster();
+  const { state, time } = cluster;
+  cluster.keep("model", [1], { forMs: 5_000 });
+  state.kept.set(7, { endedWall: state.wall, uses: [] });
+  const [today, ahead] = [state.wall, state.wall + 2 * limits.archiveMs];
+  const doubted = openTurn(state, state.term, time, ahead, cluster.blobs, today);
+  const kept = present(state.names.get("model"), "name");
+  const theirs = { ...removal, ...kept, kind: "keep", by: "eve", forMs: 0 } as const;
+  expect(decide(doubted, theirs)).toMatchObject({ code: "forbidden" });
+  expire(doubted);
+  expect([state.names.size, state.kept.size]).toEqual([1, 1]);
+  expire(openTurn(state, state.term, time, ahead));
+  expect([state.names.size, state.kept.size]).toEqual([0, 0]);
 });
 
 it("a name that is replaced often does not pile up timers", () => {

@@ -39,7 +39,7 @@ export interface RemoveNameRequest extends NameRequest {
   readonly kind: "removeName";
 }
 
-/** Returns what a name stands for. A name that has expired is gone, even before the journal says so. */
+/** Returns what a name stands for. An expired name is hidden at once, and removed when the clock is believed. */
 export function findName(state: State, name: string, wall: number): KeptValue | undefined {
   const kept = state.names.get(name);
   return kept && (kept.untilWall === 0 || kept.untilWall > wall) ? kept : undefined;
@@ -53,7 +53,8 @@ export function keep(turn: Turn, request: KeepRequest): Answer {
   const early =
     checkDataLevel(state, "names") ??
     checkRepeated(state, key) ??
-    checkOwner(turn, request) ??
+    // A name that only seems to have expired is not free for others to replace.
+    checkOwner({ state, wall: turn.believedWall }, request) ??
     checkLimits(state, { name, value, payloads });
   if (early) return early;
   const blobs = blobsAmong(state, payloads, new Set(request.blobs));
@@ -162,7 +163,7 @@ const nameWeight = 40;
 export function expireNames(turn: Turn): void {
   const { names, nameTimers } = turn.state;
   for (let left: number = limits.sliceTasksMax; left > 0; left--) {
-    const timer = takeTimer(nameTimers, turn.wall);
+    const timer = takeTimer(nameTimers, turn.believedWall);
     if (timer?.kind !== "name") return;
     const kept = names.get(timer.name);
     if (kept?.untilWall !== timer.at) continue;

@@ -147,7 +147,8 @@ export function addToken(
  * A full table forgets a token that ended long ago, and whose invitation can no longer make it again. Workers
  * cannot fill the table, so a leaked invitation does not keep an admin from making tokens.
  */
-function findRoom({ state, wall }: Turn, role: TokenRole): Answer<{ forgets: string | null }> {
+function findRoom(turn: Turn, role: TokenRole): Answer<{ forgets: string | null }> {
+  const { state, believedWall: wall } = turn;
   const { tokens } = state;
   if (tokens.size < limits.tokensMax - limits.tokensReserved) return { ok: true, forgets: null };
   for (const token of tokens.values()) {

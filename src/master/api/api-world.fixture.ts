@@ -12,6 +12,7 @@ import { attemptOf, stateOf } from "../../core/columns.ts";
 import { featureLevels } from "../../core/commands/feature-level.ts";
 import { createState } from "../../core/state.ts";
 import { MemoryStore, openMemoryJournal, type MemoryJournal } from "../../journal/memory.ts";
+import { systemClock } from "../../lib/clock.ts";
 import { createLog, type Log, type LogFields } from "../../lib/log.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
@@ -121,6 +122,7 @@ export class ApiWorld {
     // No snapshots are kept, and a history only for tests that look back.
     const history = keepsHistory ? await historyIn(folder, journal) : { add() {}, begins() {} };
     const snapshots = { serve() {}, appended() {} };
+    const stores = { journal, archive, payloads, logStore: logs, history, snapshots };
     const wired = await wire({
       identity,
       token,
@@ -129,7 +131,7 @@ export class ApiWorld {
       version: "0.0.0",
       settings: { strictQueues: false, allowedHosts: ["127.0.0.1", "localhost"] },
       dir: folder,
-      stores: { journal, archive, payloads, logStore: logs, history, snapshots } as never,
+      stores: { ...stores, retentionClock: systemClock } as never,
       usage: { usage, dispatchMax: () => 20_000 },
       log,
       others: () => [],

@@ -24,6 +24,7 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
     loop,
     archive,
     clock,
+    retentionClock: clock,
     log: silentLog,
     logs: { prune: async () => ({ segments: 0, bytes: 0 }) },
     payloads: { hashes: () => ["orphan", "wanted"].values() },

@@ -18,6 +18,7 @@ export interface RetentionOptions {
   readonly copies: Pick<PayloadCopies, "wantedSince" | "forgetWanted">;
   readonly logs: Pick<LogStore, "prune">;
   readonly clock: Clock;
+  readonly retentionClock: Pick<Clock, "wall">;
   readonly log: Log;
 }
 
@@ -55,8 +56,8 @@ export class MasterRetention {
   }
 
   async run(): Promise<void> {
-    const { archive, clock, log, logs, loop } = this.#options;
-    const endedBefore = clock.wall() - limits.archiveMs;
+    const { archive, clock, log, logs, loop, retentionClock } = this.#options;
+    const endedBefore = retentionClock.wall() - limits.archiveMs;
     const pruned = await archive.prune({
       endedBefore,
       bytesMax: limits.archiveBytesMax,

@@ -35,6 +35,8 @@ export interface HistoryOptions {
   /** Lists the snapshots from which the master starts, newest first. */
   readonly snapshots: () => Promise<readonly RecentSnapshot[]>;
   readonly clock?: Clock;
+  /** The time by which batches expire (T4). The default is that of `clock`. */
+  readonly retentionClock?: Pick<Clock, "wall">;
   readonly log?: Log;
   /** The uncompressed size at which a segment is sealed. */
   readonly segmentBytes?: number;
@@ -426,7 +428,8 @@ class DiskHistory implements History {
 
   async prune(): Promise<{ segments: number; bytes: number }> {
     this.#recent = await this.#options.snapshots();
-    const plan = planPruning(this.#holdings(), this.#options.retain, this.#clock.wall());
+    const { retain, retentionClock = this.#clock } = this.#options;
+    const plan = planPruning(this.#holdings(), retain, retentionClock.wall());
     this.wantsSnapshot = plan.wantsSnapshot || this.#isBroken(this.#recent[0]?.index ?? 0);
     this.#segments = this.#segments.filter((each) => !plan.segments.includes(each));
     // Snapshots go first, so that a crash leaves none whose batches are gone.

@@ -42,6 +42,8 @@ export interface LogStoreOptions {
   readonly log: Log;
   readonly segmentBytes?: number;
   readonly clock?: Pick<Clock, "wall">;
+  /** The time by which logs expire (T4). The default is that of `clock`. */
+  readonly retentionClock?: Pick<Clock, "wall">;
   readonly retain?: { readonly ms: number; readonly bytes: number };
 }
 
@@ -116,7 +118,8 @@ class ThreadLogStore implements LogStore {
   async prune(): Promise<LogUsage> {
     this.#sinceLook = 0;
     const { ms, bytes } = this.#o.retain ?? { ms: limits.logsMs, bytes: limits.logsBytesMax };
-    const pruned = await this.#thread.call("prune", { before: this.#wall() - ms, bytesMax: bytes });
+    const before = (this.#o.retentionClock?.wall() ?? this.#wall()) - ms;
+    const pruned = await this.#thread.call("prune", { before, bytesMax: bytes });
     if (pruned.segments > 0) this.#o.log.info("old logs were removed", { ...pruned });
     return pruned;
   }

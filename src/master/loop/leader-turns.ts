@@ -147,6 +147,7 @@ export class LeaderTurns {
       this.#replica.time(),
       wall,
       this.#ports.blobs,
+      this.#ports.retentionClock?.wall(),
     );
     if (this.#resigning !== null) return this.#resign(turn, this.#resigning);
     const taken = this.#inbox.take();

@@ -47,6 +47,8 @@ export interface LoopPorts {
   admit(request: Request, turn: Turn): Request | Refusal;
   /** Where blobs are. Without it, decisions assume that no worker has any. */
   readonly blobs?: BlobFacts;
+  /** The time by which old data is deleted (T4). Without it, the wall clock is believed at once. */
+  readonly retentionClock?: Pick<Clock, "wall">;
   /** How many tasks the next turn may assign. */
   dispatchMax(): number;
   recalling(): ReadonlySet<number>;

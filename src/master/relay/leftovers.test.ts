@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { noBlobs } from "../../core/data/blob-facts.ts";
 import { createState } from "../../core/state.ts";
-import { systemClock } from "../../lib/clock.ts";
 import { takeFileLock } from "../../lib/files/file-lock.ts";
 import { blobFile } from "../../payloads/blobs/blob-files.ts";
 import { openBlobStore } from "../../payloads/blobs/blob-store.ts";
@@ -26,7 +25,8 @@ async function stoppedWorker() {
   const leftovers = new Leftovers({
     workersDir,
     payloads,
-    clock: { ...systemClock, now: () => now, wall: () => Date.now() + now },
+    clock: { now: () => now },
+    retentionClock: { wall: () => Date.now() + now },
     loop: { leads: true, peek: (see) => see(state) },
     blobs: { isReady: true, isNeeded, worker: () => undefined, facts: noBlobs },
   });

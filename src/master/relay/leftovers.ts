@@ -19,7 +19,8 @@ import type { RelayParts } from "./relay-parts.ts";
 
 export interface LeftoversOptions extends Pick<RelayParts, "loop" | "payloads"> {
   readonly blobs: Pick<RelayParts["blobs"], "worker" | "isReady" | "isNeeded" | "facts">;
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, "now">;
+  readonly retentionClock: Pick<Clock, "wall">;
   /** Undefined for a master without a data directory. */
   readonly workersDir: string | undefined;
 }
@@ -120,10 +121,11 @@ export class Leftovers {
   }
 
   async #tidy(folder: Folder): Promise<void> {
-    const { blobs, payloads, clock } = this.#options;
+    const { blobs, payloads, clock, retentionClock } = this.#options;
     // A blob that the journal never named may be an upload, or a result that waits in the worker's spool.
     const spool = await stat(join(folder.dir, "spool.skein")).catch(() => undefined);
-    const mayReport = spool !== undefined && clock.wall() - spool.mtimeMs < limits.lostWorkerMs;
+    const mayReport =
+      spool !== undefined && retentionClock.wall() - spool.mtimeMs < limits.lostWorkerMs;
     const isOld = !mayReport && this.#stoppedMs(folder) >= limits.uploadKeptMs;
     const unused: string[] = [];
     let steps = 0;
@@ -141,12 +143,12 @@ export class Leftovers {
 
   /** The journal knows it better than a leader that has just started. */
   #stoppedMs({ dir, since }: Folder): number {
-    const { loop, clock } = this.#options;
+    const { loop, clock, retentionClock } = this.#options;
     const worker = loop.peek((state) =>
       state.workers.get(state.workerNumbers.get(basename(dir)) ?? 0),
     );
     if (!worker) return Infinity;
-    return isAway(worker) ? clock.wall() - worker.changedWall : clock.now() - since;
+    return isAway(worker) ? retentionClock.wall() - worker.changedWall : clock.now() - since;
   }
 
   async #remove({ dir, sizes, named }: Folder, hashes: readonly string[]): Promise<void> {

@@ -8,7 +8,7 @@ import { statfs } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { linkAbortController } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
-import { systemClock } from "../../lib/clock.ts";
+import { systemClock, type Clock } from "../../lib/clock.ts";
 import type { BlobId } from "../../payloads/blobs/blob-files.ts";
 import type { PeerClient } from "../../payloads/transfer/peer-client.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -21,6 +21,7 @@ export interface RelayOptions extends Omit<RelayParts, "client"> {
   /** The master's own folder. */
   readonly dir: string;
   readonly workersDir: string | undefined;
+  readonly retentionClock: Pick<Clock, "wall">;
 }
 
 const lookMs = 1_000;

@@ -4,11 +4,12 @@ import { appendFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { ConservativeClock } from "../../lib/conservative-clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
 import { AttemptLogs } from "./attempt-logs.ts";
 import { readLog, type LogFilePart, type LogQuery } from "./log-reader.ts";
-import { ConservativeClock, removeOldLogs } from "./log-retention.ts";
+import { removeOldLogs } from "./log-retention.ts";
 
 const job = "0123456789abcdef";
 let dataDir: string;
@@ -294,14 +295,17 @@ describe("old logs", () => {
   });
 
   test("stay when the clock is ahead for a moment, and go when it still says so after a day", async () => {
-    const clock = new ConservativeClock();
-    const removeAt = (wall: number, at: number) =>
-      removeOldLogs({
+    let [wall, at] = [0, 0];
+    const clock = new ConservativeClock({ now: () => at, wall: () => wall });
+    const removeAt = (...times: [wall: number, at: number]) => {
+      [wall, at] = times;
+      return removeOldLogs({
         folder: join(dataDir, "logs"),
         now: wall,
-        believed: clock.look(wall, at),
+        believed: clock.wall(),
         spare: new Map(),
       });
+    };
     logOf("new", 10, 1);
     const days = (count: number) => count * 24 * hour;
     // At its start this worker has nothing to compare with.

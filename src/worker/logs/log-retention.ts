@@ -25,26 +25,6 @@ interface LogFile {
   readonly writtenAt: number;
 }
 
-const believedAfterMs = 24 * 3_600_000;
-
-/**
- * A conservative wall clock: the earliest current time implied by any reading of the past day. The system
- * clock may be briefly ahead after a suspend or before it is synchronized. Returns 0 for the first day.
- */
-export class ConservativeClock {
-  #looks: { readonly at: number; readonly ahead: number }[] = [];
-
-  /** Takes a reading. `at` is monotonic time, and both values are in milliseconds. */
-  look(wall: number, at: number): number {
-    this.#looks.push({ at, ahead: wall - at });
-    // Keep one reading that is at least a day old, so that the readings span a full day.
-    const from = this.#looks.findLastIndex((one) => one.at <= at - believedAfterMs);
-    if (from < 0) return 0;
-    this.#looks = this.#looks.slice(from);
-    return at + Math.min(...this.#looks.map(({ ahead }) => ahead));
-  }
-}
-
 export interface RemoveOptions {
   readonly folder: string;
   /** Wall time, milliseconds. */

@@ -11,7 +11,7 @@ import type { StdinPiece } from "../../../protocol/model.ts";
 import type { Executor, Slot, SlotHandlers } from "../executor.ts";
 import { AttemptLogs } from "../../logs/attempt-logs.ts";
 import { readLog, type LogFilePart, type LogQuery } from "../../logs/log-reader.ts";
-import { ConservativeClock, removeOldLogs } from "../../logs/log-retention.ts";
+import { removeOldLogs } from "../../logs/log-retention.ts";
 import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import { LocalInputs } from "./local-inputs.ts";
 import { MemoryWatch } from "./memory-watch.ts";
@@ -47,6 +47,8 @@ export interface ExecutorOptions {
   readonly openPasses?: SlotSupport["openPasses"];
   readonly log: Log;
   readonly clock?: Clock;
+  /** The time by which logs expire (T4). Without it, only their size limits them. */
+  readonly retentionClock?: Pick<Clock, "wall">;
   readonly sandbox?: SandboxOptions | undefined;
   /** Whether the worker is draining. Tasks hit by the same signal are then not at fault. */
   readonly isLeaving?: () => boolean;
@@ -91,7 +93,6 @@ class ProcessExecutor implements SlotExecutor {
   readonly #slots = new Set<ProcessSlot>();
   readonly #files = new Map<PayloadHash, Promise<string>>();
   readonly #retention: NodeJS.Timeout;
-  readonly #believed = new ConservativeClock();
   #onEmpty: (() => void) | undefined;
   #yields = false;
 
@@ -252,7 +253,7 @@ class ProcessExecutor implements SlotExecutor {
   async #removeOldLogs(): Promise<void> {
     const { logs, clock } = this.#support;
     const now = clock.wall();
-    const believed = this.#believed.look(now, clock.now());
+    const believed = this.#options.retentionClock?.wall() ?? 0;
     try {
       const removed = await removeOldLogs({
         folder: logs.folder,
