@@ -4,7 +4,7 @@ import { z } from "zod";
 import { isFileName } from "./data/values.ts";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
-import { failureModes, overlaps } from "./model.ts";
+import { backoffMaxDefaultMs, failureModes, overlaps } from "./model.ts";
 
 export const rateSchema = z.strictObject({
   count: z.int().min(1).max(limits.rateCountMax),
@@ -54,6 +54,22 @@ export const codeSchema = z.discriminatedUnion("kind", [
   }),
 ]);
 
+/** In its result, `backoffMs` is never above `backoffMaxMs`. */
+const retrySchema = z
+  .strictObject({
+    attempts: z.int().min(1).max(1000).default(1),
+    backoffMs: milliseconds.default(1_000),
+    backoffMaxMs: milliseconds.optional().meta({
+      default: backoffMaxDefaultMs,
+      description: "The longest backoff. If it is left out, it is at least backoffMs.",
+    }),
+    finalErrors: z.array(z.string().max(128)).max(64).default([]),
+  })
+  .transform(({ attempts, backoffMs, backoffMaxMs: given, finalErrors }) => {
+    const backoffMaxMs = given ?? Math.max(backoffMs, backoffMaxDefaultMs);
+    return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, finalErrors };
+  });
+
 export const jobSpecSchema = z.strictObject({
   task: name,
   code: codeSchema,
@@ -67,14 +83,12 @@ export const jobSpecSchema = z.strictObject({
       silenceMs: milliseconds.default(0),
     })
     .default({ queuedMs: 0, runMs: 0, silenceMs: 0 }),
-  retry: z
-    .strictObject({
-      attempts: z.int().min(1).max(1000).default(1),
-      backoffMs: milliseconds.default(1_000),
-      backoffMaxMs: milliseconds.default(60_000),
-      finalErrors: z.array(z.string().max(128)).max(64).default([]),
-    })
-    .default({ attempts: 1, backoffMs: 1_000, backoffMaxMs: 60_000, finalErrors: [] }),
+  retry: retrySchema.prefault({
+    attempts: 1,
+    backoffMs: 1_000,
+    backoffMaxMs: backoffMaxDefaultMs,
+    finalErrors: [],
+  }),
   onFailure: z.enum(failureModes).default("continue"),
   concurrency: z
     .strictObject({ key: name, limit: z.int().min(1).max(1_000_000), rate: rateSchema.optional() })

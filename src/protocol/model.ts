@@ -125,6 +125,9 @@ export function isHiddenLabel(name: string): boolean {
   return name === commandsLabel.name || name === filesLabel.name;
 }
 
+/** The longest backoff of a job that names no maximum, unless its first backoff is longer. */
+export const backoffMaxDefaultMs = 60_000;
+
 export type Code = FunctionCode | CommandCode;
 
 /** A job's settings as submitted, with all defaults filled in. */

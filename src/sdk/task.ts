@@ -40,9 +40,9 @@ export interface TaskTimeouts {
 export interface TaskRetry {
   /** The total number of attempts. Defaults to 1, which means no retry. Losing a worker never counts. */
   readonly attempts?: number | undefined;
-  /** The delay before the second attempt, which doubles with each failure. Defaults to "1s". */
+  /** The delay before the second attempt, which doubles with each failure up to `backoffMax`. Defaults to "1s". */
   readonly backoff?: Duration | undefined;
-  /** The longest delay. Defaults to "1m". */
+  /** The longest delay. Defaults to "1m", or to `backoff` if that is longer. */
   readonly backoffMax?: Duration | undefined;
   /** Names of errors that are never retried. */
   readonly finalErrors?: readonly string[] | undefined;

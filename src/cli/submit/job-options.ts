@@ -20,6 +20,7 @@ export interface JobOptions {
   readonly rate?: KeyRate;
   readonly attempts?: number;
   readonly backoff?: string;
+  readonly backoffMax?: string;
   readonly timeout?: string;
   readonly silence?: string;
   readonly queuedTimeout?: string;
@@ -61,7 +62,8 @@ export function jobOptions(command: Command): Command {
         wholeNumber(1, 1_000),
       ),
     )
-    .addOption(option("--backoff <time>", "delay before a retry, doubled each time (default: 1s)"))
+    .addOption(option("--backoff <time>", "delay before the first retry (default: 1s)"))
+    .addOption(option("--backoff-max <time>", "it doubles up to this (default: 1m, or --backoff)"))
     .addOption(option("--timeout <time>", "time limit for one attempt: 90s, 10m"))
     .addOption(option("--silence <time>", "time limit without output or progress"))
     .addOption(option("--queued-timeout <time>", "time limit for waiting in the queue"))
@@ -124,7 +126,11 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
       silence: options.silence,
       queued: options.queuedTimeout,
     }),
-    retry: set({ attempts: options.attempts, backoff: options.backoff }),
+    retry: set({
+      attempts: options.attempts,
+      backoff: options.backoff,
+      backoffMax: options.backoffMax,
+    }),
   };
 }
 

@@ -54,8 +54,8 @@ describe("back-off", () => {
   const job = new Cluster().submit({ spec: { retry: retry(9) } });
 
   it("is the same for the same job, task and attempt, and differs between tasks", () => {
-    expect(backoff(job, 3, 1, 1)).toBe(backoff(job, 3, 1, 1));
-    const all = Array.from({ length: 50 }, (_, task) => backoff(job, task, 1, 1));
+    expect(backoff(job, 3, 2, 2)).toBe(backoff(job, 3, 2, 2));
+    const all = Array.from({ length: 50 }, (_, task) => backoff(job, task, 2, 2));
     expect(new Set(all).size).toBeGreaterThan(20);
   });
 
@@ -64,6 +64,15 @@ describe("back-off", () => {
       const ms = backoff(job, 0, failures + 1, failures + 1);
       expect(ms).toBeGreaterThanOrEqual(ceiling / 2);
       expect(ms).toBeLessThanOrEqual(ceiling);
+    }
+  });
+
+  it("is never shorter than the job asked for, even with the maximum that 0.6.0 stored", () => {
+    for (const backoffMaxMs of [3_600_000, 60_000]) {
+      const hourly = { ...retry(9), backoffMs: 3_600_000, backoffMaxMs };
+      const slow = new Cluster().submit({ spec: { retry: hourly } });
+      const all = Array.from({ length: 8 }, (_, i) => backoff(slow, i, i + 1, i + 1));
+      expect(new Set(all)).toEqual(new Set([3_600_000]));
     }
   });
 });

@@ -16,7 +16,8 @@ import {
   decodeStored,
 } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns, OutcomeItem } from "../../protocol/outcome-block.ts";
-import { endReason, endReasons, taskState, type EndReason } from "../../protocol/model.ts";
+import { backoffMaxDefaultMs, endReason, endReasons, taskState } from "../../protocol/model.ts";
+import type { EndReason } from "../../protocol/model.ts";
 import { unbook, unbookUnstarted } from "../accounting.ts";
 import { assignedWall, attemptOf, isEnded, isHeld, stateOf, workerOf } from "../columns.ts";
 import { checkData, delayAfter, type CheckedItem } from "../data/absent.ts";
@@ -288,16 +289,22 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void
   });
 }
 
-/** Exponential backoff, between 50% and 100% of its ceiling. The jitter is a hash of job, task, and attempt. */
+/**
+ * Exponential backoff, between 50% and 100% of its ceiling, but never less than the job asked for. The jitter
+ * is a hash of job, task, and attempt.
+ */
 export function backoff(job: Job, task: number, attempt: number, failures: number): number {
   const { backoffMs, backoffMaxMs } = job.spec.retry;
-  let ceiling = Math.min(backoffMs, backoffMaxMs);
+  // Up to 0.6.0, jobs and schedules with a longer backoff were stored with the default maximum.
+  if (backoffMaxMs === backoffMaxDefaultMs && backoffMs > backoffMaxMs) return backoffMs;
+  const least = Math.min(backoffMs, backoffMaxMs);
+  let ceiling = least;
   for (let i = 1; i < failures && ceiling < backoffMaxMs; i++) ceiling *= 2;
   ceiling = Math.min(ceiling, backoffMaxMs);
   let hash = Math.imul(job.number, 0x9e3779b1) ^ Math.imul(task + 1, 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 15) ^ attempt, 0x2c1b3c6d);
   const thousandths = ((hash ^ (hash >>> 13)) >>> 0) % 501;
-  return Math.floor((ceiling * (500 + thousandths)) / 1000);
+  return Math.max(least, Math.floor((ceiling * (500 + thousandths)) / 1000));
 }
 
 export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]): void {
