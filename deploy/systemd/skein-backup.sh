@@ -2,7 +2,8 @@
 # Usage: skein-backup.sh FOLDER
 #
 # Adds a backup to FOLDER, and keeps the newest KEEP (14). Once a week it restores the new backup into a
-# temporary folder. If a step fails, no backup is deleted. Run only one copy at a time, as systemd does.
+# temporary folder. If a step fails, no backup is deleted. A backup that lacks needed data is a failure, and is
+# kept as newest.incomplete. Run only one copy at a time, as systemd does.
 set -eu
 
 folder=${1:?Name the folder of the backups.}
@@ -21,7 +22,14 @@ mkdir -m 700 "$work"
 trap 'rm -rf "$work"' EXIT
 
 name=skein-$(date -u +%Y-%m-%dT%H%M%SZ).backup
-skein backup "$work/$name" --ended-max "${ENDED_MAX:-10GiB}" --json
+skein backup "$work/$name" --ended-max "${ENDED_MAX:-10GiB}" --json || {
+  code=$?
+  if [ -e "$work/$name" ]; then
+    mv "$work/$name" "$folder/newest.incomplete"
+    echo "It is kept as $folder/newest.incomplete. No backup was deleted." >&2
+  fi
+  exit "$code"
+}
 mv "$work/$name" "$folder/$name"
 sync "$folder"
 
@@ -38,3 +46,4 @@ ls -r "$folder" | grep -Ex 'skein-[0-9-]{10}T[0-9]{6}Z\.backup' | grep -Fvx "$na
     rm "$folder/$old"
     echo "Deleted $old."
   done
+rm -f "$folder/newest.incomplete"

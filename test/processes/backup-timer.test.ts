@@ -1,6 +1,15 @@
 /** The files in deploy/systemd. The service's own command line runs against a real cluster. */
 import { execFile, spawnSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { at, skein } from "../faults/tools.ts";
@@ -53,7 +62,7 @@ const filesIn = (folder: string) => readdirSync(folder).toSorted();
 const backup = expect.stringMatching(/^skein-2(?!020).*\.backup$/) as unknown;
 
 test("a night adds a backup, restores it, and deletes only the oldest of its own files", async () => {
-  const folder = folderWith([...old, "before-upgrade.backup"]);
+  const folder = folderWith([...old, "before-upgrade.backup", "newest.incomplete"]);
   const first = await night(folder);
   expect(first.code, first.stderr).toBe(0);
   expect(first.stdout).toContain("/.unfinished/restored");
@@ -85,6 +94,28 @@ test.each([
   const folder = folderWith(old);
   expect(await night(folder, env)).toMatchObject({ code });
   expect(filesIn(folder)).toEqual(old);
+});
+
+test("a night without named data fails and deletes nothing, and doctor and restore name the data", async () => {
+  const model = join(cluster.dir, "model");
+  writeFileSync(model, "weights".repeat(50_000));
+  await skein(cluster, "data", "put", model);
+  const hash = createHash("sha256").update(readFileSync(model)).digest("hex");
+  const files = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" });
+  renameSync(join(cluster.dir, files.find((name) => name.includes(hash)) ?? ""), model);
+  const folder = folderWith(old);
+  const lacks = 'It lacks the data named "model".';
+  expect(await night(folder)).toMatchObject({ code: 8, stderr: expect.stringContaining(lacks) });
+  expect(filesIn(folder)).toEqual(["newest.incomplete", ...old]);
+  const doctor = await skein(cluster, "doctor", "--backup", folder);
+  expect([await doctor.ended(), doctor.stdout]).toEqual([1, expect.stringContaining(lacks)]);
+  const file = join(folder, "newest.incomplete");
+  const restored = await skein(cluster, "restore", file, "--data", join(folder, "new"));
+  expect([await restored.ended(), restored.stderr]).toEqual([0, expect.stringContaining(lacks)]);
+  // A backup to a fixed path must not replace the one that is there.
+  const fixed = join(folder, old[0] ?? "");
+  expect((await skein(cluster, "backup", fixed)).stderr).toContain(`${fixed}.incomplete`);
+  expect(statSync(fixed).size).toBe(0);
 });
 
 test.skipIf(!hasSystemd)("systemd accepts both units (needs systemd-analyze)", () => {

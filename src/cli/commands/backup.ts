@@ -3,10 +3,14 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { isForProxy } from "../../client/calls.ts";
+import type { BackedUp } from "../../master/backup/backup.ts";
+import type { Gap } from "../../master/backup/blobs.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseSize } from "../../sdk/units.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
+import { gapsText } from "../doctor/backups.ts";
+import { exitCodes } from "../process/exit-codes.ts";
 import { bytes, count, homePath, plural } from "../text/format.ts";
 import { clusterOptions, described, jsonOption, showOptions } from "../invocation/options.ts";
 
@@ -32,9 +36,8 @@ export function defineBackup(backup: Command, cli: Cli): void {
       const known = learned.map(({ address }) => address).filter((one) => !away.includes(one));
       const living = masters.filter((one) => !away.includes(one));
       const { backUp } = await import("../../master/backup/backup.ts");
-      const file = resolve(path);
       const made = await backUp({
-        file,
+        file: resolve(path),
         addresses: [...new Set([...living, ...known, ...masters])],
         token,
         dialer,
@@ -43,24 +46,35 @@ export function defineBackup(backup: Command, cli: Cli): void {
         onStep: (what) => cli.progress(`backup: ${what}`),
       });
       cli.progress("");
-      if (options.json) return cli.json({ file, ...made });
-      const { ok, warn } = cli.err.symbols;
-      const what = `${bytes(made.bytes)}, up to batch ${count(made.index)}`;
-      const place = homePath(file, cli.io.env["HOME"]);
-      const text = `${ok} ${place}: ${what}, ${plural(made.payloads, "payload")}.`;
-      cli.sayNext(text, ["restore", `skein restore ${path} --data DIR`]);
-      if (made.leftOut) {
-        const blobs = plural(made.leftOut, "blob");
-        cli.say(
-          `${warn} It leaves out ${blobs} of ended jobs. To include more, raise --ended-max.`,
-        );
-      }
-      if (!made.missing) return;
-      cli.say(
-        `${warn} ${plural(made.missing, "payload")} could not be found on any master or worker.`,
-      );
+      if (options.json) cli.json(made);
+      if (made.gaps) sayIncomplete(cli, made.file, made.gaps);
+      else if (!options.json) sayMade(cli, path, made);
     },
   );
+}
+
+function sayMade(cli: Cli, path: string, made: BackedUp): void {
+  const { ok, warn } = cli.err.symbols;
+  const what = `${bytes(made.bytes)}, up to batch ${count(made.index)}`;
+  const place = homePath(made.file, cli.io.env["HOME"]);
+  const text = `${ok} ${place}: ${what}, ${plural(made.payloads, "payload")}.`;
+  cli.sayNext(text, ["restore", `skein restore ${path} --data DIR`]);
+  if (made.leftOut) {
+    const blobs = plural(made.leftOut, "blob");
+    cli.say(`${warn} It leaves out ${blobs} of ended jobs. To include more, raise --ended-max.`);
+  }
+  if (!made.missing) return;
+  const missing = plural(made.missing, "payload");
+  cli.say(`${warn} ${missing} of ended jobs could not be found on any master or worker.`);
+}
+
+/** This is said with --json too, because it is the reason in the log of a nightly job. */
+function sayIncomplete(cli: Cli, file: string, gaps: readonly Gap[]): void {
+  const place = homePath(file, cli.io.env["HOME"]);
+  cli.say(`${cli.err.symbols.fail} The backup ${place} is incomplete. Keep your older backups.`);
+  cli.say(`  It lacks ${gapsText(gaps)}.`);
+  cli.say("  No master or worker could send that. `skein status` says which workers to start.");
+  cli.exitCode = exitCodes.partly;
 }
 
 interface RestoreOptions {
@@ -91,14 +105,27 @@ export function defineRestore(restore: Command, cli: Cli): void {
     const { symbols } = cli.err;
     const { from, journalId, jobs } = made;
     const what = `batch ${count(from.index)} of journal ${from.journalId}, ${plural(jobs, "job")}`;
-    cli.say(`${symbols.ok} ${homePath(dataDir, cli.io.env["HOME"])}: ${what}.`);
+    const symbol = made.gaps ? symbols.warn : symbols.ok;
+    cli.say(`${symbol} ${homePath(dataDir, cli.io.env["HOME"])}: ${what}.`);
+    if (made.gaps) {
+      cli.say(`  The backup is incomplete. It lacks ${gapsText(made.gaps)}.`);
+      cli.say("  An older backup may have that. Keep the disks of the old workers too.");
+    }
     cli.say(`  Its journal is ${journalId}. Start new workers: the old ones will be refused.`);
-    if (from.leftOut) cli.say(`  The backup lacks ${plural(from.leftOut, "blob")} of ended jobs.`);
+    const ended = (from.leftOut ?? 0) + (made.gaps ? 0 : (from.missing ?? 0));
+    if (ended > 0) cli.say(`  The backup lacks ${plural(ended, "blob")} of ended jobs.`);
     if (made.droppedTokens) {
       const tokens = plural(made.droppedTokens, "token");
       cli.say(
         `  The restore dropped ${tokens}. Start with --listen, and run \`skein invite\` again.`,
       );
+    }
+    if (made.owners) {
+      const [first] = made.owners;
+      cli.say(
+        `  Work of ${made.owners.join(", ")} waits for a new token when it calls the cluster.`,
+      );
+      cli.say(`  Make one for each name, as with \`skein token create ${first}\`.`);
     }
     if (made.pausedSchedules) {
       const schedules = plural(made.pausedSchedules, "schedule");

@@ -1,7 +1,8 @@
-// Finds the newest backup for `skein doctor --backup`, and checks whether it can be restored.
+// Finds the newest backup for `skein doctor --backup`, and checks whether it can be restored and what it lacks.
 
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
+import type { Gap } from "../../master/backup/blobs.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 export interface FoundBackup {
@@ -9,7 +10,9 @@ export interface FoundBackup {
   readonly ageMs: number;
   /** Why the backup cannot be restored. Undefined if all its hashes match. */
   readonly trouble?: string | undefined;
-  /** The age of the newest intact backup, if this one is damaged. */
+  /** What the cluster needs and the backup lacks. Undefined if it is complete. */
+  readonly gaps?: readonly Gap[] | undefined;
+  /** The age of the newest sound backup, if this one is damaged or incomplete. */
   readonly soundAgeMs?: number | undefined;
 }
 
@@ -32,22 +35,44 @@ export async function newestBackup(path: string, now: number): Promise<FoundBack
   const [first, ...older] = files;
   if (first === undefined) return "none";
   const newest = await look(first, now);
-  if (newest.trouble === undefined) return newest;
+  if (isSound(newest)) return newest;
   for (const file of older.slice(0, readMax)) {
-    const { trouble, ageMs } = await look(file, now);
-    if (trouble === undefined) return { ...newest, soundAgeMs: ageMs };
+    const one = await look(file, now);
+    if (isSound(one)) return { ...newest, soundAgeMs: one.ageMs };
   }
   return newest;
 }
 
+function isSound({ trouble, gaps }: FoundBackup): boolean {
+  return trouble === undefined && gaps === undefined;
+}
+
 async function look(file: string, now: number): Promise<FoundBackup> {
-  const { checkPack } = await import("../../master/backup/pack.ts");
+  const { checkBackupFile } = await import("../../master/backup/check.ts");
   const ageMs = Math.max(0, Math.round(now - (await stat(file)).mtimeMs));
   try {
-    await checkPack(file);
-    return { file, ageMs };
+    const gaps = await checkBackupFile(file);
+    return { file, ageMs, ...(gaps.length > 0 && { gaps }) };
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     return { file, ageMs, trouble: error instanceof SkeinError ? why : `${file}: ${why}` };
   }
+}
+
+const gapsShownMax = 20;
+
+const gapWords: Readonly<Record<Gap["kind"], (name: string) => string>> = {
+  name: (name) => `the data named ${JSON.stringify(name)}`,
+  schedule: (name) => `code or inputs of schedule ${name}`,
+  service: (name) => `code or files of service ${name}`,
+  job: (id) => `data of the unfinished job ${id.slice(0, 8)}`,
+  saves: (id) => `saves of job ${id.slice(0, 8)}`,
+  results: (id) => `results of job ${id.slice(0, 8)} that another job needs`,
+};
+
+/** Completes "It lacks …". */
+export function gapsText(gaps: readonly Gap[]): string {
+  const shown = gaps.slice(0, gapsShownMax).map(({ kind, name }) => gapWords[kind](name));
+  const more = gaps.length > gapsShownMax ? ` and ${gaps.length - gapsShownMax} more` : "";
+  return shown.join(", ") + more;
 }

@@ -2,7 +2,7 @@
 
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
 import { count, duration, plural } from "../text/format.ts";
-import type { FoundBackup } from "./backups.ts";
+import { gapsText, type FoundBackup } from "./backups.ts";
 import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
 
 export interface Reached {
@@ -191,13 +191,19 @@ export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
   }
   const why = "A disk failure loses everything since the last backup.";
   if (found === "none") return bad("backup", "none found at that path", why, make);
-  const { ageMs, trouble, soundAgeMs } = found;
+  const { ageMs, trouble, gaps, soundAgeMs } = found;
   if (trouble !== undefined) {
     const older =
       soundAgeMs === undefined
         ? ""
         : `\nThe newest that can be restored is ${duration(soundAgeMs)} old.`;
     return bad("backup", "the newest cannot be restored", trouble + older, make);
+  }
+  if (gaps) {
+    const older =
+      soundAgeMs === undefined ? "" : `\nThe newest complete one is ${duration(soundAgeMs)} old.`;
+    const todo = `Keep the older backups. Start the workers that have the data, then run \`${make}\`.`;
+    return bad("backup", "the newest is incomplete", `It lacks ${gapsText(gaps)}.${older}`, todo);
   }
   const what = `the newest is ${duration(ageMs)} old`;
   const day = 86_400_000;

@@ -3,7 +3,10 @@
 //
 // Files are fetched in that order, so the archive is never behind the snapshot, and the history is never
 // behind the archive.
+//
+// A backup that lacks needed payloads is written all the same, because the rest of it may be the only rescue.
 
+import { existsSync } from "node:fs";
 import { mkdir, open, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
@@ -23,7 +26,7 @@ import {
   type PeerAccess,
 } from "../peers/peer-http.ts";
 import { readSnapshot } from "../snapshots/snapshots.ts";
-import { optionalBlobs } from "./blobs.ts";
+import { gapsOf, neededPayloads, optionalBlobs, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { pack } from "./pack.ts";
 
@@ -55,7 +58,11 @@ export interface BackupEnd {
 }
 
 export interface BackedUp extends BackupEnd {
+  /** This differs from the given file if that exists and the backup is incomplete. */
+  readonly file: string;
   readonly bytes: number;
+  /** What makes the backup incomplete. Absent if it is complete. */
+  readonly gaps?: readonly Gap[];
 }
 
 /** The master copies its whole archive before it starts to respond. */
@@ -141,7 +148,10 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
     ...(missing.length > 0 && { missing: missing.length }),
     ...(leftOut.length > 0 && { leftOut: leftOut.length }),
   };
-  return { ...end, bytes: await pack(options.file, files, end) };
+  const gaps = gapsOf(state, (hash) => files.has(`payloads/${hash}`));
+  // The file that is there may have the last copy of what this backup lacks.
+  const file = options.file + (gaps.length > 0 && existsSync(options.file) ? ".incomplete" : "");
+  return { file, ...end, bytes: await pack(file, files, end), ...(gaps.length > 0 && { gaps }) };
 }
 
 /** Fetches the segments from the snapshot's index up to at least the archive's. */
@@ -202,7 +212,9 @@ async function takePayloads(
     return got === "fetched" ? (await stat(path)).size : got === "missing" ? 0 : bytesMax;
   };
   const optional = optionalBlobs(state);
-  for (const hash of state.payloads.keys()) if (!optional.has(hash)) await take(hash, Infinity);
+  for (const hash of new Set([...neededPayloads(state), ...state.payloads.keys()])) {
+    if (!optional.has(hash)) await take(hash, Infinity);
+  }
   let leftBytes = options.endedBytesMax ?? Infinity;
   for (const hash of [...optional].toReversed()) {
     if ((state.payloads.get(hash)?.uses ?? 0) > 0) leftBytes -= await take(hash, leftBytes);

@@ -58,14 +58,18 @@ export async function pack(
   return (await stat(to)).size;
 }
 
-/** Extracts all files into a folder and returns the metadata. @throws SkeinError `data_unusable` */
-export function unpack(file: string, folder: string): Promise<unknown> {
-  return readPack(file, (reader, header) => takeOut(reader, header, folder));
-}
-
-/** Verifies every hash without writing anything. @throws SkeinError `data_unusable` */
-export async function checkPack(file: string): Promise<void> {
-  await readPack(file, (reader, header) => readPart(reader, header, () => {}));
+/**
+ * Verifies every hash, extracts the wanted files into a folder, and returns the metadata.
+ * @throws SkeinError `data_unusable`
+ */
+export function unpack(
+  file: string,
+  folder: string,
+  isWanted: (name: string) => boolean = () => true,
+): Promise<unknown> {
+  return readPack(file, (reader, part) =>
+    isWanted(part.name) ? takeOut(reader, part, folder) : readPart(reader, part, () => {}),
+  );
 }
 
 /** Checks only the magic bytes. The rest of the file may still be damaged. */

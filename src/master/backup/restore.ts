@@ -24,6 +24,7 @@ import { makeDir } from "../../lib/files/make-dir.ts";
 import { mastersDir } from "../../lib/master-addresses.ts";
 import { openPayloadStore, type PayloadStore } from "../../payloads/payload-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { ownTokenName } from "../../protocol/model.ts";
 import { restoredReason } from "../../protocol/schedules/schedule-words.ts";
 import { reassignArchive } from "../archive/sqlite/connection.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
@@ -31,7 +32,7 @@ import { loadState } from "../recovery/load-state.ts";
 import { encodeSnapshot, decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, writeSnapshot } from "../snapshots/snapshots.ts";
 import type { BackupEnd } from "./backup.ts";
-import { freeLeftOut } from "./blobs.ts";
+import { freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
 
@@ -51,6 +52,10 @@ export interface Restored {
   readonly droppedTokens?: number;
   /** The number of schedules that the restore has paused. Absent if there were none. */
   readonly pausedSchedules?: number;
+  /** What the cluster needs and the backup lacks. Absent if the backup is complete. */
+  readonly gaps?: readonly Gap[];
+  /** The names without a token in which unfinished jobs, schedules or services act. Absent if there are none. */
+  readonly owners?: readonly string[];
 }
 
 export async function restore(options: RestoreOptions): Promise<Restored> {
@@ -86,6 +91,8 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
   const archive = await openArchive({ path, journalId });
   let droppedTokens: number;
   let pausedSchedules: number;
+  let gaps: Gap[];
+  let owners: string[];
   try {
     const { state, last } = await foldAll({
       snapshot: existsSync(snapshot) ? snapshot : undefined,
@@ -97,6 +104,8 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     if (last.index !== from.index || archive.added !== from.index) throw incomplete(from, last);
     onStep("payloads");
     const store = await putPayloads(join(parts, "payloads"), join(own, "payloads"));
+    gaps = gapsOf(state, (hash) => store.has(hash));
+    owners = ownersOf(state);
     freeLeftOut(state, (hash) => store.has(hash));
     await rm(parts, { recursive: true });
     onStep("journal");
@@ -117,7 +126,16 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     jobs: await verified(dataDir, own),
     ...(droppedTokens > 0 && { droppedTokens }),
     ...(pausedSchedules > 0 && { pausedSchedules }),
+    ...(gaps.length > 0 && { gaps }),
+    ...(owners.length > 0 && { owners }),
   };
+}
+
+function ownersOf({ jobs, schedules }: State): string[] {
+  const owners = new Set([...schedules.values()].map(({ settings }) => settings.spec.by));
+  for (const { ended, spec } of jobs.values()) if (ended === "") owners.add(spec.by);
+  owners.delete(ownTokenName);
+  return [...owners].toSorted();
 }
 
 function checkEnd(end: unknown, file: string): BackupEnd {
