@@ -113,7 +113,9 @@ export class LeaderLink {
   // ── dialing ────────────────────────────────────────────────────────────────────────────
 
   #dial(): void {
-    const addresses = this.#leader?.addresses ?? [];
+    // A new master may have been given the address of a leader that is dead.
+    const own = this.#ports.identity.addresses;
+    const addresses = this.#leader?.addresses.filter((address) => !own.includes(address)) ?? [];
     const address = addresses[this.#failures % addresses.length];
     if (address === undefined) return;
     const { clock } = this.#ports;

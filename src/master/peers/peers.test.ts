@@ -138,6 +138,18 @@ test("a foreign process at an address that never was the leader's proves nothing
   expect(standby.gone).toEqual([]);
 });
 
+test.each([
+  ["has the dead leader's address", ["http://a"], 0],
+  ["answers at an alias of that address", ["http://c"], expect.any(Number)],
+])("a new master that %s does not refuse itself", (_, addresses, dials) => {
+  const identity = { id: "c", incarnation: "c1", addresses, levels: [1, 1] } as const;
+  const heir = new Fellow(net, "c", { identity });
+  net.listeners.set(leader.address, heir.peers);
+  heir.follow(leader, 1);
+  net.clock.pass(10_000);
+  expect([heir.refusals, heir.warnings, heir.hellos, net.dials]).toEqual([[], [], [], dials]);
+});
+
 test("a process that says it does not lead its own term is gone as a leader", () => {
   leader.elect(3, standby);
   net.clock.pass(1_000);

@@ -193,6 +193,12 @@ export class Standbys {
   }
 
   #greet(session: Session, hello: PeerHello): void {
+    // An alias of the leader's address has led this process to itself. The welcome tells it so, whereas a
+    // refusal would keep it from running for election.
+    const { identity } = this.#ports;
+    if (hello.id === identity.id && hello.incarnation === identity.incarnation) {
+      return this.#welcome(session);
+    }
     const refusal = this.#refusalOf(hello);
     if (refusal) return this.#refuse(session, refusal);
     const { id, incarnation, addresses, version, levels } = hello;
