@@ -1,4 +1,4 @@
-// The smallest task: `npx skein map ./examples/square.ts --input 1..1000`
+// The smallest task: `skein map ./examples/square.ts --input 1..1000`
 import { defineTask } from "skein";
 
 export const square = defineTask({

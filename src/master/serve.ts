@@ -15,7 +15,7 @@ import { serveSessions } from "./workers/session-server.ts";
 
 /** Starts listening, and adds the address to this master's identity. */
 export async function serve(master: Master, plan: ListenPlan, opening: Closer): Promise<Listeners> {
-  const api = createApi(master);
+  const api = createApi(master, { hasOwnCertificate: plan.certificate !== undefined });
   let closePort = async () => {};
   // The port waits for the streams that the API ends, so the two close together.
   opening.defer(async () => void (await Promise.all([closePort(), api.close()])));

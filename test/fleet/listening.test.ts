@@ -109,7 +109,8 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
     let screen = "";
     terminal.stdout?.on("data", (text: Buffer) => (screen += text.toString()));
     await until(() => screen.includes("First job"), 120_000);
-    const printed = /within the hour:\s+npx skein@\S+ (join) (fd77::1) (skn_\S+)/;
+    const printed =
+      /within the hour:\s+curl .* 'https:\/\/\[fd77::1\]:7420\/skein\.tgz' .*\s+skein (join) (fd77::1) (skn_\S+)/;
     expect(screen).toMatch(printed);
     await joinAsWorker(b, printed.exec(screen)?.slice(1) ?? []);
 

@@ -262,7 +262,7 @@ function FirstSteps() {
   const addMachine = {
     title: "Add a machine",
     text: "skein invite",
-    why: `${mayOperate ? "It" : "An operator runs this. It"} prints a line to paste on the new machine.`,
+    why: `${mayOperate ? "It" : "An operator runs this. It"} prints two lines to paste on the new machine.`,
   };
   const steps = [
     {

@@ -208,8 +208,9 @@ class Up {
     const later = `Add a machine:  skein invite${data === undefined ? "" : ` --data ${this.#dataDir}`}`;
     if (!this.#cli.io.stderr.isTTY) return this.#note(later);
     try {
-      // The line is not wrapped, so that it can be copied.
-      this.#cli.raw(`Add a machine within the hour:\n  ${await this.#cluster.inviteWorkers()}\n`);
+      const lines = await this.#cluster.inviteWorkers();
+      // The lines are not wrapped, so that they can be copied.
+      this.#cli.raw(`Add a machine within the hour:\n  ${lines.join("\n  ")}\n`);
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error;
       this.#note(

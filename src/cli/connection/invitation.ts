@@ -1,8 +1,8 @@
-// Makes an invitation, and the line that a user pastes on another machine.
+// Makes an invitation, and the lines that a user pastes on another machine.
 
 import type { CallOptions, Client } from "../../client/index.ts";
-import { hashOfSecret } from "../../lib/tls/certificate.ts";
-import { version } from "../../lib/version.ts";
+import { fixedServerName, hashOfSecret } from "../../lib/tls/certificate.ts";
+import { packagePath } from "../../protocol/access/package.ts";
 import type { TokenView, WhoamiView } from "../../protocol/access/token-views.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -11,7 +11,9 @@ import { shortAddress } from "../../sdk/address.ts";
 type Terms = Omit<Parameters<Client["makeToken"]>[0], "hash" | "invitation">;
 
 export interface Invitation extends TokenView {
-  /** `npx skein@VERSION join ADDRESS TOKEN`. */
+  /** Installs Skein from the master. It has no secret, and is null if the master is older than 0.7.0. */
+  readonly install: string | null;
+  /** `skein join ADDRESS TOKEN`. */
   readonly line: string;
   readonly address: string;
   readonly token: string;
@@ -23,7 +25,8 @@ export async function makeInvitation(
   terms: Terms,
   options?: CallOptions,
 ): Promise<Invitation> {
-  const { url, pin } = invitingAt(await client.whoami(options));
+  const cluster = await client.whoami(options);
+  const { url, pin } = invitingAt(cluster);
   const token = newToken(pin);
   const made = await client.makeToken(
     { ...terms, hash: hashOfToken(token), invitation: true },
@@ -34,8 +37,32 @@ export async function makeInvitation(
     ...made,
     address,
     token,
-    line: `npx skein@${version} join ${shellWord(address)} ${token}`,
+    install: installLine(url, cluster),
+    line: `skein join ${shellWord(address)} ${token}`,
   };
+}
+
+/** curl checks the cluster's key, which no authority has signed. It checks that also with -k. */
+function installLine(url: string, { fingerprint, package: served }: WhoamiView): string | null {
+  if (!served || fingerprint === null) return null;
+  const from = served.needsFixedName
+    ? byFixedName(url, packagePath).join(" ")
+    : shellWord(url + packagePath);
+  return `curl -fsSkO --pinnedpubkey sha256//${fingerprint} ${from} && npm install -g .${packagePath}`;
+}
+
+/** Returns curl's option and URL. A master with --cert presents the pinned key only under the fixed name. */
+export function byFixedName(url: string, path: string): [option: string, url: string] {
+  const { hostname, port } = new URL(url);
+  return [
+    `--connect-to ${shellWord(`::${hostname}:${port}`)}`,
+    `https://${fixedServerName}${path}`,
+  ];
+}
+
+/** The lines to paste, in their order. */
+export function linesOf({ install, line }: Invitation): string[] {
+  return install === null ? [line] : [install, line];
 }
 
 /** Returns where an invitation leads. @throws SkeinError `conflict` if no master listens for other machines */

@@ -156,13 +156,13 @@ export class LaptopCluster {
     return this.#gateway;
   }
 
-  /** Invites any number of workers, and returns the line to paste on their machines. */
-  async inviteWorkers(): Promise<string> {
-    const { makeInvitation } = await import("../connection/invitation.ts");
+  /** Invites any number of workers, and returns the lines to paste on their machines. */
+  async inviteWorkers(): Promise<string[]> {
+    const { linesOf, makeInvitation } = await import("../connection/invitation.ts");
     // Without workers, nothing has waited for the election yet.
     const end = performance.now() + electedMs;
     while (!(await this.leader()) && performance.now() < end) await delay(lookMs);
-    return (await makeInvitation(this.#clientOf(this.urls), { role: "worker" })).line;
+    return linesOf(await makeInvitation(this.#clientOf(this.urls), { role: "worker" }));
   }
 
   /** Counts the tasks and the calls that a shutdown waits for. Both are 0 if no master responds. */

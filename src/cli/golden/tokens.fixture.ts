@@ -27,6 +27,7 @@ export const tokenRoutes: FakeRoutes = {
     pin: "5a".repeat(16),
     fingerprint: Buffer.alloc(32, 0x5a).toString("base64"),
     masters: ["https://10.0.0.5:7420"],
+    package: { needsFixedName: false },
   }),
   "GET /v1/tokens": () => ({ items: [ana, ci, ben] }),
   "POST /v1/tokens": ({ body }): TokenView => {

@@ -122,7 +122,9 @@ function checkLook(look: string, { pieces }: FakeIo): void {
     .split("\n")
     .filter((line) => widthOf(line) > columns && /\S\s+\S/.test(line))
     // Log lines are not wrapped, because programs read them too.
-    .filter((line) => !/^\d{4}-\d\d-\d\dT/.test(line));
+    .filter((line) => !/^\d{4}-\d\d-\d\dT/.test(line))
+    // An invitation's first line is pasted or passed on as one line.
+    .filter((line) => !line.endsWith("npm install -g ./skein.tgz"));
   expect.soft(wide, look).toEqual([]);
 }
 

@@ -10,7 +10,9 @@ test.each([
   '"atlas $"\r\n',
   "“atlas”\u00a0`$`.",
   "\uFEFFatlas $\u200b",
-  "npx skein@0.7.0 join atlas $",
+  "npx skein@0.6.0 join atlas $",
+  "skein join atlas $",
+  "curl -fsSkO https://atlas:7420/skein.tgz && npm install -g ./skein.tgz\nskein join atlas $\n",
 ])("the line %j is understood", (line) => {
   expect(parseJoinLine(line.replace("$", token))).toEqual({
     kind: "new",

@@ -13,10 +13,10 @@ const tokenLength = 47;
 const copyAgain = "Copy the whole line from `skein invite`: `skein join ADDRESS TOKEN`.";
 
 export function parseJoinLine(text: string): JoinLine {
-  // Chats add quotes, invisible characters and a full stop. SKEIN_JOIN may hold the whole line.
+  // Chats add quotes, invisible characters and a full stop. SKEIN_JOIN may hold all that `skein invite` has printed.
   const words = text
     .replace(/["'`‘’“”<>\p{Cf}]/gu, "")
-    .replace(/^.*\bskein\S*\s+join\s/, "")
+    .replace(/^.*\bskein\S*\s+join\s/s, "")
     .replace(/(skn_[\w-]+)[.,;]+/, "$1")
     .split(/\s+/)
     .filter((word) => word !== "");

@@ -3,7 +3,6 @@
 import { existsSync, realpathSync } from "node:fs";
 import { userInfo } from "node:os";
 import { isAbsolute } from "node:path";
-import { version } from "../../lib/version.ts";
 import { mainFile } from "../daemon/children.ts";
 import { usageError } from "../text/errors.ts";
 
@@ -23,7 +22,7 @@ export function lasting(file: string): string {
   if (!cachePattern.test(file)) return file;
   throw usageError(
     `A unit cannot run ${file}: npx and similar tools may clear that cache at any time.`,
-    `Run \`npm install --global skein@${version}\`, and then \`skein systemd\` without npx.`,
+    "Install Skein with the first line that `skein invite` prints, and run `skein systemd` without npx.",
   );
 }
 

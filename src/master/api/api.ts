@@ -30,6 +30,7 @@ import { createRouter } from "./http/guard.ts";
 import type { ApiContext } from "./http/handler.ts";
 import { Login } from "./http/login.ts";
 import { OpenRequests } from "./http/open-requests.ts";
+import { PackageDownload } from "./http/package-download.ts";
 import { PoisonedBodies } from "./http/poisoned-bodies.ts";
 import { createProbes, type AnswerProbe } from "./http/probes.ts";
 import { createErrorHandler, sendProblem } from "./http/problems.ts";
@@ -56,6 +57,8 @@ export interface ApiOptions {
   readonly answerMs?: number;
   /** The folder of the built dashboard. */
   readonly dashboardDir?: string;
+  /** The master presents the certificate of --cert to clients that do not ask for the cluster's own. */
+  readonly hasOwnCertificate?: boolean;
 }
 
 export function createApi(master: Master, options: ApiOptions = {}): Api {
@@ -86,10 +89,13 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     open: new OpenRequests(),
     poisoned: new PoisonedBodies(clock),
     reads: new Reads(master, clock),
+    hasOwnCertificate: options.hasOwnCertificate ?? false,
   };
   const checkOuter = createOuterDoor(door);
   const answerProbe = createProbes(master);
-  const app = createApp(master, { checkOuter, checkDoor, answerProbe, login, dashboard }, newId);
+  const download = new PackageDownload({ version: master.version, clock, log: master.log });
+  const front = { checkOuter, checkDoor, answerProbe, login, download, dashboard };
+  const app = createApp(master, front, newId);
   // A submit must fit into one batch together with the other decisions of its turn.
   const submitBytesMax = Math.floor(master.journal.batchBytesMax * 0.75);
   addCompression(app);
@@ -135,12 +141,13 @@ interface Front {
   readonly checkDoor: CheckDoor;
   readonly answerProbe: AnswerProbe;
   readonly login: Login;
+  readonly download: PackageDownload;
   readonly dashboard: Dashboard;
 }
 
 /** Checks Host and Origin, and serves the paths that need no token. Returns true if it responded. */
 function answerAtDoor(
-  { checkOuter, answerProbe, login, dashboard }: Front,
+  { checkOuter, answerProbe, login, download, dashboard }: Front,
   newId: () => string,
   ...[request, response]: Parameters<RequestListener>
 ): boolean {
@@ -152,6 +159,7 @@ function answerAtDoor(
   response.setHeader("x-content-type-options", "nosniff");
   if (answerProbe(request, response, false)) return true;
   if (handleCors(request, response)) return true;
+  if (download.serve(request, response)) return true;
   return dashboard.serve(request, response) || login.serve(request, response, newId);
 }
 

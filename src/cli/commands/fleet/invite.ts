@@ -1,8 +1,8 @@
-// skein invite [NAME]: prints the line with which a machine or a person joins.
+// skein invite [NAME]: prints the lines with which a machine or a person joins.
 
 import type { Command } from "commander";
 import type { ClusterOptions } from "../../connection/connection.ts";
-import { makeInvitation, type Invitation } from "../../connection/invitation.ts";
+import { linesOf, makeInvitation, type Invitation } from "../../connection/invitation.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import {
   clusterOptions,
@@ -22,9 +22,13 @@ interface InviteOptions extends ClusterOptions {
 }
 
 const roles = [...tokenRoles, "master"];
+const firstLineInstalls =
+  "The first line installs Skein, if it is not there yet. npm may need sudo.";
+const installByHand =
+  "This master is too old to serve its package, so install Skein there by hand (docs/fleet.md).";
 
 export function defineInvite(invite: Command, cli: Cli): void {
-  described(invite, "Print a line with which a machine or a person joins the cluster.", [
+  described(invite, "Print the lines with which a machine or a person joins the cluster.", [
     "skein invite                            for any number of workers",
     "skein invite ana                        for Ana, who may then submit",
     "skein invite ben --role operator --for 1d",
@@ -57,17 +61,18 @@ export function defineInvite(invite: Command, cli: Cli): void {
     else {
       const who =
         name === undefined
-          ? `Paste this line on each new ${role}.`
-          : `With this line, ${name} joins as ${role}.`;
+          ? `Paste this on each new ${role}.`
+          : `With this, ${name} joins as ${role}.`;
       const often = made.usesLeft === null ? "any number of uses" : plural(made.usesLeft, "use");
       cli.say(
         `${who} It is good for ${often} within ${between(made.created, made.expires, cli.io.now())}.`,
       );
-      cli.print(`${made.line}\n`);
+      cli.say(made.install === null ? installByHand : firstLineInstalls);
+      cli.print(`${linesOf(made).join("\n")}\n`);
     }
     if (role === "master") {
       cli.say(
-        `${cli.err.symbols.warn} Whoever uses this line gets the cluster's own token and key.`,
+        `${cli.err.symbols.warn} Whoever uses this invitation gets the cluster's own token and key.`,
       );
     }
     await warnOfExposedSecrets(role, client, cli);

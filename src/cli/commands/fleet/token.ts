@@ -2,10 +2,9 @@
 
 import type { Command } from "commander";
 import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
-import { fixedServerName } from "../../../lib/tls/certificate.ts";
 import { newToken } from "../../../protocol/access/token.ts";
 import { fromLeader, type ClusterOptions } from "../../connection/connection.ts";
-import { hashOfToken, listeningUrls, shellWord } from "../../connection/invitation.ts";
+import { byFixedName, hashOfToken, listeningUrls, shellWord } from "../../connection/invitation.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import {
   clusterOptions,
@@ -101,13 +100,8 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
 function curlParts(url: string, fingerprint: string | null): string[] {
   const header = '-H "Authorization: Bearer $SKEIN_TOKEN"';
   if (fingerprint === null) return [`curl ${header}`, shellWord(`${url}/v1/whoami`)];
-  // A master with --cert presents the pinned key only to a client that asks for the fixed name.
-  const { hostname, port } = new URL(url);
-  return [
-    `curl -k --pinnedpubkey sha256//${fingerprint}`,
-    `--connect-to ${shellWord(`::${hostname}:${port}`)} ${header}`,
-    `https://${fixedServerName}/v1/whoami`,
-  ];
+  const [connectTo, whoami] = byFixedName(url, "/v1/whoami");
+  return [`curl -k --pinnedpubkey sha256//${fingerprint}`, `${connectTo} ${header}`, whoami];
 }
 
 /** Joins the parts into one line, unless the terminal is too narrow for it. */

@@ -7,9 +7,9 @@
 //    is not foreign, because the journal lists its origin. Only those origins get CORS headers.
 // 3. Every request, even a GET, needs a token or a browser session (both cookie and page key, see
 //    login.ts). Upgrades and new login codes always need a token.
-// 4. The only exceptions are the dashboard's files (dashboard.ts), login (login.ts) and the one-word probes
-//    (probes.ts). They are matched by exact URL before anything is decoded, so no other spelling of a route
-//    can pass as one of them.
+// 4. The only exceptions are the dashboard's files (dashboard.ts), Skein's package (package-download.ts), login
+//    (login.ts) and the one-word probes (probes.ts). They are matched by exact URL before anything is decoded,
+//    so no other spelling of a route can pass as one of them.
 //
 // door.test.ts and login.test.ts cover requests forged by other sites and other ports of this host, rebound
 // names, stolen and planted cookies, reused and expired codes, and alternative spellings of URLs.

@@ -31,6 +31,8 @@ export interface ApiContext {
   readonly open: OpenRequests;
   readonly poisoned: PoisonedBodies;
   readonly reads: Reads;
+  /** The master runs with --cert. */
+  readonly hasOwnCertificate: boolean;
 }
 
 type Routes = typeof routes;

@@ -10,7 +10,7 @@ import { addressesOf } from "../../workers/greeting.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 
 export function handleWhoami(
-  { master }: ApiContext,
+  { master, hasOwnCertificate }: ApiContext,
   { bearer }: Call<"whoami">,
 ): Promise<WhoamiView> {
   const { tls } = master;
@@ -29,6 +29,7 @@ export function handleWhoami(
       pin: tls?.pin ?? null,
       fingerprint: tls ? fingerprintOf(tls.certificate).toString("base64") : null,
       masters: masterAddresses(master, state),
+      package: { needsFixedName: hasOwnCertificate || !tls },
     };
   });
 }
