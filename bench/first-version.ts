@@ -10,7 +10,7 @@ import { Closer } from "../src/lib/closer.ts";
 import { setWhims, whimsEnv, whimsLibrary } from "../test/chaos/whims.ts";
 import { at, Said } from "../test/faults/tools.ts";
 import { cli, ProcessCluster } from "../test/processes/process-cluster.ts";
-import { installFirstVersion } from "../test/released/first-version.ts";
+import { installRelease } from "../test/released/releases.ts";
 import { tsx } from "../test/tools/machine.ts";
 import type { Step } from "./desk-program.ts";
 import { deskOf, deskProgram, type Desk } from "./desk.ts";
@@ -70,7 +70,7 @@ async function compare(setup: Setup, loads: readonly Load[]): Promise<Row[]> {
 }
 
 export async function startBothVersions(open: Closer, setup: Partial<Setup> = {}) {
-  const first = installFirstVersion();
+  const first = installRelease("0.1.0");
   open.defer(async () => first[Symbol.dispose]());
   for (const file of ["desk-program.ts", "noop-rate.ts", "tasks.ts"]) {
     copyFileSync(join(dirname(deskProgram), file), join(first.project, file));

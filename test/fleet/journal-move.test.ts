@@ -1,7 +1,7 @@
 // `skein journal move` against a real etcd (M3): killed after each step, repeated, and beside an old version.
 
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
@@ -19,23 +19,21 @@ import { Said, skein as skeinAt } from "../faults/tools.ts";
 import { gated } from "../processes/ledger-tasks.ts";
 import { readLedger } from "../processes/ledger.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
-import { askAll } from "../released/ask.ts";
-import { installFirstVersion } from "../released/first-version.ts";
+import { askAll, recordedFor } from "../released/ask.ts";
+import { installRelease, unpackData } from "../released/releases.ts";
 import { EtcdCluster } from "../tools/etcd.ts";
 import { findEtcd } from "../tools/find-etcd.ts";
 import { tsx } from "../tools/machine.ts";
 import { eventually } from "./fleet.ts";
 
-const released = join(import.meta.dirname, "..", "released", "0.1.0");
-const answers = JSON.parse(readFileSync(join(released, "answers.json"), "utf8")) as object;
+const { answers, lastBatch } = recordedFor("0.1.0");
 const killedMove = ["--import", tsx, join(import.meta.dirname, "move-killed.ts")];
 let scratch: string;
 let etcd: EtcdCluster;
 
 /** A data directory that version 0.1.0 left when it was killed, and a prefix of its own. */
 function oldCluster() {
-  const dataDir = mkdtempSync(join(scratch, "data-"));
-  execFileSync("tar", ["xzf", join(released, "data.tar.gz"), "-C", dataDir]);
+  const dataDir = unpackData("0.1.0", scratch);
   const [key, end, url] = [`${dataDir}/`, `${dataDir}0`, etcd.url(dataDir)];
   const call = async (op: Buffer) =>
     txnAnswer(await etcd.call(0, methods.txn, txn({ success: [op] })));
@@ -109,7 +107,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     await expect(start({ journalUrl: `sqlite:${sqlite}` })).rejects.toThrow("is closed");
     await using master = await start();
     await clientOf(master).setQueue("night", { paused: true });
-    expect(await askAll(master)).toMatchObject(answers);
+    expect(await askAll(master, lastBatch)).toMatchObject(answers);
     const { journal: shown, survives } = await clientOf(master).status();
     expect(shown).toMatchObject({ engine: "etcd", id: journal.journalId });
     expect(survives).toContain("the snapshot is on one machine only");
@@ -196,7 +194,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
   });
 
   test("version 0.1.0 runs until SQLite is closed, and then starts on neither side", async () => {
-    using old = installFirstVersion();
+    using old = installRelease("0.1.0");
     const { dataDir, url, sqlite, move, start, stored } = oldCluster();
     const master = ["master", "--data", dataDir, "--port", "0", "--id", "m1"];
     await run([dataDir, url, "prepared"], {}, killedMove);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Said } from "../faults/tools.ts";
 import { hasEnded, until } from "../processes/tools.ts";
-import { installFirstVersion, type FirstVersion } from "../released/first-version.ts";
+import { installRelease, type Installed } from "../released/releases.ts";
 import { mayNetwork, Network, type Host } from "../tools/hosts.ts";
 import { eventually, invite, joinAsWorker } from "./fleet.ts";
 
@@ -45,7 +45,7 @@ async function ready(said: Said): Promise<Said> {
   return said;
 }
 
-async function startOldCluster(a: Host, first: FirstVersion) {
+async function startOldCluster(a: Host, first: Installed) {
   const file = (name: string) => join(first.project, name);
   const old = (args: string[], script = first.cli, env = {}) =>
     new Said(args, { ...a.env, ...env }, "pipe", a.machine.enter, [script]);
@@ -90,7 +90,7 @@ test.skipIf(!mayNetwork)(
   "a busy cluster of the first version is upgraded, listens, and gains a host (needs root and namespaces)",
   { timeout: 600_000 },
   async () => {
-    using first = installFirstVersion();
+    using first = installRelease("0.1.0");
     await using network = await Network.make();
     const [a, b] = [await network.add("atlas"), await network.add("borealis")];
     const { old, load, worksOn, restart, lead, starts } = await startOldCluster(a, first);

@@ -10,7 +10,7 @@ import { fingerprintOf, newKey } from "../../src/lib/tls/certificate.ts";
 import { listening, newFolder, patient } from "../../src/master/listening.fixture.ts";
 import { OwnCertificate } from "../../src/lib/port/own-certificate.ts";
 import { Said } from "../faults/tools.ts";
-import { installFirstVersion } from "../released/first-version.ts";
+import { installRelease } from "../released/releases.ts";
 
 test("over TLS, a foreign Host or Origin, a cookie alone and a form open nothing", async () => {
   const { call, url, shows } = await listening(newFolder());
@@ -123,7 +123,7 @@ test("a standby that slept through --new-key stops, and says why", async () => {
 });
 
 test("a directory of 0.1.0 listens once no old master runs, and old programs go on", async () => {
-  using old = installFirstVersion();
+  using old = installRelease("0.1.0");
   const dir = newFolder();
   const oldMaster = started(["master", "--data", dir, "--port", "0"], old.cli);
   await oldMaster.says(/a leader is elected/);

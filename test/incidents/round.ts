@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pastLimits } from "../../src/protocol/past/past-limits.ts";
 import { World } from "../chaos/world.ts";
 import { cli } from "../processes/process-cluster.ts";
-import { installFirstVersion } from "../released/first-version.ts";
+import { installRelease } from "../released/releases.ts";
 import { Random } from "../simulator/random.ts";
 import { LoopDisk } from "../tools/loop-disk.ts";
 import { leader, type Expected } from "./expected.ts";
@@ -48,7 +48,7 @@ export async function playRound(fault: Fault, options: RoundOptions): Promise<Pl
   const folder = mkdtempSync(join(tmpdir(), "round-"));
   using _folder = { [Symbol.dispose]: () => rmSync(folder, { recursive: true, force: true }) };
   await using disk = setup.disk ? LoopDisk.make(300) : undefined;
-  using first = setup.firstVersion ? installFirstVersion() : undefined;
+  using first = setup.firstVersion ? installRelease("0.1.0") : undefined;
   let installed = first?.cli ?? cli;
   await using world = await startWorld(setup, { folder, disk, cli: () => installed });
   await using skein = await world.connect(30_000);

@@ -1,39 +1,45 @@
-// A cluster of the first version is upgraded while it works. Its users upgrade later, or never.
+// A cluster of each release is upgraded while it works. Its users upgrade later, or never.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { at, Said } from "../faults/tools.ts";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
-import { installFirstVersion } from "../released/first-version.ts";
+import { installRelease, releases } from "../released/releases.ts";
 import { startLoad } from "./load.ts";
 
-test.for([
+const orders = [
   ["m2", "m1", "w1"],
   ["w1", "m2", "m1"],
-])("an upgrade under load, in the order %s, %s, %s, loses nothing", async (order) => {
-  using first = installFirstVersion();
-  let installed = first.cli;
-  const options = { masters: 2, workers: 1, cli: () => installed };
-  await using cluster = await ProcessCluster.start(options);
-  expect(cluster.master.spawnargs).toContain(first.cli);
-  await using skein = await cluster.connect();
-  installed = cli;
-  for (const name of order) {
-    const load = await startLoad(skein);
-    const master = cluster.masters.find(({ id }) => id === name);
-    if (master) {
-      expect(await master.stop()).toBe(0);
-      await master.restart();
-    } else {
-      await cluster.killWorker(name);
-      cluster.startWorker(name);
+];
+const upgrades = releases.flatMap((release) => orders.map((order) => ({ release, order })));
+
+test.for(upgrades)(
+  "an upgrade from $release under load, in the order $order, loses nothing",
+  async ({ release, order }) => {
+    using old = installRelease(release);
+    let installed = old.cli;
+    const options = { masters: 2, workers: 1, cli: () => installed };
+    await using cluster = await ProcessCluster.start(options);
+    expect(cluster.master.spawnargs).toContain(old.cli);
+    await using skein = await cluster.connect();
+    installed = cli;
+    for (const name of order) {
+      const load = await startLoad(skein);
+      const master = cluster.masters.find(({ id }) => id === name);
+      if (master) {
+        expect(await master.stop()).toBe(0);
+        await master.restart();
+      } else {
+        await cluster.killWorker(name);
+        cluster.startWorker(name);
+      }
+      // The client may be connected to a standby, and only the leader judges the cluster's health.
+      await load.finish(skein, async () => (await cluster.leader()).status());
     }
-    // The client may be connected to a standby, and only the leader judges the cluster's health.
-    await load.finish(skein, async () => (await cluster.leader()).status());
-  }
-  expect(cluster.errors).toEqual([]);
-});
+    expect(cluster.errors).toEqual([]);
+  },
+);
 
 const tasks = `import { defineTask } from "skein";
 export const square = defineTask({ name: "square", run: (n) => n * n });`;
@@ -48,29 +54,32 @@ const client = createClient({ masters: [process.env.SKEIN_URL], token: process.e
 console.log(JSON.stringify([results, await skein.run(square, 4), (await client.job(job.id)).state]));
 await skein.close();`;
 
-test("the SDK, the client and the command line of the first version work with today's cluster", async () => {
-  using first = installFirstVersion();
-  const file = (name: string) => join(first.project, name);
-  writeFileSync(file("tasks.js"), tasks);
-  writeFileSync(file("main.js"), program);
-  await using cluster = await ProcessCluster.start({ workers: 1 });
-  const run = async (script: string, args: readonly string[], exitCode = 0) => {
-    const said = new Said(args, at(cluster), "ignore", [], [script]);
-    expect([await said.ended(), said.stderr]).toEqual([exitCode, said.stderr]);
-    return said.stdout;
-  };
-  const skein = (...args: readonly string[]) => run(first.cli, args);
+test.for(releases)(
+  "the SDK, the client and the command line of %s work with today's cluster",
+  async (release) => {
+    using old = installRelease(release);
+    const file = (name: string) => join(old.project, name);
+    writeFileSync(file("tasks.js"), tasks);
+    writeFileSync(file("main.js"), program);
+    await using cluster = await ProcessCluster.start({ workers: 1 });
+    const run = async (script: string, args: readonly string[], exitCode = 0) => {
+      const said = new Said(args, at(cluster), "ignore", [], [script]);
+      expect([await said.ended(), said.stderr]).toEqual([exitCode, said.stderr]);
+      return said.stdout;
+    };
+    const skein = (...args: readonly string[]) => run(old.cli, args);
 
-  expect(JSON.parse(await run(file("main.js"), []))).toEqual([[1, 4, 9], 16, "succeeded"]);
-  expect(await skein("map", file("tasks.js"), "--input", "1..3")).toBe("1\n4\n9\n");
-  expect(await run(first.cli, ["run", "--", "sh", "-c", "echo no; exit 3"], 3)).toBe("no\n");
-  const job = (await skein("run", "--detach", "--", "echo", "hello")).trim();
-  expect(JSON.parse(await skein("results", job))).toMatchObject({ stdout: "hello\n" });
-  expect(await skein("logs", job)).toBe("hello\n");
-  expect(await skein("job", "get", job)).toContain("succeeded");
-  expect(await skein("why", `${job}/0`)).toContain("succeeded");
-  expect(await skein("job", "list")).toContain(job.slice(0, 8));
-  expect(await skein("events")).toContain(job.slice(0, 8));
-  expect(await skein("worker", "list")).toContain("w1");
-  expect(await skein("status")).toMatch(/^Healthy/);
-});
+    expect(JSON.parse(await run(file("main.js"), []))).toEqual([[1, 4, 9], 16, "succeeded"]);
+    expect(await skein("map", file("tasks.js"), "--input", "1..3")).toBe("1\n4\n9\n");
+    expect(await run(old.cli, ["run", "--", "sh", "-c", "echo no; exit 3"], 3)).toBe("no\n");
+    const job = (await skein("run", "--detach", "--", "echo", "hello")).trim();
+    expect(JSON.parse(await skein("results", job))).toMatchObject({ stdout: "hello\n" });
+    expect(await skein("logs", job)).toBe("hello\n");
+    expect(await skein("job", "get", job)).toContain("succeeded");
+    expect(await skein("why", `${job}/0`)).toContain("succeeded");
+    expect(await skein("job", "list")).toContain(job.slice(0, 8));
+    expect(await skein("events")).toContain(job.slice(0, 8));
+    expect(await skein("worker", "list")).toContain("w1");
+    expect(await skein("status")).toMatch(/^Healthy/);
+  },
+);

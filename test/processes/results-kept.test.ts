@@ -4,7 +4,7 @@ import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFailed, test } from "vitest";
 import type { Skein } from "skein";
-import { installFirstVersion } from "../released/first-version.ts";
+import { installRelease } from "../released/releases.ts";
 import { gatedLarge, gatedOutput } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";
 import { cli, ProcessCluster, until } from "./process-cluster.ts";
@@ -57,7 +57,7 @@ test("also when the worker died too: its next life brings what the one before it
 test.for(["this version", "the first version"])(
   "a worker that keeps blobs delivers an unrecorded result that %s left in its folder",
   async (version) => {
-    using first = version === "this version" ? undefined : installFirstVersion();
+    using first = version === "this version" ? undefined : installRelease("0.1.0");
     let installed = first?.cli ?? cli;
     await using cluster = await ProcessCluster.start({
       workers: 1,

@@ -1,5 +1,7 @@
 /** Reads a cluster's stored data through the API, in a form that can be compared across versions. */
 import { hash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { fileOf, type Release } from "./releases.ts";
 
 export interface Place {
   readonly url: string;
@@ -8,14 +10,32 @@ export interface Place {
 
 type Items = { readonly items: readonly Readonly<Record<string, unknown>>[] };
 
-/** Returns the responses, keyed by request. Omits values that change over time and texts that may be reworded. */
-export async function askAll(place: Place): Promise<Record<string, unknown>> {
+/** What a release answered about its data directory, whose journal ends with `lastBatch`. */
+export interface Recorded {
+  readonly lastBatch: number;
+  readonly answers: Readonly<Record<string, unknown>>;
+}
+
+export function recordedFor(release: Release): Recorded {
+  return JSON.parse(readFileSync(fileOf(release, "answers.json"), "utf8")) as Recorded;
+}
+
+/**
+ * Returns the responses, keyed by request. Omits values that change over time, texts that may be reworded,
+ * and the jobs and events that came after `lastBatch`, such as the run of a schedule.
+ */
+export async function askAll(place: Place, lastBatch: number): Promise<Record<string, unknown>> {
   const answers: Record<string, unknown> = {};
   const ask = async <T>(path: string): Promise<T> =>
     JSON.parse(await (await get(place, path)).text(), shortened) as T;
+  const events = (await ask<Items>("/v1/events?limit=1000")).items;
+  const old = events.filter(({ id }) => Number(String(id).split(".")[0]) <= lastBatch);
+  answers["events"] = without(old, "text");
   const jobs = (await ask<Items>("/v1/jobs?limit=1000")).items;
   // A running job changes when its worker does not return.
-  const quiet = jobs.filter(({ state }) => state !== "running");
+  const quiet = jobs.filter(
+    ({ id, state }) => state !== "running" && old.some(({ job }) => job === id),
+  );
   answers["jobs"] = quiet;
   for (const { id, state } of quiet) {
     const job = `/v1/jobs/${String(id)}`;
@@ -39,9 +59,6 @@ export async function askAll(place: Place): Promise<Record<string, unknown>> {
     "waiting",
     "jobs",
   );
-  const events = (await ask<Items>("/v1/events?limit=1000")).items;
-  const old = events.filter(({ id }) => Number(String(id).split(".")[0]) < eventsUpTo);
-  answers["events"] = without(old, "text");
   return answers;
 }
 
@@ -50,9 +67,6 @@ function shortened(_: string, value: unknown): unknown {
   if (typeof value !== "string" || value.length < 300) return value;
   return `${value.slice(0, 20)}… sha256 ${hash("sha256", value)}`;
 }
-
-/** Events below this journal index existed before a master was started on the saved data. */
-const eventsUpTo = 39;
 
 async function get({ url, token }: Place, path: string): Promise<Response> {
   const response = await fetch(url + path, { headers: { authorization: `Bearer ${token}` } });

@@ -1,42 +1,105 @@
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import type { CommandResult, StoredFile } from "skein";
 import { expect, test } from "vitest";
+import { savedBy } from "../../src/core/saves/save.ts";
+import { createState } from "../../src/core/state.ts";
+import { createDigestCheck, foldBatch } from "../../src/master/replica/replay.ts";
 import type { StatusView } from "../../src/protocol/views.ts";
+import { at, Said } from "../faults/tools.ts";
+import { startGatewayProcess } from "../processes/gateway-process.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
-import { askAll } from "./ask.ts";
+import { askAll, recordedFor } from "./ask.ts";
+import { batchesOf, releases, unpackData, type Release } from "./releases.ts";
 
-/** Holds a data directory that the first version left with unfinished work, and that version's API responses. */
-const first = join(import.meta.dirname, "0.1.0");
-/** The id of a saved job that squares the numbers 1 to 50 in a paused queue. */
-const paused = "b1349661b1dc4ef5";
+/** What each data directory holds besides its recorded responses, and how its unfinished work ends. */
+const stories: Record<Release, (cluster: ProcessCluster) => Promise<void>> = {
+  "0.1.0": pausedJobEnds,
+  "0.6.0": everyKindOfWorkGoesOn,
+};
 
-test("a data directory of the first version opens whole, and its cluster goes on working", async () => {
-  const dir = mkdtempSync(join(tmpdir(), "skein-released-"));
-  execFileSync("tar", ["xzf", join(first, "data.tar.gz"), "-C", dir]);
-  const before = JSON.parse(readFileSync(join(first, "answers.json"), "utf8")) as object;
-  await using cluster = await ProcessCluster.start({ workers: 0, cpus: 4, dir });
-  const now = await askAll(cluster);
-  // Fields may be added, but not removed.
-  for (const [question, answer] of Object.entries(before)) {
-    expect({ [question]: now[question] }).toMatchObject({ [question]: answer });
-  }
+test.for(releases)(
+  "a data directory of %s opens whole, and its cluster goes on working",
+  async (release) => {
+    const { lastBatch, answers } = recordedFor(release);
+    await using cluster = await ProcessCluster.start({
+      workers: 0,
+      cpus: 4,
+      dir: unpackData(release),
+    });
+    const now = await askAll(cluster, lastBatch);
+    // Fields may be added, but not removed.
+    for (const [question, answer] of Object.entries(answers)) {
+      expect({ [question]: now[question] }).toMatchObject({ [question]: answer });
+    }
 
-  // The first version's history begins at batch 1, so all of its moments can be rebuilt.
-  const headers = { authorization: `Bearer ${cluster.token}` };
-  const past = async (at: number) =>
-    (await fetch(`${cluster.url}/v1/status?at=${at}`, { headers })).json() as Promise<StatusView>;
-  const { journal, jobs, history } = (await cluster.masters[0]?.status()) ?? {};
-  expect(history?.batch).toBe(1);
-  expect((await past(1)).jobs).toEqual({ unfinished: 0, finished: 0 });
-  const last = await past(journal?.index ?? 0);
-  expect(last.jobs).toEqual(jobs);
-  expect(last).not.toHaveProperty("asOf.contradiction");
+    // The history begins at batch 1, so all of its moments can be rebuilt.
+    const headers = { authorization: `Bearer ${cluster.token}` };
+    const past = async (at: number) =>
+      (await fetch(`${cluster.url}/v1/status?at=${at}`, { headers })).json() as Promise<StatusView>;
+    const { journal, jobs, history } = (await cluster.masters[0]?.status()) ?? {};
+    expect(history?.batch).toBe(1);
+    expect((await past(1)).jobs).toEqual({ unfinished: 0, finished: 0 });
+    const last = await past(journal?.index ?? 0);
+    expect(last.jobs).toEqual(jobs);
+    expect(last).not.toHaveProperty("asOf.contradiction");
 
+    await stories[release](cluster);
+  },
+);
+
+// Only a running attempt can ask for its save, and this flow's next attempt would replace it.
+test("the journal of 0.6.0 still has what its flow saved", async () => {
+  const batches = await batchesOf("0.6.0");
+  const state = createState(batches[0]?.journalId ?? "");
+  const check = createDigestCheck((index) => expect.fail(`batch ${index} has another digest`));
+  for (const batch of batches) foldBatch(state, batch, check);
+  const saves = [...state.jobs.values()].flatMap((job) => savedBy(job, 0) ?? []);
+  expect(saves).toMatchObject([{ step: 1, value: '{"first":9}' }]);
+});
+
+const squaresUpTo = (last: number) => Array.from({ length: last }, (_, n) => (n + 1) ** 2);
+
+async function pausedJobEnds(cluster: ProcessCluster): Promise<void> {
   cluster.startWorker("new");
   await using skein = await cluster.connect();
   await skein.client.setQueue("night", { paused: false });
-  const squares = await skein.job(paused).results();
-  expect(squares).toEqual(Array.from({ length: 50 }, (_, n) => (n + 1) ** 2));
-});
+  expect(await skein.job("b1349661b1dc4ef5").results()).toEqual(squaresUpTo(50));
+}
+
+async function everyKindOfWorkGoesOn(cluster: ProcessCluster): Promise<void> {
+  // These two have the only copies of the blobs.
+  for (const id of ["vm-1", "vm-2"]) cluster.startWorker(id);
+  await cluster.workersActive(2);
+  await using gateway = await startGatewayProcess(cluster, "gateway");
+  await using skein = await cluster.connect();
+  const { client } = skein;
+
+  expect(await skein.job("104f406d").results()).toEqual(squaresUpTo(100));
+  const filled = [1, 2].map((n) => new Float64Array(20_000).fill(n));
+  expect(await skein.job("ecc47d22").results()).toEqual(filled);
+  const [command] = await skein.job<CommandResult>("07d7309d").results();
+  expect(await command?.outputs["made.txt"]?.text()).toBe("made\n");
+  expect((await client.jobLogs("07d7309d")).items).toMatchObject([{ text: "kept line" }]);
+  await expect(skein.job("85d45a80").results()).rejects.toThrow("code 3");
+  const numbers = Array.from({ length: 50_000 }, (_, n) => `${n + 1}\n`).join("");
+  expect(await (await skein.kept<StoredFile>("numbers"))?.text()).toBe(numbers);
+  const yearly = { cron: "30 2 1 1 *", timezone: "Europe/Berlin" };
+  expect(await client.schedule("yearly")).toMatchObject(yearly);
+  expect((await client.tokens()).items).toMatchObject([{ name: "ci", role: "submitter" }]);
+  // The color comes from a sealed variable.
+  await expect.poll(async () => (await fetch(gateway.url)).text()).toBe("color blue");
+
+  // The same command with the same key is still the same job.
+  const reminder = "run -d --key reminder-1 --delay 3000d --label kind=delayed -- echo later";
+  const again = new Said(reminder.split(" "), at(cluster));
+  expect([await again.ended(), again.stdout], again.stderr).toEqual([0, "850fe7460cddf49f\n"]);
+  expect((await client.job("850fe746")).state).toBe("waiting");
+
+  expect(await client.task("f00877ed", 0)).toMatchObject({ asks: {} });
+  await client.cancelTask("f00877ed", 0);
+  await skein.job("f00877ed").wait();
+
+  // The flow finds both of its children again, and submits no other.
+  await client.setQueue("held", { paused: false });
+  expect(await skein.job("4f8219e5").results()).toEqual([25]);
+  expect((await client.jobs({ filter: "task:square" })).total).toBe(3);
+}

@@ -1,20 +1,49 @@
 /** Describes the CLI and the HTTP API with one fact per line, so that versions can be compared. */
 import type { Command } from "commander";
+import { fakeIo } from "../../src/cli/fakes.fixture.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
 export interface Interface {
-  /** The available routes and fields. Later versions must keep every line. */
+  /** The available commands, flags, codes, routes and fields. Later versions must keep every line. */
   readonly offers: readonly string[];
   /** The required parameters and fields. Later versions must not add any to existing routes. */
   readonly asks: readonly string[];
+}
+
+/** Imports the module with this name from a layer of some version. */
+type Load = (layer: string, name: string) => Promise<unknown>;
+
+/** What `interfaceOf` needs. It has been the same in every version. */
+type Modules = typeof import("../../src/cli/invocation/cli.ts") &
+  typeof import("../../src/cli/program.ts") &
+  typeof import("../../src/cli/process/exit-codes.ts") &
+  typeof import("../../src/protocol/errors.ts") &
+  typeof import("../../src/master/api/http/openapi.ts");
+
+export async function interfaceOf(load: Load): Promise<Interface> {
+  const ofCli = ["cli", "program", "exit-codes"].map((name) => load("cli", name));
+  const all = await Promise.all([...ofCli, load("protocol", "errors"), load("master", "openapi")]);
+  const { Cli, wholeProgram, exitCodes, errorKinds, openApi } = Object.assign(
+    {},
+    ...all,
+  ) as Modules;
+  const flags = { noColor: true, ascii: false, debug: false };
+  const commands = commandLines(await wholeProgram(new Cli(fakeIo(), flags)));
+  const codes = Object.entries(exitCodes).map(([name, code]) => `exit code ${code} ${name}`);
+  const errors = Object.entries(errorKinds).map(([name, { status, exit, retryable }]) => {
+    const again = `${retryable ? "may" : "may not"} be tried again`;
+    return `error ${name}: HTTP ${status}, exit code ${exit}, ${again}`;
+  });
+  const { offers, asks } = routeLines(openApi("0.0.0"));
+  return { offers: [...commands, ...codes, ...errors, ...offers], asks };
 }
 
 /**
  * Lists a command and its subcommands with their arguments and flags, such as `skein job list --filter
  * VALUE`.
  */
-export function commandLines(command: Command, path = command.name()): string[] {
+function commandLines(command: Command, path = command.name()): string[] {
   const { registeredArguments, options, commands } = command;
   const words = registeredArguments.map((one) => `${path} argument ${one.name()}`);
   const flags = options.flatMap(({ short, long, required, optional, defaultValue }) => {
@@ -31,7 +60,7 @@ export function commandLines(command: Command, path = command.name()): string[] 
 }
 
 /** Lists the routes with every field of their requests and responses. */
-export function routeLines(openapi: Json): Interface {
+function routeLines(openapi: Json): Interface {
   const offers: string[] = [];
   const asks: string[] = [];
   for (const [path, methods] of Object.entries(openapi["paths"] as Record<string, Json>)) {

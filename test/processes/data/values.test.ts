@@ -5,16 +5,16 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { defineCommand, type Skein } from "skein";
 import { bundleFile } from "../../../src/sdk/bundling/bundle.ts";
-import { installFirstVersion, type FirstVersion } from "../../released/first-version.ts";
+import { installRelease, type Installed } from "../../released/releases.ts";
 import { cli, ProcessCluster } from "../process-cluster.ts";
 import { forgetful, look, samples, total, useFiles } from "./value-tasks.ts";
 
-let first: FirstVersion;
+let first: Installed;
 let cluster: ProcessCluster;
 let skein: Skein;
 
 beforeAll(async () => {
-  first = installFirstVersion();
+  first = installRelease("0.1.0");
   let main = cli;
   cluster = await ProcessCluster.start({ workers: 0, cli: () => main });
   cluster.startWorker("new", ["--label", "age=new"]);

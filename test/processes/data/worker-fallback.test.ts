@@ -3,7 +3,7 @@
 
 import type { Skein } from "skein";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { installFirstVersion } from "../../released/first-version.ts";
+import { installRelease } from "../../released/releases.ts";
 import { cli, ProcessCluster } from "../process-cluster.ts";
 import { hashOf, makeFile, makeText, measure, readFile } from "./worker-tasks.ts";
 import { intactOn, keepers, mib, on, startNamed, Wire } from "./worker-tools.ts";
@@ -53,7 +53,7 @@ test("the only worker that keeps blobs exchanges them with the others through th
 });
 
 test("a worker of the first version exchanges large values with a new one, and refuses files", async () => {
-  using first = installFirstVersion();
+  using first = installRelease("0.1.0");
   installed = first.cli;
   startNamed(cluster, "old");
   for (const [from, to] of [

@@ -1,0 +1,62 @@
+// Stores what the tests need of a release. First add its version to `releases`, and then run
+//
+//     npm run add-release -- VERSION PACKAGE.tgz DATA.tar.xz
+//
+// PACKAGE.tgz is from `npm pack`. DATA.tar.xz is a data directory with unfinished work, whose processes were killed.
+
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { ProcessCluster } from "../processes/process-cluster.ts";
+import { askAll, type Recorded } from "./ask.ts";
+import {
+  batchesOf,
+  fileOf,
+  installRelease,
+  releases,
+  unpackData,
+  type Release,
+} from "./releases.ts";
+
+const [version, packed, data] = process.argv.slice(2);
+const release = releases.find((one) => one === version);
+if (!release || !packed || !data) throw new Error("Give a listed version, a package and its data.");
+mkdirSync(fileOf(release, ""), { recursive: true });
+storePackage(packed, fileOf(release, "package.tar.xz"));
+writeFileSync(fileOf(release, "data.tar.xz"), readFileSync(data));
+writeFileSync(fileOf(release, "answers.json"), linesOf(await record(release)));
+
+/** Keeps the code and the public types. Sources, maps, bundles and the dashboard would make it five times as large. */
+function storePackage(from: string, to: string): void {
+  const folder = mkdtempSync(join(tmpdir(), "skein-package-"));
+  execFileSync("tar", ["xf", from, "--strip-components=1", "-C", folder]);
+  const all = readdirSync(folder, { recursive: true, encoding: "utf8" });
+  const code = all.filter((path) => /^dist\/(?!dashboard\/).*\.js$/.test(path));
+  const types = new Set(all.filter((path) => /^dist\/[^/]+\/index\.d\.ts$/.test(path)));
+  for (const path of types) {
+    const imports = readFileSync(join(folder, path), "utf8").matchAll(/"(\.[^"]+)\.[jt]s"/g);
+    const named = [...imports].map(([, name]) => join(dirname(path), `${name}.d.ts`));
+    for (const other of named) if (all.includes(other)) types.add(other);
+  }
+  const files = ["package.json", ...code.toSorted(), ...[...types].toSorted()];
+  execFileSync("tar", ["cJf", to, "-C", folder, ...files], { env: { XZ_OPT: "-9e" } });
+  rmSync(folder, { recursive: true });
+}
+
+/** Asks the release's own master about its data. */
+async function record(own: Release): Promise<Recorded> {
+  using installed = installRelease(own);
+  const lastBatch = (await batchesOf(own)).at(-1)?.index ?? 0;
+  const options = { workers: 0, dir: unpackData(own), cli: () => installed.cli };
+  await using cluster = await ProcessCluster.start(options);
+  return { lastBatch, answers: await askAll(cluster, lastBatch) };
+}
+
+/** One line for each response keeps the file small. */
+function linesOf({ lastBatch, answers }: Recorded): string {
+  const lines = Object.entries(answers).map((pair) =>
+    pair.map((it) => JSON.stringify(it)).join(":"),
+  );
+  return `{"lastBatch":${lastBatch},"answers":{\n${lines.join(",\n")}\n}}\n`;
+}

@@ -1,0 +1,58 @@
+// The released versions, to which every later one is held. Each has a folder here, which add-release.ts makes.
+
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { openJournal, type StoredBatch } from "skein/journal";
+
+export const releases = ["0.1.0", "0.6.0"] as const;
+export type Release = (typeof releases)[number];
+
+export interface Installed extends Disposable {
+  /** A folder in which `import "skein"` loads the release. */
+  readonly project: string;
+  /** The folder of the package. */
+  readonly folder: string;
+  /** The main file of its command line. */
+  readonly cli: string;
+}
+
+/** The path of a file that is stored for a release. */
+export function fileOf(release: Release, name: string): string {
+  return join(import.meta.dirname, release, name);
+}
+
+/** Installs the release's compiled code and its types in a temporary project, with today's dependencies. */
+export function installRelease(release: Release): Installed {
+  const project = mkdtempSync(join(tmpdir(), "skein-release-"));
+  const folder = join(project, "node_modules", "skein");
+  mkdirSync(folder, { recursive: true });
+  execFileSync("tar", ["xf", fileOf(release, "package.tar.xz"), "-C", folder]);
+  symlinkSync(join(import.meta.dirname, "..", "..", "node_modules"), join(folder, "node_modules"));
+  writeFileSync(join(project, "package.json"), '{ "type": "module" }');
+  return {
+    project,
+    folder,
+    cli: join(folder, "dist", "cli", "main.js"),
+    [Symbol.dispose]: () => rmSync(project, { recursive: true }),
+  };
+}
+
+/** Unpacks the data directory that the release left when all its processes were killed, and returns its path. */
+export function unpackData(release: Release, parent = tmpdir()): string {
+  const dir = mkdtempSync(join(parent, "skein-released-"));
+  execFileSync("tar", ["xf", fileOf(release, "data.tar.xz"), "--no-same-owner", "-C", dir]);
+  return dir;
+}
+
+/** The journal in that data directory. */
+export async function batchesOf(release: Release): Promise<StoredBatch[]> {
+  const dir = unpackData(release);
+  try {
+    await using journal = await openJournal(`sqlite:${join(dir, "journal.db")}`);
+    return await journal.readAfter(0);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+}
