@@ -8,6 +8,7 @@
 // - No try starts after `retryMs`. The last error is then thrown, with the time spent.
 // - An abort throws the signal's reason immediately.
 // - A client with a `lifetime` waits for a leader until that signal is aborted. Then all its calls fail.
+// - A refusal with `waits` is asked again without a limit, unless the call has its own `retryMs` (D12).
 // - Monotonic reads: with several masters, each read sends `atLeast` with the highest index seen. A lagging
 //   master therefore never shows an older state or misses this client's own writes.
 // - Silent masters: with several masters, one that goes silent is treated as disconnected, even by long polls
@@ -20,7 +21,7 @@
 import { MasterList } from "./master-list.ts";
 import { addresses } from "./paths.ts";
 import { parseToken } from "../protocol/access/token.ts";
-import { errorKinds, fromProblem, SkeinError } from "../protocol/errors.ts";
+import { errorKinds, fromProblem, SkeinError, waitsRetryMs } from "../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../protocol/errors.ts";
 import { positionHeader, seenHeader } from "../protocol/headers/position-text.ts";
 import { asRefusal, type Transport, type TransportResponse } from "./transport.ts";
@@ -144,6 +145,11 @@ export class Caller {
         if (refusing.size >= this.#masters.size) throw tried.refusal.error;
       }
       if (tried.isTold && !resumes(request)) continue;
+      if (tried.error.details.waits && options.retryMs === undefined) {
+        await pause(waitsRetryMs, options.signal ?? lifetime);
+        [begin, tries] = [performance.now(), 0];
+        continue;
+      }
       if (!worthAnotherTry(tried.error.code, tries)) throw tried.error;
       hops = tried.followed ? hops + 1 : 0;
       const atOnce = hops > 0 && hops % hopsMax !== 0;
@@ -289,7 +295,7 @@ export class Caller {
 
   #refused(master: string, error: SkeinError): Tried<never> {
     this.#onRefused?.(error);
-    if (foreign.has(error.code) && this.#masters.isWrong(master)) {
+    if (foreign.has(error.code) && !error.details.waits && this.#masters.isWrong(master)) {
       const message = `${master} is not a master of this cluster: ${error.message}`;
       return { ok: false, error: new SkeinError("unreachable", message) };
     }

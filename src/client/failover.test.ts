@@ -33,6 +33,17 @@ describe("a client of several masters", () => {
     expect(new Set([...standby.seen, ...leader.seen].flatMap(({ key }) => key ?? [])).size).toBe(1);
   });
 
+  it("asks again after a refusal with `waits`, unless the call has its own time limit", async () => {
+    const leader = await start();
+    leader.refuse(/POST/, new Failure("no_room", "The disks are full.", { waits: true }), 2);
+    const client = createClient({ masters: [leader.url], token, retryMs: 0 });
+    await expect(client.submit({ spec }, { retryMs: 0 })).rejects.toMatchObject({
+      code: "no_room",
+    });
+    await client.submit({ head: { spec }, lines: "1\n" });
+    expect(leader.seen).toHaveLength(3);
+  });
+
   it("waits when two masters name each other", async () => {
     const [one, other] = [await start(), await start()];
     one.refuse(/POST/, standsBy(other.url), 1_000);

@@ -1,5 +1,7 @@
 // Abortable waits, and the backoff between retries.
 
+import type { SkeinError } from "../protocol/errors.ts";
+
 /** Resolves after `ms`; rejects with the signal's reason as soon as it is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -53,4 +55,14 @@ function listenTo(signal: AbortSignal): Set<() => void> {
   };
   signal.addEventListener("abort", tell, { once: true });
   return all;
+}
+
+/** Returns an `onRefused` that says why a call waits, once for each kind of refusal. */
+export function onceWaiting(say: (text: string) => void): (error: SkeinError) => void {
+  const said = new Set<string>();
+  return ({ code, message, details }) => {
+    if (!details.waits || said.has(code)) return;
+    said.add(code);
+    say(`A call to the cluster waits. ${message}`);
+  };
 }

@@ -377,9 +377,14 @@ export interface ErrorDetails {
   readonly bundle?: string;
   /** With `unauthorized`: the token has ended or expired, so asking again is pointless. */
   readonly ended?: true;
+  /** The request came from a running task, and an operator can mend the cause. So the call waits and asks again. */
+  readonly waits?: true;
   /** With `task_failed` from a call: what the function threw. The caller gets it as the cause. */
   readonly thrown?: Thrown;
 }
+
+/** A call that was refused with `waits` asks again after this long. */
+export const waitsRetryMs = 2_000;
 
 interface Thrown {
   readonly name: string;
@@ -435,6 +440,7 @@ export interface Problem {
   readonly job?: string;
   readonly bundle?: string;
   readonly ended?: true;
+  readonly waits?: true;
   readonly thrown?: Thrown;
 }
 
@@ -454,6 +460,7 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.bundle === undefined ? {} : { bundle: error.details.bundle }),
     ...(error.details.thrown && { thrown: error.details.thrown }),
     ...(error.details.ended ? { ended: true } : {}),
+    ...(error.details.waits && { waits: true }),
   };
 }
 
@@ -469,6 +476,7 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(typeof problem.bundle === "string" ? { bundle: problem.bundle } : {}),
     ...(problem.thrown && { cause: errorOf(problem.thrown) }),
     ...(problem.ended === true ? { ended: true } : {}),
+    ...(problem.waits === true && { waits: true }),
   });
 }
 

@@ -78,7 +78,10 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
       SubmitGroups,
     });
     // Report a wrong address or token now rather than at the first submit.
-    await client.version({ signal, retryMs: firstMs });
+    await client.version({ signal, retryMs: firstMs }).catch((error: unknown) => {
+      if (error instanceof SkeinError && error.details.waits) return client.version({ signal });
+      throw error;
+    });
     // Learn the other masters now, in case the named one dies. Ignore failure.
     const known = laptop ? undefined : await client.masters({ signal, retryMs: 0 }).catch(() => {});
     if (known) cluster.remember?.(known.items.map(({ address }) => address));

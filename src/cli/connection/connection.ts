@@ -6,6 +6,7 @@ import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Looking } from "../../client/ask.ts";
 // The client's index would also load the decoder of outcomes, which slows every start.
+import { onceWaiting } from "../../client/wait.ts";
 import { createClient } from "../../client/client.ts";
 import type { CallOptions, Client, Transport } from "../../client/index.ts";
 import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
@@ -68,6 +69,7 @@ export async function clientOf(
     masters: await answeringFirst(cluster, env),
     token: cluster.token,
     retryMs,
+    onRefused: onceWaiting(say),
     at,
     onAsOf,
     // Another machine can vanish without closing its connections, and only a probe notices that.

@@ -21,13 +21,17 @@ import type { Bearer } from "./bearer.ts";
 import type { BearersPorts } from "./bearers.ts";
 import { inTime } from "./journal-end.ts";
 
+interface PassesPorts extends BearersPorts {
+  readonly held: { hold(state: State, pass: PassAttempt, error: SkeinError): SkeinError };
+}
+
 export class Passes {
   readonly #clusterToken: string;
-  readonly #ports: BearersPorts;
+  readonly #ports: PassesPorts;
   /** The token that last vouched for a job's passes. It saves a search through all tokens. */
   readonly #vouchers = new WeakMap<Job, string>();
 
-  constructor(clusterToken: string, ports: BearersPorts) {
+  constructor(clusterToken: string, ports: PassesPorts) {
     this.#clusterToken = clusterToken;
     this.#ports = ports;
   }
@@ -61,7 +65,8 @@ export class Passes {
     const signed = passSecret(workerKey(this.#clusterToken, id, incarnation), pass);
     if (!timingSafeEqual(secret, signed)) return attemptOver();
     const name = running.job.spec.by;
-    if (!this.#isVouchedFor(state, running.job)) return personGone(name);
+    if (!this.#isVouchedFor(state, running.job))
+      return this.#ports.held.hold(state, pass, personGone(name));
     return { hash: undefined, name, party: "pass", pass };
   }
 

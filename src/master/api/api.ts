@@ -72,7 +72,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const others = () => otherOrigins(master);
   const journalEnd = new JournalEnd(master, clock);
   const bearers = new Bearers({ loop, clock, journalEnd });
-  const passes = new Passes(token, { loop, clock, journalEnd });
+  const passes = new Passes(token, { loop, clock, journalEnd, held: master.troubles.held });
   const { allowedHosts } = settings;
   const door = { token, allowedHosts, newId, login, bearers, passes, refusals, others };
   const checkDoor = createDoor(door);

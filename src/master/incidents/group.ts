@@ -44,6 +44,7 @@ const rootsFirst = [
   "NoGateway",
   "TokenEnding",
   "ScheduleStopped",
+  "TasksHeld",
 ];
 /** The kinds of which each kind can be an echo, if it is about the same worker or master. */
 const rootsOfEchoes = new Map([

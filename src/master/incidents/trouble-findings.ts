@@ -106,6 +106,7 @@ const sentences: Readonly<Partial<Record<TroubleName, Sentence>>> = {
   ServiceShort: (about, was) => `Service ${listed(about)} ${was} short of replicas`,
   ScheduleStopped: (about, was) => `Schedule ${listed(about)} ${was} unable to make its runs`,
   TokenEnding: (about, was) => `The last token of ${listed(about)} ${was} near or past its end`,
+  TasksHeld: (_, was) => `The cluster ${was} refusing the calls of running tasks`,
 };
 
 function sentenceOf(finding: Finding): string {

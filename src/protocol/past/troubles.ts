@@ -25,6 +25,7 @@ export const troubleSubjects = {
   ResultsWait: "cluster",
   ScheduleStopped: "schedule",
   TokenEnding: "owner",
+  TasksHeld: "cluster",
 } as const;
 export type TroubleName = keyof typeof troubleSubjects;
 

@@ -8,7 +8,7 @@
 import { createClient, type Client, type SubmittedView } from "../../client/index.ts";
 import { IdempotencyKeys, newClientId } from "../../client/keys.ts";
 import { SubmitGroups } from "../../client/submit-groups.ts";
-import { abortReason, onAbort } from "../../client/wait.ts";
+import { abortReason, onAbort, onceWaiting } from "../../client/wait.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -28,6 +28,7 @@ const transports = new Map<string | undefined, Promise<NodeTransport>>();
 
 export async function openForAttempt(parent: Parent): Promise<Skein> {
   const { url, token, over } = parent;
+  const sayWaiting = onceWaiting((text) => console.error(`[skein] ${text}`));
   const plain = createClient({
     masters: [url],
     // The worker knows the way to the leader, which this process may not be able to dial.
@@ -37,6 +38,7 @@ export async function openForAttempt(parent: Parent): Promise<Skein> {
     lifetime: over,
     onRefused: (error) => {
       if (error.code === "attempt_over" || error.details.ended) parent.onGivenUp(error);
+      sayWaiting(error);
     },
     SubmitGroups,
   });

@@ -23,6 +23,21 @@ test("a full disk is waited for, with words, and then no more", () => {
   expect(() => patience.failed(full)).toThrow(why);
 });
 
+test("a task without a run timeout waits for a full disk for hours, and for a broken one only briefly", () => {
+  const clock = new HandClock();
+  const patience = new StoreDeadline({ clock, size: 1, forMs: Infinity, onWaits: () => {} });
+  const failFor = (forMs: number, failure: typeof full) => {
+    for (let ms = 0; ms < forMs; ms += 5_000) {
+      patience.failed(failure);
+      clock.pass(5_000);
+    }
+  };
+  const broken = { status: 500, code: "internal", detail: "EIO" };
+  failFor(7_200_000, full);
+  failFor(limits.storePatienceMs / 2, broken);
+  expect(() => failFor(limits.storePatienceMs, broken)).toThrow("EIO");
+});
+
 test("hours without a master cost no patience", () => {
   const { clock, said, patience } = patient();
   patience.failed(full);

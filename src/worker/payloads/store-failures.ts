@@ -1,7 +1,7 @@
 // Limits how long a leader may fail to store a result before the task fails, and tracks waiting results.
 //
 // Only error responses count. While no leader responds, the worker waits indefinitely, because an outage of
-// the masters is not the task's fault.
+// the masters is not the task's fault. A full disk is not either, so only the task's run timeout limits that wait.
 
 import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -13,6 +13,7 @@ export interface StoreDeadlineOptions {
   readonly clock: Clock;
   /** The result's size in bytes. */
   readonly size: number;
+  /** Failures other than a full disk never last longer than `storePatienceMs`. */
   readonly forMs?: number;
   /** Called on each failure with a phrase such as "the master's disk has no room for its 400 MB". */
   readonly onWaits: (why: string) => void;
@@ -25,6 +26,7 @@ export class StoreDeadline {
   readonly #o: StoreDeadlineOptions;
   #since = 0;
   #last = Number.NEGATIVE_INFINITY;
+  #lastFull = Number.NEGATIVE_INFINITY;
 
   constructor(options: StoreDeadlineOptions) {
     this.#o = options;
@@ -38,7 +40,9 @@ export class StoreDeadline {
     const now = clock.now();
     if (now - this.#last > apartMs) this.#since = now;
     this.#last = now;
-    if (now - this.#since >= forMs) throw new SkeinError("journal_full", why);
+    if (failure.status === 507) this.#lastFull = now;
+    const isBroken = now - Math.max(this.#since, this.#lastFull) >= limits.storePatienceMs;
+    if (now - this.#since >= forMs || isBroken) throw new SkeinError("journal_full", why);
     onWaits(why);
   }
 }

@@ -231,6 +231,7 @@ const problemSchema: Json = {
     job: { type: "string", description: "For key_reused: the job that the key stands for" },
     bundle: { type: "string", description: "For key_reused: the hash of that job's bundle" },
     ended: { type: "boolean", description: "For unauthorized: the token has ended or expired" },
+    waits: { type: "boolean", description: "For the pass of a task: ask again until it works" },
     errors: {
       type: "array",
       items: {

@@ -40,9 +40,10 @@ export function sendRawProblem(
 
 /** Fastify's error handler. */
 export function createErrorHandler(
-  { log, refusals }: Pick<Master, "log" | "refusals">,
+  master: Pick<Master, "log" | "refusals" | "loop" | "troubles">,
   nearest: (address: string) => string,
 ) {
+  const { log, refusals } = master;
   return (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
     const known = toSkeinError(error);
     if (!known || known.kind.status === 500) {
@@ -55,10 +56,22 @@ export function createErrorHandler(
     }
     // The rest of the body may still arrive, and would be misread as the next request.
     if (!request.raw.complete) reply.header("connection", "close");
-    const told = known ?? new SkeinError("internal", "The master could not do this.");
+    const told = known
+      ? heldIfFull(master, request, known)
+      : new SkeinError("internal", "The master could not do this.");
     // Plain HTTP comes from this machine, so that client can reach a leader here on loopback too.
     sendProblem(reply, request.protocol === "http" ? withLeaderAt(nearest, told) : told);
   };
+}
+
+function heldIfFull(
+  { loop, troubles }: Pick<Master, "loop" | "troubles">,
+  request: FastifyRequest,
+  error: SkeinError,
+): SkeinError {
+  const isFull = error.code === "journal_full" || error.code === "no_room";
+  const pass = isFull ? bearerOf(request.raw).pass : undefined;
+  return pass ? loop.peek((state) => troubles.held.hold(state, pass, error)) : error;
 }
 
 function withLeaderAt(nearest: (address: string) => string, error: SkeinError): SkeinError {

@@ -1,7 +1,6 @@
 // Tracks a slot's result uploads. Cancelling an attempt aborts its upload. Otherwise the attempt would hold
 // the worker's resources for as long as no master can store the result.
 
-import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
@@ -101,6 +100,5 @@ export class ResultUploads {
 /** The run timeout limits retries after storage failures. It does not limit an upload in progress. */
 function patienceOf({ job }: SentAttempt, micros: number): number {
   const { runMs } = job.timeouts;
-  const left = runMs === 0 ? limits.storePatienceMs : runMs - micros / 1_000;
-  return Math.min(limits.storePatienceMs, Math.max(patienceLeastMs, left));
+  return runMs === 0 ? Infinity : Math.max(patienceLeastMs, runMs - micros / 1_000);
 }
