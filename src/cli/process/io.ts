@@ -1,6 +1,7 @@
 // The CLI's interface to its process (streams, environment, signals), so that tests can run commands in
 // memory.
 
+import { setMaxListeners } from "node:events";
 import { once } from "node:events";
 import { exitCodes } from "./exit-codes.ts";
 import { hangUpEndsDaemon, isUnderNohup } from "./hang-up.ts";
@@ -48,6 +49,8 @@ const pipeGraceMs = 3_000;
 
 export function processIo(): Io {
   const pipe = new AbortController();
+  // Every request of a command listens to this signal, and `skein doctor` makes many at once.
+  setMaxListeners(0, pipe.signal);
   /** Silences stderr after a closed pipe, but not after other errors, such as a full disk. */
   const left = new AbortController();
   const closed = (error: NodeJS.ErrnoException) => {
