@@ -1,7 +1,10 @@
 // The POSIX tar format: ustar headers, with pax records for long names and for sizes from 8 GiB on.
 //
 // The `tar` package needs Node 22. Stored folders also need less than it offers: files, folders and symbolic
-// links, without owners or times.
+// links, with their modes and the order of their times.
+//
+// Real times would give equal folders different hashes. So an entry has an age, which counts steps back from
+// the folder's newest file, and is dated that many seconds before the year 2000.
 
 export const blockBytes = 512;
 
@@ -9,10 +12,13 @@ export const blockBytes = 512;
 export class TarError extends Error {
   override readonly name = "TarError";
   readonly hint: string;
+  /** The path of a link that was refused because it leaves the folder. */
+  readonly link: string | undefined;
 
-  constructor(message: string, hint: string) {
+  constructor(message: string, hint: string, link?: string) {
     super(message);
     this.hint = hint;
+    this.link = link;
   }
 }
 
@@ -31,7 +37,8 @@ export interface TarEntry {
   readonly type: string;
   readonly path: string;
   readonly size: number;
-  readonly executable: boolean;
+  readonly mode: number;
+  readonly age: number;
   /** Where a link points. Empty for other entries. */
   readonly target: string;
 }
@@ -54,8 +61,16 @@ type Field = keyof typeof fields;
 
 const magic = "ustar\x0000";
 const octalSizeMax = 8 ** 11 - 1;
-/** Every entry is dated 1 January 2000, so that equal folders have equal hashes. */
-const fixedSeconds = 946_684_800;
+/** 1 January 2000. Entries from before version 0.7.0 have this date, and so the age 0. */
+const newestSeconds = 946_684_800;
+
+/**
+ * The part of a mode that travels. The right of others to write depends on a machine's umask, and a setuid
+ * bit must not come from another machine. The owner can always read a file, and change a folder.
+ */
+export function keptMode(mode: number, isFolder = false): number {
+  return (mode & 0o755) | (isFolder ? 0o700 : 0o400);
+}
 
 export function encodeHeader(entry: TarEntry): Buffer {
   const fits = (text: string) => /^[ -~]{0,100}$/.test(text);
@@ -65,7 +80,7 @@ export function encodeHeader(entry: TarEntry): Buffer {
     (entry.size <= octalSizeMax ? "" : paxRecord("size", String(entry.size)));
   if (records === "") return headerBlock(entry);
   const body = Buffer.from(records);
-  const pax = { type: entryType.pax, path: "PaxHeader", executable: false, target: "" };
+  const pax = { type: entryType.pax, path: "PaxHeader", mode: 0o644, age: 0, target: "" };
   const padding = Buffer.alloc(paddingOf(body.length));
   const first = headerBlock({ ...pax, size: body.length });
   return Buffer.concat([first, body, padding, headerBlock(entry)]);
@@ -78,18 +93,18 @@ function paxRecord(key: string, value: string): string {
   return `${bytes + String(bytes + String(bytes).length).length}${rest}`;
 }
 
-function headerBlock({ type, path, size, executable, target }: TarEntry): Buffer {
+function headerBlock({ type, path, size, mode, age, target }: TarEntry): Buffer {
   const block = Buffer.alloc(blockBytes);
   const text = (field: Field, value: string) =>
     block.write(value, fields[field][0], fields[field][1]);
   const octal = (field: Field, value: number) =>
     text(field, value.toString(8).padStart(fields[field][1] - 1, "0"));
   text("path", path);
-  octal("mode", executable ? 0o755 : 0o644);
+  octal("mode", mode);
   octal("owner", 0);
   octal("group", 0);
   octal("size", size <= octalSizeMax ? size : 0);
-  octal("time", fixedSeconds);
+  octal("time", newestSeconds - age);
   text("type", type);
   text("target", target);
   text("magic", magic);
@@ -109,7 +124,9 @@ export function decodeHeader(block: Buffer): TarEntry | undefined {
     type: textOf(raw("type")) || entryType.file,
     path: (prefix && `${prefix}/`) + textOf(raw("path")),
     size,
-    executable: (numberOf(raw("mode")) & 0o100) !== 0,
+    mode: numberOf(raw("mode")) & 0o777,
+    // Another program's archive has real times, and so negative ages.
+    age: newestSeconds - numberOf(raw("time")) || 0,
     target: textOf(raw("target")),
   };
 }

@@ -1,7 +1,8 @@
 // Packs a folder as a tar archive. Equal folders give equal bytes, so a folder is stored only once.
 //
-// An archive has names, contents, executable bits, and links that stay inside the folder, such as those in
-// node_modules/.bin. Small files are read synchronously, which is several times as fast as the thread pool.
+// An archive has names, contents, modes, the order of times, and links that stay inside the folder, such as
+// those in node_modules/.bin. Small files are read synchronously, which is several times as fast as the
+// thread pool.
 
 import {
   closeSync,
@@ -19,13 +20,16 @@ import {
 import { dirname, join, relative } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { promisify } from "node:util";
+import { ageOn, timeline } from "./ages.ts";
 import {
   blockBytes,
   encodeHeader,
   entryType,
+  keptMode,
   paddingOf,
   quoted,
   staysInside,
+  type TarEntry,
   TarError,
 } from "./format.ts";
 
@@ -34,6 +38,23 @@ export interface PackOptions {
   readonly skip?: ((path: string) => boolean) | undefined;
   /** Like `skip`, but it is asked only about folders, so it may take longer. */
   readonly skipFolder?: ((path: string) => boolean) | undefined;
+  /** Called before the first chunk. */
+  readonly onListed?: ((listing: Listing) => void) | undefined;
+}
+
+export interface Listing {
+  /** The timeline of the files (ages.ts). */
+  readonly times: readonly number[];
+  /** A socket has no contents, and its server makes it anew. So it is left out, as tar does. */
+  readonly sockets: readonly string[];
+}
+
+interface Listed {
+  readonly type: string;
+  readonly path: string;
+  readonly mode: number;
+  readonly time: number;
+  readonly target: string;
 }
 
 const chunkBytes = 256 * 1_024;
@@ -58,33 +79,51 @@ export async function* packFolder(
   yield Buffer.concat([...pieces, Buffer.alloc(2 * blockBytes)]);
 }
 
-async function* entriesOf(
-  folder: string,
-  { skip, skipFolder }: PackOptions,
-): AsyncGenerator<Uint8Array> {
+async function* entriesOf(folder: string, options: PackOptions): AsyncGenerator<Uint8Array> {
   const root = realpathSync.native(folder);
+  const { entries, sockets } = await list(root, folder, options);
+  const times = timeline(entries.flatMap(({ type, time }) => (type === entryType.file ? time : [])));
+  options.onListed?.({ times, sockets });
+  for (const { time, ...listed } of entries) {
+    const entry = { ...listed, size: 0, age: ageOn(times, time) };
+    const shown = quoted(join(folder, entry.path));
+    try {
+      if (entry.type === entryType.file) yield* fileEntry(root, entry, shown);
+      else yield encodeHeader(entry);
+    } catch (error) {
+      throw explained(shown, error);
+    }
+  }
+}
+
+async function list(root: string, folder: string, { skip, skipFolder }: PackOptions) {
+  const entries: Listed[] = [];
+  const sockets: string[] = [];
   const stack = childrenOf(root, "");
   for (let path = stack.pop(); path !== undefined; path = stack.pop()) {
     if (skip?.(path)) continue;
-    const shown = quoted(join(folder, path));
-    const bare = { path, size: 0, executable: true, target: "" };
+    const shown = join(folder, path);
     try {
       const found = lstatSync(join(root, path));
-      if (found.isFile()) yield* fileEntry(root, path, shown);
+      const mode = keptMode(found.mode, found.isDirectory());
+      const bare = { path, mode, time: found.mtimeMs, target: "" };
+      if (found.isFile()) entries.push({ ...bare, type: entryType.file });
       else if (found.isDirectory()) {
         if (skipFolder?.(path)) continue;
-        yield encodeHeader({ ...bare, type: entryType.folder, path: `${path}/` });
+        entries.push({ ...bare, type: entryType.folder, path: `${path}/` });
         for (const child of childrenOf(root, path)) stack.push(child);
       } else if (found.isSymbolicLink()) {
-        yield encodeHeader({ ...bare, type: entryType.link, target: targetOf(root, path, shown) });
-      } else if (!found.isSocket()) {
-        // A socket has no contents, and its server makes it anew. So it is left out, as tar does.
-        throw new TarError(`${shown} is a pipe or a device.`, "Move it out of the folder.");
-      }
+        const target = innerTarget(root, path) ?? refuseLink(shown);
+        // Tools look at the time of the target.
+        entries.push({ type: entryType.link, path, mode: 0o755, time: Infinity, target });
+      } else if (found.isSocket()) sockets.push(shown);
+      else throw new TarError(`${quoted(shown)} is a pipe or a device.`, "Move it out of the folder.");
     } catch (error) {
-      throw error instanceof TarError ? error : unreadable(shown, error as NodeJS.ErrnoException);
+      throw explained(quoted(shown), error);
     }
+    if (entries.length % 1_000 === 0) await nextTurn();
   }
+  return { entries, sockets };
 }
 
 /** The first name comes last, because the caller takes names from the end. */
@@ -93,15 +132,14 @@ function childrenOf(root: string, path: string): string[] {
   return path === "" ? names : names.map((name) => `${path}/${name}`);
 }
 
-async function* fileEntry(root: string, path: string, shown: string): AsyncGenerator<Uint8Array> {
+async function* fileEntry(root: string, entry: TarEntry, shown: string): AsyncGenerator<Uint8Array> {
   // The file may just have been replaced by a link or a pipe.
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
-  const fd = openSync(join(root, path), flags);
+  const fd = openSync(join(root, entry.path), flags);
   try {
     const before = fstatSync(fd);
-    const { size, mode } = before;
-    const executable = (mode & 0o100) !== 0;
-    yield encodeHeader({ type: entryType.file, path, size, executable, target: "" });
+    const { size } = before;
+    yield encodeHeader({ ...entry, size });
     for (let at = 0; at < size;) {
       const chunk = Buffer.allocUnsafe(Math.min(chunkBytes, size - at));
       const count =
@@ -123,20 +161,27 @@ function isSame(before: Stats, after: Stats): boolean {
   return after.isFile() && after.size === before.size && after.mtimeMs === before.mtimeMs;
 }
 
-/** A link that reaches the inside by an absolute path or a detour is rewritten, so that it works anywhere. */
-function targetOf(root: string, path: string, shown: string): string {
+/**
+ * Returns the target of a link, or undefined if it is outside `root`, which is a real path. A link that reaches
+ * the inside by an absolute path or a detour is rewritten, so that it works anywhere.
+ */
+export function innerTarget(root: string, path: string): string | undefined {
   const link = join(root, path);
   const target = readlinkSync(link);
   if (staysInside(path, target)) return target;
   try {
     const direct = relative(dirname(link), realpathSync.native(link)) || ".";
-    if (staysInside(path, direct)) return direct;
+    return staysInside(path, direct) ? direct : undefined;
   } catch {
-    // The link leads nowhere, and is refused below.
+    return undefined; // The link leads nowhere.
   }
+}
+
+function refuseLink(link: string): never {
   throw new TarError(
-    `${shown} is a link to ${quoted(target)}, which is outside the folder.`,
+    `${quoted(link)} is a link to ${quoted(readlinkSync(link))}, which is outside the folder.`,
     "Remove the link, or send a copy of the folder that has files instead of links (cp -RL).",
+    link,
   );
 }
 
@@ -147,7 +192,10 @@ function changed(shown: string): TarError {
   );
 }
 
-function unreadable(shown: string, { code, message }: NodeJS.ErrnoException): TarError {
+function explained(shown: string, error: unknown): TarError {
+  if (error instanceof TarError) return error;
+  // All other errors come from the file system.
+  const { code, message } = error as NodeJS.ErrnoException;
   if (code !== "ENOENT") {
     const why = message.split(",", 1)[0] ?? "";
     return new TarError(`${shown} cannot be read (${why}).`, "Make it readable, or move it away.");

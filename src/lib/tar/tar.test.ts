@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
+import { ageAmong, ageOn, timeline } from "./ages.ts";
 import { archiveOf, type TestEntry } from "./archive.fixture.ts";
 import { entryType, TarError } from "./format.ts";
 import { packFolder } from "./pack.ts";
@@ -75,11 +76,69 @@ describe("a packed folder", () => {
     expect(await unpack(await pack(folderOf(project)))).toEqual(project);
   });
 
-  test("has the same bytes whatever the order, times and permissions of its files", async () => {
-    const other = folderOf(Object.fromEntries(Object.entries(project).reverse()));
-    fs.utimesSync(join(other, "s511"), 5, 5);
-    fs.chmodSync(join(other, "s512"), 0o666);
-    expect((await pack(other)).equals(await pack(folderOf(project)))).toBe(true);
+  test("has the same bytes whatever the umask, and the times of files that keep their order", async () => {
+    const copyAt = (seconds: number, tree: Tree, mode: number) => {
+      const folder = folderOf(tree);
+      for (const name of ["a", "b", "d/c"]) fs.chmodSync(join(folder, name), mode);
+      for (const name of ["d/c", "a", "b"]) fs.utimesSync(join(folder, name), 0, (seconds *= 2));
+      return pack(folder);
+    };
+    const one = await copyAt(5, { a: "1", b: "2", "d/c": "3" }, 0o644);
+    expect(one.equals(await copyAt(1e8, { "d/c": "3", b: "2", a: "1" }, 0o666))).toBe(true);
+  });
+
+  test.each([
+    ["a", 0o600, 0o600],
+    ["a", 0o444, 0o444],
+    ["a", 0o750, 0o750],
+    ["a", 0o6777, 0o755],
+    ["d", 0o700, 0o700],
+    ["d", 0o555, 0o755],
+  ])("keeps the mode of %s, as far as that is safe (%#)", async (name, mode, kept) => {
+    const [from, to] = [folderOf({ a: "1", d: "/" }), folderOf()];
+    fs.chmodSync(join(from, name), mode);
+    await unpackFolder(packFolder(from), to);
+    expect(fs.statSync(join(to, name)).mode & 0o7777).toBe(kept & ~process.umask());
+  });
+
+  test("keeps which of two entries is newer, also in a copy of its copy", async () => {
+    const names = ["a", "b", "d/c", "e", "d"];
+    const times = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 5, maxLength: 5 });
+    const timesIn = (folder: string) => names.map((name) => fs.statSync(join(folder, name)).mtimeMs);
+    const orderOf = (all: number[]) => all.map((a) => all.map((b) => Math.sign(a - b)));
+    const property = fc.asyncProperty(times, fc.boolean(), async (seconds, readOnly) => {
+      const from = folderOf({ a: "", b: "", "d/c": "", e: "" });
+      const [copy, second] = [folderOf(), folderOf()];
+      names.forEach((name, i) => fs.utimesSync(join(from, name), 0, 4e9 + (seconds[i] ?? 0) / 100));
+      await unpackFolder(packFolder(from), copy, { readOnly });
+      await unpackFolder(packFolder(copy), second);
+      expect(orderOf(timesIn(second))).toEqual(orderOf(seconds));
+      expect(Math.max(...timesIn(second))).toBeLessThan(Date.now());
+    });
+    await fc.assert(property, { seed: 1, numRuns: 40 });
+  });
+
+  test("can be put in order with the files of another folder", () => {
+    const times = fc.array(fc.nat(12), { minLength: 1 });
+    const property = fc.property(times, times, (own, others) => {
+      const [line, both] = [timeline(own), timeline([...own, ...others])];
+      const ages = line.map((time) => ageOn(both, time));
+      for (const time of own) {
+        const among = (at: number) => ageAmong(ages, ageOn(line, at));
+        expect(among(time)).toBe(ageOn(both, time));
+        expect(among(time + 0.5)).toBeLessThan(among(time));
+        expect(among(time - 0.5)).toBeGreaterThan(among(time));
+      }
+    });
+    fc.assert(property, { seed: 1 });
+  });
+
+  test("has any mode and age in its headers", async () => {
+    const entry = fc.record({ path: fc.constant("a"), mode: fc.nat(0o777), age: fc.nat(9e8) });
+    const property = fc.asyncProperty(entry, async (written) => {
+      expect(await new TarReader(chunksOf(archiveOf(written))).next()).toMatchObject(written);
+    });
+    await fc.assert(property, { seed: 1 });
   });
 
   test("is read by the system's tar, and the other way round", async () => {

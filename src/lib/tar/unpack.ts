@@ -8,12 +8,14 @@ import { close, open, writeFile } from "node:fs";
 import { mkdir, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { entryType, partsOf, quoted, staysInside, type TarEntry, TarError } from "./format.ts";
+import { backFromNow, type Dating, setAges } from "./ages.ts";
+import { entryType, keptMode, partsOf, quoted, staysInside, type TarEntry, TarError } from "./format.ts";
 import { repackHint, TarReader } from "./reader.ts";
 
 export interface UnpackOptions {
   /** Creates the files without permission to write. */
   readonly readOnly?: boolean;
+  readonly dating?: Dating | undefined;
 }
 
 /** The longest name that common file systems take. */
@@ -34,7 +36,7 @@ const write = promisify(writeFile);
 export async function unpackFolder(
   chunks: AsyncIterable<Uint8Array>,
   folder: string,
-  { readOnly = false }: UnpackOptions = {},
+  { readOnly = false, dating }: UnpackOptions = {},
 ): Promise<void> {
   await mkdir(folder, { recursive: true });
   const reader = new TarReader(chunks);
@@ -44,6 +46,8 @@ export async function unpackFolder(
       await tree.add(checked(entry), reader).catch(explain(entry));
     }
     await tree.flush();
+    // Writing into a folder changes its time, so the times come last.
+    await tree.setTimes(dating ?? backFromNow());
   } finally {
     await tree.settled();
     await reader.close();
@@ -75,6 +79,7 @@ class TreeWriter {
   readonly #root: string;
   readonly #mode: number;
   readonly #folders = new Set(["."]);
+  readonly #ages = new Map<string, number>();
   #writes: Promise<void>[] = [];
 
   constructor(root: string, mode: number) {
@@ -83,11 +88,12 @@ class TreeWriter {
   }
 
   async add(entry: TarEntry, reader: TarReader): Promise<void> {
-    if (entry.type === entryType.folder) return this.#makeFolder(entry.path);
-    await this.#makeFolder(dirname(entry.path));
     const path = join(this.#root, entry.path);
+    if (entry.path !== ".") this.#ages.set(path, entry.age);
+    await this.#makeFolder(dirname(entry.path));
+    if (entry.type === entryType.folder) return this.#makeFolder(entry.path, keptMode(entry.mode, true));
     if (entry.type === entryType.link) return symlink(entry.target, path);
-    const mode = this.#mode & (entry.executable ? 0o777 : 0o666);
+    const mode = this.#mode & keptMode(entry.mode);
     if (entry.size > smallBytesMax) return writeLarge(path, mode, reader.body());
     const bytes = await reader.wholeBody();
     const writing = write(path, bytes, { flag: "wx", mode }).catch(explain(entry));
@@ -105,12 +111,19 @@ class TreeWriter {
     await Promise.allSettled(this.#writes);
   }
 
-  async #makeFolder(path: string): Promise<void> {
+  /** Nothing is dated in the future, whatever the archive says. */
+  setTimes(dating: Dating): Promise<void> {
+    let least = 0;
+    for (const age of this.#ages.values()) least = Math.min(least, age);
+    return setAges(this.#ages, (age) => dating(age - least));
+  }
+
+  async #makeFolder(path: string, mode?: number): Promise<void> {
     if (this.#folders.has(path)) return;
     let above = ".";
     for (const part of path.split("/")) {
       above = join(above, part);
-      if (!this.#folders.has(above)) await mkdir(join(this.#root, above));
+      if (!this.#folders.has(above)) await mkdir(join(this.#root, above), mode);
       this.#folders.add(above);
     }
   }

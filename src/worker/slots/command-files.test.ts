@@ -60,7 +60,7 @@ test("each attempt has its own copy of the job's files, with links and executabl
   const project = store.folder(
     ".",
     { path: "node_modules/.bin/tool", target: "../tool/cli" },
-    { path: "node_modules/tool/cli", text: "#!/bin/sh\necho tool", executable: true },
+    { path: "node_modules/tool/cli", text: "#!/bin/sh\necho tool", mode: 0o755 },
     { path: "notes", text: "notes " },
   );
   const script = `#!/bin/sh -e
