@@ -37,9 +37,9 @@ describe("CLI and SDK", () => {
   test("every call of the client asks for a route of the table, and takes its answer from there", async () => {
     const asked = new Set((await operationsByCall()).values());
     expect([...asked]).not.toContain(undefined);
-    // `reference` is a page for people, and only workers call `pushLogs`.
+    // `reference` is a page for people, and only workers call the others.
     const unused = Object.keys(routes).filter((name) => !asked.has(name as RouteName));
-    expect(unused.toSorted()).toEqual(["pushLogs", "reference"]);
+    expect(unused.toSorted()).toEqual(["pushLogs", "putSmallPayloads", "reference"]);
   });
 });
 

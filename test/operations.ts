@@ -111,6 +111,7 @@ function dataCallsOf(client: Client) {
     putPayload: () => client.putPayload(hash, new Uint8Array(1)),
     payload: () => client.payload(hash),
     payloadStream: () => first(client.payloadStream(hash)),
+    smallPayloads: async () => client.smallPayloads?.([hash]),
     checkUpload: () => client.checkUpload({ hash }),
     upload: () => client.upload({ size: 0, open: async function* () {} }),
     payloadCopies: () => client.payloadCopies(hash),

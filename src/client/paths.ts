@@ -41,6 +41,8 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   putPayload: ["PUT", "/v1/payloads/:hash"],
   payload: ["GET", "/v1/payloads/:hash"],
   postPayload: ["POST", "/v1/payloads"],
+  putSmallPayloads: ["POST", "/v1/payloads:small"],
+  smallPayloads: ["GET", "/v1/payloads:small"],
   checkUpload: ["POST", "/v1/payloads:check"],
   payloadCopies: ["GET", "/v1/payloads/:hash/copies"],
   blobs: ["GET", "/v1/blobs"],

@@ -48,6 +48,11 @@ export interface PayloadClient {
   ): Promise<{ readonly stored: Uploaded | null }>;
   /** Downloads a payload or a range of it. */
   payload(hash: string, options?: ReadOptions): Promise<Uint8Array>;
+  /** Downloads up to 100 payloads in base64. It leaves out those above 64 KiB, and those that the master lacks. */
+  smallPayloads?(
+    hashes: readonly string[],
+    options?: CallOptions,
+  ): Promise<{ readonly payloads: readonly string[] }>;
   /** Streams a payload or a range of it. It throws if the response is cut off, and does not resume. */
   payloadStream(hash: string, options?: ReadOptions): AsyncGenerator<Uint8Array, void, undefined>;
 }
@@ -84,6 +89,8 @@ export function payloadCalls(ask: AskRoute, caller: Caller) {
     },
     payload: (hash, options = {}) =>
       caller.call(readRequest(hash, options), options, (response) => response.bytes()),
+    smallPayloads: (hashes, options) =>
+      ask("smallPayloads", { query: { hashes: hashes.join(",") } }, options),
     async *payloadStream(hash, options = {}) {
       const request = { ...readRequest(hash, options), streams: true };
       yield* await caller.call(request, options, async ({ body }) => body);

@@ -4,10 +4,11 @@
 // - A link in the destination is never followed, so nothing is written outside it.
 
 import { randomBytes } from "node:crypto";
-import type { Stats } from "node:fs";
-import { chmod, lstat, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { chmodSync, lstatSync, renameSync, type Stats, writeFileSync } from "node:fs";
+import { readdir, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { makeDir } from "../lib/files/make-dir.ts";
+import { backFromNow, shortStepSeconds } from "../lib/tar/ages.ts";
 import { TarError } from "../lib/tar/format.ts";
 import { unpackFolder } from "../lib/tar/unpack.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -15,29 +16,39 @@ import { checkFileName } from "./file-name.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
 
-/** A folder is merged into an existing one, as by `tar x`. */
-export async function saveFile(bytes: Bytes, path: string, isFolder: boolean): Promise<void> {
+/**
+ * A folder is merged into an existing one, as by `tar x`. Bytes in memory are one of many small files, so
+ * they are written at once and without a sync, like the files of a folder.
+ */
+export async function saveFile(
+  bytes: Bytes | Uint8Array,
+  path: string,
+  isFolder: boolean,
+  mode?: number,
+): Promise<void> {
   const target = resolve(path);
-  const old = await whatIsAt(target);
+  const old = whatIsAt(target);
   // Renaming would replace the device or the pipe itself.
   if (!isFolder && old && isDevice(target, old)) return writeFile(target, bytes).catch(asFinal);
   checkReplaceable(path, old, isFolder);
   // An existing folder may be a mount point, and a rename cannot cross disks.
   const parent = old?.isDirectory() ? target : dirname(target);
-  makeDir(parent);
-  const draft = join(parent, `.skein-${randomBytes(6).toString("hex")}.draft`);
+  if (!whatIsAt(parent)) makeDir(parent);
+  const draft = draftIn(parent);
   try {
-    if (isFolder) {
-      await unpackFolder(bytes, draft);
-    } else {
-      // A private file stays private when it is replaced.
-      const mode = old?.isFile() ? old.mode & 0o777 : undefined;
-      await writeFile(draft, bytes, { flag: "wx", flush: true, mode });
-      if (mode !== undefined) await chmod(draft, mode);
+    if (isFolder && !(bytes instanceof Uint8Array)) {
+      await unpackFolder(bytes, draft, { dating: old && backFromNow(shortStepSeconds) });
+      // The first pass finds conflicts before anything is replaced.
+      await merge(draft, target, true, async () => {});
+      return await merge(draft, target, true, rename);
     }
-    // The first pass finds conflicts before anything is replaced.
-    await merge(draft, target, isFolder, async () => {});
-    await merge(draft, target, isFolder, rename);
+    const replacing = old?.isFile() ? modeOver(old.mode, mode) : undefined;
+    const options = { flag: "wx", mode: replacing ?? mode };
+    if (bytes instanceof Uint8Array) writeFileSync(draft, bytes, options);
+    else await writeFile(draft, bytes, { ...options, flush: true });
+    if (replacing !== undefined) chmodSync(draft, replacing);
+    checkReplaceable(path, whatIsAt(target), false);
+    renameSync(draft, target);
   } catch (error) {
     if (error instanceof TarError)
       throw new SkeinError("invalid", error.message, { hint: error.hint });
@@ -45,8 +56,18 @@ export async function saveFile(bytes: Bytes, path: string, isFolder: boolean): P
     if (error instanceof Error && "syscall" in error) Object.assign(error, { path });
     throw error;
   } finally {
-    await rm(draft, { recursive: true, force: true });
+    if (whatIsAt(draft)) await rm(draft, { recursive: true, force: true });
   }
+}
+
+export function draftIn(folder: string): string {
+  return join(folder, `.skein-${randomBytes(6).toString("hex")}.draft`);
+}
+
+/** A private file stays private when it is replaced. Without a mode of its own, a file gets the old one. */
+function modeOver(old: number, mode: number | undefined): number {
+  if (mode === undefined) return old & 0o777;
+  return mode & (0o700 | (old & 0o040 ? 0o070 : 0) | (old & 0o004 ? 0o007 : 0));
 }
 
 /** Returns the path in `folder` for a name that came from the cluster. It refuses to pass through a link. */
@@ -54,16 +75,13 @@ export async function pathBelow(folder: string, name: string): Promise<string> {
   let parent = folder;
   for (const part of checkFileName(name).split("/").slice(0, -1)) {
     parent = join(parent, part);
-    checkReplaceable(parent, await whatIsAt(parent), true);
+    checkReplaceable(parent, whatIsAt(parent), true);
   }
   return join(folder, name);
 }
 
-function whatIsAt(path: string): Promise<Stats | undefined> {
-  return lstat(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== "ENOENT") throw error;
-    return undefined;
-  });
+export function whatIsAt(path: string): Stats | undefined {
+  return lstatSync(path, { throwIfNoEntry: false });
 }
 
 function isDevice(path: string, stats: Stats): boolean {
@@ -77,7 +95,7 @@ function asFinal(cause: unknown): never {
   throw new SkeinError("conflict", cause.message, { cause, hint: cause.hint });
 }
 
-function checkReplaceable(path: string, old: Stats | undefined, isFolder: boolean): void {
+export function checkReplaceable(path: string, old: Stats | undefined, isFolder: boolean): void {
   if (!old || old.isDirectory() === isFolder) return;
   const is = old.isDirectory() ? "folder" : old.isSymbolicLink() ? "link" : "file";
   const message = `A ${isFolder ? "folder" : "file"} cannot be saved as ${path}, which is a ${is}.`;
@@ -90,7 +108,7 @@ async function merge(
   isFolder: boolean,
   move: (from: string, to: string) => Promise<void>,
 ): Promise<void> {
-  const old = await whatIsAt(to);
+  const old = whatIsAt(to);
   checkReplaceable(to, old, isFolder);
   if (!old || !isFolder) return move(from, to);
   for (const entry of await readdir(from, { withFileTypes: true }))

@@ -1,11 +1,12 @@
 // Turns whatever `put` is given into a name and a stream of bytes.
 
 import type { BigIntStats } from "node:fs";
-import { createReadStream } from "node:fs";
+import { createReadStream, existsSync } from "node:fs";
 import { open, stat } from "node:fs/promises";
-import { basename, join, resolve } from "node:path";
-import { TarError } from "../lib/tar/format.ts";
-import { packFolder } from "../lib/tar/pack.ts";
+import { basename, dirname, join, resolve } from "node:path";
+import { keptMode, quoted, TarError } from "../lib/tar/format.ts";
+import { packFolder, type PackOptions } from "../lib/tar/pack.ts";
+import { type FileRef, usualFileMode } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { checkFileName } from "./file-name.ts";
 
@@ -18,7 +19,7 @@ export type PutSource =
   | Blob
   | AsyncIterable<Uint8Array | string>;
 
-export interface SourceOptions {
+export interface SourceOptions extends Pick<PackOptions, "onListed"> {
   /** The file's name. Defaults to the last part of the path, or to "file". */
   readonly name?: string | undefined;
   /** The names of entries to leave out of a folder, at any depth. */
@@ -34,6 +35,8 @@ export interface Source {
   readonly size?: number;
   /** The absolute path, if the source is a regular file. */
   readonly file?: string;
+  /** As in a `FileRef`. */
+  readonly mode?: number;
   /** Whether `read` may be called more than once. */
   readonly isRepeatable: boolean;
   /** Yields the bytes. It throws a SkeinError if the source breaks off or changes. */
@@ -50,6 +53,14 @@ export async function openSource(given: PutSource, options: SourceOptions = {}):
   const found = await find(given, options);
   const name = checkFileName(options.name ?? found.name);
   return { ...found, name, read: () => checked(found.read, name) };
+}
+
+/** The file that a source has become. */
+export function refOf(
+  { encoding, name, mode }: Source,
+  { hash, size }: Pick<FileRef, "hash" | "size">,
+): FileRef {
+  return { hash, size, encoding, name, ...(mode !== undefined && { mode }) };
 }
 
 function find(given: unknown, options: SourceOptions): Found | Promise<Found> {
@@ -96,7 +107,8 @@ function holdErrors(stream: object): void {
   if ("on" in stream && typeof stream.on === "function") stream.on("error", () => {});
 }
 
-async function findAt(given: string, { without = [], skipFolder }: SourceOptions): Promise<Found> {
+async function findAt(given: string, options: SourceOptions): Promise<Found> {
+  const { without = [], skipFolder, onListed } = options;
   const path = resolve(given);
   const name = basename(path) || "root";
   const stats = await stat(path, { bigint: true }).catch((cause: NodeJS.ErrnoException) => {
@@ -111,6 +123,7 @@ async function findAt(given: string, { without = [], skipFolder }: SourceOptions
       packFolder(path, {
         skip: (entry) => without.includes(basename(entry)),
         skipFolder: skipFolder && ((entry) => skipFolder(join(path, entry))),
+        onListed,
       });
     return { name, encoding: "tar", isRepeatable: true, read };
   }
@@ -118,11 +131,13 @@ async function findAt(given: string, { without = [], skipFolder }: SourceOptions
   if (!stats.isFile())
     return { name, encoding: "bytes", isRepeatable: false, read: () => createReadStream(path) };
   const read = () => readUnchanged(path, stats, given);
+  const mode = keptMode(Number(stats.mode));
   return {
     name,
     encoding: "bytes",
     size: Number(stats.size),
     file: path,
+    ...(mode !== usualFileMode && { mode }),
     isRepeatable: true,
     read,
   };
@@ -167,11 +182,26 @@ async function* checked(read: () => Chunks, name: string) {
   } catch (cause) {
     if (cause instanceof SkeinError) throw cause;
     if (cause instanceof TarError)
-      throw new SkeinError("invalid", cause.message, { hint: cause.hint, cause });
+      throw new SkeinError("invalid", cause.message, { hint: hintFor(cause), cause });
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new SkeinError("invalid", `Reading ${name} failed after ${size} bytes: ${why}`, {
       cause,
       hint: "Nothing was stored. Correct the source, and put it again.",
     });
   }
+}
+
+function hintFor(error: TarError): string {
+  const environment = pythonEnvironmentOf(error);
+  if (environment === undefined) return error.hint;
+  return (
+    `${quoted(environment)} is a Python virtual environment, which works only where it was made. ` +
+    "Leave it out, and let the worker install the packages, as `uv run job.py` does (docs/commands.md#python)."
+  );
+}
+
+/** The name of the virtual environment whose link, such as bin/python, was refused. */
+export function pythonEnvironmentOf({ link }: TarError): string | undefined {
+  const folder = link === undefined ? undefined : dirname(dirname(link));
+  return folder && existsSync(join(folder, "pyvenv.cfg")) ? basename(folder) : undefined;
 }

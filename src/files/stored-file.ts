@@ -8,7 +8,12 @@ export interface FileAccess {
   /** Yields exactly the bytes from `from` up to but not including `to`, or throws. Chunks are not reused. */
   read(ref: FileRef, from: number, to: number): AsyncIterable<Uint8Array>;
   /** Calls `saveFile` of save.ts, which bundles should not contain. */
-  save(bytes: AsyncIterable<Uint8Array>, path: string, isFolder: boolean): Promise<void>;
+  save(
+    bytes: AsyncIterable<Uint8Array>,
+    path: string,
+    isFolder: boolean,
+    mode?: number,
+  ): Promise<void>;
   /** Returns a read-only local file or folder. Only tasks have this. */
   path?(ref: FileRef): Promise<string>;
 }
@@ -27,6 +32,8 @@ export class StoredFile {
   readonly encoding: FileRef["encoding"];
   /** A relative path without `..`, so it is safe to append to a folder. */
   readonly name: string;
+  /** The permissions of a file, such as 0o755, unless they are the usual 0o644. */
+  declare readonly mode?: number | undefined;
   readonly #access: FileAccess;
 
   constructor(ref: FileRef, access: FileAccess) {
@@ -35,6 +42,8 @@ export class StoredFile {
     this.encoding = ref.encoding;
     this.name = ref.name;
     this.#access = access;
+    // Programs that print or compare a file see the same four fields for every file.
+    Object.defineProperty(this, "mode", { value: ref.mode });
     Object.defineProperty(this, fileMark, { value: true });
   }
 
@@ -71,7 +80,8 @@ export class StoredFile {
    * appears only when it is complete, and replaces an existing one.
    */
   save(path: string): Promise<void> {
-    return againIfDamaged(() => this.#access.save(this.slice(), path, this.encoding === "tar"));
+    const isFolder = this.encoding === "tar";
+    return againIfDamaged(() => this.#access.save(this.slice(), path, isFolder, this.mode));
   }
 
   /** In a task, returns the path of a read-only local copy of the file or folder. */

@@ -24,6 +24,10 @@ export const limits = {
   stdinPiecesMax: 128,
   /** The files and folders of `--in`. The job's settings list them. */
   commandFilesMax: 256,
+  /** The files of one result, such as those in `$SKEIN_OUT`. One entry lists them, and must fit into a batch. */
+  resultFilesMax: 10_000,
+  /** Payloads of up to 64 KiB that travel in one request. Their hashes must fit into a URL of 8 KiB. */
+  smallPayloadsMax: 100,
   /** A bundle of user code. */
   bundleBytesMax: 64 * mib,
   /** A worker removes a bundle that it has not used for this long. */

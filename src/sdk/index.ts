@@ -51,6 +51,8 @@ export type { Servable, Served, ServeOptions } from "./services/serve.ts";
 export type { ServiceSettings } from "./services/settings.ts";
 export type { KeepOptions } from "./data/names.ts";
 export type { PutOptions, PutProgress } from "./data/put.ts";
+export type { SaveOutputsOptions } from "./data/save-files.ts";
+export type { LayoutEntry } from "../protocol/data/layout.ts";
 export { StoredFile } from "../files/stored-file.ts";
 export type { FileSlice } from "../files/stored-file.ts";
 export type { PutSource } from "../files/source.ts";

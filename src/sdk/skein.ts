@@ -16,6 +16,7 @@ import { RecordReader } from "../protocol/outcome-stream.ts";
 import { bundleTask } from "./bundling/bundle.ts";
 import { filesOf } from "./data/files.ts";
 import type { KeepOptions } from "./data/names.ts";
+import type { CommandOutputs, SaveOutputsOptions } from "./data/save-files.ts";
 import type { PutOptions } from "./data/put.ts";
 import type { Task } from "./task.ts";
 import { submitsChildren, type Parent } from "./submit/parent.ts";
@@ -296,6 +297,23 @@ export class Skein implements AsyncDisposable {
     checkNames("", options, ["name", "without", "signal", "onProgress"]);
     const { put } = await import("./data/put.ts");
     return filesOf(this.client)(await put(this.client, source, options));
+  }
+
+  /**
+   * Saves what a command left in `$SKEIN_OUT` below a folder, with its modes, links and empty folders. Whatever
+   * is left out or renamed is named in a warning of the process, or given to `onNote`.
+   *
+   * @example
+   * await skein.saveOutputs(await skein.run(build, "release"), "dist");
+   */
+  async saveOutputs(
+    result: CommandOutputs,
+    folder: string,
+    options: SaveOutputsOptions = {},
+  ): Promise<void> {
+    checkNames("", options, ["signal", "onNote"]);
+    const { saveOutputs } = await import("./data/save-files.ts");
+    await saveOutputs(this.client, result, folder, options);
   }
 
   /**

@@ -4,7 +4,7 @@ import { basename, resolve } from "node:path";
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
 import type { FreedView } from "../../protocol/data/data-views.ts";
-import { fileTag } from "../../protocol/data/values.ts";
+import { fileJson } from "../../protocol/data/values.ts";
 import { dataNameProblem, parseTaskName } from "../../protocol/ids.ts";
 import { keepingMs } from "../../sdk/data/names.ts";
 import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
@@ -70,7 +70,7 @@ function definePut(put: Command, cli: Cli): void {
         throw usageError(`Stdin was empty, so ${name} was not changed.`, hint);
       }
       const forMs = options.for;
-      const kept = await client.keep(name, JSON.stringify(fileTag(file)), {
+      const kept = await client.keep(name, fileJson(file), {
         forMs,
         signal: transfer.signal,
       });

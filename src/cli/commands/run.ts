@@ -3,8 +3,9 @@
 import { constants } from "node:os";
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
+import type { LaidOut } from "../../protocol/data/layout.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { CommandResult, TaskError } from "../../protocol/model.ts";
+import type { CommandResult, StoredPayload, TaskError } from "../../protocol/model.ts";
 import type { Task } from "../../sdk/task.ts";
 import type { JobHandle, TaskHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
@@ -29,7 +30,7 @@ import { warnIfStuck } from "../submit/warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 
 type Lost = Exclude<Outcome<unknown>, { state: "succeeded" }>;
-type Succeeded = Pick<CommandResult, "outputs"> & { readonly job: string };
+type Succeeded = LaidOut<StoredPayload> & { readonly job: string };
 
 interface RunOptions extends ClusterOptions, JobOptions, CommandFlags {
   readonly detach?: boolean;
@@ -131,7 +132,7 @@ async function runCommand(
     if (outcome.state !== "succeeded") return undefined;
     // An earlier job with the same name may be a function, whose result has no files.
     const isCommand = !isSkipped || (await job.view({ signal })).kind === "command";
-    return { job: handle.id, outputs: isCommand ? outcome.value.outputs : {} };
+    return { ...(isCommand ? outcome.value : { outputs: {} }), job: handle.id };
   } finally {
     // Let a pending cancellation reach the cluster before this process exits.
     if (!leave.signal.aborted) await skein.close();

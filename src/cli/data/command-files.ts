@@ -2,12 +2,16 @@
 
 import { access, constants, stat } from "node:fs/promises";
 import type { Client } from "../../client/index.ts";
+import { ageOn, timeline } from "../../lib/tar/ages.ts";
+import type { Listing } from "../../lib/tar/pack.ts";
+import { type LaidOut, type SentFile, sentLayout } from "../../protocol/data/layout.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { CommandFile, CommandResult } from "../../protocol/model.ts";
+import type { CommandFile, StoredPayload } from "../../protocol/model.ts";
+import { FilesToSave } from "../../sdk/data/save-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { shortId } from "../text/format.ts";
-import { FilesToSave, isFolder, makeFolder, saySaved } from "./save-files.ts";
+import { isFolder, makeFolder, saySaved } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
 
 export interface FileFlags {
@@ -38,18 +42,50 @@ export async function sendFiles(
     await access(out, constants.W_OK);
   }
   using transfer = new Transfer(cli, client);
-  const files: CommandFile[] = [];
+  const sent: Sent[] = [];
+  let times: readonly number[] = [];
+  const onListed = (listing: Listing) => void (times = listing.times);
   if (dir !== undefined) {
-    const { hash, size } = await transfer.put({ path: dir }, { without: [".git", ...exclude] });
-    files.push({ hash, size, encoding: "tar", name: "." });
+    const without = [".git", ...exclude];
+    const { hash, size } = await transfer.put({ path: dir }, { without, onListed });
+    sent.push({ file: { hash, size, encoding: "tar", name: "." }, times });
   }
   for (const { path, stats } of inputs) {
-    const file = await transfer.put({ path }, { without: exclude });
-    const executable = stats.isFile() && (stats.mode & constants.S_IXUSR) !== 0;
-    const encoding = file.encoding === "tar" ? "tar" : "bytes";
-    files.push({ ...file, encoding, ...(executable && { executable }), ...(shared && { shared }) });
+    times = [stats.mtimeMs];
+    const { mode, ...stored } = await transfer.put({ path }, { without: exclude, onListed });
+    const executable = ((mode ?? 0) & constants.S_IXUSR) !== 0;
+    const file = { ...stored, ...(executable && { executable }), ...(shared && { shared }) };
+    sent.push({ file, times, mode: mode === 0o755 ? undefined : mode });
   }
-  return files;
+  return [...sent.map(({ file }) => file), ...(await sendLayout(sent, transfer, cli))];
+}
+
+interface Sent {
+  readonly file: CommandFile;
+  readonly times: readonly number[];
+  /** Set if `executable` cannot say it. */
+  readonly mode?: number | undefined;
+}
+
+async function sendLayout(
+  sent: readonly Sent[],
+  transfer: Transfer,
+  cli: Cli,
+): Promise<CommandFile[]> {
+  if (sent.length < 2 && sent[0]?.mode === undefined) return [];
+  if (sent.length === limits.commandFilesMax) {
+    cli.say(
+      "So many files lose their modes and the order of their times. Their folder would keep both.",
+    );
+    return [];
+  }
+  const all = timeline(sent.flatMap(({ times }) => times));
+  const layout = sent.map(({ mode, times }): SentFile => ({
+    mode,
+    ages: times.map((time) => ageOn(all, time)),
+  }));
+  const { hash, size } = await transfer.put(JSON.stringify(layout), { name: sentLayout.name });
+  return [{ hash, size, ...sentLayout }];
 }
 
 async function findInput(path: string) {
@@ -63,17 +99,16 @@ async function findInput(path: string) {
 export async function saveOutputs(
   cli: Cli,
   client: Client,
-  { job, outputs }: Pick<CommandResult, "outputs"> & { readonly job: string },
+  { job, ...result }: LaidOut<StoredPayload> & { readonly job: string },
   folder: string,
 ): Promise<void> {
   const files = new FilesToSave(folder);
-  for (const [name, { hash, size, encoding }] of Object.entries(outputs))
-    files.add({ hash, size, encoding, name });
+  files.addOutputs(result);
   if (files.isEmpty)
     return cli.say("Nothing was saved, because the command left no files in $SKEIN_OUT.");
   using transfer = new Transfer(cli, client);
   try {
-    const saved = await files.save(transfer);
+    const saved = await transfer.save(files);
     if (cli.io.stderr.isTTY) saySaved(saved, folder, cli);
   } catch (error) {
     const again = `skein data get ${shortId(job)}/0`;

@@ -5,18 +5,20 @@ import { Readable } from "node:stream";
 import type { Client } from "../../client/index.ts";
 import { pathBelow, saveFile } from "../../files/save.ts";
 import { toPlain } from "../../protocol/data/decode.ts";
-import { BadValue, fileOf, fileTag, type FileRef } from "../../protocol/data/values.ts";
+import { layoutsIn } from "../../protocol/data/layout.ts";
+import { BadValue, fileOf, fileTag, type FileRef, parseTags } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseTaskName } from "../../protocol/ids.ts";
 import type { CommandResult, StoredPayload } from "../../protocol/model.ts";
 import { keptJson } from "../../sdk/data/names.ts";
+import { FilesToSave } from "../../sdk/data/save-files.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { oneTask } from "../invocation/pick-task.ts";
 import { usageError } from "../text/errors.ts";
 import { shortId } from "../text/format.ts";
 import { hasEnded } from "../text/job-text.ts";
-import { FilesToSave, isFolder, saySaved, type SavedFile } from "./save-files.ts";
+import { isFolder, makeFolder, saySaved } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
 
 interface Found {
@@ -37,7 +39,10 @@ export async function getData(
   using transfer = new Transfer(cli, client);
   const isTask = parseTaskName(what) !== undefined;
   const { json, place } = await (isTask ? findResult : findKept)(client, what, transfer.signal);
-  const file = json.startsWith('{"$skein"') ? fileOf(JSON.parse(json)) : undefined;
+  // Such JSON is an object.
+  const file = json.startsWith('{"$skein"')
+    ? fileOf(parseTags(json) as Record<string, unknown>)
+    : undefined;
   if (path === "-")
     return file ? printFile(file, transfer, cli) : void cli.print(`${toPlain(json)}\n`);
   if (file) {
@@ -52,7 +57,9 @@ export async function getData(
   }
   const wanted = new FilesToSave(path ?? place);
   const plain = withPaths(json, wanted);
-  const files: SavedFile[] = wanted.isEmpty ? [] : await wanted.save(transfer);
+  for (const result of layoutsIn(json)) wanted.addLayout(result);
+  if (!wanted.isEmpty) await makeFolder(path ?? place);
+  const files = wanted.isEmpty ? [] : await transfer.save(wanted);
   const jsonPath =
     wanted.isEmpty && path !== undefined ? await saveJson(plain, place, path) : undefined;
   if (options.json) return cli.json({ value: JSON.parse(plain), files });

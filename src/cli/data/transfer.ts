@@ -1,13 +1,16 @@
 // Runs uploads and downloads for a command: it shows their progress, and lets Ctrl-C clean up after them.
 
 import type { Client } from "../../client/index.ts";
-import type { PutSource, SourceOptions } from "../../files/source.ts";
+import { type PutSource, pythonEnvironmentOf, type SourceOptions } from "../../files/source.ts";
 import type { StoredFile } from "../../files/stored-file.ts";
-import { TarError } from "../../lib/tar/format.ts";
+import { quoted, TarError } from "../../lib/tar/format.ts";
+import type { Listing } from "../../lib/tar/pack.ts";
+import { shellWord } from "../../protocol/command-line.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { filesOf } from "../../sdk/data/files.ts";
 import { put, type PutProgress } from "../../sdk/data/put.ts";
+import type { FilesToSave, SavedFile } from "../../sdk/data/save-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { Quit } from "../text/errors.ts";
@@ -43,20 +46,37 @@ export class Transfer implements Disposable {
       else if (done !== size) this.#show("Sending", name, done, size);
       else this.#cli.progress(`Waiting for the cluster to store ${oneLine(name)}`);
     };
+    let listing: Listing | undefined;
     const file = await put(this.#client, source, {
       ...options,
+      onListed: (listed) => {
+        listing = listed;
+        options.onListed?.(listed);
+      },
       signal: this.signal,
       onProgress,
     }).catch(suggestExclude);
     this.#cli.progress("");
+    for (const socket of listing?.sockets ?? [])
+      this.#cli.say(`${quoted(socket)} was left out, because it is a socket.`);
     return file;
   }
 
   file(ref: FileRef, { isQuiet = false } = {}): StoredFile {
-    const onProgress = ({ name, size }: FileRef, done: number) =>
-      done === size ? this.#cli.progress("") : this.#show("Fetching", name, done, size);
-    return filesOf(this.#client, { signal: this.signal, ...(!isQuiet && { onProgress }) })(ref);
+    const onProgress = isQuiet ? undefined : this.#fetched;
+    return filesOf(this.#client, { signal: this.signal, onProgress })(ref);
   }
+
+  async save(files: FilesToSave): Promise<SavedFile[]> {
+    const onNote = (text: string) => this.#cli.say(oneLine(text));
+    const { signal } = this;
+    const saved = await files.save(this.#client, { signal, onProgress: this.#fetched, onNote });
+    this.#cli.progress("");
+    return saved;
+  }
+
+  readonly #fetched = ({ name, size }: FileRef, done: number): void =>
+    done === size ? this.#cli.progress("") : this.#show("Fetching", name, done, size);
 
   [Symbol.dispose](): void {
     this.#cli.progress("");
@@ -84,8 +104,12 @@ export class Transfer implements Disposable {
 
 function suggestExclude(error: unknown): never {
   if (!(error instanceof SkeinError && error.cause instanceof TarError)) throw error;
-  const hint = `${error.hint} You can also leave it out with --exclude NAME.`;
-  throw new SkeinError(error.code, error.message, { hint });
+  const environment = pythonEnvironmentOf(error.cause);
+  const how =
+    environment === undefined
+      ? "You can also leave it out with --exclude NAME."
+      : `Add --exclude ${shellWord(environment)}.`;
+  throw new SkeinError(error.code, error.message, { hint: `${error.hint} ${how}` });
 }
 
 /** The name of a file may contain newlines and escape sequences. */

@@ -1,7 +1,8 @@
 // What `skein run` does differently with --gang.
 
 import type { Client } from "../../client/index.ts";
-import type { CommandResult } from "../../protocol/model.ts";
+import type { LaidOut } from "../../protocol/data/layout.ts";
+import type { CommandResult, StoredPayload } from "../../protocol/model.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -16,7 +17,7 @@ export async function awaitGang(
   job: JobHandle<CommandResult>,
   cli: Cli,
   signal: AbortSignal,
-): Promise<Outcome<CommandResult>> {
+): Promise<Outcome<CommandResult & LaidOut<StoredPayload>>> {
   // Inside a task, only the wait for outcomes lends the processor that the gang may need.
   const [outcomes] = await Promise.all([
     allOutcomes(job, signal),
@@ -27,13 +28,18 @@ export async function awaitGang(
     outcomes.find(({ state }) => state === "cancelled") ??
     outcomes.reduce((a, b) => (b.runMs > a.runMs ? b : a));
   if (cause.state !== "succeeded") return cause;
-  const files = outcomes.flatMap((one) =>
+  const members = outcomes.flatMap((one) => {
     // With --overlap skip, the job may be an earlier one whose results have no files.
-    Object.entries((one.state === "succeeded" && one.value?.outputs) || {}).map(
-      ([name, file]) => [`${one.task}/${name}`, file] as const,
-    ),
+    const result: LaidOut<StoredPayload> | false = one.state === "succeeded" && one.value;
+    return result && result.outputs ? [{ ...result, rank: one.task }] : [];
+  });
+  const files = members.flatMap(({ rank, outputs }) =>
+    Object.entries(outputs).map(([name, file]) => [`${rank}/${name}`, file] as const),
   );
-  return { ...cause, value: { ...cause.value, outputs: Object.fromEntries(files) } };
+  const layout = members.flatMap(({ rank, layout: own = [] }) =>
+    own.map((entry) => ({ ...entry, name: `${rank}/${entry.name}` })),
+  );
+  return { ...cause, value: { ...cause.value, outputs: Object.fromEntries(files), layout } };
 }
 
 async function allOutcomes<Output>(job: JobHandle<Output>, signal: AbortSignal) {

@@ -17,7 +17,7 @@ export function timeline(times: Iterable<number>): number[] {
  */
 export function ageOn(line: readonly number[], time: number): number {
   let newer = 0;
-  for (let end = line.length; newer < end; ) {
+  for (let end = line.length; newer < end;) {
     const middle = (newer + end) >> 1;
     if ((line[middle] ?? 0) > time) newer = middle + 1;
     else end = middle;

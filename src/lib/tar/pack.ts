@@ -82,7 +82,9 @@ export async function* packFolder(
 async function* entriesOf(folder: string, options: PackOptions): AsyncGenerator<Uint8Array> {
   const root = realpathSync.native(folder);
   const { entries, sockets } = await list(root, folder, options);
-  const times = timeline(entries.flatMap(({ type, time }) => (type === entryType.file ? time : [])));
+  const times = timeline(
+    entries.flatMap(({ type, time }) => (type === entryType.file ? time : [])),
+  );
   options.onListed?.({ times, sockets });
   for (const { time, ...listed } of entries) {
     const entry = { ...listed, size: 0, age: ageOn(times, time) };
@@ -117,7 +119,8 @@ async function list(root: string, folder: string, { skip, skipFolder }: PackOpti
         // Tools look at the time of the target.
         entries.push({ type: entryType.link, path, mode: 0o755, time: Infinity, target });
       } else if (found.isSocket()) sockets.push(shown);
-      else throw new TarError(`${quoted(shown)} is a pipe or a device.`, "Move it out of the folder.");
+      else
+        throw new TarError(`${quoted(shown)} is a pipe or a device.`, "Move it out of the folder.");
     } catch (error) {
       throw explained(quoted(shown), error);
     }
@@ -132,7 +135,11 @@ function childrenOf(root: string, path: string): string[] {
   return path === "" ? names : names.map((name) => `${path}/${name}`);
 }
 
-async function* fileEntry(root: string, entry: TarEntry, shown: string): AsyncGenerator<Uint8Array> {
+async function* fileEntry(
+  root: string,
+  entry: TarEntry,
+  shown: string,
+): AsyncGenerator<Uint8Array> {
   // The file may just have been replaced by a link or a pipe.
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   const fd = openSync(join(root, entry.path), flags);

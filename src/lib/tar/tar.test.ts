@@ -104,7 +104,8 @@ describe("a packed folder", () => {
   test("keeps which of two entries is newer, also in a copy of its copy", async () => {
     const names = ["a", "b", "d/c", "e", "d"];
     const times = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 5, maxLength: 5 });
-    const timesIn = (folder: string) => names.map((name) => fs.statSync(join(folder, name)).mtimeMs);
+    const timesIn = (folder: string) =>
+      names.map((name) => fs.statSync(join(folder, name)).mtimeMs);
     const orderOf = (all: number[]) => all.map((a) => all.map((b) => Math.sign(a - b)));
     const property = fc.asyncProperty(times, fc.boolean(), async (seconds, readOnly) => {
       const from = folderOf({ a: "", b: "", "d/c": "", e: "" });

@@ -9,7 +9,15 @@ import { mkdir, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { backFromNow, type Dating, setAges } from "./ages.ts";
-import { entryType, keptMode, partsOf, quoted, staysInside, type TarEntry, TarError } from "./format.ts";
+import {
+  entryType,
+  keptMode,
+  partsOf,
+  quoted,
+  staysInside,
+  type TarEntry,
+  TarError,
+} from "./format.ts";
 import { repackHint, TarReader } from "./reader.ts";
 
 export interface UnpackOptions {
@@ -91,7 +99,8 @@ class TreeWriter {
     const path = join(this.#root, entry.path);
     if (entry.path !== ".") this.#ages.set(path, entry.age);
     await this.#makeFolder(dirname(entry.path));
-    if (entry.type === entryType.folder) return this.#makeFolder(entry.path, keptMode(entry.mode, true));
+    if (entry.type === entryType.folder)
+      return this.#makeFolder(entry.path, keptMode(entry.mode, true));
     if (entry.type === entryType.link) return symlink(entry.target, path);
     const mode = this.#mode & keptMode(entry.mode);
     if (entry.size > smallBytesMax) return writeLarge(path, mode, reader.body());

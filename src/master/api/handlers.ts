@@ -20,6 +20,7 @@ import { handlePayload } from "./data/downloads.ts";
 import { handleKeep, handleRemoveName } from "./data/keep.ts";
 import { handleKept, handleNameInfo, handleNames } from "./data/names.ts";
 import { handleSave, handleSaved } from "./data/saves.ts";
+import { handlePutSmallPayloads, handleSmallPayloads } from "./data/small-payloads.ts";
 import { handleCheckUpload, handlePostPayload, handlePutPayload } from "./data/uploads.ts";
 import { handleEvents } from "./events/events.ts";
 import type { EventStreams } from "./events/streams.ts";
@@ -149,6 +150,8 @@ const dataHandlers = {
   payload: handlePayload,
   postPayload: handlePostPayload,
   checkUpload: handleCheckUpload,
+  putSmallPayloads: handlePutSmallPayloads,
+  smallPayloads: handleSmallPayloads,
   payloadCopies: handlePayloadCopies,
   blobs: handleBlobs,
   names: handleNames,

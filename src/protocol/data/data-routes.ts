@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { hash, jobRef, page, pageQuery } from "../fields.ts";
+import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
 import { blobsSchema, copiesSchema, freedSchema } from "./data-views.ts";
 import { nameDetailSchema, nameSchema } from "./data-views.ts";
@@ -12,6 +13,8 @@ const namePath = z.object({ name: z.string() });
 const stored = z.object({ hash, size: z.int() });
 /** With `as=line`, the body is a line as for a task's input: JSON, or a reference to stored JSON. */
 const as = z.literal("line").optional();
+const smallPayload = z.base64().max(4 * Math.ceil(limits.blobBytesAbove / 3));
+const hashList = new RegExp(`^[0-9a-f]{64}(?:,[0-9a-f]{64}){0,${limits.smallPayloadsMax - 1}}$`);
 const ownNames = "A submitter may replace and remove only what it has kept itself.";
 
 export const dataRoutes = {
@@ -50,6 +53,26 @@ export const dataRoutes = {
     summary: "Download stored bytes; supports Range",
     params: hashPath,
     gives: ["application/octet-stream"],
+  },
+  putSmallPayloads: {
+    method: "POST",
+    path: "/v1/payloads:small",
+    may: [...may.submit, "worker"],
+    summary: "Store several payloads of up to 64 KiB each, given in base64",
+    body: z.strictObject({ payloads: z.array(smallPayload).max(limits.smallPayloadsMax) }),
+    answer: z.object({ hashes: z.array(hash) }),
+  },
+  smallPayloads: {
+    method: "GET",
+    path: "/v1/payloads:small",
+    may: [...may.view, "worker"],
+    summary: "Download several payloads of up to 64 KiB each in base64; others are left out",
+    query: z.strictObject({
+      hashes: z
+        .string()
+        .regex(hashList, `at most ${limits.smallPayloadsMax} hashes, with commas between them`),
+    }),
+    answer: z.object({ payloads: z.array(z.string()) }),
   },
   payloadCopies: {
     method: "GET",

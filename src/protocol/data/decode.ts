@@ -2,7 +2,15 @@
 // the CLI. Text without tags costs one search more than JSON.parse.
 
 import { fromBase64 } from "./binary.ts";
-import { BadValue, binaryTypes, fileOf, isFileName, mayHaveTags, stepTo } from "./values.ts";
+import {
+  BadValue,
+  binaryTypes,
+  fileOf,
+  isFileName,
+  mayHaveTags,
+  parseTags,
+  stepTo,
+} from "./values.ts";
 import type { FileRef } from "./values.ts";
 
 /** Returns what stands for a file in a value. */
@@ -17,8 +25,7 @@ interface Reading {
 
 /** Parses JSON text and restores its tags. @throws SyntaxError, or BadValue with the place */
 export function decodeValue(json: string, makeFile: MakeFile): unknown {
-  const parsed: unknown = JSON.parse(json);
-  return mayHaveTags(json) ? decodeParsed(parsed, makeFile) : parsed;
+  return mayHaveTags(json) ? decodeParsed(parseTags(json), makeFile) : JSON.parse(json);
 }
 
 /** Like `decodeValue`, for JSON that is parsed already. It changes `parsed`. */
@@ -37,7 +44,7 @@ export function toPlain(json: string, makeFile?: MakeFile): string {
   if (!mayHaveTags(json)) return json;
   let parsed: unknown;
   try {
-    parsed = JSON.parse(json);
+    parsed = parseTags(json);
   } catch {
     // Masters do not parse inputs, and a command gets such a line unchanged.
     return json;
@@ -60,7 +67,7 @@ export function shownInput(json: string): string {
   }
 }
 
-const asFields: MakeFile = (file) => file;
+const asFields: MakeFile = ({ hash, size, encoding, name }) => ({ hash, size, encoding, name });
 
 function read(value: unknown, reading: Reading): unknown {
   if (Array.isArray(value)) {
@@ -69,9 +76,19 @@ function read(value: unknown, reading: Reading): unknown {
     const keys = Object.keys(value);
     const restored = keys[0] === "$skein" ? readTag(value, keys.length, reading) : noTag;
     if (restored !== noTag) return restored;
+    if (value.exitCode === 0) giveModes(value);
     for (const key of keys) readPart(value, key, reading);
   }
   return value;
+}
+
+/** A command's result has the modes of its outputs in its layout (layout.ts). */
+function giveModes({ outputs, layout }: Fields): void {
+  if (!isFields(outputs) || !Array.isArray(layout)) return;
+  for (const { kind, name, mode } of layout.filter(isFields)) {
+    const tag = kind === "file" && typeof name === "string" ? outputs[name] : undefined;
+    if (isFields(tag) && fileOf(tag) && typeof mode === "number") tag.mode ??= mode;
+  }
 }
 
 function readPart<Key extends string | number>(

@@ -8,7 +8,7 @@ import {
   BadValue,
   binaryTypes,
   fileMark,
-  fileTag,
+  fileJson,
   isTooLong,
   referenceMark,
   stepTo,
@@ -135,7 +135,7 @@ class Writer {
   #file(file: FileRef): string {
     const { hash, size, encoding, name } = file;
     this.#options.onFile?.({ hash, size, encoding, name });
-    return JSON.stringify(fileTag(file));
+    return fileJson(file);
   }
 
   #reference({ job, task }: { job: string; task?: number }): string {

@@ -14,6 +14,11 @@
 // files and references therefore needs no context, and neither do workers that know no tags.
 //
 // An object that is not exactly a tag is ordinary data, because older programs do not escape their keys.
+//
+// For that reason, versions before 0.7.0 would neither keep nor open a file whose tag had a further key. So
+// a mode is written as a first "encoding", which their JSON.parse replaces with the second:
+//
+//     {"$skein":"File","hash":"…","size":1,"encoding":"mode 755","encoding":"bytes","name":"tool"}
 
 import { hashPattern, type PayloadHash } from "../ids.ts";
 
@@ -23,7 +28,11 @@ export interface FileRef {
   readonly size: number;
   readonly encoding: "json" | "bytes" | "tar";
   readonly name: string;
+  /** The permissions of a single file, unless they are `usualFileMode`. */
+  readonly mode?: number | undefined;
 }
+
+export const usualFileMode = 0o644;
 
 /** Marks a `StoredFile`. Each bundle has its own copy of the class. */
 export const fileMark: unique symbol = Symbol.for("skein.file");
@@ -74,18 +83,37 @@ export function mayHaveTags(json: string): boolean {
   return json.length > 10 && json.includes('$skein"');
 }
 
+/** The tag without the mode. */
 export function fileTag({ hash, size, encoding, name }: FileRef) {
   return { $skein: "File", hash, size, encoding, name } as const;
 }
 
+/** The tag as JSON, with the mode. */
+export function fileJson(file: FileRef): string {
+  const json = JSON.stringify(fileTag(file));
+  if (file.mode === undefined) return json;
+  return json.replace('"encoding"', `"encoding":"mode ${file.mode.toString(8)}","encoding"`);
+}
+
+/** Parses JSON, and gives each File tag that was written with a mode the key `mode`. */
+export function parseTags(json: string): unknown {
+  // Inside a string, these quotes would be escaped.
+  const written = /(\{"\$skein":"File","hash":"\w+","size":\d+,)"encoding":"mode ([0-7]{1,3})"/g;
+  const withKey = (_: string, start: string, octal: string) =>
+    `${start}"mode":${Number.parseInt(octal, 8)}`;
+  return JSON.parse(json.replace(written, withKey));
+}
+
 /** Reads a File tag, which may omit `encoding` and `name`. It does not check the name. */
 export function fileOf(tag: Readonly<Record<string, unknown>>): FileRef | undefined {
-  const { $skein, hash, size, encoding = "bytes", name = hash, ...others } = tag;
+  const { $skein, hash, size, encoding = "bytes", name = hash, mode, ...others } = tag;
   if ($skein !== "File" || Object.keys(others).length > 0) return undefined;
   if (typeof hash !== "string" || !hashPattern.test(hash)) return undefined;
   if (typeof size !== "number" || !Number.isSafeInteger(size) || size < 0) return undefined;
   if (encoding !== "bytes" && encoding !== "tar" && encoding !== "json") return undefined;
-  return typeof name === "string" ? { hash, size, encoding, name } : undefined;
+  if (typeof name !== "string") return undefined;
+  // No mode makes a file setuid, or writable for others.
+  return { hash, size, encoding, name, ...(typeof mode === "number" && { mode: mode & 0o755 }) };
 }
 
 /** Whether a name stays below the folder to which a program appends it. */

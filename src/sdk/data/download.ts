@@ -9,6 +9,7 @@ import { pause, retryDelayMs } from "../../client/wait.ts";
 import { saveFile } from "../../files/save.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
 import { Turns } from "./turns.ts";
 
 export interface DownloadOptions {
@@ -45,6 +46,33 @@ export async function* download(
     onProgress?.(file, got);
     yield chunk;
   }
+}
+
+/**
+ * Downloads the small ones of these files in one request, and returns their bytes by hash. It is only a
+ * shortcut: a file that is not in the result must be downloaded alone, which also tells what is wrong.
+ */
+export async function downloadTogether(
+  client: Client,
+  files: readonly FileRef[],
+  { signal, onProgress }: DownloadOptions,
+): Promise<ReadonlyMap<string, Uint8Array>> {
+  const small = files.filter(({ size }) => size <= limits.blobBytesAbove);
+  const found = new Map<string, Uint8Array>();
+  const [first, second] = small;
+  if (!first || !second) return found;
+  onProgress?.(first, 0);
+  const hashes = small.map(({ hash }) => hash);
+  // A master before version 0.7.0 lacks the route.
+  const answer = await client
+    .smallPayloads?.(hashes, { signal, retryMs: 0 })
+    .catch(() => undefined);
+  signal?.throwIfAborted();
+  for (const text of answer?.payloads ?? []) {
+    const bytes = Buffer.from(text, "base64");
+    found.set(createHash("sha256").update(bytes).digest("hex"), bytes);
+  }
+  return found;
 }
 
 export function saveInTurn(client: Client, ...what: Parameters<typeof saveFile>): Promise<void> {

@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
 import { abortReason, onAbort } from "../../client/wait.ts";
-import { isStream, openSource, sourceChanged } from "../../files/source.ts";
+import { isStream, openSource, refOf, sourceChanged } from "../../files/source.ts";
 import type { PutSource, Source, SourceOptions } from "../../files/source.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -50,7 +50,7 @@ export function put(
       source,
       options,
     );
-    return { hash, size, encoding: source.encoding, name: source.name };
+    return refOf(source, { hash, size });
   };
   // One producer may feed many streams, so a stream that waited for its turn could block the others forever.
   return isStream(given) ? store() : puts.run(client, options.signal, store);

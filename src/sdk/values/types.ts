@@ -2,10 +2,11 @@
 // protocol/data/encode.ts.
 
 import type { StoredFile } from "../../files/stored-file.ts";
+import type { LaidOut } from "../../protocol/data/layout.ts";
 import type { CommandResult as CommandJson, StoredPayload } from "../../protocol/model.ts";
 
 /** The result of a successful command. */
-export interface CommandResult extends CommandJson {
+export interface CommandResult extends CommandJson, Pick<LaidOut, "layout"> {
   /** The files that the command left in `$SKEIN_OUT`, by name. */
   readonly outputs: Readonly<Record<string, StoredFile & StoredPayload>>;
 }

@@ -268,3 +268,22 @@ test("many are asked for at one time, but not all", async () => {
   expect(most).toBeGreaterThan(1);
   expect(most).toBeLessThanOrEqual(8);
 });
+
+test("small results share a request, and go alone to a master that lacks the route", async () => {
+  const storeAll = (...texts: string[]) =>
+    Promise.all(
+      texts.map((text) => results.store({ bytes: Buffer.from(text) }, { isOneOfMany: true })),
+    );
+  const older = master.http;
+  const texts = Array.from({ length: 30 }, (_, n) => `file ${n}`);
+  let requests = 0;
+  master.http = (_, response) => {
+    requests++;
+    response.end(JSON.stringify({ hashes: texts.map(hashOf) }));
+  };
+  await storeAll(...texts);
+  expect(requests).toBeLessThan(texts.length / 2);
+  master.http = older;
+  await storeAll("a", "b");
+  expect([...stored.values()].toSorted()).toEqual(["a", "b"]);
+});

@@ -10,12 +10,14 @@
 
 import { copyFile, link, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { unlessAborted } from "../../lib/abort.ts";
 import { type Clock, systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import { busyController } from "./busy-signal.ts";
 import type { MasterHttp } from "./master-http.ts";
+import { SmallUploads } from "./small-uploads.ts";
 import { StoreDeadline } from "./store-failures.ts";
 import { identify, isStored, type ResultSource, type StoredResult, upload } from "./upload.ts";
 
@@ -56,6 +58,8 @@ export interface StoreResultOptions {
   readonly scratch?: boolean;
   /** Called when a blob is on this worker's disk, and only its second copy is missing. */
   readonly onCopying?: () => void;
+  /** Other small results are stored at the same time, and can share a request. */
+  readonly isOneOfMany?: boolean;
 }
 
 export interface FoundResult extends StoredResult {
@@ -112,6 +116,7 @@ export class Results implements ResultKeeper {
   readonly #bringing = new Map<string, Promise<void>>();
   readonly #asks = new Semaphore(asksMax);
   readonly #uploads = new Semaphore(uploadsMax);
+  readonly #small: SmallUploads;
   #session: SessionNumber | undefined;
   #sessionEnds = busyController();
   #bytes = 0;
@@ -119,6 +124,7 @@ export class Results implements ResultKeeper {
 
   constructor(options: ResultKeeperOptions) {
     this.#o = options;
+    this.#small = new SmallUploads(options.http, options.signal);
     for (const { hash, claims, size } of options.found) {
       const source = { file: this.#file(hash) };
       const keeping = Promise.resolve();
@@ -165,8 +171,16 @@ export class Results implements ResultKeeper {
     stored: StoredResult,
     kept: Kept,
     source: ResultSource,
-    { signal, patienceMs, onWaits }: StoreResultOptions & { readonly signal: AbortSignal },
+    {
+      signal,
+      patienceMs,
+      onWaits,
+      isOneOfMany,
+    }: StoreResultOptions & { readonly signal: AbortSignal },
   ): Promise<void> {
+    const isSmall = isOneOfMany === true && stored.size <= limits.blobBytesAbove;
+    if (isSmall && (await unlessAborted(this.#small.tryToStore(stored.hash, source), signal)))
+      return this.#setUnstored(kept, false);
     const { http, clock = systemClock } = this.#o;
     const patience = new StoreDeadline({
       clock,

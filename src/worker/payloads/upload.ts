@@ -1,9 +1,10 @@
 // The HTTP requests that put one large result into the leader's payload store.
 
 import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
+import { createReadStream, readFileSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
 import type { LeaderFailure, MasterHttp } from "./master-http.ts";
 
 export type ResultSource = { readonly file: string } | { readonly bytes: Uint8Array };
@@ -16,7 +17,13 @@ export interface StoredResult {
 /** Computes a result's hash and size. The leader decides whether it is too large. */
 export async function identify(source: ResultSource): Promise<StoredResult> {
   const size = "file" in source ? (await stat(source.file)).size : source.bytes.length;
-  return { hash: await hashOf(source), size };
+  // A stream costs several times as much as reading a small file.
+  const isSmall = size <= limits.blobBytesAbove;
+  return { hash: await hashOf(isSmall ? { bytes: bytesOf(source) } : source), size };
+}
+
+export function bytesOf(source: ResultSource): Uint8Array {
+  return "bytes" in source ? source.bytes : readFileSync(source.file);
 }
 
 /** Whether the leader has the payload. Waits indefinitely for a leader. */

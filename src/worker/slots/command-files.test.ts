@@ -77,6 +77,22 @@ test("outputs are File tags, also from a read-only folder", async () => {
   expect(JSON.stringify(value.outputs)).toBe(JSON.stringify({ "a/b": { ...clip, name: "a/b" } }));
 });
 
+test("an output whose name is not UTF-8 is renamed, and the result says so", async () => {
+  const { value } = await run("cd $SKEIN_OUT; touch $(printf 'caf\\351')", null);
+  expect(Object.keys(value.outputs)).toEqual(["caf%E9"]);
+  expect(value.layout).toMatchObject([{ kind: "note", name: "caf%E9" }]);
+});
+
+test("the links of several results in an input lead to their own files", async () => {
+  const layout = [{ kind: "link", name: "latest", target: "model" }];
+  const input = ["one", "two"].map((text) => ({
+    exitCode: 0,
+    outputs: { model: store.file("model", text) },
+    layout,
+  }));
+  expect(await printed("cat latest latest-2", input)).toBe("onetwo");
+});
+
 test.each([
   ["bad_input", '"../x" cannot be the name of a file', { ...clip, name: "../x" }],
   ["bad_input", "its name is too long", { ...clip, name: "n".repeat(300) }],

@@ -1,6 +1,8 @@
 // skein data, --in, --out, --dir and --scratch against a real cluster.
 
-import { chmod, readdir, readFile, symlink } from "node:fs/promises";
+import { execFileSync } from "node:child_process";
+import { chmod, readdir, readFile, stat, symlink, utimes } from "node:fs/promises";
+import { defineCommand } from "skein";
 import { startTestCluster, type TestCluster } from "skein/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { run } from "../../../src/cli/fakes.fixture.ts";
@@ -112,4 +114,70 @@ test("the files of a scratch job have one copy, and can be fetched and freed", a
   await expect
     .poll(async () => (await attempt(`data get ${job} ${at()}`)).stderr)
     .toContain("no longer stored");
+});
+
+const build = `cd $SKEIN_OUT; umask 022; mkdir empty; mkdir -m 700 keys; ln -s lib.so.1 lib.so; ln -s keys k
+  echo 1 > Makefile; echo 2 > makefile; echo 3 > lib.so.1; echo 4 > keys/id; echo "echo ran" > tool
+  chmod 750 tool; chmod 600 keys/id; touch -t 200101010000 tool; ln -s /etc/passwd away; mkfifo pipe`;
+const look = `stat -c "%a %n" tool keys keys/id empty; cat Makefile makefile lib.so k/id
+  if [ tool -ot Makefile ]; then echo older; fi`;
+const built = "750 tool\n700 keys\n600 keys/id\n755 empty\n1\n2\n3\n4\nolder\n";
+const lookIn = (cwd: string) => execFileSync("sh", ["-c", look], { cwd, encoding: "utf8" });
+const shell = (name: string, script: string) =>
+  defineCommand({ name, argv: ["sh", "-ec", script] });
+
+test("--out brings modes, links, empty folders and names home, and names what it leaves out", async () => {
+  const at = await folderWith();
+  for (const folder of ["one", "one", "gang"]) {
+    const gang = folder === "gang" ? "--gang 2 --needs cpu=0.1" : "";
+    const { code, stderr } = await attempt(`run ${gang} --out ${at(folder)} -- sh -ec '${build}'`);
+    expect([code, lookIn(at(gang ? "gang/1" : folder))]).toEqual([0, built]);
+    expect(stderr).toMatch(/away" was left out, because it is a link to "\/etc\/passwd"/);
+    expect(stderr).toMatch(/pipe" was left out/);
+  }
+});
+
+test("the same outputs reach skein data get, a program, and the next command", async () => {
+  const at = await folderWith();
+  const { skein: sdk } = cluster;
+  const first = await sdk.submit(shell("build", build), null);
+  const result = await first.result();
+  await skein(`data get ${first.id} ${at("got")}`);
+  const notes: string[] = [];
+  await sdk.saveOutputs(result, at("saved"), { onNote: (text) => notes.push(text) });
+  expect([lookIn(at("got")), lookIn(at("saved")), notes.length]).toEqual([built, built, 2]);
+  // The files of an input are read-only.
+  const readOnly = built.replace("750", "550").replace("600", "400");
+  for (const input of [first.output, result])
+    expect((await sdk.run(shell("look", look), input)).stdout).toBe(readOnly);
+  expect((await sdk.run(shell("run", "{}"), result.outputs["tool"])).stdout).toBe("ran\n");
+});
+
+test("a single file keeps its mode when it is put and fetched, or sent with --in", async () => {
+  const at = await folderWith({ script: "" });
+  await chmod(at("script"), 0o700);
+  await skein(`data put ${at("script")}`);
+  await skein(`data get script ${at("got")}`);
+  await (await cluster.skein.put({ path: at("script") })).save(at("saved"));
+  for (const name of ["got", "saved"]) expect((await stat(at(name))).mode & 0o777).toBe(0o700);
+  expect(await skein(`run --in ${at("script")} -- sh -c 'stat -c %a script; ls -A'`)).toBe(
+    "700\nscript\n",
+  );
+});
+
+test("the order of times holds among all the files of --dir and --in", async () => {
+  const order = ["dir/z", "src/b", "loose", "dir/a", "src/a", "alone"];
+  const at = await folderWith(Object.fromEntries(order.map((name) => [name, ""])));
+  for (const [n, name] of order.entries()) await utimes(at(name), 0, 1e9 - n);
+  const sent = ["alone", "src", "loose"].map((name) => `--in ${at(name)}`).join(" ");
+  expect(await skein(`run --dir ${at("dir")} ${sent} -- ls -t a alone loose src/a src/b z`)).toBe(
+    "z\nsrc/b\nloose\na\nsrc/a\nalone\n",
+  );
+});
+
+test("a Python virtual environment is refused with a way that works", async () => {
+  const at = await folderWith({ ".venv/pyvenv.cfg": "", ".venv/bin/activate": "" });
+  await symlink("/usr/bin/python3", at(".venv/bin/python"));
+  const { stderr } = await attempt(`run --dir ${at()} -- .venv/bin/python job.py`);
+  expect(stderr.replace(/\s+/g, " ")).toMatch(/virtual environment.*uv run.*--exclude \.venv/);
 });

@@ -56,6 +56,7 @@ export function bindRoutes(
   const bytesMax: Partial<Record<RouteName, number>> = {
     submit: submitBytesMax,
     part: limits.partBytesMax,
+    putSmallPayloads: 2 * limits.smallPayloadsMax * limits.blobBytesAbove,
     setService: limits.deployBytesMax,
     setSchedule: limits.deployBytesMax,
     gatewayBeat: limits.beatBytesMax,

@@ -58,6 +58,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   putPayload: "upload",
   postPayload: "upload",
   checkUpload: "upload",
+  putSmallPayloads: "upload",
   keep: "keep a value",
   saved: "read what its task has saved",
   save: "save a step",

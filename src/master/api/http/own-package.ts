@@ -58,6 +58,6 @@ export async function packInstallation(root: string, version: string): Promise<O
 function entryOf(path: string, bytes: Buffer): Buffer {
   const size = bytes.length;
   const file = { type: entryType.file, path: `package/${path}`, size, target: "" };
-  const header = encodeHeader({ ...file, executable: executable.test(path) });
+  const header = encodeHeader({ ...file, mode: executable.test(path) ? 0o755 : 0o644, age: 0 });
   return Buffer.concat([header, bytes, Buffer.alloc(paddingOf(size))]);
 }

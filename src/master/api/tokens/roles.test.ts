@@ -49,6 +49,8 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/payloads/:hash": "VSsOACWw",
   "POST /v1/payloads": "SsOACWw",
   "POST /v1/payloads:check": "SsOACWw",
+  "POST /v1/payloads:small": "SsOACWw",
+  "GET /v1/payloads:small": "VSsOACWw",
   "GET /v1/payloads/:hash/copies": people,
   "GET /v1/blobs": people,
   "PUT /v1/data/:name": "SOAC",
@@ -234,6 +236,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
   const bodies: Record<string, object> = {
     "PUT /v1/payloads/:hash": bytes,
     "POST /v1/probe": json({}),
+    "POST /v1/payloads:small": json({ payloads: [] }),
     "POST /v1/what-if": json({}),
     "POST /v1/worker-logs": bytes,
     "POST /v1/jobs": json({ spec: commandSpec, inputs: [1] }),

@@ -2,15 +2,20 @@
 //
 // - The job's files (`--in`, `--dir`) are the attempt's own copies, which the command may change.
 // - The input's files are read-only. Folders and large files exist once per worker, and are linked.
+// - The result of a command in the input also brings its links and empty folders.
 
 import { constants, lstatSync, mkdirSync } from "node:fs";
 import { chmod, copyFile, link, symlink } from "node:fs/promises";
-import { join } from "node:path";
+import { join, relative } from "node:path";
+import { text } from "node:stream/consumers";
+import { applyLayout, renamedText } from "../../../files/apply-layout.ts";
 import { isNoSpace } from "../../../lib/files/no-space.ts";
-import { partsOf, quoted } from "../../../lib/tar/format.ts";
+import { ageAmong, backFromNow, type Dating, setAges } from "../../../lib/tar/ages.ts";
+import { keptMode, partsOf, quoted } from "../../../lib/tar/format.ts";
 import { unpackFolder } from "../../../lib/tar/unpack.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
-import type { FileRef } from "../../../protocol/data/values.ts";
+import { isSentLayout, layoutsIn, type SentFile } from "../../../protocol/data/layout.ts";
+import { type FileRef, usualFileMode } from "../../../protocol/data/values.ts";
 import type { CommandFile, EndReason, TaskError } from "../../../protocol/model.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { eachLimited } from "../shared/each-limited.ts";
@@ -19,11 +24,14 @@ import type { SlotFiles } from "./slot-files.ts";
 /** Copying this much costs about as much as starting a command. Some programs, such as gzip, refuse links. */
 const copyBytesMax = 16 * 1_024 * 1_024;
 
-type Wanted = FileRef & Pick<CommandFile, "executable" | "shared">;
+interface Wanted extends FileRef, Pick<CommandFile, "shared"> {
+  /** Puts the file in order with the job's other files. */
+  readonly dating?: Dating;
+}
 
 export type PlacedInput =
   /** `input` is plain JSON, with a path for each file. */
-  | { readonly kind: "placed"; readonly input: string }
+  | { readonly kind: "placed"; readonly input: string; readonly notes: readonly string[] }
   | { readonly kind: "failed"; readonly reason: EndReason; readonly error: TaskError };
 
 export async function placeFiles(
@@ -33,35 +41,60 @@ export async function placeFiles(
   input: string,
 ): Promise<PlacedInput> {
   const keyOf = ({ hash, encoding, name }: FileRef) => `${hash} ${encoding} ${name}`;
-  const isWorkFolder = (file: CommandFile) => file.name === "." && file.encoding === "tar";
+  const isWorkFolder = (file: FileRef) => file.name === "." && file.encoding === "tar";
   const wanted = new Map<string, Wanted>();
   const want = (file: Wanted) => void (wanted.has(keyOf(file)) || wanted.set(keyOf(file), file));
   const names = new FreeNames(work);
-  const paths = new Map<string, string>();
+  const paths = new Map<string, { readonly name: string; readonly forCommand: string }>();
   let failed: FileRef | undefined;
-  const place = async (file: Wanted, pathOf: (name: string) => string) => {
+  const place = async (file: Wanted, nameOf: (wanted: string) => string) => {
     try {
-      const path = pathOf(file.name);
-      paths.set(keyOf(file), await (isShared(file) ? share : copy)(files, file, path));
+      const name = nameOf(file.name);
+      const forCommand = await (isShared(file) ? share : copy)(files, file, join(work, name));
+      paths.set(keyOf(file), { name, forCommand });
     } catch (error) {
       failed ??= file;
       throw error;
     }
   };
   try {
-    for (const file of ofJob) if (!isWorkFolder(file)) want(file);
+    const sent = await withLayout(files, ofJob);
+    for (const file of sent) if (!isWorkFolder(file)) want(file);
     toPlain(input, (file) => want({ ...file, shared: true }));
-    for (const dir of ofJob.filter(isWorkFolder))
-      await place({ ...dir, shared: false }, () => work);
+    for (const dir of sent.filter(isWorkFolder)) await place({ ...dir, shared: false }, () => ".");
     await eachLimited([...wanted.values()], (file) => place(file, (name) => names.take(name)));
-    return { kind: "placed", input: toPlain(input, (file) => paths.get(keyOf(file))) };
+    for (const result of layoutsIn(input)) {
+      await applyLayout(result, {
+        root: work,
+        nameOfFile: (file) => paths.get(keyOf(file))?.name,
+        nameForLink: (name) => names.take(name),
+        note: (note) => void names.notes.push(note),
+      });
+    }
+    const plain = toPlain(input, (file) => paths.get(keyOf(file))?.forCommand);
+    return { kind: "placed", input: plain, notes: names.notes };
   } catch (error) {
     return failure(error as NodeJS.ErrnoException, failed);
   }
 }
 
-function isShared({ shared = false, executable, encoding, size }: Wanted): boolean {
-  return shared && (encoding === "tar" || (size > copyBytesMax && !executable));
+async function withLayout(files: SlotFiles, ofJob: readonly CommandFile[]): Promise<Wanted[]> {
+  const layout = ofJob.find(isSentLayout);
+  // A layout that is broken fails the attempts of its own job.
+  const described: SentFile[] = layout
+    ? JSON.parse(await text(files.read(layout, 0, layout.size)))
+    : [];
+  const dating = backFromNow();
+  return ofJob
+    .filter((file) => file !== layout)
+    .map(({ executable, ...file }, i) => {
+      const { mode = executable ? 0o755 : undefined, ages } = described[i] ?? {};
+      return { ...file, mode, ...(ages && { dating: (age) => dating(ageAmong(ages, age)) }) };
+    });
+}
+
+function isShared({ shared = false, encoding, size }: Wanted): boolean {
+  return shared && (encoding === "tar" || size > copyBytesMax);
 }
 
 /** Returns the path for the command. It is never a symbolic link, which `find` and `cp -r` do not follow. */
@@ -78,9 +111,9 @@ async function share(files: SlotFiles, file: Wanted, path: string): Promise<stri
 }
 
 async function copy(files: SlotFiles, wanted: Wanted, path: string): Promise<string> {
-  const { executable, shared, ...file } = wanted;
+  const { mode = usualFileMode, dating, shared, ...file } = wanted;
   if (file.encoding === "tar") {
-    await unpackFolder(files.read(file, 0, file.size), path);
+    await unpackFolder(files.read(file, 0, file.size), path, { dating });
     return path;
   }
   const stored = await files.ask({ kind: "need", file, from: 0, to: file.size });
@@ -89,12 +122,15 @@ async function copy(files: SlotFiles, wanted: Wanted, path: string): Promise<str
   } finally {
     files.doneWith(stored.path);
   }
-  await chmod(path, (executable ? 0o555 : 0o444) | (shared ? 0 : 0o200));
+  await chmod(path, keptMode(mode) & (shared ? 0o555 : 0o777));
+  if (dating) await setAges([[path, 1]], dating);
   return path;
 }
 
-/** Chooses paths in the working folder. The second `clip.mov` becomes `clip-2.mov`. */
+/** Chooses names in the working folder. The second `clip.mov` becomes `clip-2.mov`. */
 class FreeNames {
+  /** Sentences about what was renamed or left out. */
+  readonly notes: string[] = [];
   readonly #work: string;
   readonly #taken = new Set<string>();
   /** The last number tried for a path, so that thousands of equal names take linear time. */
@@ -115,7 +151,9 @@ class FreeNames {
     }
     const path = this.#free(folder, last, false);
     this.#taken.add(path);
-    return path;
+    const taken = relative(this.#work, path);
+    if (taken !== [...parts, last].join("/")) this.notes.push(renamedText(name, taken));
+    return taken;
   }
 
   #free(folder: string, name: string, isOnTheWay: boolean): string {

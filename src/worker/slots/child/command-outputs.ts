@@ -1,27 +1,88 @@
-// Finds the files that a command left in $SKEIN_OUT, and moves them to where the worker takes files.
+// Finds what a command left in $SKEIN_OUT, and moves its files to where the worker takes files.
 
-import { constants, copyFileSync, lstatSync, readdirSync, renameSync, rmSync } from "node:fs";
-import { join, relative } from "node:path";
-import { resultFilesMax } from "../shared/file-questions.ts";
+import { isUtf8 } from "node:buffer";
+import { constants, copyFileSync, existsSync, lstatSync, readdirSync } from "node:fs";
+import { readlinkSync, realpathSync, renameSync, rmSync, type Stats } from "node:fs";
+import { join } from "node:path";
+import { ageOn, timeline } from "../../../lib/tar/ages.ts";
+import { keptMode, quoted } from "../../../lib/tar/format.ts";
+import { innerTarget } from "../../../lib/tar/pack.ts";
+import type { LayoutEntry } from "../../../protocol/data/layout.ts";
+import { usualFileMode } from "../../../protocol/data/values.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { slotFolder } from "./own-folder.ts";
 
 export interface Output {
   readonly name: string;
   readonly file: string;
+  readonly size: number;
 }
 
-/** Regular files only: a link could name anything on the machine. */
-export function outputFiles(folder: string): Output[] {
-  const files = readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name))
-    .map((file) => ({ name: relative(folder, file), file }));
-  if (files.length > resultFilesMax) {
+export interface Outputs {
+  readonly files: readonly Output[];
+  readonly layout: readonly LayoutEntry[];
+}
+
+/** It follows no link, because a link could name anything on the machine. */
+export function findOutputs(folder: string): Outputs {
+  const root = realpathSync.native(folder);
+  const files: (Output & { readonly found: Stats })[] = [];
+  const layout: LayoutEntry[] = [];
+  const note = (name: string, text: string) => void layout.push({ kind: "note", name, text });
+  // The loop also visits the names that it appends.
+  const names = namesIn(root, "", note);
+  for (const name of names) {
+    const file = join(root, name);
+    const found = lstatSync(file);
+    if (found.isFile()) {
+      files.push({ name, file, size: found.size, found });
+      if (found.mode & 0o6000) note(name, "lost its setuid or setgid bit");
+    } else if (found.isDirectory()) {
+      const below = namesIn(root, `${name}/`, note);
+      const mode = keptMode(found.mode, true);
+      if (below.length === 0 || mode !== 0o755) layout.push({ kind: "folder", name, mode });
+      for (const child of below) names.push(child);
+    } else if (found.isSymbolicLink()) {
+      const target = innerTarget(root, name);
+      if (target !== undefined) layout.push({ kind: "link", name, target });
+      else
+        note(
+          name,
+          `was left out, because it is a link to ${quoted(readlinkSync(file))}, ${outside}`,
+        );
+    } else note(name, "was left out, because it is a pipe, a socket or a device");
+  }
+  if (files.length > limits.resultFilesMax) {
     throw new RangeError(
-      `it left ${files.length} files in $SKEIN_OUT, at most ${resultFilesMax} are taken: pack them`,
+      `it left ${files.length} files in $SKEIN_OUT, at most ${limits.resultFilesMax} are taken: pack them`,
     );
   }
-  return files.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  files.sort((a, b) => (a.name < b.name ? -1 : 1));
+  const times = timeline(files.map(({ found }) => found.mtimeMs));
+  for (const { name, found } of files) {
+    const mode = keptMode(found.mode);
+    const age = files.length > 1 && { age: ageOn(times, found.mtimeMs) };
+    if (age || mode !== usualFileMode)
+      layout.push({ kind: "file", name, ...(mode !== usualFileMode && { mode }), ...age });
+  }
+  return { files: files.map(({ name, file, size }) => ({ name, file, size })), layout };
+}
+
+const outside = "which is outside $SKEIN_OUT. Let the command copy it (cp -L)";
+
+/** JSON cannot hold a name that is not UTF-8, so such an entry is renamed: the byte 0xe9 becomes "%E9". */
+function namesIn(root: string, prefix: string, note: (name: string, text: string) => void) {
+  const folder = join(root, prefix, "/");
+  const names = readdirSync(folder, "buffer").map((bytes) => {
+    if (isUtf8(bytes)) return prefix + bytes.toString();
+    const escape = (byte: string) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`;
+    let name = bytes.toString("latin1").replace(/[\x80-\xff]/g, escape);
+    while (existsSync(folder + name)) name = `_${name}`;
+    renameSync(Buffer.concat([Buffer.from(folder), bytes]), folder + name);
+    note(prefix + name, "was renamed, because its name was not UTF-8");
+    return prefix + name;
+  });
+  return names.sort();
 }
 
 /** Moves the outputs directly into the slot's folder. */
@@ -33,7 +94,7 @@ export function handOver(outputs: readonly Output[], seq: number): Output[] {
     outputs.forEach((_, i) => rmSync(pathOf(i), { force: true }));
     throw error;
   }
-  return outputs.map(({ name }, i) => ({ name, file: pathOf(i) }));
+  return outputs.map((output, i) => ({ ...output, file: pathOf(i) }));
 }
 
 /** The store must own its files. So a file with a second name or another owner is copied. */

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { copyFile, mkdir, open, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { openSource, sourceChanged } from "../../../files/source.ts";
+import { openSource, refOf, sourceChanged } from "../../../files/source.ts";
 import type { PutSource, Source, SourceOptions } from "../../../files/source.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
 import type { Answers, Question } from "../shared/file-questions.ts";
@@ -49,8 +49,7 @@ export async function putSource(
   try {
     await mkdir(slotFolder, { recursive: true });
     await writeCopy(source, path);
-    const { hash, size } = await asker.ask({ kind: "put", path });
-    return { hash, size, encoding: source.encoding, name: source.name };
+    return refOf(source, await asker.ask({ kind: "put", path }));
   } catch (error) {
     await rm(path, { force: true });
     throw error;

@@ -8,6 +8,7 @@ import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { commandArguments } from "../../../protocol/command-line.ts";
+import { mayHaveLayout } from "../../../protocol/data/layout.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { type CommandResult, type EndReason, endReasons } from "../../../protocol/model.ts";
 import { ProgressScanner, OutputTail } from "../shared/command-output.ts";
@@ -19,7 +20,7 @@ import { removeTree } from "../shared/remove-tree.ts";
 import { phase } from "../shared/rows.ts";
 import { errorJson } from "../shared/task-errors.ts";
 import type { SlotAbort, SlotCode, SlotJob } from "../shared/wire.ts";
-import { handOver, type Output, outputFiles } from "./command-outputs.ts";
+import { findOutputs, handOver, type Outputs } from "./command-outputs.ts";
 import { commandEnvironment, startFailure } from "./command-start.ts";
 import { slotFolder } from "./own-folder.ts";
 import { sendProgress } from "./slot-context.ts";
@@ -60,7 +61,9 @@ export class CommandPerformer implements AttemptPerformer {
   perform(attempt: RunnerAttempt): void {
     const folder = join(slotFolder, `a${attempt.seq}`);
     attempt.trace = traceAttempt(this.#job, attempt);
-    const mayHaveFiles = this.#code.files !== undefined || mayHaveTags(attempt.input);
+    const { input } = attempt;
+    const mayHaveFiles =
+      this.#code.files !== undefined || mayHaveTags(input) || mayHaveLayout(input);
     if (mayHaveFiles) this.#runner.enter(phase.files);
     try {
       for (const name of ["work", "out", "tmp"]) mkdirSync(join(folder, name), { recursive: true });
@@ -68,7 +71,7 @@ export class CommandPerformer implements AttemptPerformer {
       return this.#cannotWrite(error);
     }
     if (mayHaveFiles) void this.#startWithFiles(attempt, folder);
-    else this.#start(attempt, folder, attempt.input);
+    else this.#start(attempt, folder, input);
   }
 
   /** The time that the files take does not count as run time. */
@@ -79,7 +82,11 @@ export class CommandPerformer implements AttemptPerformer {
     const placed = await placeFiles(runner.files, join(folder, "work"), files, attempt.input);
     if (runner.endsUnstarted(attempt)) return removeFolder(folder);
     runner.begin(attempt);
-    if (placed.kind === "placed") return this.#start(attempt, folder, placed.input);
+    if (placed.kind === "placed") {
+      for (const note of placed.notes)
+        this.#options.print("stderr", Buffer.from(`skein: ${note}\n`));
+      return this.#start(attempt, folder, placed.input);
+    }
     removeFolder(folder);
     runner.end(attempt, placed.reason.code, errorJson(placed.error));
   }
@@ -214,30 +221,30 @@ class CommandRun {
 
   #succeed(): void {
     const stdout = this.#stdout.toString();
-    let files: Output[];
+    let left: Outputs;
     try {
-      files = outputFiles(join(this.#folder, "out"));
+      left = findOutputs(join(this.#folder, "out"));
     } catch (error) {
       return this.fail(endReasons.badResult, (error as Error).message);
     }
-    if (files.length > 0) return void this.#endWithOutputs(stdout, files);
+    if (left.files.length + left.layout.length > 0) return void this.#endWithOutputs(stdout, left);
     this.#ended = true;
     removeFolder(this.#folder);
     const result: CommandResult = { exitCode: 0, stdout, outputs: {} };
     endWithText(this.#runner, this.#attempt, JSON.stringify(result));
   }
 
-  async #endWithOutputs(stdout: string, left: Output[]): Promise<void> {
+  async #endWithOutputs(stdout: string, { files, layout }: Outputs): Promise<void> {
     const runner = this.#runner;
     const attempt = this.#attempt;
     const micros = (performance.now() - attempt.startedAt) * 1_000;
-    const outputs = { stdout, micros, folder: this.#folder, files: left };
+    const outputs = { stdout, micros, folder: this.#folder, files, layout };
     // The command is gone, and its pid may be reused.
     attempt.onAbort = undefined;
     if (runner.files.isOffered) {
       runner.enter(phase.files);
       try {
-        outputs.files = handOver(left, attempt.seq);
+        outputs.files = handOver(files, attempt.seq);
       } catch (error) {
         return this.fail(endReasons.error, `the result could not be stored: ${String(error)}`);
       }

@@ -56,13 +56,13 @@ export class SlotFiles implements FileAccess, Asker {
     yield* (await import("./file-io.ts")).readStored(asker, fieldsOf(ref), from, to);
   }
 
-  async save(bytes: AsyncIterable<Uint8Array>, path: string, isFolder: boolean): Promise<void> {
-    await (await import("../../../files/save.ts")).saveFile(bytes, path, isFolder);
+  async save(...what: Parameters<FileAccess["save"]>): Promise<void> {
+    await (await import("../../../files/save.ts")).saveFile(...what);
   }
 
   path(ref: FileRef): Promise<string> {
     const until = this.#host.isInSetup ? "slot" : "attempt";
-    return this.ask({ kind: "path", file: fieldsOf(ref), until });
+    return this.ask({ kind: "path", file: fieldsOf(ref), mode: ref.mode, until });
   }
 
   async put(source: PutSource, options?: SourceOptions): Promise<StoredFile> {

@@ -8,7 +8,6 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { resultFilesMax } from "../shared/file-questions.ts";
 import { slotFolder } from "./own-folder.ts";
 import type { TaskDefinition } from "./slot-module.ts";
 import type { RunnerAttempt, Runner } from "./slot-runner.ts";
@@ -33,6 +32,7 @@ export function endWithText(runner: Runner, attempt: RunnerAttempt, text: string
 /** The text is searched, because a task of an older program passes on files without knowing it. */
 function endWithFiles(runner: Runner, attempt: RunnerAttempt, text: string): void {
   const names = filesIn(Buffer.from(text)).map(({ hash, size }) => ({ hash, size }));
+  const { resultFilesMax } = limits;
   if (names.length <= resultFilesMax) return endWithValue(runner, attempt, text, { names });
   const message = `the result has ${names.length} files, more than the ${resultFilesMax} allowed: put their folder instead`;
   runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));

@@ -169,7 +169,7 @@ export class FileAnswers {
   }
 
   async #path(held: Held, asked: Questions["path"]): Promise<string> {
-    const file = checkedFile(asked.file);
+    const file = checkedFile({ ...asked.file, mode: asked.mode });
     const key = inputKey(file);
     const inputs = asked.until === "slot" ? this.#ofSlot : held.inputs;
     const input = inputs.get(key) ?? this.#support.inputs.open(file, held.files);
@@ -184,7 +184,7 @@ export class FileAnswers {
 }
 
 /** A hash or a name from a slot becomes part of a path only after this check. */
-export function checkedFile(said: Pick<FileRef, "hash" | "size">): FileRef {
+export function checkedFile(said: Pick<FileRef, "hash" | "size" | "mode">): FileRef {
   const file = fileOf({ $skein: "File", ...said });
   if (file && isFileName(file.name)) return file;
   throw new TypeError("a stored file has no valid hash, size or name");

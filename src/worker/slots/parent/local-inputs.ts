@@ -7,7 +7,7 @@
 
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, lstatSync, readdirSync } from "node:fs";
-import { lstat, mkdir, rm, statfs, utimes } from "node:fs/promises";
+import { chmod, lstat, mkdir, rm, statfs, utimes } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
@@ -126,7 +126,10 @@ export class LocalInputs {
       await this.#makeRoom(entry);
       if (file.encoding === "tar") await this.#unpack(entry, files);
       else {
-        await files.need(file, { target: path, exposed: !this.#o.isSandboxed });
+        // A link into the store cannot have a mode of its own.
+        const exposed = !this.#o.isSandboxed || file.mode !== undefined;
+        await files.need(file, { target: path, exposed });
+        if (file.mode !== undefined) await chmod(path, (file.mode & 0o555) | 0o400);
         entry.isLink = (await lstat(path)).nlink > 1;
         if (!entry.isLink) await utimes(path, new Date(), new Date(Date.now() - 2_000));
       }
@@ -232,7 +235,7 @@ export class LocalInputs {
 
 /** Files with the same key can have the same local path. */
 export function inputKey(file: FileRef): string {
-  return `${file.hash} ${file.encoding} ${localName(file)}`;
+  return `${file.hash} ${file.encoding} ${file.mode} ${localName(file)}`;
 }
 
 /** Programs go by a file's extension, so a name that is too long keeps its end. */

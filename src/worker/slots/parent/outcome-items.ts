@@ -120,22 +120,45 @@ export async function storedItem(
   }
 }
 
+type Numbered = readonly [number, SlotOutputs["files"][number]];
+
 /** Stores what a command left in $SKEIN_OUT. Never rejects. */
 export async function outputsItem(
   entry: SentAttempt,
   said: SlotOutputs,
   context: StoreContext,
 ): Promise<OutcomeItem> {
-  const { files, stdout, micros } = said;
+  const { files, layout = [], stdout, micros } = said;
   const payloads: string[] = [];
   try {
     const outputs: [name: string, file: FileRef][] = [];
-    await eachLimited(files, async ({ name, file }, i) => {
-      const output = await storeFile(file, "bytes", context);
-      outputs[i] = [name, fileTag({ ...output, name })];
-      payloads[i] = output.hash;
-    });
-    const result = { exitCode: 0, stdout, outputs: Object.fromEntries(outputs) };
+    const storeAll = (some: readonly Numbered[], wishes: StoreResultOptions, atOnce?: number) => {
+      const step = async ([i, { name, file }]: Numbered) => {
+        const output = await storeFile(file, "bytes", { ...context, wishes });
+        outputs[i] = [name, fileTag({ ...output, name })];
+        payloads[i] = output.hash;
+      };
+      return eachLimited(some, step, atOnce);
+    };
+    const isSmall = ([, { size = Infinity }]: Numbered) => size <= limits.blobBytesAbove;
+    const all = [...files.entries()];
+    const small = all.filter(isSmall);
+    // One group gathers while the one before it is sent.
+    await storeAll(
+      small,
+      { ...context.wishes, isOneOfMany: small.length > 1 },
+      2 * limits.smallPayloadsMax,
+    );
+    await storeAll(
+      all.filter((one) => !isSmall(one)),
+      context.wishes,
+    );
+    const result = {
+      exitCode: 0,
+      stdout,
+      outputs: Object.fromEntries(outputs),
+      ...(layout.length > 0 && { layout }),
+    };
     const bytes = Buffer.from(JSON.stringify(result));
     return { ...(await valueItem(entry, { bytes }, micros, context)), payloads };
   } catch (error) {

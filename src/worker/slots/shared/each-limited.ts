@@ -1,11 +1,10 @@
 // Runs a step for many files, a few at a time.
 
-const stepsMax = 8;
-
 /** After a failure no step starts. It rejects only when all steps have ended, so the caller can clean up. */
 export async function eachLimited<T>(
   items: readonly T[],
   step: (item: T, index: number) => Promise<void>,
+  stepsMax = 8,
 ): Promise<void> {
   const entries = items.entries();
   const errors: unknown[] = [];

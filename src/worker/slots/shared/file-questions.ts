@@ -9,7 +9,11 @@ export interface Questions {
   /** Bytes for the slot's own code to read. The answer's file exists until the slot sends `read`. */
   readonly need: { readonly file: FileRef; readonly from: number; readonly to: number };
   /** A file or an unpacked folder for the task's code. It exists until the attempt or the slot ends. */
-  readonly path: { readonly file: FileRef; readonly until: "attempt" | "slot" };
+  readonly path: {
+    readonly file: FileRef;
+    readonly mode?: number | undefined;
+    readonly until: "attempt" | "slot";
+  };
   /** Stores a file that lies directly in the slot's folder. The worker takes the file away. */
   readonly put: { readonly path: string };
   readonly kept: { readonly name: string };
@@ -63,6 +67,3 @@ export type SlotAnswer = { readonly kind: "answer"; readonly id: number } & (
   | { readonly value: Answers[keyof Answers] }
   | { readonly refusal: Refusal }
 );
-
-/** One journal entry lists the files of a result, and it must fit into a batch. */
-export const resultFilesMax = 10_000;

@@ -2,6 +2,7 @@
 // array of messages. Attempts are identified by a per-slot sequence number, so neither side looks up tasks.
 // Inputs and outcomes are sent as blocks of bytes (W11).
 
+import type { LayoutEntry } from "../../../protocol/data/layout.ts";
 import type { Round } from "../../../protocol/messages.ts";
 import type { Amounts, CommandCode, Labels } from "../../../protocol/model.ts";
 import type { AttemptPass, SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
@@ -116,7 +117,12 @@ export interface SlotOutputs {
   readonly stdout: string;
   /** A worker without `answers` finds the files below this folder instead, and removes it. */
   readonly folder: string;
-  readonly files: readonly { readonly name: string; readonly file: string }[];
+  readonly files: readonly {
+    readonly name: string;
+    readonly file: string;
+    readonly size?: number;
+  }[];
+  readonly layout?: readonly LayoutEntry[];
 }
 
 /** Captured output of an attempt. */

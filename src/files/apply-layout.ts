@@ -1,0 +1,107 @@
+// Completes a folder to which a command's outputs were saved: it gets their empty folders, links and order
+// of times. The layout comes from a worker and is not trusted.
+//
+// - No path passes a link, and a link must stay inside the folder.
+// - What cannot be made is left out with a note, so that it does not cost the rest.
+
+import { chmodSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { dirname, join, posix } from "node:path";
+import { backFromNow, setAges, shortStepSeconds } from "../lib/tar/ages.ts";
+import { keptMode, quoted, staysInside } from "../lib/tar/format.ts";
+import type { LaidOut } from "../protocol/data/layout.ts";
+import type { FileRef } from "../protocol/data/values.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { checkFileName } from "./file-name.ts";
+import { checkReplaceable, draftIn, pathBelow, whatIsAt } from "./save.ts";
+
+/** Names are relative to `root`. They differ from those in a result if several results share the folder. */
+export interface SavedFolder {
+  readonly root: string;
+  nameOfFile(file: FileRef): string | undefined;
+  /** Takes a name that is free. */
+  nameForLink(wanted: string): string;
+  /** Gets a sentence about something that was left out or renamed. */
+  note(text: string): void;
+}
+
+export async function applyLayout(
+  { outputs, layout = [] }: LaidOut,
+  folder: SavedFolder,
+): Promise<void> {
+  const { root } = folder;
+  const orNote = async (name: string, step: () => void | Promise<void>) => {
+    try {
+      await step();
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error;
+      folder.note(`${quoted(name)} was left out. ${error.message}`);
+    }
+  };
+  const names = new Map<string, string | undefined>();
+  for (const [name, file] of Object.entries(outputs)) names.set(name, folder.nameOfFile(file));
+  for (const entry of layout) {
+    const { name } = entry;
+    if (entry.kind === "note") folder.note(`${quoted(name)} ${entry.text}.`);
+    else if (entry.kind === "folder") await orNote(name, () => makeFolder(root, name, entry.mode));
+    else if (entry.kind === "link")
+      await orNote(name, () => void names.set(name, folder.nameForLink(checkFileName(name))));
+  }
+  const ages = new Map<string, number>();
+  for (const entry of layout) {
+    const name = names.get(entry.name);
+    if (name === undefined) continue;
+    if (entry.kind === "link")
+      await orNote(name, () => makeLink(root, name, targetAmong(names, entry, name)));
+    else if (entry.kind === "file" && entry.age !== undefined)
+      ages.set(join(root, name), entry.age);
+  }
+  // A file with a second name is shared with other tasks.
+  const own = [...ages].filter(([path]) => whatIsAt(path)?.nlink === 1);
+  await setAges(own, backFromNow(shortStepSeconds));
+}
+
+async function makeFolder(root: string, name: string, wanted: number): Promise<void> {
+  const path = await pathBelow(root, name);
+  const mode = keptMode(wanted, true);
+  const old = whatIsAt(path);
+  checkReplaceable(path, old, true);
+  mkdirSync(dirname(path), { recursive: true });
+  if (!old) mkdirSync(path, mode);
+  // A folder that exists only becomes more private.
+  else if (mode !== 0o755) chmodSync(path, old.mode & (mode | 0o7700));
+}
+
+/** A link follows a target that was renamed. */
+function targetAmong(
+  names: ReadonlyMap<string, string | undefined>,
+  link: { readonly name: string; readonly target: string },
+  saved: string,
+): string {
+  const wanted = posix.join(posix.dirname(link.name), link.target);
+  const actual = names.get(wanted);
+  if (actual === undefined || posix.join(posix.dirname(saved), link.target) === actual)
+    return link.target;
+  return link.target.startsWith("/") ? link.target : posix.relative(posix.dirname(saved), actual);
+}
+
+async function makeLink(root: string, name: string, target: string): Promise<void> {
+  if (!staysInside(name, target))
+    throw new SkeinError("invalid", `It is a link to ${quoted(target)}, outside the folder.`);
+  const path = await pathBelow(root, name);
+  checkReplaceable(path, whatIsAt(path), false);
+  mkdirSync(dirname(path), { recursive: true });
+  const draft = draftIn(dirname(path));
+  try {
+    symlinkSync(target, draft);
+    renameSync(draft, path);
+  } catch (cause) {
+    rmSync(draft, { force: true });
+    // Some file systems, such as those of memory cards, have no links.
+    const { code } = cause as NodeJS.ErrnoException;
+    throw new SkeinError("invalid", `The link cannot be made here (${code}).`, { cause });
+  }
+}
+
+export function renamedText(wanted: string, name: string): string {
+  return `${quoted(wanted)} was saved as ${quoted(name)}, because another file has its name.`;
+}

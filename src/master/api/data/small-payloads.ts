@@ -1,0 +1,41 @@
+// GET and POST /v1/payloads:small. A request for each of thousands of small files would cost far more than
+// their bytes. Small payloads stay with the masters (B1), so no worker is asked.
+
+import { createHash } from "node:crypto";
+import { limits } from "../../../protocol/limits.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { notLeading } from "../http/not-leading.ts";
+
+export async function handlePutSmallPayloads(
+  { master }: ApiContext,
+  { body }: Call<"putSmallPayloads">,
+): Promise<RouteResponse<"putSmallPayloads">> {
+  if (!master.loop.leads) throw notLeading(master);
+  const all = body.payloads.map((text) => Buffer.from(text, "base64"));
+  master.relay.traffic.receivedBytes += all.reduce((sum, { length }) => sum + length, 0);
+  const hashes = await Promise.all(
+    all.map(async (bytes) => {
+      const hash = createHash("sha256").update(bytes).digest("hex");
+      await master.payloads.put(hash, bytes, {
+        maxBytes: limits.blobBytesAbove,
+        bytes: bytes.length,
+      });
+      return hash;
+    }),
+  );
+  await master.copies.secure(hashes);
+  return { hashes };
+}
+
+/** The client asks for each missing payload alone, and then learns where it is or why it is gone. */
+export async function handleSmallPayloads(
+  { master: { payloads, relay } }: ApiContext,
+  { query }: Call<"smallPayloads">,
+): Promise<RouteResponse<"smallPayloads">> {
+  const isSmall = (hash: string) => (payloads.size(hash) ?? Infinity) <= limits.blobBytesAbove;
+  const hashes = [...new Set(query.hashes.split(","))].filter(isSmall);
+  const read = await Promise.all(hashes.map((hash) => payloads.bytes(hash)));
+  const found = read.filter((bytes) => bytes !== undefined);
+  relay.traffic.sentBytes += found.reduce((sum, { length }) => sum + length, 0);
+  return { payloads: found.map((bytes) => Buffer.from(bytes).toString("base64")) };
+}

@@ -1,0 +1,81 @@
+// What a command's result says about $SKEIN_OUT beside the bytes of its files, and what a job says about the
+// files of `--in` beside theirs.
+
+import type { CommandFile } from "../model.ts";
+import { fileOf, type FileRef, parseTags } from "./values.ts";
+
+/** Each name is a path below `$SKEIN_OUT`. */
+export type LayoutEntry =
+  /** One of the `outputs`. Without a `mode`, it has 644. The file with the lower `age` is newer. */
+  | { readonly kind: "file"; readonly name: string; readonly mode?: number; readonly age?: number }
+  /** A folder that has no file, or an unusual mode. */
+  | { readonly kind: "folder"; readonly name: string; readonly mode: number }
+  | { readonly kind: "link"; readonly name: string; readonly target: string }
+  /** Something that was left out or renamed. `text` continues a sentence that begins with the name. */
+  | { readonly kind: "note"; readonly name: string; readonly text: string };
+
+export interface LaidOut<File = FileRef> {
+  readonly outputs: Readonly<Record<string, File>>;
+  /** The modes, links and empty folders of `$SKEIN_OUT`, and the order of its times, if there are any. */
+  readonly layout?: readonly LayoutEntry[] | undefined;
+}
+
+export function mayHaveLayout(json: string): boolean {
+  return json.includes('"layout":[{');
+}
+
+/** Finds the results of commands that have a layout, anywhere in a value. */
+export function layoutsIn(json: string): LaidOut[] {
+  const found: LaidOut[] = [];
+  const look = (value: unknown): void => {
+    if (!isFields(value)) return;
+    const { exitCode, outputs, layout } = value;
+    if (exitCode !== 0 || !isFields(outputs) || !Array.isArray(layout))
+      return Object.values(value).forEach(look);
+    const files = Object.entries(outputs).flatMap(([name, tag]) => {
+      const file = isFields(tag) ? fileOf(tag) : undefined;
+      return file ? [[name, file] as const] : [];
+    });
+    found.push({ outputs: Object.fromEntries(files), layout: layout.filter(isLayoutEntry) });
+  };
+  try {
+    if (mayHaveLayout(json)) look(parseTags(json));
+  } catch {
+    // The input of a command need not be JSON.
+  }
+  return found;
+}
+
+/** A task can write any result. Whoever makes a path of an entry must check its name and target too. */
+export function isLayoutEntry(entry: unknown): entry is LayoutEntry {
+  if (!isFields(entry) || typeof entry.name !== "string") return false;
+  const { kind, mode = 0, age = 0, target, text } = entry;
+  if (kind === "link") return typeof target === "string" && !target.includes("\0");
+  if (kind === "note") return typeof text === "string";
+  return (kind === "file" || kind === "folder") && isCount(mode) && isCount(age);
+}
+
+function isCount(value: unknown): boolean {
+  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+}
+
+function isFields(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null;
+}
+
+/**
+ * The last of a job's files may describe the others, with a `SentFile` for each. Times in the job's settings
+ * would not fit the journal, and a folder's hash must not depend on what is sent beside it. A worker before
+ * version 0.7.0 leaves this file in the working folder.
+ */
+export const sentLayout = { name: ".skein-layout", encoding: "json" } as const;
+
+export interface SentFile {
+  readonly mode?: number | undefined;
+  /** For each different time in the file or folder, the newest first, its age among all that was sent. */
+  readonly ages: readonly number[];
+}
+
+export function isSentLayout({ name, encoding }: CommandFile): boolean {
+  return name === sentLayout.name && encoding === sentLayout.encoding;
+}

@@ -1,0 +1,86 @@
+import { hash } from "node:crypto";
+import * as fs from "node:fs";
+import { join } from "node:path";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { Client } from "../../client/index.ts";
+import { folderWith } from "../../files/folder.fixture.ts";
+import type { LayoutEntry } from "../../protocol/data/layout.ts";
+import { FilesToSave, saveOutputs } from "./save-files.ts";
+
+/** A master that has these texts, and records what it is asked. */
+function masterWith(texts: Readonly<Record<string, string>>, { isOld = false } = {}) {
+  const bytes = new Map(Object.values(texts).map((text) => [hash("sha256", text), text]));
+  const asked: string[] = [];
+  const calls: Pick<Client, "smallPayloads" | "payloadStream"> = {
+    smallPayloads: async (hashes) => {
+      asked.push("together");
+      if (isOld) throw new Error("no such route");
+      return { payloads: hashes.map((one) => btoa(bytes.get(one) ?? "")) };
+    },
+    async *payloadStream(one) {
+      asked.push("alone");
+      yield Buffer.from(bytes.get(one) ?? "");
+    },
+  };
+  const files = Object.entries(texts).map(
+    ([name, text]) =>
+      [name, { hash: hash("sha256", text), size: text.length, encoding: "bytes" }] as const,
+  );
+  // Saving makes no other calls.
+  return { client: calls as Client, asked, outputs: Object.fromEntries(files) };
+}
+
+test("small files come in groups, and alone from a master that lacks the route", async () => {
+  const texts = Object.fromEntries(Array.from({ length: 150 }, (_, n) => [`f${n}`, `${n}`]));
+  const at = await folderWith();
+  const master = masterWith({ ...texts, large: "x".repeat(70_000) });
+  await saveOutputs(master.client, master, at("new"), {});
+  expect(master.asked).toEqual(["together", "together", "alone"]);
+  expect(fs.readFileSync(at("new/f149"), "utf8")).toBe("149");
+  const older = masterWith({ a: "1", b: "2" }, { isOld: true });
+  await saveOutputs(older.client, older, at("old"), {});
+  expect(fs.readdirSync(at("old"))).toEqual(["a", "b"]);
+});
+
+test("where the disk ignores case, the second name is changed and named, and its link follows", async () => {
+  const at = await folderWith();
+  const { client, outputs } = masterWith({ "A.txt": "1", "a.txt": "2" });
+  const files = new FilesToSave(at(), () => true);
+  files.addOutputs({ outputs, layout: [{ kind: "link", name: "d/l", target: "../a.txt" }] });
+  const notes: string[] = [];
+  await files.save(client, { onNote: (text) => notes.push(text) });
+  expect(notes).toEqual(['"a.txt" was saved as "a-2.txt", because another file has its name.']);
+  expect(fs.readFileSync(at("d/l"), "utf8")).toBe("2");
+});
+
+test("no layout writes outside the folder, or leaves a link that leads there", async () => {
+  const at = await folderWith();
+  const part = fc.constantFrom("a", "b", "own", "..", ".", "");
+  const path = fc.array(part, { minLength: 1, maxLength: 3 }).map((parts) => parts.join("/"));
+  const entry = fc.oneof<fc.Arbitrary<LayoutEntry>[]>(
+    fc.record({ kind: fc.constant("link"), name: path, target: fc.oneof(path, fc.constant(at())) }),
+    fc.record({ kind: fc.constant("folder"), name: path, mode: fc.constant(0o700) }),
+    fc.record({ kind: fc.constant("file"), name: path, age: fc.nat() }),
+  );
+  const property = fc.asyncProperty(fc.array(fc.array(entry), { maxLength: 3 }), async (runs) => {
+    const around = fs.realpathSync(fs.mkdtempSync(at("run")));
+    const target = join(around, "target");
+    fs.mkdirSync(target);
+    fs.symlinkSync(around, join(target, "own"));
+    const { client, outputs } = masterWith({ "b/a": "1" });
+    for (const layout of runs) {
+      await saveOutputs(client, { outputs, layout }, target, { onNote: () => {} });
+    }
+    expect(fs.readdirSync(around)).toEqual(["target"]);
+    // The user's own link is the only way out.
+    fs.rmSync(join(target, "own"), { force: true, recursive: true });
+    for (const name of ["a", "b", "a/a", "a/b", "b/a", "b/b", "a/own", "b/own"]) {
+      const leads = fs.existsSync(join(target, name))
+        ? fs.realpathSync(join(target, name))
+        : target;
+      expect(leads).toContain(target);
+    }
+  });
+  await fc.assert(property, { seed: 1, numRuns: 150 });
+});

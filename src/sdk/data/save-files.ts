@@ -1,0 +1,143 @@
+// Saves the files of a value below one folder, each under its name, with the layouts of commands' results.
+
+import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { extname, join } from "node:path";
+import type { Client } from "../../client/index.ts";
+import { applyLayout, renamedText } from "../../files/apply-layout.ts";
+import { draftIn, pathBelow, saveFile } from "../../files/save.ts";
+import { checkFileName } from "../../files/file-name.ts";
+import { makeDir } from "../../lib/files/make-dir.ts";
+import { isLayoutEntry, type LaidOut } from "../../protocol/data/layout.ts";
+import type { FileRef } from "../../protocol/data/values.ts";
+import { limits } from "../../protocol/limits.ts";
+import { type DownloadOptions, downloadTogether } from "./download.ts";
+import { filesOf } from "./files.ts";
+
+export interface SavedFile extends FileRef {
+  readonly path: string;
+}
+
+export type CommandOutputs = LaidOut<Omit<FileRef, "name">>;
+
+export interface SaveOutputsOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Gets a sentence for each thing that was left out or renamed. */
+  readonly onNote?: ((text: string) => void) | undefined;
+}
+
+interface SaveOptions extends DownloadOptions {
+  readonly onNote: (text: string) => void;
+}
+
+export async function saveOutputs(
+  client: Client,
+  result: CommandOutputs,
+  folder: string,
+  { signal, onNote = (text) => process.emitWarning(text, "SkeinWarning") }: SaveOutputsOptions,
+): Promise<void> {
+  const files = new FilesToSave(folder);
+  files.addOutputs(result);
+  await files.save(client, { signal, onNote });
+}
+
+export class FilesToSave {
+  readonly #folder: string;
+  readonly #isOneName: (a: string, b: string) => boolean;
+  /** The names that are taken, by a spelling without case and with composed accents. */
+  readonly #taken = new Map<string, string[]>();
+  /** Each file under the name that it gets, by the hash and the name that it came with. */
+  readonly #files = new Map<string, FileRef>();
+  readonly #results: LaidOut[] = [];
+  readonly #notes: string[] = [];
+
+  constructor(folder: string, isOneName = (a: string, b: string) => isOneNameIn(folder, a, b)) {
+    this.#folder = folder;
+    this.#isOneName = isOneName;
+  }
+
+  get isEmpty(): boolean {
+    return this.#files.size + this.#results.length === 0;
+  }
+
+  /** Returns the file's path. If another file has the name clip.mov already, this one becomes clip-2.mov. */
+  add(file: FileRef): string {
+    const { hash, size, encoding, mode } = file;
+    const saved = this.#files.get(keyOf(file)) ?? {
+      ...{ hash, size, encoding, name: this.#take(file.name) },
+      ...(mode !== undefined && { mode }),
+    };
+    this.#files.set(keyOf(file), saved);
+    return join(this.#folder, saved.name);
+  }
+
+  /** Adds the outputs of a command under their keys, which older workers do not repeat in the files. */
+  addOutputs({ outputs, layout }: CommandOutputs): void {
+    const named = Object.entries(outputs).map(
+      ([name, file]) => [name, { ...file, mode: file.mode, name }] as const,
+    );
+    for (const [, file] of named) this.add(file);
+    if (layout?.length) this.addLayout({ outputs: Object.fromEntries(named), layout });
+  }
+
+  addLayout({ outputs, layout = [] }: LaidOut): void {
+    this.#results.push({ outputs, layout: layout.filter(isLayoutEntry) });
+  }
+
+  async save(client: Client, options: SaveOptions): Promise<SavedFile[]> {
+    const root = this.#folder;
+    makeDir(root);
+    const files = [...this.#files.values()];
+    const saved: SavedFile[] = [];
+    for (const text of this.#notes) options.onNote(text);
+    for (let at = 0; at < files.length; at += limits.smallPayloadsMax) {
+      const some = files.slice(at, at + limits.smallPayloadsMax);
+      const small = await downloadTogether(client, some, options);
+      // An unpacked folder may contain links, so each path is checked only after the files before it are there.
+      for (const file of some) {
+        const path = await pathBelow(root, file.name);
+        const bytes = file.encoding === "tar" ? undefined : small.get(file.hash);
+        if (bytes) await saveFile(bytes, path, false, file.mode);
+        else await filesOf(client, options)(file).save(path);
+        saved.push({ ...file, path });
+      }
+    }
+    for (const result of this.#results) {
+      await applyLayout(result, {
+        root,
+        nameOfFile: (file) => this.#files.get(keyOf(file))?.name,
+        nameForLink: (wanted) => this.#take(wanted, options.onNote),
+        note: options.onNote,
+      });
+    }
+    return saved;
+  }
+
+  #take(wanted: string, note = (text: string): void => void this.#notes.push(text)): string {
+    const extension = extname(wanted);
+    const stem = wanted.slice(0, wanted.length - extension.length);
+    for (let n = 1; ; n++) {
+      const name = n === 1 ? wanted : `${stem}-${n}${extension}`;
+      const key = name.normalize().toLowerCase();
+      const alike = this.#taken.get(key) ?? [];
+      if (alike.some((other) => other === name || this.#isOneName(other, name))) continue;
+      this.#taken.set(key, [...alike, name]);
+      if (n > 1) note(renamedText(wanted, name));
+      return name;
+    }
+  }
+}
+
+function keyOf({ hash, name }: FileRef): string {
+  return `${hash} ${name}`;
+}
+
+/** Some file systems ignore the case of letters, or how an accent is spelled. Only a trial tells. */
+function isOneNameIn(folder: string, a: string, b: string): boolean {
+  const trial = draftIn(folder);
+  try {
+    mkdirSync(join(trial, checkFileName(a)), { recursive: true });
+    return existsSync(join(trial, b));
+  } finally {
+    rmSync(trial, { recursive: true, force: true });
+  }
+}
