@@ -71,7 +71,7 @@ export function isWorkSpec(spec: JobSpec): boolean {
   return gang === true || spec.onFailure === "ask" || spec.after.some(({ on }) => on !== undefined);
 }
 
-function checkLevel(state: State, level: number, what: string): Refusal | undefined {
+export function checkLevel(state: State, level: number, what: string): Refusal | undefined {
   if (state.featureLevel >= level) return undefined;
   const old = [...state.masters.values()].filter(({ levels }) => levels[1] < level);
   // Each release so far has brought one level.

@@ -13,7 +13,7 @@ type Found = Answer<{ job: number; skipped?: true }>;
 /** Finds the job that was created with this key. Returns null if the key is new. */
 export function findKey(state: State, key: RequestKey): Found | null {
   if (key.kind === "user") {
-    const found = state.userKeys.get(key.key);
+    const found = state.userKeys.get(key.key) ?? storedWrongly(state, key.key, key.fingerprint);
     if (found && found.expires > state.time) {
       return sameJob(found, key);
     }
@@ -33,6 +33,12 @@ export function findKey(state: State, key: RequestKey): Found | null {
     );
   }
   return null;
+}
+
+/** Versions before 0.7.0 stored half a surrogate pair as U+FFFD. The fingerprint tells such keys apart. */
+function storedWrongly(state: State, key: string, fingerprint: string) {
+  const found = state.userKeys.get(key.replaceAll(/\p{Cs}/gu, "\ufffd"));
+  return found?.fingerprint === fingerprint ? found : undefined;
 }
 
 function sameJob(found: KeyAnswer, { fingerprint }: RequestKey): Found {

@@ -8,6 +8,7 @@ import { filesOf } from "../../core/services/versions.ts";
 import type { Turn } from "../../core/turn.ts";
 import type { Code } from "../../protocol/model.ts";
 import { storedHashes } from "../../protocol/outcome-block.ts";
+import { checkTexts } from "../replica/fragile-texts.ts";
 
 type Has = (hash: string) => boolean;
 
@@ -22,6 +23,8 @@ export function admit(
   isStored: Has,
   isOnWorkers?: Has,
 ): Request | Refusal {
+  const fragile = checkTexts(turn.state, request);
+  if (fragile) return fragile;
   const code = codeOf(request);
   if (code?.kind === "function") {
     const { bundle } = code;

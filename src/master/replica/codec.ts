@@ -1,13 +1,15 @@
 // Encodes a batch's entries as one MessagePack array. Opaque values (inputs, outcome blocks) are single byte
-// strings, so the overhead hardly depends on the number of tasks.
+// strings, so the overhead hardly depends on the number of tasks. The leader applies an entry before it is
+// encoded, so a replay must decode exactly that entry (J9).
 
-import { decode, Encoder } from "@msgpack/msgpack";
 import type { Entry } from "../../core/entry.ts";
+import { ExactDecoder, ExactEncoder } from "../../lib/msgpack.ts";
 
 /** The version of this encoding, in every batch's header. */
 export const entriesFormat = 1;
 
-const encoder = new Encoder();
+// An undefined field would otherwise come back as null.
+const encoder = new ExactEncoder({ ignoreUndefined: true });
 
 /** The result is only valid until the next call. `encodeBatch` copies it. */
 export function encodeEntries(entries: readonly Entry[]): Uint8Array {
@@ -21,5 +23,5 @@ export function decodeEntries(bytes: Uint8Array, format: number): readonly Entry
       `entries of format ${format} are unknown here (this master knows ${entriesFormat})`,
     );
   }
-  return decode(bytes) as readonly Entry[];
+  return new ExactDecoder().decode(bytes) as readonly Entry[];
 }

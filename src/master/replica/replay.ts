@@ -11,6 +11,7 @@ import type { State } from "../../core/state.ts";
 import { JournalHalt } from "../../journal/halt.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { decodeEntries } from "./codec.ts";
+import { mayHaveChangedText } from "./fragile-texts.ts";
 
 /** Folds in one batch and passes its effects to `seen`. `before` gets each entry just before it is applied. */
 export function foldBatch(
@@ -53,7 +54,7 @@ export function createDigestCheck(
   return (state, index, recorded) => {
     if (recorded === "") return;
     const own = digest(state, memory);
-    if (own === recorded) onAgreement();
+    if (own === recorded || mayHaveChangedText(state)) onAgreement();
     else onDifference(index, own, recorded);
   };
 }

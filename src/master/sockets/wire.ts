@@ -1,9 +1,10 @@
 // Framing on a WebSocket, for worker sessions and between masters. A frame is the MessagePack array [n, ack,
 // messages]. Incoming frames are validated, and outgoing messages are batched per turn of the event loop.
 
-import { decode, Encoder } from "@msgpack/msgpack";
+import { Encoder } from "@msgpack/msgpack";
 import { WebSocket } from "ws";
 import type { Clock } from "../../lib/clock.ts";
+import { ExactDecoder } from "../../lib/msgpack.ts";
 import { limits } from "../../protocol/limits.ts";
 
 export interface WireOptions<Sent, Received> {
@@ -90,7 +91,7 @@ export class Wire<Sent, Received> {
   }
 
   read(data: Uint8Array): readonly Received[] {
-    const frame = decode(data) as unknown;
+    const frame = new ExactDecoder().decode(data);
     if (!Array.isArray(frame) || typeof frame[0] !== "number" || !Array.isArray(frame[2])) {
       throw new TypeError("a frame is [n, ack, messages]");
     }

@@ -3,7 +3,8 @@
 // A message of an unknown kind is skipped, because it may come from a newer master. A malformed message of a
 // known kind closes the connection.
 
-import { Decoder, Encoder } from "@msgpack/msgpack";
+import { Encoder } from "@msgpack/msgpack";
+import { ExactDecoder } from "../../lib/msgpack.ts";
 import { isHashBlock } from "../../protocol/data/hash-block.ts";
 import { hashPattern, jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -22,7 +23,7 @@ export class FrameError extends Error {
 }
 
 const encoder = new Encoder({ ignoreUndefined: true });
-const decoder = new Decoder({
+const decoder = new ExactDecoder({
   maxBinLength: limits.frameBytesMax,
   maxStrLength: limits.frameBytesMax,
   maxArrayLength: 1_000_000,

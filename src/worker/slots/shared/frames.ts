@@ -1,9 +1,10 @@
 // Length-prefixed MessagePack frames over a pipe, in both directions.
 
-import { Decoder, Encoder } from "@msgpack/msgpack";
+import { Encoder } from "@msgpack/msgpack";
+import { ExactDecoder } from "../../../lib/msgpack.ts";
 
 let encoder = new Encoder();
-const decoder = new Decoder();
+const decoder = new ExactDecoder();
 
 /** An encoder never shrinks its buffer, so it is replaced after a frame larger than this. */
 const encoderBytesMax = 1_024 * 1_024;

@@ -1,0 +1,94 @@
+// MessagePack that returns exactly what it was given (J9). The library alone changes three things: half a
+// surrogate pair in a long string becomes U+FFFD, a long string loses a leading byte order mark, and -0
+// becomes 0. Short strings survive, because it writes their half pairs as three bytes each (WTF-8). These
+// classes do the same for long ones.
+//
+// The library has no option for this, so they override private methods, and package.json pins its version.
+
+import { Decoder, Encoder, type DecoderOptions, type EncoderOptions } from "@msgpack/msgpack";
+
+/** Up to these sizes, the library uses code of its own, which is exact. */
+const exactUnitsMax = 50;
+const exactBytesMax = 200;
+const halfPair = /(\p{Cs})/u;
+const byteOrderMark = "\ufeff";
+
+/** Whether the library alone, as versions before 0.7.0 used it, would change the text. */
+export function isFragile(text: string): boolean {
+  if (text.length <= exactUnitsMax) return false;
+  if (halfPair.test(text)) return true;
+  return text.startsWith(byteOrderMark) && Buffer.byteLength(text) > exactBytesMax;
+}
+
+interface Cursor {
+  readonly bytes: Uint8Array;
+  readonly pos: number;
+}
+interface EncoderInside extends Cursor, Pick<Encoder, "encode" | "encodeSharedRef"> {
+  encodeString(text: string): void;
+  encodeNumber(value: number): void;
+  encodeNumberAsFloat(value: number): void;
+  encodeMap(map: object, depth: number): void;
+}
+interface DecoderInside extends Cursor, Pick<Decoder, "decode"> {
+  decodeUtf8String(byteLength: number, headerOffset: number): string;
+}
+
+// The casts name the private members. The tests fail if the library renames one.
+const OpenEncoder = Encoder as unknown as new (options?: EncoderOptions) => EncoderInside;
+const OpenDecoder = Decoder as unknown as new (options?: DecoderOptions) => DecoderInside;
+
+/** For what Skein stores. Its output is not for other programs, which may reject WTF-8. */
+export class ExactEncoder extends OpenEncoder {
+  override encodeString(text: string): void {
+    super.encodeString(text);
+    if (text.length <= exactUnitsMax || !halfPair.test(text)) return;
+    // U+FFFD takes three bytes too, so the length is right already.
+    const exact = toWtf8(text);
+    this.bytes.set(exact, this.pos - exact.length);
+  }
+
+  override encodeNumber(value: number): void {
+    if (Object.is(value, -0)) this.encodeNumberAsFloat(value);
+    else super.encodeNumber(value);
+  }
+
+  override encodeMap(map: object, depth: number): void {
+    // No decoder accepts this key, so nothing after it could be read again.
+    if (Object.hasOwn(map, "__proto__")) throw new TypeError("the key __proto__ cannot be stored");
+    super.encodeMap(map, depth);
+  }
+}
+
+export class ExactDecoder extends OpenDecoder {
+  override decodeUtf8String(byteLength: number, headerOffset: number): string {
+    const text = super.decodeUtf8String(byteLength, headerOffset);
+    if (byteLength <= exactBytesMax) return text;
+    const from = this.pos - byteLength;
+    // A byte order mark begins with this byte.
+    if (this.bytes[from] !== 0xef && !text.includes("\ufffd")) return text;
+    return fromWtf8(Buffer.from(this.bytes.buffer, this.bytes.byteOffset + from, byteLength));
+  }
+}
+
+function toWtf8(text: string): Uint8Array {
+  const pieces = text.split(halfPair).map((piece, at) => {
+    if (at % 2 === 0) return Buffer.from(piece);
+    const unit = piece.charCodeAt(0);
+    return Uint8Array.of(0xed, 0x80 | ((unit >> 6) & 0x3f), 0x80 | (unit & 0x3f));
+  });
+  return Buffer.concat(pieces);
+}
+
+/** Unlike TextDecoder, a Buffer keeps a byte order mark. */
+function fromWtf8(bytes: Buffer): string {
+  let text = "";
+  let from = 0;
+  for (let at = bytes.indexOf(0xed); at >= 0; at = bytes.indexOf(0xed, from)) {
+    const [high = 0, low = 0] = bytes.subarray(at + 1, at + 3);
+    const unit = 0xd000 | ((high & 0x3f) << 6) | (low & 0x3f);
+    text += bytes.toString("utf8", from, at) + String.fromCharCode(unit);
+    from = at + 3;
+  }
+  return text + bytes.toString("utf8", from);
+}
