@@ -14,7 +14,7 @@ const long = [
   "test/simulator/work/long-work.test.ts",
 ];
 const processes = [
-  "test/{processes,faults,operations,fleet}/**/*.test.ts",
+  "test/{processes,faults,operations,fleet,fuzz}/**/*.test.ts",
   "test/released/{data,program}.test.ts",
   "test/incidents/round.test.ts",
   // These tests live next to the code, but they start whole clusters.

@@ -5,7 +5,7 @@ import fc from "fast-check";
 /** Halves of surrogate pairs, a whole one, the marks of decoders, and the edges of each length in UTF-8. */
 export const oddPieces = [
   ..."\ud83c \udf89 \udbff \udc00 🎉 \ufeff \ufffd \uffff \ud7ff \ue000 \u202e".split(" "),
-  ..."\0\n\u007f\u0080\u07ff\u0800\"\\'%é€",
+  ..."\0\n\u007f\u0080\u07ff\u0800\"\\'%é€".split(""),
 ];
 
 const piece = fc.oneof(

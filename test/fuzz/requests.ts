@@ -21,8 +21,11 @@ export class Draws {
     this.#known = known;
   }
 
-  of(type: z.ZodType): unknown {
-    return this.#value(z.toJSONSchema(type, { io: "input", unrepresentable: "any" }), "");
+  /** `usual` names optional fields that most values should have. */
+  of(type: z.ZodType, usual: readonly string[] = []): unknown {
+    const schema = z.toJSONSchema(type, { io: "input", unrepresentable: "any" });
+    const required = [...(schema.required ?? []), ...usual.filter(() => this.#random.chance(0.8))];
+    return this.#value({ ...schema, required }, "");
   }
 
   /** The lengths lie on both sides of those at which codecs change their method. */

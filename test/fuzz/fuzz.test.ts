@@ -1,0 +1,58 @@
+// No request can poison the journal (J9). FUZZ_SEED tries another seed.
+
+import { expect, test } from "vitest";
+import { cli, ProcessCluster } from "../processes/process-cluster.ts";
+import { installRelease } from "../released/releases.ts";
+import { changing, Fuzzer } from "./fuzzer.ts";
+
+const seed = Number(process.env["FUZZ_SEED"] ?? 1);
+
+test("after odd requests to every changing route, a restarted master has the same state", async () => {
+  await using cluster = await ProcessCluster.start({ workers: 2, cpus: 4 });
+  const fuzzer = new Fuzzer(cluster, seed);
+  await fuzzer.run(8);
+  expect([...fuzzer.faults, ...cluster.errors]).toEqual([]);
+  // A lone master has nobody to step down for, and a what-if changes nothing.
+  const tried = new Set([...fuzzer.accepted, "stepDown", "whatIf"]);
+  expect(changing.map(([name]) => name).filter((name) => !tried.has(name))).toEqual([]);
+});
+
+test("the fuzzer finds the fault of 0.6.0", async () => {
+  using old = installRelease("0.6.0");
+  await using cluster = await ProcessCluster.start({ workers: 2, cpus: 4, cli: () => old.cli });
+  const fuzzer = new Fuzzer(cluster, 1);
+  await fuzzer.run(3);
+  expect(fuzzer.faults.join("\n")).toMatch(/changed or lost|does not start/);
+});
+
+test.each([
+  ["half an emoji", `${"Weekly report, ".repeat(4)}🎉`.slice(0, -1)],
+  ["a byte order mark", `\ufeff${"Weekly report, ".repeat(14)}`],
+])("a cluster that 0.6.0 cannot start because of %s starts again, whole", async (_, text) => {
+  using old = installRelease("0.6.0");
+  let current = old.cli;
+  await using cluster = await ProcessCluster.start({ workers: 0, cli: () => current });
+  const code = { kind: "command", argv: ["true"] } as const;
+  const spec = { task: "report", code, needs: { preferred: { dataset: text } } };
+  const submit = async () => {
+    const headers = {
+      authorization: `Bearer ${cluster.token}`,
+      "content-type": "application/json",
+    };
+    const body = JSON.stringify({ spec, inputs: [null], key: text });
+    const response = await fetch(`${cluster.url}/v1/jobs`, { method: "POST", headers, body });
+    return ((await response.json()) as { id: string }).id;
+  };
+  const job = await submit();
+  await cluster.stopMaster();
+  await expect(cluster.startMaster()).rejects.toThrow(/has digest/);
+
+  current = cli;
+  await cluster.startMaster();
+  await cluster.stopMaster();
+  await cluster.startMaster();
+  expect(await submit()).toBe(job);
+  cluster.startWorker("w1");
+  await using skein = await cluster.connect();
+  await expect.poll(async () => (await skein.client.job(job)).state).toBe("succeeded");
+});
