@@ -12,6 +12,7 @@ import type { BlobPorts, OwnCopies } from "./blobs/blob-ports.ts";
 import { Blobs } from "./blobs/blobs.ts";
 import { probePort, type ProbePorts } from "./blobs/port-probe.ts";
 import type { Master } from "./parts.ts";
+import type { Standby } from "./peers/peer-ports.ts";
 import { reachableHost } from "./workers/rounds.ts";
 
 export function wireBlobs(
@@ -52,13 +53,13 @@ export function workerHost(master: Master, worker: number): string | undefined {
 }
 
 function ownCopies(id: string, parts: () => Master): OwnCopies {
-  const own = process.env["SKEIN_HOSTNAME"] || hostname();
   return {
     id,
-    host() {
-      const { peers, identity } = parts();
-      const isElsewhere = peers.live().some((standby) => hostOf(standby) !== hostOf(identity));
-      return isElsewhere ? "several machines" : own;
+    host: process.env["SKEIN_HOSTNAME"] || hostname(),
+    farStandbys: () => farStandbys(parts()).map(({ incarnation }) => incarnation),
+    isOnFarStandby(hash) {
+      const confirmed = parts().copies.standbysWith(hash);
+      return farStandbys(parts()).some((standby) => confirmed.includes(standby.id));
     },
     address(isLocal) {
       const [address = ""] = parts().identity.addresses;
@@ -69,6 +70,12 @@ function ownCopies(id: string, parts: () => Master): OwnCopies {
     hasRoom: (bytes) => parts().relay.hasRoom(bytes),
     take: (hash, size, done) => void parts().relay.take({ hash, size }).then(done),
   };
+}
+
+/** The live standbys on other machines than this master's. Their addresses tell machines apart. */
+export function farStandbys({ peers, identity }: Pick<Master, "peers" | "identity">): Standby[] {
+  const own = hostOf(identity);
+  return peers.live().filter((standby) => hostOf(standby) !== own);
 }
 
 function hostOf({ addresses }: { readonly addresses: readonly string[] }): string | undefined {

@@ -119,7 +119,7 @@ function housekeep(
   if (effect.kind === "payloadsFreed") {
     // This master may have the second copy of a new result with the same bytes.
     const unneeded = effect.hashes.filter((hash) => !blobs?.isNeeded(hash));
-    copies.freed(index, unneeded).catch(halt);
+    copies.freed(index, effect.hashes, unneeded).catch(halt);
     blobs?.term?.freed(unneeded);
   } else if (effect.kind === "blobsUsed") {
     for (const hash of effect.hashes) blobs?.term?.recheck(hash);

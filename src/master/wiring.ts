@@ -2,6 +2,7 @@
 
 import { dirname } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
+import { isUsedBlob } from "../core/data/users.ts";
 import type { State } from "../core/state.ts";
 import { asError } from "../lib/as-error.ts";
 import { systemClock } from "../lib/clock.ts";
@@ -11,7 +12,7 @@ import { workerKey } from "../payloads/transfer/grants.ts";
 import { limits } from "../protocol/limits.ts";
 import { RefusalLog } from "./access/refusal-log.ts";
 import { unseal } from "./access/sealing.ts";
-import { portProbe, wireBlobs, workerHost } from "./blob-wiring.ts";
+import { farStandbys, portProbe, wireBlobs, workerHost } from "./blob-wiring.ts";
 import { watchedProblems } from "./api/cluster/attention.ts";
 import { newJobId } from "./api/jobs/submit.ts";
 import type { Master, Stores } from "./parts.ts";
@@ -159,10 +160,22 @@ function wirePayloads(
     payloads: stores.payloads,
     token,
     dialer,
-    peers,
+    peers: {
+      // A second copy belongs on another machine, if a master runs on one.
+      live() {
+        const far = farStandbys({ peers, identity });
+        return far.length > 0 ? far : peers.live();
+      },
+      fetch: (standby, hashes, after) => peers.fetch(standby, hashes, after),
+    },
     others,
     index: () => loop.durableIndex,
     named: () => loop.peek(keptByMasters),
+    blobs: {
+      exist: () => loop.peek(({ copiesWanted }) => copiesWanted > 0),
+      isUsed: (hash) => loop.peek((state) => isUsedBlob(state, hash)),
+      hasRoom: (bytes): boolean => relay.hasRoom(bytes),
+    },
   });
   const leader = () => {
     const known = loop.peek((state) => state.leader);
@@ -171,7 +184,8 @@ function wirePayloads(
   };
   const parts = { log, loop, payloads: stores.payloads, copies, blobs };
   const own = { dir, workersDir, retentionClock: stores.retentionClock };
-  return { copies, relay: new Relay({ ...parts, ...own, token, dialer, leader }) };
+  const relay: Relay = new Relay({ ...parts, ...own, token, dialer, leader });
+  return { copies, relay };
 }
 
 function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics): LoopPorts {

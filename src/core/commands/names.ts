@@ -76,9 +76,11 @@ export function keep(turn: Turn, request: KeepRequest): Answer {
 
 export function removeName(turn: Turn, request: RemoveNameRequest): Answer {
   const key = keyOf(request);
-  const early = checkRepeated(turn.state, key) ?? checkOwner(turn, request);
+  // A name that has expired may still take room, until the clock is believed.
+  const { state, believedWall: wall } = turn;
+  const early = checkRepeated(state, key) ?? checkOwner({ state, wall }, request);
   if (early) return early;
-  const kept = findName(turn.state, request.name, turn.wall);
+  const kept = findName(state, request.name, wall);
   if (!kept) return noSuchName(request.name);
   remove(turn, kept, request.by, key);
   return { ok: true };

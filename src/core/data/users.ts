@@ -65,3 +65,8 @@ export function largestJobs(
 export function isBlob(state: State, hash: PayloadHash): boolean {
   return state.payloads.get(hash)?.copies !== undefined;
 }
+
+export function isUsedBlob({ payloads }: State, hash: PayloadHash): boolean {
+  const use = payloads.get(hash);
+  return use?.copies !== undefined && use.uses > 0;
+}

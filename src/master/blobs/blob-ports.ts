@@ -19,15 +19,18 @@ export interface BlobPorts {
 /** This master as a place for copies. */
 export interface OwnCopies {
   readonly id: string;
-  /** The machine of the masters. If they run on several, it is a name that no worker has. */
-  host(): string;
+  readonly host: string;
+  /** The incarnations of the live standbys on other machines. */
+  farStandbys(): readonly string[];
+  /** Whether such a standby has confirmed its copy to this leader. A replaced standby has confirmed none. */
+  isOnFarStandby(hash: string): boolean;
   address(isLocal: boolean): string;
   /** The size of a payload that this master stores. */
   size(hash: string): number | undefined;
   /** Whether this master can read the blob in the folder of a stopped worker. */
   finds(hash: string): boolean;
   hasRoom(bytes: number): boolean;
-  /** Fetches a blob from the workers and stores it. */
+  /** Stores a blob that workers have, unless it is here already. Then it has the standbys copy it. */
   take(hash: string, size: number, done: (isStored: boolean) => void): void;
 }
 

@@ -27,9 +27,10 @@ export class BlobTerm {
   readonly seeking: Seeking;
   readonly freeing: Freeing;
   readonly census: Census;
-  readonly #repair: Repair;
+  readonly repair: Repair;
   readonly #onReady: () => void;
   #isReviewDue = false;
+  #standbys = "";
 
   constructor(ports: BlobPorts, term: number, onReady: () => void) {
     const ledger = new Ledger(ports, term);
@@ -40,8 +41,8 @@ export class BlobTerm {
     this.securing = new Securing(ledger, orders);
     this.seeking = new Seeking(ledger);
     this.freeing = new Freeing(ledger);
-    this.#repair = new Repair(ledger, orders);
-    this.census = new Census({ ledger, orders, repair: this.#repair, freeing: this.freeing });
+    this.repair = new Repair(ledger, orders);
+    this.census = new Census({ ledger, orders, repair: this.repair, freeing: this.freeing });
     this.#onReady = onReady;
     ledger.after(tickMs, () => this.#tick());
   }
@@ -54,14 +55,22 @@ export class BlobTerm {
   #tick(): void {
     this.enrolment.turnOnLate();
     this.#refresh();
+    this.#watchStandbys();
     this.orders.check();
     this.securing.checkIdle();
     this.seeking.forgetOld();
     this.census.beginIfDue();
-    this.#repair.soon();
+    this.repair.soon();
     this.freeing.checkRoom();
     this.#finishDrains();
     this.ledger.after(tickMs, () => this.#tick());
+  }
+
+  /** A standby is a place for copies, as a worker is. */
+  #watchStandbys(): void {
+    const before = this.#standbys;
+    this.#standbys = this.ledger.ports.master.farStandbys().join();
+    if (this.#standbys !== before) this.census.workersChanged();
   }
 
   /** Only a turn ends a drain, and an idle leader has none. */
@@ -95,13 +104,13 @@ export class BlobTerm {
   #orderEnded(hash: string): void {
     this.securing.check(hash);
     this.recheck(hash);
-    this.#repair.soon();
+    this.repair.soon();
   }
 
   /** The blob has lost a copy, or needs more than before. */
   recheck(hash: string): void {
     this.census.blobsChanged();
-    this.#repair.add(this.#repair.wishFor(hash));
+    this.repair.add(this.repair.wishFor(hash));
   }
 
   /** An entry has freed these payloads. The census takes over those that would make this turn long. */

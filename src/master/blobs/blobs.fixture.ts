@@ -29,6 +29,8 @@ export class World {
   readonly clock = new HandClock();
   readonly core = new Cluster();
   readonly master = { has: new Set<string>(), hasRoom: true, host: "m" };
+  /** What a standby on another machine has confirmed, if there is such a standby. */
+  standby: Set<string> | undefined;
   readonly ports = new Map<string, "refuses" | "silent">();
   readonly requests: Request[] = [];
   /** Set this to hold reads back, as a batch in flight does. */
@@ -97,13 +99,21 @@ export class World {
       },
       master: {
         id: "m1",
-        host: () => master.host,
+        get host() {
+          return master.host;
+        },
+        farStandbys: () => (this.standby ? ["m2"] : []),
+        isOnFarStandby: (hash) => this.standby?.has(hash) ?? false,
         address: () => "http://m1",
         size: (hash) => (master.has.has(hash) ? size : undefined),
         finds: () => false,
         hasRoom: () => master.hasRoom,
         take: (hash, _size, done) =>
-          void clock.after(10, () => done(master.has.add(hash).has(hash))),
+          void clock.after(10, () => {
+            master.has.add(hash);
+            this.standby?.add(hash);
+            done(true);
+          }),
       },
       probe: ({ id }, done) => {
         if (this.ports.get(id) === "silent") return;

@@ -38,6 +38,8 @@ export interface KeeperFacts {
 
 export interface BlobSummary extends Readonly<BlobCounts> {
   readonly isReady: boolean;
+  /** The counts cover the latest change of a worker. */
+  readonly isCurrent: boolean;
   /** The copies that are under way. */
   readonly copying: number;
   /** The disks are full, and no copy can be spared (B9). */
@@ -141,6 +143,12 @@ export class Blobs {
     return onePerWorker(known).map((keeper) => this.#factsOf(keeper));
   }
 
+  /** Whether a worker or the masters have room for a copy that would make the blob safer. */
+  canImprove(hash: string): boolean {
+    const term = this.#term;
+    return term?.orders.canImprove(term.repair.wishFor(hash)) ?? false;
+  }
+
   /** A worker has sent wrong bytes. Its copy is replaced, unless it is the last one (B12). */
   damaged(worker: string, hash: string): void {
     const term = this.#term;
@@ -201,6 +209,7 @@ export class Blobs {
     return {
       ...(term?.census.counts ?? noCounts()),
       isReady: this.isReady,
+      isCurrent: term?.census.isCurrent ?? false,
       copying: term?.orders.count ?? 0,
       isFull: term?.freeing.areDisksFull ?? false,
       workers: numbers.flatMap((number) => this.worker(number) ?? []),

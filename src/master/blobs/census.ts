@@ -16,21 +16,30 @@ export interface BlobCounts {
   single: number;
   /** Blobs that nobody can send now. It is 0 until all workers have sent their lists. */
   missing: number;
-  /** The first few hashes of both kinds. */
+  /** Blobs that need two copies, and that the loss of one more machine would take. */
+  exposed: number;
+  /** The first few hashes of the single and the missing blobs. */
   readonly singleHashes: string[];
   readonly missingHashes: string[];
 }
 
 export function noCounts(): BlobCounts {
-  return { blobs: 0, bytes: 0, single: 0, missing: 0, singleHashes: [], missingHashes: [] };
+  return {
+    blobs: 0,
+    bytes: 0,
+    single: 0,
+    missing: 0,
+    exposed: 0,
+    singleHashes: [],
+    missingHashes: [],
+  };
 }
 
 interface Walk {
   readonly hashes: Iterator<string>;
   readonly counts: BlobCounts;
-  /** The best spread that the workers allow, alone and together with the master. */
+  /** The best spread that the workers and masters allow. */
   readonly ceiling: number;
-  readonly ceilingWithMaster: number;
   readonly owed: Map<Keeper, Keeper["owed"]>;
   readonly unused: string[];
   steps: number;
@@ -57,6 +66,7 @@ export class Census {
   #walk: Walk | undefined;
   #last = { endedAt: 0, steps: 0 };
   #news: "none" | "blobs" | "workers" = "workers";
+  #isCurrent = false;
 
   constructor(parts: CensusParts) {
     this.#parts = parts;
@@ -67,6 +77,11 @@ export class Census {
     return this.#counts;
   }
 
+  /** The last complete walk knew the lists of all workers, and no worker has changed since it began. */
+  get isCurrent(): boolean {
+    return this.#isCurrent;
+  }
+
   blobsChanged(): void {
     if (this.#news === "none") this.#news = "blobs";
   }
@@ -74,6 +89,7 @@ export class Census {
   /** The next walk begins after a much shorter rest. */
   workersChanged(): void {
     this.#news = "workers";
+    this.#isCurrent = false;
   }
 
   beginIfDue(): void {
@@ -89,8 +105,7 @@ export class Census {
     this.#walk = {
       hashes: this.#hashes(),
       counts: noCounts(),
-      ceiling: spreadOf(places),
-      ceilingWithMaster: spreadOf([...places, { host: ledger.ports.master.host() }]),
+      ceiling: spreadOf([...places, ...ledger.masterPlaces()]),
       owed: new Map(draining.map((keeper) => [keeper, { blobs: 0, bytes: 0 }])),
       unused: [],
       steps: 0,
@@ -133,13 +148,12 @@ export class Census {
     const wish = repair.wishFor(hash);
     if (wish.wanted === 0) return void (freeing.isUnused(hash) && walk.unused.push(hash));
     this.#count(walk, wish);
-    const withMaster = wish.mayUseMaster || ledger.ports.master.size(hash) !== undefined;
-    const ceiling = withMaster ? walk.ceilingWithMaster : walk.ceiling;
+    const { ceiling } = walk;
     if (wish.copies.length > 0 && spreadOf(wish.copies) >= Math.min(aimOf(wish.wanted), ceiling)) {
       return;
     }
     repair.add(wish);
-    if (!wish.mayUseMaster || !this.#holdsUpDrain(wish)) return;
+    if (!wish.isDrain || !this.#holdsUpDrain(wish)) return;
     for (const holder of holders) {
       const owed = walk.owed.get(holder);
       if (!owed) continue;
@@ -164,8 +178,10 @@ export class Census {
     const enough = ceiling >= spread.machines ? spread.machines : spread.oneMachine;
     if (!ledger.isReachable(hash)) {
       if (counts.missing++ < examplesMax) counts.missingHashes.push(hash);
-    } else if (used === 2 && spreadOf(copies) < enough) {
-      if (counts.single++ < examplesMax) counts.singleHashes.push(hash);
+    } else if (used === 2) {
+      if (spreadOf(ledger.firmCopies(hash)) < spread.machines) counts.exposed++;
+      if (spreadOf(copies) < enough && counts.single++ < examplesMax)
+        counts.singleHashes.push(hash);
     }
   }
 
@@ -175,10 +191,10 @@ export class Census {
     this.#counts = counts;
     this.#last = { endedAt: ports.clock.now(), steps };
     // If a worker has changed meanwhile, the walk may have relied on its copies.
-    const isCurrent = this.#news !== "workers" && roster.isReady;
+    this.#isCurrent = this.#news !== "workers" && roster.isReady;
     for (const [keeper, left] of owed) {
       keeper.owed = left;
-      const isFree = keeper.stored.blobs === 0 || (isCurrent && left.blobs === 0);
+      const isFree = keeper.stored.blobs === 0 || (this.#isCurrent && left.blobs === 0);
       if (!isFree || keeper.isRelieved || keeper.standing !== "draining") continue;
       keeper.isRelieved = true;
       keeper.send({ kind: "relieved", term });

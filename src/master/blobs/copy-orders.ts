@@ -5,14 +5,13 @@ import { bestPlaces, lot, type Place, type Wanted } from "./copy-plan.ts";
 import { Keeper } from "./keeper.ts";
 import type { Ledger } from "./ledger.ts";
 
-/** A worker, or this master. */
+/** A worker, or this master together with its standbys. */
 export type Party = Keeper | "master";
 
 export interface Wish {
   readonly hash: string;
   readonly copies: readonly Place[];
   readonly wanted: Wanted;
-  readonly mayUseMaster: boolean;
 }
 
 interface Order {
@@ -78,7 +77,7 @@ export class CopyOrders {
     return workers.length === 0 ? undefined : workers.reduce((a, b) => better(hash, a, b));
   }
 
-  #best({ hash, copies, wanted, mayUseMaster }: Wish, without: Set<Party> | undefined): Place[] {
+  #best({ hash, copies, wanted }: Wish, without: Set<Party> | undefined): Place[] {
     const { roster, ports } = this.#ledger;
     const { master } = ports;
     const size = this.#ledger.sizeOf(hash) ?? 0;
@@ -87,9 +86,9 @@ export class CopyOrders {
       const hasRoom = keeper.freeBytes >= size || keeper.fetching.has(hash);
       return hasRoom && !holders.has(keeper.id) && !without?.has(keeper);
     });
-    const isMasterFree = mayUseMaster && master.size(hash) === undefined && !without?.has("master");
-    if (isMasterFree && master.hasRoom(size + this.#toMaster.bytes)) {
-      places.push({ host: master.host() });
+    const hasRoom = master.size(hash) !== undefined || master.hasRoom(size + this.#toMaster.bytes);
+    if (hasRoom && !without?.has("master") && !this.#ledger.isWithMasters(hash)) {
+      places.push(...this.#ledger.masterPlaces().slice(-1));
     }
     return bestPlaces(copies, wanted, places);
   }
@@ -101,7 +100,9 @@ export class CopyOrders {
     this.#orders.set(hash, order);
     this.#count(order, 1);
     if (to === "master") {
-      return ledger.ports.master.take(hash, size, (isStored) => this.ended(hash, to, isStored));
+      return ledger.ports.master.take(hash, size, (isStored) =>
+        this.ended(hash, to, isStored && ledger.isWithMasters(hash)),
+      );
     }
     // After a failure, the named source may be the damaged one.
     const sources = from && !this.#failures.has(hash) ? [from] : this.sourcesOf(hash);

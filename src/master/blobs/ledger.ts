@@ -8,6 +8,9 @@ import { Holders } from "./holders.ts";
 import type { Keeper } from "./keeper.ts";
 import { Roster } from "./roster.ts";
 
+/** A standby counts only beside the leader's own copy, so it does not matter which other machine it is on. */
+const farStandby: Place = { host: "another master's machine" };
+
 export class Ledger {
   readonly ports: BlobPorts;
   readonly term: number;
@@ -97,7 +100,19 @@ export class Ledger {
 
   #withMaster(hash: string, copies: Place[]): Place[] {
     const { master } = this.ports;
-    return master.size(hash) === undefined ? copies : [...copies, { host: master.host() }];
+    if (master.size(hash) === undefined) return copies;
+    return [...copies, { host: master.host }, ...(master.isOnFarStandby(hash) ? [farStandby] : [])];
+  }
+
+  /** The places that the masters offer. */
+  masterPlaces(): Place[] {
+    const { master } = this.ports;
+    return [{ host: master.host }, ...(master.farStandbys().length > 0 ? [farStandby] : [])];
+  }
+
+  /** Whether the blob is in all places that the masters offer. */
+  isWithMasters(hash: string): boolean {
+    return this.#withMaster(hash, []).length >= this.masterPlaces().length;
   }
 
   /** The workers that can send the blob now. */

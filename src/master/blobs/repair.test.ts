@@ -66,7 +66,7 @@ test("a second machine gets the blobs with one copy first, and then those with t
   expect(far.ordered()).toHaveLength(2);
 });
 
-test("repair waits for the brake, and never fills the master", () => {
+test("repair waits for the brake, and uses the master only if no worker is left and it has room", () => {
   const [a, , c] = three();
   a.die();
   world.core.state.brakeUntil = 60_000;
@@ -74,9 +74,37 @@ test("repair waits for the brake, and never fills the master", () => {
   expect(c.ordered()).toEqual([]);
   world.pass(11_000);
   expect(c.ordered()).toEqual([hash]);
+  world.master.hasRoom = false;
   c.die();
   world.pass(120_000);
   expect([world.master.has.size, world.blobs.summary().singleHashes]).toEqual([0, [hash]]);
+  expect(world.blobs.canImprove(hash)).toBe(false);
+  world.master.hasRoom = true;
+  world.pass(6_000);
+  expect([world.master.has.size, world.blobs.summary().single]).toEqual([1, 0]);
+});
+
+test("the blobs of a cluster on one machine go to the first master on another one", () => {
+  world.master.host = "a";
+  world.use([hash]);
+  for (const id of ["w1", "w2"]) world.join(id, { has: [hash], host: "a" });
+  world.pass(6_000);
+  expect(world.blobs.summary()).toMatchObject({ single: 0, exposed: 1, isCurrent: true });
+  expect(world.master.has.size).toBe(0);
+  world.standby = new Set();
+  world.pass(6_000);
+  expect([world.standby.has(hash), world.blobs.summary().exposed]).toEqual([true, 0]);
+});
+
+test("a blob that only masters keep is copied to a replaced standby", () => {
+  world.use([hash]);
+  world.master.has.add(hash);
+  world.standby = new Set([hash]);
+  world.pass(6_000);
+  expect(world.blobs.summary()).toMatchObject({ single: 0, exposed: 0, copying: 0 });
+  world.standby = new Set();
+  world.pass(6_000);
+  expect(world.standby.has(hash)).toBe(true);
 });
 
 test("a new leader repairs nothing and misses nothing until all lists are there", () => {

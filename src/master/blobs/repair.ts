@@ -1,4 +1,5 @@
-// Replaces the copies of lost and draining workers, a few at a time (B8, B11). census.ts finds the blobs.
+// Replaces the copies of lost and draining workers and of replaced masters, a few at a time (B8, B11). census.ts
+// finds the blobs.
 //
 // Each source has its own queue, so that a busy source does not hold up the others. A blob is judged again
 // when its turn comes, so an entry in a queue can do no harm.
@@ -23,16 +24,16 @@ export class Repair {
     this.#orders = orders;
   }
 
-  /** A drain also covers uploads that nothing names yet, and it may use the master. */
-  wishFor(hash: string): Wish {
+  /** A drain also covers uploads that nothing names yet. */
+  wishFor(hash: string): Wish & { readonly isDrain: boolean } {
     const ledger = this.#ledger;
     return ledger.holders.of(hash).some(({ standing }) => standing === "draining")
-      ? { hash, copies: ledger.firmCopies(hash), wanted: ledger.wanted(hash), mayUseMaster: true }
+      ? { hash, copies: ledger.firmCopies(hash), wanted: ledger.wanted(hash), isDrain: true }
       : {
           hash,
           copies: ledger.likelyCopies(hash),
           wanted: ledger.usedCopies(hash),
-          mayUseMaster: false,
+          isDrain: false,
         };
   }
 
@@ -86,7 +87,7 @@ export class Repair {
     const orders = this.#orders;
     if (orders.has(hash) || !orders.sourcesOf(hash).includes(source)) return true;
     const wish = this.wishFor(hash);
-    const to = wish.mayUseMaster || this.#mayRepair() ? orders.choose(wish) : undefined;
+    const to = wish.isDrain || this.#mayRepair() ? orders.choose(wish) : undefined;
     if (to === undefined) return true;
     if (orders.incomingOf(to).blobs >= limits.repairsMax) return false;
     orders.order(hash, to, source);

@@ -101,7 +101,7 @@ export class Securing {
     if (this.#orders.isToMaster(hash)) return false;
     const copies = this.#ledger.firmCopies(hash);
     if (spreadOf(copies) >= aimOf(wanted)) return true;
-    const wish = { hash, copies, wanted, mayUseMaster: true };
+    const wish = { hash, copies, wanted };
     const to = this.#orders.choose(wish);
     if (to === undefined && spreadOf(copies) >= spread.machines) return true;
     if (this.#orders.has(hash)) return false;

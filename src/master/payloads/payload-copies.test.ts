@@ -47,6 +47,7 @@ beforeEach(async () => {
     others: () => ["http://127.0.0.1:1", `http://127.0.0.1:${port}`],
     index: () => 1,
     named: () => named,
+    blobs: { exist: () => false, isUsed: () => false, hasRoom: () => true },
   });
 });
 afterEach(async () => {

@@ -7,6 +7,7 @@ import type { PayloadRange, PayloadRead, PayloadStore } from "../../payloads/pay
 import { limits } from "../../protocol/limits.ts";
 import type { Standby } from "../peers/peer-ports.ts";
 import type { Peers } from "../peers/peers.ts";
+import { pullBlobs, type BlobPullOptions } from "./blob-pull.ts";
 import { PayloadPull, type PullOptions } from "./payload-pull.ts";
 import { PayloadSpread } from "./payload-spread.ts";
 import type { PeerAccess } from "../peers/peer-http.ts";
@@ -22,7 +23,11 @@ export interface PayloadCopiesOptions extends PeerAccess {
   readonly index: () => number;
   /** The hashes that the state names, with undefined for each blob. They may change during iteration. */
   readonly named: () => Iterable<string | undefined>;
+  readonly blobs: BlobPullOptions["blobs"];
 }
+
+/** The other masters' lists of blobs may be long, so only one look in this many asks for them. */
+const looksPerList = 12;
 
 export class PayloadCopies {
   readonly #options: PayloadCopiesOptions;
@@ -32,6 +37,8 @@ export class PayloadCopies {
   readonly #wanted = new Map<string, number>();
   #cancelLook: CancelTimer;
   #missing = 0;
+  #looksToList = 0;
+  #pullingBlobs: Promise<number> | undefined;
 
   constructor(options: PayloadCopiesOptions) {
     this.#options = options;
@@ -86,6 +93,7 @@ export class PayloadCopies {
   /** Called when this master starts to lead. */
   elected(): void {
     this.#spread.reset();
+    this.#looksToList = 0;
   }
 
   // ── every master ───────────────────────────────────────────────────────────────────────
@@ -120,15 +128,21 @@ export class PayloadCopies {
     void this.#pull.pull(hash, { first: from }).then(tell);
   }
 
-  /** Performs the `payloadsFreed` effect. */
-  async freed(index: number, hashes: readonly string[]): Promise<void> {
+  /** Performs the `payloadsFreed` effect. Standbys delete all of the hashes, and this master the `unneeded` ones. */
+  async freed(index: number, hashes: readonly string[], unneeded = hashes): Promise<void> {
     this.#spread.freed(index, hashes);
-    await this.#options.payloads.delete(hashes);
+    await this.#options.payloads.delete(unneeded);
   }
 
   /** Fetches the payloads that the state names and this master lacks. Returns how many are still missing. */
   pullNamed(): Promise<number> {
     return this.#pull.pullNamed(this.#options.named());
+  }
+
+  /** Fetches the blobs that other masters keep. Returns how many are still missing. */
+  pullBlobs(): Promise<number> {
+    const end = () => (this.#pullingBlobs = undefined);
+    return (this.#pullingBlobs ??= pullBlobs(this.#options, this.#pull).finally(end));
   }
 
   #look(): void {
@@ -137,6 +151,11 @@ export class PayloadCopies {
       this.#cancelLook = clock.after(delayMs, () => this.#look());
     };
     if (others().length === 0) return again(limits.payloadLookMs);
+    if (this.#looksToList-- <= 0) {
+      this.#looksToList = looksPerList;
+      // Large blobs take long, and must not hold up the next look.
+      this.pullBlobs().catch((error: unknown) => log.warn("blobs could not be copied", { error }));
+    }
     this.pullNamed().then(
       (missing) => {
         const before = this.#missing;

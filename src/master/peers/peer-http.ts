@@ -99,6 +99,9 @@ export const peerFilePaths = {
 /** Returns a master's newest batch as `{position}`, which is null before the first election. */
 export const peerPositionPath = "/v1/peer/position";
 
+/** Lists the blobs on a master's own disk, as lines of hash and size. */
+export const peerBlobsPath = "/v1/peer/blobs";
+
 /** Names the file in a response, so that an interrupted download resumes only the same file. */
 export const fileNameHeader = "skein-file";
 

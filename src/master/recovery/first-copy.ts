@@ -1,5 +1,5 @@
 // The first start of a master that has joined (M4). It neither serves nor stands for election until it has
-// the snapshot, the archive and the payloads, because the cluster will count it as a full copy.
+// the snapshot, the archive and all payloads that masters keep, because the cluster will count it as a full copy.
 
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -41,15 +41,16 @@ export async function copyFiles(options: CatchUpOptions): Promise<void> {
 
 /** Returns the number of payloads that no master supplied. One lost payload must not keep all new masters out. */
 export async function copyPayloads(
-  copies: Pick<PayloadCopies, "pullNamed" | "stop">,
+  copies: Pick<PayloadCopies, "pullNamed" | "pullBlobs" | "stop">,
   signal: AbortSignal | undefined,
 ): Promise<number> {
   signal?.addEventListener("abort", () => copies.stop(), { once: true });
-  let missing = await copies.pullNamed();
+  const pull = async () => (await copies.pullNamed()) + (await copies.pullBlobs());
+  let missing = await pull();
   for (let vain = 0; missing > 0 && vain < vainRoundsMax;) {
     await delay(roundMs, signal);
     const before = missing;
-    missing = await copies.pullNamed();
+    missing = await pull();
     if (missing >= before) vain++;
   }
   signal?.throwIfAborted();

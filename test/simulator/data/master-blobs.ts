@@ -21,7 +21,9 @@ export function masterBlobs(data: SimData, { process, master }: MasterLife, loop
     },
     master: {
       id: master.id,
-      host: () => "masters",
+      host: "masters",
+      farStandbys: () => [],
+      isOnFarStandby: () => false,
       address: () => master.address,
       size: (hash) => (withMasters.has(hash) ? blobOf(hash).size : undefined),
       finds: () => false,

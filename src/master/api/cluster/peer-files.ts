@@ -6,14 +6,21 @@
 //   GET /v1/peer/history        {"files": [{name, first, last, bytes}], "snapshots": [name]}
 //   GET /v1/peer/history/:file  one of those files
 //   GET /v1/peer/position       {"position": {term, incarnation, index}}: the newest durable batch
+//   GET /v1/peer/blobs          a line of hash and size for each blob in use that this master stores
 
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { createReadStream } from "node:fs";
+import { isUsedBlob } from "../../../core/data/users.ts";
 import { positionOf } from "../../../core/elections.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { look } from "../../loop/ask.ts";
-import { fileNameHeader, peerFilePaths, peerPositionPath } from "../../peers/peer-http.ts";
+import {
+  fileNameHeader,
+  peerBlobsPath,
+  peerFilePaths,
+  peerPositionPath,
+} from "../../peers/peer-http.ts";
 import type { PeerFile } from "../../recovery/peer-files.ts";
 import type { Router } from "../http/guard.ts";
 import type { ApiContext } from "../http/handler.ts";
@@ -40,10 +47,28 @@ export function bindPeerRoutes(router: Router, context: ApiContext): void {
   router.get(peerPositionPath, position, async () => ({
     position: await look(context.master, positionOf),
   }));
+  router.get(peerBlobsPath, backup, async (_request, reply) => sendBlobList(context, reply));
   router.get(`${peerFilePaths.history}/:file`, backup, async (request, reply) => {
     const { file } = request.params as { file: string };
     return send(context, await files.historyFile(file), request, reply);
   });
+}
+
+async function sendBlobList(context: ApiContext, reply: FastifyReply): Promise<FastifyReply> {
+  const { payloads, loop } = context.master;
+  await streamResponse(context, { reply, type: "text/plain" }, async (body) => {
+    let [lines, looked] = ["", 0];
+    for (const hash of payloads.hashes()) {
+      if (loop.peek((state) => isUsedBlob(state, hash)))
+        lines += `${hash} ${payloads.size(hash)}\n`;
+      if (++looked % sliceHashes > 0) continue;
+      await body.write(Buffer.from(lines));
+      lines = "";
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    await body.write(Buffer.from(lines));
+  });
+  return reply;
 }
 
 async function send(
@@ -78,3 +103,4 @@ async function send(
 }
 
 const pieceBytes = 256 * 1024;
+const sliceHashes = 5_000;

@@ -43,7 +43,7 @@ test.each([
 ])("%s", (said, expected) => expect(said).toBe(expected));
 
 /** The leader runs on host "a", and the journal begins after batch 9. */
-function onMachines(hosts: string, { members = 3, snapshot = 9 } = {}): string {
+function onMachines(hosts: string, { members = 3, snapshot = 9, blobs = {} } = {}): string {
   const live = hosts
     .split("")
     .map((host, n) => ({ addresses: [`https://${host}:${n}`], snapshot }));
@@ -52,8 +52,9 @@ function onMachines(hosts: string, { members = 3, snapshot = 9 } = {}): string {
     journal: { engine: "etcd", members: () => members },
     loop: {
       leads: true,
-      peek: (see: (state: object) => unknown) => see({ moved: {}, trimIndex: 10 }),
+      peek: (see: (state: object) => unknown) => see({ moved: {}, trimIndex: 10, copiesWanted: 2 }),
     },
+    blobs: { summary: () => ({ isCurrent: true, exposed: 0, missing: 0, ...blobs }) },
     peers: { live: () => live },
     leadership: { survivesStopped: () => true },
   } as unknown as Master);
@@ -68,6 +69,14 @@ test("the snapshot is on one machine until a master elsewhere has one that reach
 test("a cluster on several machines counts machines, not processes", () => {
   expect(onMachines("bc")).toBe("Can lose 1 of 3 machines.");
   expect(onMachines("b")).toBe("Can lose 1 of 2 machines, if all 3 etcd members are up.");
-  expect(onMachines("abbc")).toMatch(/^Can lose 1 of 3 machines. Both copies/);
+  expect(onMachines("abbc")).toBe("Can lose 1 of 3 machines.");
   expect(onMachines("bc", { members: 1 })).toMatch(/etcd can lose no member/);
+});
+
+test.each([
+  [{ exposed: 1 }, "no machine may be lost: 1 blob is on one machine only"],
+  [{ missing: 1_200 }, "1,200 blobs cannot be read"],
+  [{ isCurrent: false }, "the copies of blobs are still being counted"],
+])("no machine can be spared while the blobs are %j", (blobs, why) => {
+  expect(onMachines("bc", { blobs })).toBe(`Masters run on 3 machines, but ${why}.`);
 });

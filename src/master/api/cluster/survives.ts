@@ -1,6 +1,8 @@
-// Describes which failures the cluster can survive, given its journal engine and its live masters.
+// Describes which failures the cluster can survive, given its journal engine, its live masters and the
+// copies of its blobs.
 
 import type { Master } from "../../parts.ts";
+import { numberText } from "../../relay/words.ts";
 import { freshLeader } from "../http/not-leading.ts";
 
 /** Several machines can look like redundancy, so a cluster with a key is told what it lacks. */
@@ -36,7 +38,8 @@ function hasMoved({ loop }: Master): boolean {
 }
 
 /** Counts machines, because the masters of one machine die together. Their addresses tell machines apart. */
-function wordsForMachines({ identity, peers, journal, loop }: Master): string {
+function wordsForMachines(master: Master): string {
+  const { identity, peers, journal, loop } = master;
   const begin = loop.peek(({ trimIndex }) => trimIndex - 1);
   // A master whose snapshot does not reach the journal could not start again by itself.
   const standbys = peers.live().filter(({ snapshot }) => snapshot >= begin);
@@ -52,11 +55,22 @@ function wordsForMachines({ identity, peers, journal, loop }: Master): string {
   const masters = `Masters run on ${machines} machines`;
   if (!members) return `${masters}; the number of etcd members is unknown.`;
   if (members < 3) return `${masters}, but etcd can lose no member: it has only ${members}.`;
+  const risk = riskOfBlobs(master);
+  if (risk !== undefined) return `${masters}, but ${risk}.`;
   // The machine of an absent master has usually taken a member of etcd with it.
   const can = machines < members ? `, if all ${members} etcd members are up` : "";
-  const shared =
-    machines < hosts.length ? " Both copies of a new payload may be on one machine." : "";
-  return `Can lose 1 of ${machines} machines${can}.${shared}`;
+  return `Can lose 1 of ${machines} machines${can}.`;
+}
+
+function riskOfBlobs({ blobs, loop }: Master): string | undefined {
+  if (loop.peek(({ copiesWanted }) => copiesWanted === 0)) return undefined;
+  const { isCurrent, exposed, missing } = blobs.summary();
+  if (!isCurrent) return "the copies of blobs are still being counted";
+  if (exposed + missing === 0) return undefined;
+  const count = exposed || missing;
+  const what = count === 1 ? "1 blob" : `${numberText(count)} blobs`;
+  if (exposed === 0) return `${what} cannot be read`;
+  return `no machine may be lost: ${what} ${count === 1 ? "is" : "are"} on one machine only`;
 }
 
 function wordsFor(engine: string, live: number, members: number | undefined): string {

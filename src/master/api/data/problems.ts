@@ -12,7 +12,7 @@ export interface BlobProblem {
   readonly hint: string | null;
 }
 
-type Known = Pick<Blobs, "summary" | "copiesOf" | "facts">;
+type Known = Pick<Blobs, "summary" | "copiesOf" | "canImprove" | "facts">;
 
 export function blobProblems({ blobs }: { readonly blobs: Known }, state: State): BlobProblem[] {
   const summary = blobs.summary();
@@ -59,17 +59,8 @@ function ofFull(blobs: Known, state: State): BlobProblem {
 }
 
 function ofSingle(blobs: Known, summary: BlobSummary): BlobProblem {
-  const takers = summary.workers.filter(({ standing }) => standing === "active");
-  const isOneMachine = new Set(takers.map(({ host }) => host)).size <= 1;
-  const hasPlace = (hash: string) => {
-    const copies = blobs.copiesOf(hash).filter(({ serves }) => serves);
-    return takers.some(
-      ({ id, host, room }) =>
-        room.bytes >= blobs.facts.size(hash) &&
-        copies.every((copy) => (isOneMachine ? copy.id !== id : copy.host !== host)),
-    );
-  };
-  const isRepaired = summary.copying > 0 || summary.singleHashes.some(hasPlace);
+  const isRepaired =
+    summary.copying > 0 || summary.singleHashes.some((one) => blobs.canImprove(one));
   const why = isRepaired ? "second copies are being made" : "no second machine has room";
   const text = `${share(summary.single, summary)} only one copy: ${why}.`;
   return { level: "warn", text, hint: null };

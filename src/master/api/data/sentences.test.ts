@@ -13,26 +13,34 @@ import { blobProblems } from "./problems.ts";
 const worker = (id: string, bytes: number) =>
   ({ id, host: id, serves: true, standing: "active", room: { bytes } }) as KeeperFacts;
 
-function said(more: Partial<BlobSummary>): string[] {
+function said(more: Partial<BlobSummary>, hasPlace = false): string[] {
   const state = createState("journal");
   state.payloads.set("h", { uses: 1, freeSince: -1, bundle: false, copies: 2 });
   state.kept.set(1, { id: "4f2a91c0d1e2f3a4", endedWall: 1, uses: [["h", 1]] });
-  const calm = { ...noCounts(), blobs: 812, isReady: true, copying: 0, isFull: false, workers: [] };
+  const calm = {
+    ...noCounts(),
+    blobs: 812,
+    isReady: true,
+    isCurrent: true,
+    copying: 0,
+    isFull: false,
+    workers: [],
+  };
   const blobs = {
     summary: () => ({ ...calm, ...more }),
     copiesOf: () => [worker("w1", 9e9)],
+    canImprove: () => hasPlace,
     facts: { ...noBlobs, size: () => 2.1e9 },
   };
   return blobProblems({ blobs }, state).map(({ text }) => text);
 }
 
 test("the status tells a repair that is coming from one that has no place", () => {
-  const withRoom = (bytes: number) =>
-    said({ single: 12, singleHashes: ["h"], workers: [worker("w1", 9e9), worker("w2", bytes)] });
-  expect(withRoom(2e9)).toEqual([
+  const withRoom = (hasRoom: boolean) => said({ single: 12, singleHashes: ["h"] }, hasRoom);
+  expect(withRoom(false)).toEqual([
     "12 of 812 blobs have only one copy: no second machine has room.",
   ]);
-  expect(withRoom(3e9)).toEqual([
+  expect(withRoom(true)).toEqual([
     "12 of 812 blobs have only one copy: second copies are being made.",
   ]);
   expect(said({})).toEqual([]);

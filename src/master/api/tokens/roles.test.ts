@@ -99,6 +99,7 @@ const table: Readonly<Record<string, string>> = {
   "DELETE /v1/drills/:drill": "OAC",
   "POST /v1/masters/step-down": "OAC",
   "GET /v1/peer/snapshot": "AC",
+  "GET /v1/peer/blobs": "AC",
   "GET /v1/peer/archive": "AC",
   "GET /v1/peer/history": "AC",
   "GET /v1/peer/history/:file": "AC",
