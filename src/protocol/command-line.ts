@@ -2,6 +2,7 @@
 // arguments. It cannot control a terminal, because control characters are escaped with the $'…' quoting of
 // bash, zsh, and ksh.
 
+import { parseExact, stringifyExact } from "./data/exact-json.ts";
 import type { CommandCode } from "./model.ts";
 
 /** The longest command line shown in lists. */
@@ -92,7 +93,7 @@ export function commandArguments(
 /** Some table formats represent an empty cell as null. */
 function fieldText(value: unknown): string {
   if (value === null) return "";
-  return typeof value === "string" ? value : JSON.stringify(value);
+  return typeof value === "string" ? value : stringifyExact(value);
 }
 
 function plainText(input: string): string {
@@ -102,7 +103,7 @@ function plainText(input: string): string {
 
 function parsed(input: string): unknown {
   try {
-    return JSON.parse(input);
+    return parseExact(input);
   } catch {
     // The input has not been validated. If it is not JSON, it is passed on unchanged.
     return undefined;

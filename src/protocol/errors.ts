@@ -353,7 +353,7 @@ export const errorKinds = {
     "The module does not export this task",
     "Export the task from the module that defines it.",
   ),
-  bad_input: kind(422, 2, false, "An input was refused by the task's schema", "Correct the input."),
+  bad_input: kind(422, 2, false, "An input was refused", "Correct the input."),
   task_failed: kind(422, 1, false, "A task failed", "Look at its error and log."),
   usage: kind(400, 2, false, "The command line or a setting is wrong", "See --help."),
 } as const satisfies Record<string, ErrorKind>;

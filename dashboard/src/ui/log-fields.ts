@@ -1,5 +1,7 @@
 // Parses JSON log lines from `ctx.log` and similar loggers, for readable display.
 
+import { parseExact, stringifyExact } from "../../../src/protocol/data/exact-json.ts";
+
 export interface LogFields {
   readonly level: string;
   readonly message: string;
@@ -12,7 +14,7 @@ export function fieldsOf(line: string): LogFields | undefined {
   if (!line.startsWith("{") || !line.endsWith("}") || line.length > longMax) return undefined;
   let said: Record<string, unknown>;
   try {
-    said = JSON.parse(line) as Record<string, unknown>;
+    said = parseExact(line) as Record<string, unknown>;
   } catch {
     return undefined;
   }
@@ -25,4 +27,4 @@ export function fieldsOf(line: string): LogFields | undefined {
 const longMax = 4_000;
 
 const wordOf = (value: unknown): string =>
-  typeof value === "string" && !/[\s="]/.test(value) ? value : JSON.stringify(value);
+  typeof value === "string" && !/[\s="]/.test(value) ? value : stringifyExact(value);

@@ -110,11 +110,8 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
     throw usageError("Specify a task module, or a command after --.", hint);
   }
   const inputs = await inputsOf(options, true, cli);
-  const { argv, fill, items, unknown } = await fillCommand([program, ...args], inputs.items);
-  if (unknown.length > 0) {
-    const named = unknown.map((name) => `{${name}}`).join(", ");
-    cli.say(`${named} is left unchanged: the rows have no column of that name.`);
-  }
+  const { argv, fill, items, notices } = await fillCommand([program, ...args], inputs.items);
+  for (const notice of notices) cli.say(notice);
   return {
     task: commandTask(argv, options, { fill }),
     inputs: { items, size: inputs.size },
@@ -144,23 +141,11 @@ async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Prom
       "Use --input 1..1000, --input 'photos/*.jpg', --input - for lines of stdin, or --rows FILE.",
     );
   }
-  const { stdin } = cli.io;
-  const cwd = process.cwd();
-  const text = options.text ?? options.null ?? false;
-  const lines = { text, textOnStdin: isCommand, null: options.null, encoding, onPlainFile };
-  const parts = [
-    ...(input.length > 0 ? [await readInputs(input, { stdin, cwd, ...lines })] : []),
-    ...(rows.length > 0
-      ? [await readRowFiles(rows, { stdin, cwd, encoding, separator, header })]
-      : []),
-  ];
-  return allOf(parts);
-
-  function onPlainFile(word: string): void {
-    const isTable = /\.(csv|tsv|tab|json)$/i.test(word);
-    // Commands usually take files, so warn only if this one looks like a table or a list.
-    if (isCommand && !isTable && !/\.(txt|li?st)$/i.test(word)) return;
-    const how = isTable ? `To read its rows: --rows ${word}` : "To read its lines, add --text.";
-    cli.say(`1 input: the path of ${word}. ${how}`);
-  }
+  const say = (notice: string) => cli.say(notice);
+  const reading = { stdin: cli.io.stdin, cwd: process.cwd(), encoding, isCommand, say };
+  const lines = { ...reading, text: options.text ?? options.null ?? false, null: options.null };
+  return allOf([
+    ...(input.length > 0 ? [await readInputs(input, lines)] : []),
+    ...(rows.length > 0 ? [await readRowFiles(rows, { ...reading, separator, header })] : []),
+  ]);
 }

@@ -4,7 +4,7 @@ import { basename } from "node:path";
 import { Readable } from "node:stream";
 import type { Client } from "../../client/index.ts";
 import { pathBelow, saveFile } from "../../files/save.ts";
-import { toPlain } from "../../protocol/data/decode.ts";
+import { parseForView, plainParsed, toPlain } from "../../protocol/data/decode.ts";
 import { layoutsIn } from "../../protocol/data/layout.ts";
 import { BadValue, fileOf, fileTag, type FileRef, parseTags } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -62,7 +62,7 @@ export async function getData(
   const files = wanted.isEmpty ? [] : await transfer.save(wanted);
   const jsonPath =
     wanted.isEmpty && path !== undefined ? await saveJson(plain, place, path) : undefined;
-  if (options.json) return cli.json({ value: JSON.parse(plain), files });
+  if (options.json) return cli.json({ value: plainParsed(parseForView(plain)), files });
   if (jsonPath !== undefined) return cli.say(`${cli.err.symbols.ok} Saved ${jsonPath}.`);
   cli.print(`${plain}\n`);
   if (files.length > 0) saySaved(files, path ?? place, cli);

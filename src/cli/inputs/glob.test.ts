@@ -1,14 +1,22 @@
 import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { glob } from "./glob.ts";
 
 let cwd = "";
 beforeAll(async () => {
-  cwd = await mkdtemp(join(tmpdir(), "skein-glob-"));
+  cwd = await mkdtemp(join(tmpdir(), "skein-glob [1] \\ {a,b}-"));
   const files = ["a.jpg", "B.jpg", ".c.jpg", "sub/d.png", ".git/e.png", "folder.jpg/f"];
-  for (const name of [...files, "photo (1).gif", "{x}.gif", "!.gif"]) {
+  for (const name of [
+    ...files,
+    "photo (1).gif",
+    "{x}.gif",
+    "!.gif",
+    "[2026]/f08.tif",
+    "[2026]/f10.tif",
+  ]) {
     await mkdir(dirname(join(cwd, name)), { recursive: true });
     await writeFile(join(cwd, name), "");
   }
@@ -28,7 +36,38 @@ test.each([
   ["takes parentheses literally", "* (1).gif", ["photo (1).gif"]],
   ["takes braces without a comma literally", "{x}*", ["{x}.gif"]],
   ["takes a leading ! literally", "!*", ["!.gif"]],
+  ["takes a folder that exists literally", "[2026]/*8.tif", ["[2026]/f08.tif"]],
+  ["selects folders with a final /", "*/", ["[2026]", "folder.jpg", "linked", "sub"]],
+  ["counts in braces, with their zeros", "*/f{08..10}.tif", ["[2026]/f08.tif", "[2026]/f10.tif"]],
+  ["leaves out the names in braces that do not exist", "{a,z}.jpg", ["a.jpg"]],
 ])("a pattern %s", async (_, pattern, names) => {
   const found = await glob(pattern.replace("$PWD", cwd), cwd);
   expect(found).toEqual(names.map((name) => join(cwd, name)));
+});
+
+test("a pattern finds the names that its wildcards describe, whatever else is in them", async () => {
+  const folder = await mkdtemp(join(cwd, ".names-"));
+  const letters = fc.constantFrom(..."ab.ü ()!+@^$|,\"'-}#~".split(""));
+  const names = [
+    ...new Set(
+      fc.sample(fc.string({ unit: letters, minLength: 1, maxLength: 4 }), {
+        seed: 22,
+        numRuns: 150,
+      }),
+    ),
+  ].filter((name) => !name.startsWith("."));
+  await Promise.all(names.map((name) => writeFile(join(folder, name), "")));
+  const wildcards = fc.array(fc.constantFrom("", "", "?", "*", "[!a]"), {
+    minLength: 4,
+    maxLength: 4,
+  });
+  const expressions: Record<string, string> = { "?": ".", "*": ".*", "[!a]": "[^a]" };
+  const property = fc.asyncProperty(fc.constantFrom(...names), wildcards, async (name, marks) => {
+    const pieces = name.split("").map((letter, i) => marks[i] || letter);
+    const source = pieces.map((piece) => expressions[piece] ?? `[${piece.replace("^", "\\^")}]`);
+    const wanted = names.filter((one) => new RegExp(`^${source.join("")}$`).test(one));
+    const found = await glob(pieces.join(""), folder);
+    expect(found).toEqual(wanted.toSorted().map((one) => join(folder, one)));
+  });
+  await fc.assert(property, { seed: 22, numRuns: 200 });
 });

@@ -1,92 +1,111 @@
-// Shell-style path patterns: * ? [abc] {a,b} and **. Node 20 has no built-in glob.
-//
-// tinyglobby selects different files. It follows symbolic links either everywhere, including under **, or nowhere,
-// and it treats parentheses and a leading "!" as syntax, so "* (1).jpg" misses "photo (1).jpg".
+// Path patterns as in bash: * ? [abc] {a,b} {01..12} and **. tinyglobby matches them. This file takes from it what
+// bash does differently: the names that are literal, the braces, and the symbolic links.
 
+import type { Dirent } from "node:fs";
 import { lstat, readdir, stat } from "node:fs/promises";
-import { join, resolve, sep } from "node:path";
+import { join, resolve } from "node:path";
+import { glob as tinyglobby, type GlobOptions } from "tinyglobby";
+import { usageError } from "../text/errors.ts";
+import { parseRange } from "./range.ts";
 
-export function isPattern(text: string): boolean {
-  return /[*?[{]/.test(text);
-}
-
-/** Returns the sorted absolute paths of matching files. Wildcards do not match a leading dot. */
+/**
+ * Returns the sorted absolute paths of matching files, or of folders if the pattern ends with "/". Wildcards do
+ * not match a leading dot. A leading part of the pattern that exists under that very name is no pattern.
+ */
 export async function glob(pattern: string, cwd: string): Promise<readonly string[]> {
   const found = new Set<string>();
-  for (const plain of expandBraces(pattern)) {
-    const absolute = resolve(cwd, plain);
-    const root = absolute.slice(0, absolute.indexOf(sep) + 1);
-    const segments = absolute.slice(root.length).split(sep);
-    await walk(root, segments, found);
+  const start = await literalStart(pattern.startsWith("/") ? "/" : cwd, pattern);
+  for (const plain of expandBraces(start.rest)) {
+    const { folder, rest } = await literalStart(start.folder, plain);
+    const wantsFolders = (plain || pattern).endsWith("/");
+    const paths = rest === "" ? [folder] : await matches(folder, rest, wantsFolders);
+    for (const path of paths) {
+      if (rest !== "" || (await isFolder(path)) === wantsFolders) found.add(path);
+    }
+  }
+  const garbled = [...found].find((path) => path.includes("\ufffd"));
+  if (garbled !== undefined && !(await exists(garbled))) {
+    const message = `--input: the name of ${garbled} is not UTF-8, so no task could open it.`;
+    throw usageError(message, "Rename the file, or leave it out of the pattern.");
   }
   return [...found].toSorted();
 }
 
-async function walk(
-  folder: string,
-  segments: readonly string[],
-  found: Set<string>,
-): Promise<void> {
-  const [segment, ...rest] = segments;
-  if (segment === undefined) return;
-  const last = rest.length === 0;
-  if (segment === "**") {
-    await walk(folder, last ? ["*"] : rest, found);
-    for (const name of await namesIn(folder)) {
-      // ** does not follow symbolic links, because they can form cycles.
-      const path = join(folder, name);
-      if (!name.startsWith(".") && (await isFolder(path, lstat))) await walk(path, segments, found);
-    }
-    return;
+/** Follows the segments of a pattern as long as they exist literally. */
+async function literalStart(folder: string, pattern: string) {
+  const segments = pattern.split("/");
+  let at = 0;
+  for (const segment of segments) {
+    // A stray file named "*.png" must not hide all others.
+    if (/[*?]/.test(segment) || !(await exists(resolve(folder, segment)))) break;
+    folder = resolve(folder, segment);
+    at++;
   }
-  for (const name of await matching(folder, segment)) {
-    const path = join(folder, name);
-    const isDirectory = await isFolder(path, stat);
-    if (!last && isDirectory) await walk(path, rest, found);
-    if (last && isDirectory === false) found.add(path);
-  }
+  return { folder, rest: segments.slice(at).join("/") };
 }
 
-async function matching(folder: string, segment: string): Promise<readonly string[]> {
-  if (!isPattern(segment)) return [segment];
-  const expression = toExpression(segment);
-  const names = await namesIn(folder);
-  return names.filter(
-    (name) => expression.test(name) && (segment.startsWith(".") || !name.startsWith(".")),
+/** Expands "a{b,c}d" to "abd" and "acd", and "{1..2}" to "1" and "2", innermost braces first. */
+function expandBraces(pattern: string): readonly string[] {
+  for (const { 0: braces, 1: inner = "", index } of pattern.matchAll(/(?<!\\)\{([^{}]*)\}/g)) {
+    const choices = inner.includes(",") ? inner.split(",") : parseRange(inner, true)?.items;
+    if (!choices) continue;
+    const [before, after] = [pattern.slice(0, index), pattern.slice(index + braces.length)];
+    return [...choices].flatMap((choice) => expandBraces(`${before}${choice}${after}`));
+  }
+  return [pattern];
+}
+
+/** tinyglobby sees the folder under this name, because it would drop the backslashes of the real one. */
+const root = "/root";
+
+async function matches(folder: string, pattern: string, wantsFolders: boolean) {
+  const segments = pattern.split("/");
+  // ** does not follow symbolic links, because they can form cycles.
+  const linkDepth = segments.includes("**") ? segments.indexOf("**") : Infinity;
+  const list = (path: string, _: unknown, done: (error: null, entries: Entry[]) => void) => {
+    const below = path.slice(root.length).split("/").filter(Boolean);
+    const followsLinks = below.length < linkDepth;
+    void entriesOf(join(folder, ...below), followsLinks).then((entries) => done(null, entries));
+  };
+  // These characters are syntax for tinyglobby, and plain text for a shell.
+  const escaped = pattern.replace(
+    /\\.|\[[!^]?\]?[^\]]*\]|([()|{}"+]|^!)/gs,
+    (text, mark?: string) => (mark === undefined ? text : `[${mark === "!" ? "\\!" : mark}]`),
   );
+  const names = await tinyglobby(escaped, {
+    cwd: root,
+    braceExpansion: false,
+    extglob: false,
+    expandDirectories: false,
+    onlyDirectories: wantsFolders,
+    // tinyglobby calls only this form of readdir, and reads only what an `Entry` has.
+    fs: { readdir: list } as unknown as NonNullable<GlobOptions["fs"]>,
+  });
+  return names.map((name) => resolve(folder, name));
 }
 
-/** An unreadable folder counts as empty. */
-async function namesIn(folder: string): Promise<readonly string[]> {
-  return readdir(folder).catch(() => []);
+type Entry = Pick<Dirent, "name" | "isFile" | "isDirectory" | "isSymbolicLink">;
+
+/** Shows a link as what it leads to, and leaves out a broken one. An unreadable folder counts as empty. */
+async function entriesOf(folder: string, followsLinks: boolean): Promise<Entry[]> {
+  const entries: Entry[] = [];
+  for (const entry of await readdir(folder, { withFileTypes: true }).catch(() => [])) {
+    const { name } = entry;
+    const isLink = entry.isSymbolicLink();
+    const isDirectory = isLink ? await isFolder(join(folder, name)) : entry.isDirectory();
+    if (isDirectory === undefined || (isLink && isDirectory && !followsLinks)) continue;
+    const is = (answer: boolean) => () => answer;
+    const kind = { isFile: is(!isDirectory), isDirectory: is(isDirectory) };
+    entries.push({ name, ...kind, isSymbolicLink: is(false) });
+  }
+  return entries;
 }
 
 /** Returns undefined if the path does not exist. */
-async function isFolder(path: string, look: typeof stat): Promise<boolean | undefined> {
-  return look(path).then(
-    (stats) => stats.isDirectory(),
-    () => undefined,
-  );
+async function isFolder(path: string): Promise<boolean | undefined> {
+  return (await stat(path).catch(() => undefined))?.isDirectory();
 }
 
-function toExpression(segment: string): RegExp {
-  const source = segment.replace(
-    /\[([!^]?)([^\]]+)\]|\*+|\?|[.+^${}()|\]\\[]/g,
-    (text, not: string | undefined, set: string | undefined) => {
-      if (set !== undefined) return `[${not ? "^" : ""}${set.replace(/[\\\]]/g, "\\$&")}]`;
-      if (text.startsWith("*")) return ".*";
-      return text === "?" ? "." : `\\${text}`;
-    },
-  );
-  return new RegExp(`^${source}$`, "s");
-}
-
-/** Expands "a{b,c}d" to "abd" and "acd", innermost braces first. */
-function expandBraces(pattern: string): readonly string[] {
-  const inner = /\{([^{}]*,[^{}]*)\}/.exec(pattern);
-  if (!inner) return [pattern];
-  const before = pattern.slice(0, inner.index);
-  const after = pattern.slice(inner.index + inner[0].length);
-  const choices = (inner[1] ?? "").split(",");
-  return choices.flatMap((choice) => expandBraces(before + choice + after));
+async function exists(path: string): Promise<boolean> {
+  return (await lstat(path).catch(() => undefined)) !== undefined;
 }

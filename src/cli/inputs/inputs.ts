@@ -1,13 +1,16 @@
-// Reads the inputs of `skein map`. --input takes a range, a file, stdin or a path pattern. --rows takes a
+// Reads the inputs of `skein map`. --input takes a range, a file, a pipe, stdin or a path pattern. --rows takes a
 // table.
 
+import { constants, createReadStream, openSync, type Stats } from "node:fs";
 import { stat } from "node:fs/promises";
+import { Socket } from "node:net";
+import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { decoded, type TextSource } from "./decoded.ts";
-import { usageError } from "../text/errors.ts";
-import { glob, isPattern } from "./glob.ts";
 import type { Io } from "../process/io.ts";
-import { jsonLines } from "./json-lines.ts";
+import { usageError } from "../text/errors.ts";
+import { decoded, type TextSource } from "./decoded.ts";
+import { jsonValues } from "./json-values.ts";
+import { parseRange } from "./range.ts";
 import { rowsOf } from "./rows.ts";
 
 export interface MapInputs {
@@ -16,29 +19,27 @@ export interface MapInputs {
   readonly size: number | undefined;
 }
 
-export interface InputOptions {
+interface ReadOptions {
   readonly stdin: Io["stdin"];
   readonly cwd: string;
-  /** Read lines as plain text instead of JSON. */
-  readonly text: boolean;
-  /** Read stdin as plain text, regardless of `text`. */
-  readonly textOnStdin?: boolean;
-  /** Items end with a NUL byte, as `find -print0` writes them. */
-  readonly null?: boolean | undefined;
   readonly encoding?: string | undefined;
-  /** Called when a file's path becomes the input, since the user may have meant its contents. */
-  readonly onPlainFile?: ((word: string) => void) | undefined;
+  /** A command gets numbers as they are written, and the lines of a pipe as plain text. */
+  readonly isCommand: boolean;
+  /** Tells the user what was guessed or changed. */
+  readonly say: (notice: string) => void;
 }
 
-export interface RowOptions {
-  readonly stdin: Io["stdin"];
-  readonly cwd: string;
-  readonly encoding?: string | undefined;
+export interface InputOptions extends ReadOptions {
+  /** Read lines as plain text instead of JSON. */
+  readonly text: boolean;
+  /** Items end with a NUL byte, as `find -print0` writes them. */
+  readonly null?: boolean | undefined;
+}
+
+export interface RowOptions extends ReadOptions {
   readonly separator?: string | undefined;
   readonly header: boolean;
 }
-
-const rangeMax = 10_000_000;
 
 /** Concatenates the inputs of all --input values, in order. */
 export async function readInputs(
@@ -55,17 +56,14 @@ export async function readRowFiles(
   files: readonly string[],
   options: RowOptions,
 ): Promise<MapInputs> {
-  const { stdin, cwd, encoding, separator, header } = options;
+  const { separator, header, isCommand } = options;
   const parts: MapInputs[] = [];
   for (const name of files) {
-    const file = name === "-" ? undefined : resolve(cwd, name);
-    if (file === undefined) checkPiped(stdin, "--rows");
-    else if (!(await stat(file).catch(() => undefined))?.isFile()) {
+    const found = await find(name, "--rows", options);
+    if (!found || found.kind === "folder") {
       throw usageError(`--rows: there is no file "${name}".`, "Check the path.");
     }
-    const shown = file === undefined ? "stdin" : name;
-    const source = { name: shown, file, stream: stdin, encoding };
-    parts.push({ items: rowsOf(source, { separator, header }), size: undefined });
+    parts.push({ items: rowsOf(found.source, { separator, header, isCommand }), size: undefined });
   }
   return allOf(parts);
 }
@@ -82,68 +80,91 @@ export function allOf(parts: readonly MapInputs[]): MapInputs {
 }
 
 async function readOne(word: string, options: InputOptions): Promise<MapInputs> {
-  const range = parseRange(word);
-  if (range) return range;
-  if (word === "-") {
-    checkPiped(options.stdin, "--input");
-    const text = options.text || options.textOnStdin === true;
-    return linesOf({ name: "stdin", stream: options.stdin }, { ...options, text });
+  const { isCommand, text } = options;
+  const found = await find(word, "--input", options);
+  const range = found ? undefined : parseRange(word.replace(/^\{(.*)\}$/, "$1"), isCommand);
+  if (!found) return range ?? (await matching(word, options.cwd));
+  if (/\.(ndjson|jsonl)$/i.test(word)) return linesOf(found.source, { ...options, null: false });
+  // The path of a pipe would be of no use to a task.
+  if (found.kind === "pipe") return linesOf(found.source, { ...options, text: text || isCommand });
+  if (text) return linesOf(found.source, options);
+  mentionPlainFile(word, options);
+  return { items: [resolve(options.cwd, word)], size: 1 };
+}
+
+interface Found {
+  readonly kind: "file" | "folder" | "pipe";
+  readonly source: TextSource;
+}
+
+/** Nothing is opened before its turn, because one program may write to several named pipes in order. */
+async function find(word: string, flag: string, options: ReadOptions): Promise<Found | undefined> {
+  const { stdin, cwd, encoding, say } = options;
+  if (word === "-" || word === "/dev/stdin") {
+    if (!stdin.isTTY)
+      return { kind: "pipe", source: { name: "stdin", bytes: stdin, encoding, say } };
+    throw usageError(`${flag} - reads stdin, and stdin is a terminal.`, "Pipe something into it.");
   }
-  if (isPattern(word)) {
-    const paths = await glob(word, options.cwd);
-    if (paths.length > 0) return { items: paths, size: paths.length };
-    throw usageError(
-      `--input: no file matches "${word}".`,
-      "Check the pattern and the current folder.",
-    );
-  }
-  const file = resolve(options.cwd, word);
-  const found = await stat(file).catch(() => undefined);
-  if (!found) {
+  // A file with this name hides no range, and a stray file named "*.png" hides no other files.
+  if (flag === "--input" && /^-?\d+\.\.[-\d.]+$|\*/.test(word)) return undefined;
+  const path = resolve(cwd, word);
+  const stats = await stat(path).catch(() => undefined);
+  if (!stats) return undefined;
+  const isPipe = stats.isFIFO() || /^\/(dev|proc\/self)\/fd\/\d+$/.test(path);
+  const kind = stats.isDirectory() ? "folder" : isPipe ? "pipe" : "file";
+  return { kind, source: { name: word, bytes: bytesOf(path, stats), encoding, say } };
+}
+
+async function* bytesOf(path: string, stats: Stats): AsyncGenerator<Uint8Array> {
+  if (!stats.isFIFO() || process.platform !== "linux") return yield* createReadStream(path);
+  // A file stream waits for the writer in a thread, and Node cannot exit on Ctrl-C until that returns.
+  const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  yield* new Socket({ fd, writable: false });
+}
+
+async function matching(word: string, cwd: string): Promise<MapInputs> {
+  if (!/[*?[{]/.test(word)) {
     throw usageError(
       `--input: there is no file "${word}", and it is not a range.`,
       "Give 1..1000, a .ndjson file, a quoted pattern such as 'photos/*.jpg', or - for stdin.",
     );
   }
-  if (/\.(ndjson|jsonl)$/i.test(word)) {
-    return linesOf({ name: word, file }, { ...options, null: false });
+  const { glob } = await import("./glob.ts");
+  // The quotes around a pattern also keep the shell from expanding "~".
+  const paths = await (word.startsWith("~/") ? glob(word.slice(2), homedir()) : glob(word, cwd));
+  if (paths.length > 0) return { items: paths, size: paths.length };
+  throw usageError(
+    `--input: no ${word.endsWith("/") ? "folder" : "file"} matches "${word}".`,
+    'Check the pattern and the current folder. A pattern that ends with "/" selects folders.',
+  );
+}
+
+function linesOf(source: TextSource, options: InputOptions): MapInputs {
+  const { name, say } = source;
+  const end = options.null ? "\0" : "\n";
+  if (options.text || options.null) return { items: textLines(source, end), size: undefined };
+  const hint = "Write one JSON value per line, or add --text to read lines as plain text.";
+  const reading = { name, say, isCommand: options.isCommand };
+  return { items: jsonValues(decoded(source, "any"), reading, hint), size: undefined };
+}
+
+async function* textLines(source: TextSource, end: "\n" | "\0"): AsyncGenerator<string> {
+  for await (const block of decoded(source, end)) {
+    for (const line of block.split(end)) {
+      // A file name can contain anything except NUL, so nothing is trimmed.
+      if (end === "\0" && line !== "") yield line;
+      if (end === "\n" && line.trim() !== "") yield line.endsWith("\r") ? line.slice(0, -1) : line;
+    }
   }
-  if (options.text) return linesOf({ name: word, file }, options);
-  options.onPlainFile?.(word);
-  return { items: [file], size: 1 };
 }
 
-function linesOf(source: TextSource, { text, null: zero, encoding }: InputOptions): MapInputs {
-  const lines = decoded({ ...source, encoding });
-  const end = zero ? "\0" : "\n";
-  return { items: jsonLines(lines, source.name, { text, end }), size: undefined };
-}
-
-function checkPiped(stdin: Io["stdin"], flag: string): void {
-  if (!stdin.isTTY) return;
-  throw usageError(`${flag} - reads stdin, and stdin is a terminal.`, "Pipe something into it.");
-}
-
-function parseRange(word: string): MapInputs | undefined {
-  const match = /^(-?\d+)\.\.(-?\d+)(?:\.\.(\d+))?$/.exec(word);
-  if (!match) return undefined;
-  const [first, last, step] = [Number(match[1]), Number(match[2]), Number(match[3] ?? 1)];
-  if (![first, last].every(Number.isSafeInteger) || step < 1) {
-    throw usageError(
-      `--input: "${word}" is not a valid range.`,
-      "Write it as 1..1000, or 0..100..5.",
-    );
-  }
-  const size = Math.floor(Math.abs(last - first) / step) + 1;
-  if (size > rangeMax) {
-    throw usageError(`--input: ${word} has more than ${rangeMax} items.`, "Use several jobs.");
-  }
-  const sign = last < first ? -1 : 1;
-  return { items: numbers(first, sign * step, size), size };
-}
-
-function* numbers(first: number, step: number, size: number): Generator<number> {
-  for (let i = 0; i < size; i++) yield first + i * step;
+/** The user may have meant the contents of the file. */
+function mentionPlainFile(word: string, { isCommand, say }: InputOptions): void {
+  const isTable = /\.(csv|tsv|tab|json)$/i.test(word);
+  // Commands usually take files, so warn only if this one looks like a table or a list.
+  if (isCommand && !isTable && !/\.(txt|li?st)$/i.test(word)) return;
+  const how = isTable ? `To read its rows: --rows ${word}` : "To read its lines, add --text.";
+  say(`1 input: the path of ${word}. ${how}`);
 }
 
 async function* joined(parts: readonly MapInputs[]): AsyncGenerator<unknown> {

@@ -1,5 +1,8 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { commandArguments } from "../../protocol/command-line.ts";
+import { encodeValue } from "../../protocol/data/encode.ts";
+import { objectInOrder } from "../../protocol/data/exact-json.ts";
 import { fillCommand } from "./placeholders.ts";
 
 /** Returns the arguments that a worker would run for each input. */
@@ -7,9 +10,9 @@ async function ran(argv: readonly [string, ...string[]], items: readonly unknown
   const filled = await fillCommand(argv, items);
   const all: string[][] = [];
   for await (const input of filled.items) {
-    all.push(commandArguments(filled, JSON.stringify(input)));
+    all.push(commandArguments(filled, encodeValue(input)));
   }
-  return { all, fill: filled.fill, unknown: filled.unknown };
+  return { all, fill: filled.fill, notices: filled.notices };
 }
 
 test("a path is there whole and in its parts, with its blanks and quotes", async () => {
@@ -31,9 +34,9 @@ test("columns of rows are there by name and number, and in parts", async () => {
 });
 
 test("a word in braces that is no column of the rows is told", async () => {
-  const { unknown } = await ran(["x", "{nmae}", "{name}", "{ a: 1 }"], [{ name: "Ann" }]);
-  expect(unknown).toEqual(["nmae"]);
-  expect((await ran(["awk", "{print}", "{}"], ["a"])).unknown).toEqual([]);
+  const { notices } = await ran(["x", "{nmae}", "{name}", "{ a: 1 }"], [{ name: "Ann" }]);
+  expect(notices).toEqual(["{nmae} is left unchanged: the rows have no column of that name."]);
+  expect((await ran(["awk", "{print}", "{}"], ["a"])).notices).toEqual([]);
 });
 
 test("the input comes last where nothing stands for it", async () => {
@@ -43,7 +46,7 @@ test("the input comes last where nothing stands for it", async () => {
       ["wc", "-l", "b"],
     ],
     fill: undefined,
-    unknown: [],
+    notices: [],
   });
 });
 
@@ -60,4 +63,56 @@ test("a row that lacks what the command asks for is refused", async () => {
 
 test("without inputs there is nothing to run", async () => {
   expect((await ran(["x", "{}"], [])).all).toEqual([]);
+});
+
+test("a key that only the first row lacks is refused as well, however late it appears", async () => {
+  await expect(ran(["rm", "{b}"], [{ a: 1 }, { a: 2, b: 3 }])).rejects.toThrow(
+    'Input 1 has no "b"',
+  );
+  const long = { a: "x".repeat(5 * 2 ** 20) };
+  await expect(ran(["rm", "{b}"], [long, { b: 3 }])).rejects.toThrow('Input 2 has "b"');
+});
+
+test("a number means the same column in rows that order their keys differently", async () => {
+  const { all } = await ran(
+    ["x", "{1}"],
+    [
+      { a: 1, b: 2 },
+      { b: 4, a: 3 },
+    ],
+  );
+  expect(all).toEqual([
+    ["x", "1"],
+    ["x", "3"],
+  ]);
+});
+
+test("a number that is the name of another column means that column, and that is told", async () => {
+  const row = objectInOrder([
+    ["name", "a"],
+    ["size", "b"],
+    ["2", "c"],
+  ]);
+  const { all, notices } = await ran(["x", "{2}"], [row]);
+  expect(all).toEqual([["x", "c"]]);
+  expect(notices).toEqual(['{2} is the column named "2", and not column number 2.']);
+});
+
+test("each cell arrives unchanged by its name and by its number, whatever it holds", async () => {
+  const name = fc.oneof(
+    fc.stringMatching(/^[a-z_]{1,9}$/),
+    fc.integer({ min: 10, max: 3_000 }).map(String),
+  );
+  const cell = fc.oneof(fc.string({ unit: "grapheme" }), fc.constantFrom("{}", "{1}", "$&", "{#}"));
+  const row = fc.uniqueArray(fc.tuple(name, cell), {
+    minLength: 1,
+    maxLength: 6,
+    selector: ([key]) => key,
+  });
+  const property = fc.asyncProperty(row, async (pairs) => {
+    const words = pairs.map(([key], i) => `{${key}}|{${i + 1}}`);
+    const { all } = await ran(["x", ...words], [objectInOrder(pairs)]);
+    expect(all).toEqual([["x", ...pairs.map(([, text]) => `${text}|${text}`)]]);
+  });
+  await fc.assert(property, { seed: 22 });
 });

@@ -7,7 +7,8 @@
 // A worker only substitutes fields of an input (`fill` in protocol/model.ts). The values are computed here,
 // so that a retried task runs the same command even if a new job gives it another number.
 
-import type { MapInputs } from "./inputs.ts";
+import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
+import { isTooDeep } from "../../protocol/data/values.ts";
 import { usageError } from "../text/errors.ts";
 
 export interface FilledCommand {
@@ -15,10 +16,11 @@ export interface FilledCommand {
   /** Undefined if the command uses only `{}`, which workers of every version support. */
   readonly fill: "fields" | undefined;
   readonly items: AsyncIterable<unknown>;
-  /** Names in braces that match no column. Empty unless the inputs are rows. */
-  readonly unknown: readonly string[];
+  /** What the user should know about the placeholders. */
+  readonly notices: readonly string[];
 }
 
+type Items = Iterable<unknown> | AsyncIterable<unknown>;
 type Row = Readonly<Record<string, unknown>>;
 
 const marks = /\{([^{}]*)\}/g;
@@ -31,73 +33,144 @@ const parts: readonly (readonly [end: string, of: (path: string) => string])[] =
   ["", (path) => path],
 ];
 
-/** Prepares the command and its inputs. The first input determines which columns exist. */
+/** How much is read ahead to find a column that the first rows lack. */
+const aheadChars = 4 * 2 ** 20;
+
+/** Prepares the command and its inputs. The first inputs determine which columns exist, and their order. */
 export async function fillCommand(
   argv: readonly [string, ...string[]],
-  inputs: MapInputs["items"],
+  inputs: Items,
 ): Promise<FilledCommand> {
   const items = iterate(inputs);
-  const first = await items.next();
-  const all = again(first, items);
-  const row = isRow(first.value) ? first.value : undefined;
   const asked = [
     ...new Set(argv.flatMap((word) => [...word.matchAll(marks)].map(([, at]) => at ?? ""))),
   ];
-  const known = asked.filter((mark) => mark === "#" || mark === "" || valueOf(first.value, mark));
-  const isName = (mark: string) => /^[\p{L}_][\p{L}\p{N}_ -]*$/u.test(mark);
-  const unknown = row ? asked.filter((mark) => !known.includes(mark) && isName(mark)) : [];
+  const { ahead, columns, unknown } = await readAhead(items, asked);
+  const known = asked.filter((mark) => !unknown.includes(mark));
+  const hasRows = isRow(ahead[0]);
+  const rows = again(ahead, items);
+  const all = hasRows && unknown.length > 0 ? checked(rows, unknown) : rows;
+  const notices = hasRows ? noticesOf(known, unknown, columns) : [];
   if (known.every((mark) => mark === "")) {
     const whole = known.length > 0 ? argv : ([...argv, "{}"] as const);
-    return { argv: whole, fill: undefined, items: all, unknown };
+    return { argv: whole, fill: undefined, items: all, notices };
   }
-  return { argv, fill: "fields", items: filled(all, known), unknown };
+  return { argv, fill: "fields", items: filled(all, known, columns), notices };
+}
+
+async function readAhead(items: AsyncIterator<unknown>, asked: readonly string[]) {
+  const ahead: unknown[] = [];
+  const columns = new Set<string>();
+  let unknown = asked.filter((mark) => mark !== "#" && mark !== "");
+  for (let chars = 0; chars < aheadChars;) {
+    const { done, value: item } = await items.next();
+    if (done) break;
+    ahead.push(item);
+    const keys = isRow(item) ? Object.keys(item) : [];
+    for (const key of keys) columns.add(key);
+    unknown = unknown.filter((mark) => !valueOf(item, mark, keys));
+    if (unknown.length === 0 || !isRow(item)) break;
+    chars += textOf(item).length;
+  }
+  return { ahead, columns: [...columns], unknown };
+}
+
+/** Braces that name no column stay as they are, as in `awk '{print}'`. That is wrong if a later row has it. */
+async function* checked(items: AsyncIterable<unknown>, unknown: readonly string[]) {
+  let number = 0;
+  for await (const item of items) {
+    number++;
+    const late = isRow(item) ? unknown.find((mark) => valueOf(item, mark, [])) : undefined;
+    if (late === undefined) yield item;
+    else
+      throw usageError(`Input ${number} has "${late}", which the inputs before it lack.`, lackHint);
+  }
+}
+
+const lackHint = `Give each row that key, for example with jq -c '{"KEY": null} + .'`;
+
+function noticesOf(
+  known: readonly string[],
+  unknown: readonly string[],
+  columns: readonly string[],
+) {
+  const isName = (mark: string) => /^[\p{L}\p{N}_][\p{L}\p{N}_ -]*[./]*$/u.test(mark);
+  const names = unknown.filter(isName).map((mark) => `{${mark}}`);
+  const left = `${names.join(", ")} is left unchanged: the rows have no column of that name.`;
+  const doubtful = known
+    .map((mark) => mark.replace(/[./]+$/, ""))
+    .filter((name) => columns.includes(name) && (nthOf(columns, name) ?? name) !== name)
+    .map((name) => `{${name}} is the column named "${name}", and not column number ${name}.`);
+  return [...(names.length > 0 ? [left] : []), ...new Set(doubtful)];
 }
 
 async function* filled(
   items: AsyncIterable<unknown>,
   known: readonly string[],
+  columns: readonly string[],
 ): AsyncGenerator<unknown> {
   let number = 0;
   for await (const item of items) {
     number++;
+    const order = orderOf(item, columns);
     const fields = known.map((mark) => {
       if (mark === "#") return [mark, number];
-      const value = mark === "" ? { text: textOf(item) } : valueOf(item, mark);
+      const value = mark === "" ? { text: textOf(item) } : valueOf(item, mark, order);
       if (value) return [mark, value.text];
-      throw usageError(`Input ${number} has no "${mark}", which the command asks for.`);
+      const message = `Input ${number} has no "${mark}", which the command asks for.`;
+      throw usageError(message, isRow(item) ? lackHint : undefined);
     });
     yield { ...(isRow(item) ? item : {}), ...Object.fromEntries(fields) };
   }
 }
 
+/** Rows of JSON may list their keys in any order, or lack some. A table with other names has its own order. */
+function orderOf(item: unknown, columns: readonly string[]): readonly string[] {
+  const keys = isRow(item) ? Object.keys(item) : [];
+  return keys.every((key) => columns.includes(key)) ? columns : keys;
+}
+
 /** Returns the value of `{mark}` for an input, or undefined if the input has no such column. */
-function valueOf(item: unknown, mark: string): { readonly text: string } | undefined {
+function valueOf(
+  item: unknown,
+  mark: string,
+  columns: readonly string[],
+): { readonly text: string } | undefined {
   for (const [end, of] of parts) {
     if (!mark.endsWith(end)) continue;
-    const name = mark.slice(0, mark.length - end.length);
-    const found = columnOf(item, name);
-    if (found) return { text: of(textOf(found.value)) };
+    const found = columnOf(item, mark.slice(0, mark.length - end.length), columns);
+    if (found !== undefined) return { text: of(textOf(found)) };
   }
   return undefined;
 }
 
-function columnOf(item: unknown, name: string): { readonly value: unknown } | undefined {
+function columnOf(item: unknown, name: string, columns: readonly string[]): unknown {
+  if (name === "") return item;
+  if (Array.isArray(item)) return nthOf(item, name);
   // An input that is not a row counts as column 1.
-  if (name === "" || (!isRow(item) && !Array.isArray(item) && name === "1")) return { value: item };
-  if (typeof item !== "object" || item === null) return undefined;
-  if (!Array.isArray(item) && Object.hasOwn(item, name)) return { value: (item as Row)[name] };
-  const values = Object.values(item);
-  const at = /^[1-9]\d*$/.test(name) ? Number(name) - 1 : values.length;
-  return at < values.length ? { value: values[at] } : undefined;
+  if (!isRow(item)) return nthOf([item], name);
+  const key = Object.hasOwn(item, name) ? name : nthOf(columns, name);
+  return key !== undefined && Object.hasOwn(item, key) ? item[key] : undefined;
 }
 
-function isRow(item: unknown): item is Row {
-  return typeof item === "object" && item !== null && !Array.isArray(item);
+function nthOf<T>(list: readonly T[], name: string): T | undefined {
+  return /^[1-9]\d*$/.test(name) ? list[Number(name) - 1] : undefined;
+}
+
+export function isRow(item: unknown): item is Row {
+  if (typeof item !== "object" || item === null) return false;
+  return !Array.isArray(item) && !(item instanceof JsonNumber);
 }
 
 function textOf(value: unknown): string {
   if (value === null) return "";
-  return typeof value === "string" ? value : JSON.stringify(value);
+  try {
+    return typeof value === "string" ? value : stringifyExact(value);
+  } catch (error) {
+    throw isTooDeep(error)
+      ? usageError("An input is nested too deeply.", "Send it as a file.")
+      : error;
+  }
 }
 
 // ── paths ────────────────────────────────────────────────────────────────────────────────
@@ -120,16 +193,12 @@ function withoutExtension(path: string): string {
 
 // ── items ────────────────────────────────────────────────────────────────────────────────
 
-async function* iterate(items: MapInputs["items"]): AsyncGenerator<unknown, undefined> {
+async function* iterate(items: Items): AsyncGenerator<unknown, undefined> {
   yield* items;
   return undefined;
 }
 
-async function* again(
-  first: IteratorResult<unknown>,
-  rest: AsyncIterable<unknown>,
-): AsyncGenerator<unknown> {
-  if (first.done) return;
-  yield first.value;
+async function* again(ahead: unknown[], rest: AsyncIterable<unknown>): AsyncGenerator<unknown> {
+  yield* ahead.splice(0);
   yield* rest;
 }

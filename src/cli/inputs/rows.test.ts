@@ -1,7 +1,8 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import fc from "fast-check";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { fakeIo } from "../fakes.fixture.ts";
 import { readRowFiles, type RowOptions } from "./inputs.ts";
 
@@ -11,9 +12,14 @@ beforeAll(async () => {
 });
 afterAll(() => rm(cwd, { recursive: true, force: true }));
 
+let told: string[] = [];
+beforeEach(() => void (told = []));
+
 async function rows(file: string, more: Partial<RowOptions> & { piped?: string } = {}) {
   const { stdin } = fakeIo({ stdin: more.piped ?? "" });
-  const { items } = await readRowFiles([file], { stdin, cwd, header: true, ...more });
+  const say = (notice: string) => told.push(notice);
+  const options = { stdin, cwd, header: true, isCommand: false, say, ...more };
+  const { items } = await readRowFiles([file], options);
   const list: unknown[] = [];
   for await (const item of items) list.push(item);
   return list;
@@ -85,6 +91,79 @@ describe("rows of a table", () => {
     ]);
   });
 
+  test.each([
+    ["pandas", ",name,n\n0,a,1\n1,b,2\n"],
+    ["pandas with tabs", "\tname\tn\n0\ta\t1\n1\tb\t2\n"],
+    ["write.csv of R", '"","name","n"\n"0","a",1\n"1","b",2\n'],
+    ["write.table of R", '"name" "n"\n"0" "a" 1\n"1" "b" 2\n'],
+    ["write.table of R with tabs", '"name"\t"n"\n"0"\t"a"\t1\n"1"\t"b"\t2\n'],
+  ])("from %s keep their index in a column without a name", async (_, text) => {
+    expect(await saved("export.txt", text)).toEqual([
+      { "": "0", name: "a", n: "1" },
+      { "": "1", name: "b", n: "2" },
+    ]);
+  });
+
+  test("keep quotes that do not enclose a cell", async () => {
+    for (const titles of [
+      ['"Big" Night', '"A" and "B"', '5" disk'],
+      ['"Big Night', "b", 'c"x'],
+    ]) {
+      const text = `n\ttitle\n${titles.map((title) => `1\t${title}\n`).join("")}`;
+      expect(await saved("films.tsv", text)).toEqual(titles.map((title) => ({ n: "1", title })));
+    }
+  });
+
+  test("take a separator by its name or its escape, and tell if it does not occur", async () => {
+    for (const separator of ["\t", "\\t", "tab", "\\x09", "\\011"]) {
+      expect(await saved("t.txt", "a\tb\n1\t2,3\n", { separator })).toEqual([{ a: "1", b: "2,3" }]);
+    }
+    await rows("t.txt", { separator: ";" });
+    expect(told).toEqual(['t.txt is read as one column, because ";" does not occur in it.']);
+  });
+
+  test("are told to be Windows-1252, line by line, and other alphabets are not guessed", async () => {
+    const mixed = Buffer.concat([
+      Buffer.from("a\nJürg\n"),
+      Buffer.from("Z\xfcrich \x80\n", "latin1"),
+    ]);
+    expect(await saved("mixed.csv", mixed)).toEqual([{ a: "Jürg" }, { a: "Zürich €" }]);
+    expect(told).toEqual([expect.stringContaining('read as Windows-1252: "Zürich €"')]);
+    const cyrillic = Buffer.from("a\n\xcc\xee\xf1\xea\xe2\xe0\n", "latin1");
+    await expect(saved("ru.csv", cyrillic)).rejects.toThrow("ru.csv is not valid UTF-8");
+    expect(await rows("ru.csv", { encoding: "cp1251" })).toEqual([{ a: "Москва" }]);
+  });
+
+  test("keep every cell, with any separator, line end and encoding, in chunks of any size", async () => {
+    const cell = fc.string({
+      unit: fc.constantFrom(...('ab1 ,;|\t"\r\nü€😀'.match(/./gsu) ?? [])),
+    });
+    const tables = fc.array(fc.tuple(cell, cell, cell), { maxLength: 5 });
+    const saving = fc.record({
+      separator: fc.constantFrom(",", ";", "\t", "|"),
+      end: fc.constantFrom("\n", "\r\n", "\r"),
+      encoding: fc.constantFrom<BufferEncoding>("utf8", "utf16le"),
+      size: fc.integer({ min: 1, max: 40 }),
+    });
+    const quoted = (text: string) =>
+      /^[ab1ü€]*$/.test(text) ? text : `"${text.replaceAll('"', '""')}"`;
+    const property = fc.asyncProperty(
+      tables,
+      saving,
+      async (table, { separator, end, encoding, size }) => {
+        const lines = [["n", "2025", "x", "7"], ...table.map((cells) => ["1", ...cells])];
+        const text = lines.map((cells) => cells.map(quoted).join(separator) + end).join("");
+        const bytes = Buffer.from(`\ufeff${text}`, encoding);
+        async function* stdin() {
+          for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+        }
+        const read = await rows("-", { stdin: Object.assign(stdin(), { isTTY: false }) });
+        expect(read.map((row) => Object.values(row as object))).toEqual(lines.slice(1));
+      },
+    );
+    await fc.assert(property, { seed: 22, numRuns: 150 });
+  });
+
   test("that are not clear are refused, and say what to do", async () => {
     const refusal = async (content: string | Uint8Array) => {
       const error: unknown = await saved("bad.csv", content).catch((e: unknown) => e);
@@ -117,6 +196,16 @@ describe("rows of JSON", () => {
       [1, 2],
       [3, 4],
     ]);
+  });
+
+  test("are the values that jq prints, and an export of pandas by columns is told", async () => {
+    const list = [{ a: "}", b: [1] }, {}, { a: "[" }];
+    const text = list.map((row) => `${JSON.stringify(row, null, 2)}\n`).join("");
+    expect(await rows("-", { piped: text })).toEqual(list);
+    expect(await saved("names.json", '"a"\n"b"\n')).toEqual(["a", "b"]);
+    await expect(saved("cut.json", text.slice(0, -3))).rejects.toThrow("Line 8 of cut.json");
+    await saved("frame.json", '{"a":{"0":1,"1":2}}');
+    expect(told).toEqual([expect.stringContaining('orient="records"')]);
   });
 
   test("name a comma too many, and a list inside an object", async () => {

@@ -3,14 +3,18 @@
 
 import { pipeline, Readable } from "node:stream";
 import type { Options } from "csv-parse";
+import { objectInOrder } from "../../protocol/data/exact-json.ts";
+import { limits } from "../../protocol/limits.ts";
 import { plural } from "../text/format.ts";
 import { usageError } from "../text/errors.ts";
+import { tooLarge } from "./decoded.ts";
 
 export interface TableOptions {
   readonly name: string;
   readonly separator?: string | undefined;
   /** Without a header, each row is an array of cells. */
   readonly header: boolean;
+  readonly say: (notice: string) => void;
 }
 
 const separators: Readonly<Record<string, string>> = {
@@ -33,6 +37,7 @@ const lenient = {
   relax_column_count: true,
   skip_empty_lines: true,
   skip_records_with_empty_values: true,
+  max_record_size: limits.inputBytesMax,
 } as const satisfies Options;
 
 interface Line {
@@ -40,48 +45,107 @@ interface Line {
   readonly info: { readonly lines: number };
 }
 
-/** Yields rows as objects of strings, keyed by the header. The text is `head` followed by `rest`. */
+/** Yields rows as objects of strings, keyed by the header. The text is `head` followed by blocks of lines. */
 export async function* tableRows(
   head: string,
   rest: AsyncIterable<string>,
   options: TableOptions,
 ): AsyncGenerator<unknown> {
+  const { name } = options;
   const { parse } = await import("csv-parse");
   // Excel declares the separator in a "sep=" line.
-  const said = /^\ufeff?"?sep=(.)"?\r?\n/i.exec(head);
+  const said = /^"?sep=(.)"?\r?\n/i.exec(head);
   const text = said ? head.slice(said[0].length) : head;
-  const delimiter = options.separator ?? said?.[1] ?? (await separatorOf(text, options.name));
-  const parser = parse({ ...lenient, delimiter, info: true });
+  const delimiter = typedSeparator(text, options) ?? said?.[1] ?? (await separatorOf(text, name));
+  const hasQuoting = delimiter !== "\t" || !hasOpenQuotes(text);
+  async function* blocks() {
+    yield hasQuoting ? withTextQuotes(text, delimiter) : text;
+    for await (const block of rest) yield hasQuoting ? withTextQuotes(block, delimiter) : block;
+  }
+  const parser = parse({ ...lenient, delimiter, info: true, quote: hasQuoting ? '"' : false });
   // Errors surface in the loop that reads the rows.
-  pipeline(Readable.from(joined(text, rest)), parser, () => {});
+  pipeline(Readable.from(blocks(), { highWaterMark: 1 }), parser, () => {});
   let names: readonly string[] | undefined;
+  // R's write.table quotes the names of the rows, and leaves their column out of the header.
+  let mayLackName = /^"[^\r\n]*"\r?\n"/.test(text);
   try {
     for await (const { record, info } of parser as AsyncIterable<Line>) {
       if (!options.header) yield record;
-      else if (names) yield row(names, record, `Line ${info.lines} of ${options.name}`);
-      else names = checkNames(record, options.name);
+      else if (!names) names = checkNames(record, name);
+      else {
+        const hasOneMore = record.length === names.length + 1 && record.at(-1) !== "";
+        if (mayLackName && hasOneMore && names.length > 1) names = checkNames(["", ...names], name);
+        mayLackName = false;
+        yield row(names, record, `Line ${info.lines} of ${name}`);
+      }
     }
   } catch (cause) {
     if (!(cause instanceof Error && "code" in cause && String(cause.code).startsWith("CSV_"))) {
       throw cause;
     }
-    throw usageError(`${options.name}: ${cause.message}.`, "Check the quotes in that line.");
+    const hint = "Check the quotes in that line.";
+    if (cause.code === "CSV_MAX_RECORD_SIZE")
+      throw tooLarge(`A row of ${name}`, "Check its quotes.");
+    throw usageError(`${name}: ${cause.message}.`, hint);
   }
 }
 
-export async function* joined(head: string, rest: AsyncIterable<string>): AsyncGenerator<string> {
-  yield head;
-  yield* rest;
+/** Reads --separator, which may be a name or an escape, because a tab is hard to type. */
+function typedSeparator(head: string, { separator, name, say }: TableOptions): string | undefined {
+  if (separator === undefined) return undefined;
+  if (separator === "") throw usageError("--separator is empty.", "Give one such as ';' or tab.");
+  const named = Object.entries({ ...separators, " ": "space" }).find(
+    ([, word]) => word === separator.toLowerCase(),
+  );
+  const mark = (named?.[0] ?? separator)
+    .replace(/\\+t/g, "\t")
+    .replace(
+      /\\x([\da-f]{2})|\\u([\da-f]{4})|\\([0-7]{3})/gi,
+      (_, x?: string, u?: string, o = "") =>
+        String.fromCharCode(parseInt(x ?? u ?? o, o === "" ? 16 : 8)),
+    );
+  if (head.trim() !== "" && !head.includes(mark)) {
+    say(`${name} is read as one column, because ${JSON.stringify(mark)} does not occur in it.`);
+  }
+  return mark;
+}
+
+/** Whether each line is a whole row between tabs, although a cell opens a quote. Such a file has no quoting. */
+function hasOpenQuotes(head: string): boolean {
+  const rows = head.split(/[\r\n]+/).flatMap((line) => (line === "" ? [] : [line.split("\t")]));
+  const width = rows[0]?.length ?? 0;
+  if (width < 2 || rows.some((cells) => cells.length !== width)) return false;
+  return rows.flat().some((cell) => cell.startsWith('"') && cell.split('"').length % 2 === 0);
+}
+
+/**
+ * Quotes the cells that only begin with a quoted word, such as `"Big" Night`, which csv-parse would refuse. This
+ * cannot touch the inside of a quoted cell, where quotes come in pairs.
+ */
+function withTextQuotes(lines: string, delimiter: string): string {
+  if (delimiter.length > 1 || delimiter === " " || !lines.includes('"')) return lines;
+  const mark = `\\u${delimiter.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  const ends = `\\r\\n${mark}`;
+  const cell = new RegExp(`(?<![^${ends}])"(?=[^"${ends}]+")[^${ends}]*`, "g");
+  return lines.replace(cell, (text) => {
+    const inside = text.trimEnd().slice(1).replaceAll('""', "");
+    const closing = inside.indexOf('"');
+    const isQuoted = closing < 0 || closing === inside.length - 1;
+    return isQuoted ? text : `"${text.replaceAll('"', '""').trimEnd()}"`;
+  });
 }
 
 /** Picks the separator that gives the most rows an equal cell count. On a tie, more cells win. */
 async function separatorOf(head: string, name: string): Promise<string> {
+  // R separates by spaces, and quotes the names.
+  if (/^"[^"]+"( "[^"]+")+[\r\n]/.test(head)) return " ";
+  if (hasOpenQuotes(head)) return "\t";
   const { parse } = await import("csv-parse/sync");
   const tried = Object.keys(separators).map((delimiter) => {
     const widths: number[] = [];
     const on_record = (record: string[]) => void widths.push(record.length);
     try {
-      parse(head, { ...lenient, delimiter, to: headRows, on_record });
+      parse(withTextQuotes(head, delimiter), { ...lenient, delimiter, to: headRows, on_record });
     } catch {
       // The head may end inside quotes. The rows before that still count.
     }
@@ -112,10 +176,10 @@ function mostCommon(widths: readonly number[]): number {
   return first?.[0] ?? 0;
 }
 
-/** Allows unnamed trailing columns, because some programs end each line with a separator. */
+/** pandas and R leave the first column without a name, and some programs end each line with a separator. */
 function checkNames(record: readonly string[], name: string): readonly string[] {
   const names = record.slice(0, record.findLastIndex((cell) => cell !== "") + 1);
-  const nameless = names.indexOf("");
+  const nameless = names.indexOf("", 1);
   const hint = "The first row names the columns: remove anything above it, or add --no-header.";
   if (nameless >= 0) throw usageError(`${name}: column ${nameless + 1} has no name.`, hint);
   const twice = names.find((one, i) => names.indexOf(one) < i);
@@ -130,5 +194,5 @@ function row(names: readonly string[], cells: readonly string[], where: string):
     const hint = "Quote cells that contain the separator, and remove titles above the header.";
     throw usageError(`${where} has ${count}.`, hint);
   }
-  return Object.fromEntries(names.map((name, i) => [name, cells[i] ?? ""]));
+  return objectInOrder(names.map((name, i) => [name, cells[i] ?? ""]));
 }

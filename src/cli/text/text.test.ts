@@ -1,13 +1,8 @@
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { SkeinError } from "../../protocol/errors.ts";
 import { describeError, exitCodeOf } from "./errors.ts";
 import { fakeIo } from "../fakes.fixture.ts";
 import { bytes, count, duration, shortId } from "./format.ts";
-import { glob } from "../inputs/glob.ts";
-import { readInputs } from "../inputs/inputs.ts";
 import { bar, truncate, table } from "./render.ts";
 import { styleFor } from "./style.ts";
 import { stepLines, wrapped } from "./wrap.ts";
@@ -117,7 +112,7 @@ test("an error of ours and one that is a bug differ in text and exit code", () =
   });
   expect(exitCodeOf(ours)).toBe(2);
   expect(describeError(ours, plain, false)).toMatchInlineSnapshot(`
-    "error: An input was refused by the task's schema
+    "error: An input was refused
       why  Input 3 was refused at /size: too big
            /name  missing
       fix  Correct the input.
@@ -133,62 +128,4 @@ test("an error of ours and one that is a bug differ in text and exit code", () =
     "
   `);
   expect(describeError(bug, plain, true)).toContain("text.test.ts");
-});
-
-describe("inputs", () => {
-  let cwd = "";
-  beforeAll(async () => {
-    cwd = await mkdtemp(join(tmpdir(), "skein-inputs-"));
-    await mkdir(join(cwd, "photos", "more"), { recursive: true });
-    for (const file of ["photos/a.jpg", "photos/b.jpg", "photos/.c.jpg", "photos/more/d.png"]) {
-      await writeFile(join(cwd, file), "");
-    }
-    await writeFile(join(cwd, "in.ndjson"), '1\n\n{"a":2}\r\n"three"');
-    await writeFile(join(cwd, "bad.ndjson"), "1\noops\n");
-  });
-  afterAll(() => rm(cwd, { recursive: true, force: true }));
-
-  async function all(words: readonly string[], more: { text?: boolean; stdin?: string } = {}) {
-    const { stdin } = fakeIo({ stdin: more.stdin ?? "" });
-    const { items, size } = await readInputs(words, { stdin, cwd, text: more.text ?? false });
-    const list: unknown[] = [];
-    for await (const item of items) list.push(item);
-    return { list, size };
-  }
-
-  test("are ranges, up, down and in steps", async () => {
-    expect(await all(["1..4"])).toEqual({ list: [1, 2, 3, 4], size: 4 });
-    expect(await all(["3..-3..3"])).toEqual({ list: [3, 0, -3], size: 3 });
-    expect(await all(["0..1", "7..7"])).toEqual({ list: [0, 1, 7], size: 3 });
-    await expect(all(["1..99999999999"])).rejects.toThrow("more than");
-  });
-
-  test("are lines of JSON, of a file or of stdin", async () => {
-    expect(await all(["in.ndjson"])).toEqual({ list: [1, { a: 2 }, "three"], size: undefined });
-    expect((await all(["-"], { stdin: "[1]\n2\n" })).list).toEqual([[1], 2]);
-    expect((await all(["-"], { stdin: "a b\nc\n", text: true })).list).toEqual(["a b", "c"]);
-    await expect(all(["bad.ndjson"])).rejects.toThrow("Line 2 of bad.ndjson");
-  });
-
-  test("are paths that fit a pattern, or of one file", async () => {
-    const at = (...names: string[]) => names.map((name) => join(cwd, "photos", name));
-    expect((await all(["photos/*.jpg"])).list).toEqual(at("a.jpg", "b.jpg"));
-    expect((await all(["photos/a.jpg"])).list).toEqual(at("a.jpg"));
-    await expect(all(["photos/*.gif"])).rejects.toThrow("no file matches");
-    await expect(all(["nothing"])).rejects.toThrow("no file");
-  });
-
-  test("patterns know **, ?, [ ] and { }", async () => {
-    const names = async (pattern: string) =>
-      (await glob(pattern, cwd)).map((path) => path.slice(cwd.length + 1));
-    expect(await names("**/*.{png,jpg}")).toEqual([
-      "photos/a.jpg",
-      "photos/b.jpg",
-      "photos/more/d.png",
-    ]);
-    expect(await names("photos/[!a].jpg")).toEqual(["photos/b.jpg"]);
-    expect(await names("photos/?.jpg")).toEqual(["photos/a.jpg", "photos/b.jpg"]);
-    expect(await names("photos/.*.jpg")).toEqual(["photos/.c.jpg"]);
-    expect(await names("photos/*")).toEqual(["photos/a.jpg", "photos/b.jpg"]);
-  });
 });

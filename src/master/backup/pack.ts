@@ -90,7 +90,7 @@ async function readPack(
   // Not wrapped: the system's error explains best why a file cannot be opened.
   const handle = await open(file, "r");
   try {
-    const reader = new Reader(file, handle, (await handle.stat()).size);
+    const reader = new Reader(file, handle);
     if (!(await reader.take(magic.length)).equals(magic))
       throw reader.damaged("it is not a backup");
     const all = createHash("sha256");
@@ -152,28 +152,23 @@ function checkName(reader: Reader, { name, size }: Part): void {
   throw reader.damaged(`it names a file ${JSON.stringify(name).slice(0, 100)}`);
 }
 
+/** Reads from start to end, so the file may be a pipe. */
 class Reader {
   readonly #file: string;
   readonly #handle: FileHandle;
-  readonly #size: number;
-  #at = 0;
 
-  constructor(file: string, handle: FileHandle, size: number) {
+  constructor(file: string, handle: FileHandle) {
     this.#file = file;
     this.#handle = handle;
-    this.#size = size;
   }
 
   async take(length: number): Promise<Buffer> {
-    if (this.#at + length > this.#size) throw this.damaged("it ends too early");
     const bytes = Buffer.allocUnsafeSlow(length);
     for (let done = 0; done < length;) {
-      const at = this.#at + done;
-      const { bytesRead } = await this.#handle.read(bytes, done, length - done, at);
+      const { bytesRead } = await this.#handle.read(bytes, done, length - done, null);
       if (bytesRead === 0) throw this.damaged("it ends too early");
       done += bytesRead;
     }
-    this.#at += length;
     return bytes;
   }
 

@@ -1,7 +1,9 @@
 // Reads JSON with tags (values.ts): as real values for programs and tasks, or as plain JSON for commands and
-// the CLI. Text without tags costs one search more than JSON.parse.
+// the CLI. Text without tags costs two searches more than JSON.parse.
 
 import { fromBase64 } from "./binary.ts";
+import { isRounded, isWhole, mayRound, parseExact } from "./exact-json.ts";
+import { replaceNumbers, stringifyExact } from "./exact-json.ts";
 import {
   BadValue,
   binaryTypes,
@@ -23,9 +25,25 @@ interface Reading {
   readonly isPlain: boolean;
 }
 
-/** Parses JSON text and restores its tags. @throws SyntaxError, or BadValue with the place */
-export function decodeValue(json: string, makeFile: MakeFile): unknown {
+/**
+ * Parses JSON text and restores its tags. A long whole number, as other languages write an id, becomes a bigint.
+ *
+ * @throws SyntaxError, or BadValue with the place
+ */
+export function decodeValue(text: string, makeFile: MakeFile): unknown {
+  const json = /(?:^|[^\d."])\d{16}/.test(text) ? replaceNumbers(text, bigIntTag) : text;
   return mayHaveTags(json) ? decodeParsed(parseTags(json), makeFile) : JSON.parse(json);
+}
+
+function bigIntTag(digits: string): string | undefined {
+  return isRounded(digits) && isWhole(digits) ? `{"$skein":"BigInt","of":"${digits}"}` : undefined;
+}
+
+/** Parses JSON for a view. A number that JSON.parse would round is shown as a bigint's tag, or as text. */
+export function parseForView(json: string): unknown {
+  const shown = (digits: string) =>
+    bigIntTag(digits) ?? (isRounded(digits) ? `"${digits}"` : digits);
+  return JSON.parse(mayRound(json) ? replaceNumbers(json, shown) : json);
 }
 
 /** Like `decodeValue`, for JSON that is parsed already. It changes `parsed`. */
@@ -44,12 +62,13 @@ export function toPlain(json: string, makeFile?: MakeFile): string {
   if (!mayHaveTags(json)) return json;
   let parsed: unknown;
   try {
-    parsed = parseTags(json);
+    parsed = parseTags(json, parseExact);
   } catch {
     // Masters do not parse inputs, and a command gets such a line unchanged.
     return json;
   }
-  return JSON.stringify(plainParsed(parsed, makeFile));
+  const plain = plainParsed(parsed, makeFile);
+  return mayRound(json) ? stringifyExact(plain) : JSON.stringify(plain);
 }
 
 /** Like `toPlain`, from parsed JSON to parsed JSON. It changes `parsed`. */

@@ -4,11 +4,13 @@
 // make every value several times slower, and JSON.stringify would search base64 for characters to escape.
 
 import { isBuffer, toBase64 } from "./binary.ts";
+import { JsonNumber } from "./exact-json.ts";
 import {
   BadValue,
   binaryTypes,
   fileMark,
   fileJson,
+  isTooDeep,
   isTooLong,
   referenceMark,
   stepTo,
@@ -31,10 +33,18 @@ const depthMax = 32;
 export function encodeValue(value: unknown, options?: EncodeOptions): string {
   // For ids and indexes, setting up JSON.stringify takes longer than the conversion.
   if (Number.isFinite(value)) return String(value);
-  const json = isPlain(value) ? stringify(value) : new Writer(options).special(value, "");
+  const json = isPlain(value) ? stringify(value) : writeSpecial(value, options);
   if (json !== undefined) return json;
   const isCode = typeof value === "function" || typeof value === "symbol";
   throw new BadValue(isCode ? `it is a ${typeof value}` : "it is undefined");
+}
+
+function writeSpecial(value: unknown, options: EncodeOptions | undefined): string | undefined {
+  try {
+    return new Writer(options).special(value, "");
+  } catch (cause) {
+    throw isTooDeep(cause) ? new BadValue("it is nested too deeply", { cause }) : cause;
+  }
 }
 
 /** TypeScript's declaration omits that undefined, functions and symbols yield undefined. */
@@ -94,6 +104,7 @@ class Writer {
 
   /** Writes a value that is not plain. Returns undefined for what JSON leaves out. */
   special(given: unknown, key: string | number): string | undefined {
+    if (given instanceof JsonNumber) return given.text;
     const converts = hasToJson(given) && !isBuffer(given) && !isMarked(given);
     const value = converts ? given.toJSON(String(key)) : given;
     if (typeof value === "bigint") return tag("BigInt", `"${value}"`);
@@ -188,6 +199,7 @@ function tag(type: string, json: string): string {
 
 /** Adds a step to the place of an error. A getter or a `toJSON` may have thrown it. */
 function placed(error: unknown, step: string): unknown {
+  if (isTooDeep(error)) return error;
   if (error instanceof BadValue) return error.under(step);
   if (!(error instanceof Error) || isTooLong(error)) return error;
   return new BadValue(error.message, { cause: error }).under(step);

@@ -72,6 +72,11 @@ export function isTooLong(error: unknown): boolean {
   return error.message === "Invalid string length";
 }
 
+/** Whether a walk through a value has overflowed the stack. That takes more than a thousand levels. */
+export function isTooDeep(error: unknown): boolean {
+  return error instanceof RangeError && error.message.includes("call stack");
+}
+
 /** The step to a field or an element, as a program writes it. */
 export function stepTo(key: string | number): string {
   const isWord = typeof key === "string" && /^[A-Za-z_$][\w$]*$/.test(key);
@@ -96,12 +101,12 @@ export function fileJson(file: FileRef): string {
 }
 
 /** Parses JSON, and gives each File tag that was written with a mode the key `mode`. */
-export function parseTags(json: string): unknown {
+export function parseTags(json: string, parse: (json: string) => unknown = JSON.parse): unknown {
   // Inside a string, these quotes would be escaped.
   const written = /(\{"\$skein":"File","hash":"\w+","size":\d+,)"encoding":"mode ([0-7]{1,3})"/g;
   const withKey = (_: string, start: string, octal: string) =>
     `${start}"mode":${Number.parseInt(octal, 8)}`;
-  return JSON.parse(json.replace(written, withKey));
+  return parse(json.replace(written, withKey));
 }
 
 /** Reads a File tag, which may omit `encoding` and `name`. It does not check the name. */

@@ -76,8 +76,9 @@ export function defineSet(set: Command, cli: Cli): void {
       const timing = timingOf(options);
       const { overlap: _, gang: gangSize, ...ofJob } = options;
       const wanted = { ...toSubmitOptions(ofJob), gangSize, signal: cli.io.signal };
-      const input = options.input === undefined ? undefined : oneInput(options.input);
       const task = await taskOf(words, options, cli);
+      const reading = { isCommand: task.kind === "command", say: (text: string) => cli.say(text) };
+      const input = options.input === undefined ? undefined : oneInput(options.input, reading);
       const { Skein } = await import("../../../sdk/skein.ts");
       const skein = new Skein(await cli.client(options), async () => {});
       const files = await commandFiles(cli, skein.client, options, { shared: false });

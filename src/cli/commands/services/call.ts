@@ -10,7 +10,8 @@ import { callWithJson, limitOf } from "../../../sdk/services/call.ts";
 import { fetchService } from "../../../sdk/services/fetch.ts";
 import type { GatewayCalls } from "../../../sdk/services/gateway-calls.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
-import { isJson, oneInput } from "../../inputs/one-input.ts";
+import { parses } from "../../inputs/json-values.ts";
+import { oneInput } from "../../inputs/one-input.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, collected, described, jsonOption } from "../../invocation/options.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
@@ -79,7 +80,7 @@ async function printResult(
   const result = await callWithJson(
     gateways,
     { name, isRepeatable: false },
-    encodeValue(oneInput(text)),
+    encodeValue(oneInput(text, { isCommand: false, say: (notice) => cli.say(notice) })),
     options,
   );
   const plain = result === "" ? "null" : toPlain(result);
@@ -158,7 +159,7 @@ function requestOf(body: string | undefined, { header = [], method: given }: Cal
   if (method === "GET" || method === "HEAD") {
     throw usageError(`A ${method} has no body.`, "Leave out the body or --method.");
   }
-  if (isJson(body) && !headers.has("content-type")) headers.set("content-type", "application/json");
+  if (parses(body) && !headers.has("content-type")) headers.set("content-type", "application/json");
   // The real stdin yields only bytes.
   return {
     method,

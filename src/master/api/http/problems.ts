@@ -45,7 +45,7 @@ export function createErrorHandler(
 ) {
   const { log, refusals } = master;
   return (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
-    const known = toSkeinError(error);
+    const known = toSkeinError(error, request);
     if (!known || known.kind.status === 500) {
       const { id: requestId, method, url } = request;
       log.error("a request failed", { requestId, method, url, error: known?.cause ?? error });
@@ -86,12 +86,16 @@ function withInstance(error: SkeinError, instance: string): SkeinError {
 }
 
 /** Translates Fastify's errors. Returns undefined for an unexpected error. */
-function toSkeinError(error: unknown): SkeinError | undefined {
+function toSkeinError(error: unknown, request: FastifyRequest): SkeinError | undefined {
   if (error instanceof SkeinError) return error;
   if (!(error instanceof Error)) return undefined;
   const { code, statusCode } = error as Error & { code?: string; statusCode?: number };
   if (code === "FST_ERR_CTP_BODY_TOO_LARGE") {
-    return new SkeinError("too_large", "The body is larger than this route takes.");
+    const most = request.routeOptions.bodyLimit;
+    return new SkeinError(
+      "too_large",
+      `The body is larger than the ${most} bytes that this route takes.`,
+    );
   }
   if (code === "FST_ERR_CTP_INVALID_MEDIA_TYPE") {
     return new SkeinError("unsupported_media", "The body's content type is not known here.");

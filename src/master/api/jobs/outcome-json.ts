@@ -1,5 +1,6 @@
 // Renders outcomes as JSON for clients without the SDK. Values are inserted verbatim.
 
+import { parseForView } from "../../../protocol/data/decode.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { EndReason, StoredPayload, TaskError } from "../../../protocol/model.ts";
 import { decodeStored, storedBit, type OutcomeItem } from "../../../protocol/outcome-block.ts";
@@ -39,7 +40,7 @@ export function outcomeError({ code, value }: Pick<OutcomeItem, "code" | "value"
 export function parsed(value: Uint8Array): unknown {
   const text = textOf(value);
   try {
-    return JSON.parse(text);
+    return parseForView(text);
   } catch {
     return text;
   }

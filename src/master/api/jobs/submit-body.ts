@@ -2,6 +2,7 @@
 // (K2).
 
 import type { Parent } from "../../../core/work/flow.ts";
+import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { submitSchema } from "../../../protocol/job-spec.ts";
 import {
@@ -78,8 +79,17 @@ function fromJson(bytes: Uint8Array, by: string): SubmitBody {
   }
   const name = cacheKey(by, JSON.stringify(rest));
   const head = heads.get(name) ?? remember(name, parseHead(rest, by));
-  const text = inputs.map((input) => `${JSON.stringify(input)}\n`).join("");
-  return { head, lines: Buffer.from(text) };
+  return { head, lines: Buffer.from(inputLines(inputs, bytes)) };
+}
+
+/** Writes the `inputs` of a body as lines. They are read again from its bytes if parsing may have rounded them. */
+export function inputLines(inputs: readonly unknown[], body: Uint8Array): string {
+  const text = new TextDecoder().decode(body);
+  if (inputs.length === 0 || !mayRound(text)) {
+    return inputs.map((input) => `${JSON.stringify(input)}\n`).join("");
+  }
+  const exact = parseExact(text) as { readonly inputs: readonly unknown[] }; // the same body
+  return exact.inputs.map((input) => `${stringifyExact(input)}\n`).join("");
 }
 
 /** A head never contains a newline, so no head can pose as that of another name. */

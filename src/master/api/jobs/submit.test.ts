@@ -41,6 +41,16 @@ describe("a submit", () => {
     expect(inputs).toEqual(['{"a" : 1.0}', '"ü"']);
   });
 
+  test("keeps the digits of a long number in a list of inputs, and shows them", async () => {
+    const worker = await world.register();
+    const body = `{"spec":${JSON.stringify(commandSpec)},"inputs":[{"id":1234567890123456789}]}`;
+    const id = (await world.post("/v1/jobs", undefined, { body })).json["id"] as string;
+    await settled();
+    expect(world.assigned(worker, id)[0]?.input).toBe('{"id":1234567890123456789}');
+    const { json } = await world.get(`/v1/jobs/${id}/tasks/0`);
+    expect(json["input"]).toEqual({ id: { $skein: "BigInt", of: "1234567890123456789" } });
+  });
+
   test("of no task is a job that has ended", async () => {
     const { json } = await world.post("/v1/jobs?wait=1000", { spec: commandSpec });
     expect(json).toMatchObject({ tasks: 0, state: "succeeded" });

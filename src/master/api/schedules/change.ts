@@ -21,7 +21,7 @@ export async function handleSetSchedule(
   call: Call<"setSchedule">,
 ): Promise<ScheduleChangedView> {
   const { master, clock } = context;
-  const settings = toSettings(call.body, call.bearer.name, clock.wall());
+  const settings = toSettings(call, call.bearer.name, clock.wall());
   const { code, queue } = settings.spec;
   const { payloads, bytes: lines } = settings.input;
   checkCapacity(master);

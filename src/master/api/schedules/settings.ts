@@ -11,15 +11,16 @@ import { checkCron } from "../../schedules/calendar.ts";
 import type { Call } from "../http/handler.ts";
 import { parseJson } from "../http/validation.ts";
 import { toParts } from "../jobs/input-lines.ts";
-import { readSubmit } from "../jobs/submit-body.ts";
+import { inputLines, readSubmit } from "../jobs/submit-body.ts";
 
-type Body = Call<"setSchedule">["body"];
+type Sent = Pick<Call<"setSchedule">, "body" | "bytes">;
+type Body = Sent["body"];
 
 /** @throws SkeinError `invalid`, `too_large` */
-export function toSettings(body: Body, by: string, wall: number): ScheduleSettings {
+export function toSettings({ body, bytes }: Sent, by: string, wall: number): ScheduleSettings {
   const { missed, overlap } = body;
   const timing = timingOf(body, wall);
-  const lines = linesOf(body);
+  const lines = linesOf(body, bytes);
   const first = JSON.stringify({ spec: body.spec, payloads: body.payloads });
   const { spec, payloads } = readSubmit(Buffer.from(first), true, by).head;
   const stored = lines.split("\n").flatMap(storedIn);
@@ -53,9 +54,8 @@ function timingOf({ cron, timezone, everyMs }: Body, wall: number): Timing {
   throw invalid(message, "For more frequent work, use a loop in a task or in a service.");
 }
 
-function linesOf({ inputs, lines }: Body): string {
-  if (lines === undefined)
-    return (inputs ?? [null]).map((one) => `${JSON.stringify(one)}\n`).join("");
+function linesOf({ inputs, lines }: Body, bytes: Uint8Array): string {
+  if (lines === undefined) return inputs ? inputLines(inputs, bytes) : "null\n";
   if (inputs === undefined) return lines;
   throw invalid("A schedule has either inputs or lines.", "Leave one of them out.");
 }

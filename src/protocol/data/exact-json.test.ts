@@ -1,0 +1,38 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { commandArguments } from "../command-line.ts";
+import { decodeValue, parseForView, toPlain } from "./decode.ts";
+import { encodeValue } from "./encode.ts";
+import { isRounded, parseWith, stringifyExact } from "./exact-json.ts";
+
+const id = "1234567890123456789";
+
+test("any JSON is read as JSON.parse reads it, and written back", () => {
+  const property = fc.property(fc.json({ maxDepth: 4 }), (json) => {
+    const value = parseWith(json, Number);
+    expect(value).toEqual(JSON.parse(json));
+    expect(stringifyExact(value)).toBe(JSON.stringify(JSON.parse(json)));
+  });
+  fc.assert(property, { seed: 22, numRuns: 100 });
+});
+
+test("a double that a program has written stays that number", () => {
+  const property = fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
+    expect([String(value), value.toExponential(18)].filter(isRounded)).toEqual([]);
+    expect(decodeValue(`[${value}]`, () => {})).toEqual([value + 0]);
+  });
+  fc.assert(property, { seed: 22, numRuns: 2_000 });
+});
+
+test("a long id in a line of the API keeps its digits for a function, a command and a view", () => {
+  const line = `{"id":${id},"text":" ${id}","set":{"$skein":"Set","of":[1e400]}}`;
+  expect(decodeValue(line, () => {})).toMatchObject({ id: BigInt(id), text: ` ${id}` });
+  expect(toPlain(line)).toBe(`{"id":${id},"text":" ${id}","set":[1e400]}`);
+  expect(commandArguments({ argv: ["x", "{id}"], fill: "fields" }, line)).toEqual(["x", id]);
+  expect(parseForView(`[${id},1e400,1.5]`)).toEqual([{ $skein: "BigInt", of: id }, "1e400", 1.5]);
+});
+
+test("a value that is nested too deeply is called that", () => {
+  const deep: unknown = JSON.parse("[".repeat(100_000) + "]".repeat(100_000));
+  expect(() => encodeValue(deep)).toThrow(/^it is nested too deeply$/);
+});

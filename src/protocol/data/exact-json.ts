@@ -1,0 +1,137 @@
+// Reads and writes JSON without rounding its numbers. JSON.parse turns 1234567890123456789 into
+// 1234567890123456800, and Node 20 does not show a reviver the digits.
+
+/** A number that is written with the digits it was read with. */
+export class JsonNumber {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+
+  /** Only `stringifyExact` and `encodeValue` can write the digits. */
+  toJSON(): number {
+    return Number(this.text);
+  }
+}
+
+/** Returns the value that stands for the text of a number. */
+export type ReadNumber = (text: string) => unknown;
+
+/** Whether a double would lose a digit of this number, or cannot reach its size. */
+export function isRounded(text: string): boolean {
+  if (text.length <= 15 && !/e/i.test(text)) return false;
+  const value = Number(text);
+  if (!Number.isFinite(value)) return true;
+  const digits = digitsOf(text);
+  if (digits === digitsOf(String(value))) return false;
+  if (isWhole(text)) return true;
+  // C and NumPy write a double with more digits than JavaScript does: 0.10000000000000001.
+  return digits.length > 100 || digits !== digitsOf(value.toPrecision(digits.length));
+}
+
+export function isWhole(text: string): boolean {
+  return /^-?\d+$/.test(text);
+}
+
+/** The significant digits: "12" for -0.0120e5. */
+function digitsOf(text: string): string {
+  const digits = text.replace(/e.*|[-.]/gi, "").replace(/^0+/, "");
+  let end = digits.length;
+  while (digits[end - 1] === "0") end--;
+  return digits.slice(0, end);
+}
+
+/** A quick search that finds every number that `isRounded`, and some harmless text. */
+export function mayRound(json: string): boolean {
+  return /\d[\d.]{15}|\d[eE][-+]?\d{3}(?!\w)/.test(json);
+}
+
+/** Like JSON.parse, but a number that would be rounded becomes a `JsonNumber`. */
+export function parseExact(json: string): unknown {
+  if (!mayRound(json)) return JSON.parse(json);
+  return parseWith(json, (text) => (isRounded(text) ? new JsonNumber(text) : Number(text)));
+}
+
+/** Like JSON.parse, but `readNumber` reads the numbers, and objects keep the order of their keys. */
+export function parseWith(json: string, readNumber: ReadNumber): unknown {
+  // This throws the usual errors, so the loop sees only valid JSON.
+  JSON.parse(json);
+  const outer: unknown[][] = [];
+  let items: unknown[] = [];
+  eachToken(json, (token) => {
+    if (token === "[" || token === "{") {
+      outer.push(items);
+      items = [];
+    } else if (token === "]" || token === "}") {
+      const value = token === "]" ? items : objectInOrder(pairsOf(items));
+      items = outer.pop() ?? [];
+      items.push(value);
+    } else {
+      items.push(isNumber(token) ? readNumber(token) : JSON.parse(token));
+    }
+  });
+  return items[0];
+}
+
+function pairsOf(items: readonly unknown[]): [string, unknown][] {
+  const pairs: [string, unknown][] = [];
+  for (let i = 0; i < items.length; i += 2) pairs.push([String(items[i]), items[i + 1]]);
+  return pairs;
+}
+
+/** Like Object.fromEntries, which would sort keys such as "2025" and put them first. */
+export function objectInOrder(pairs: readonly (readonly [string, unknown])[]): object {
+  const object = Object.fromEntries(pairs);
+  if (!pairs.some(([key]) => isWhole(key))) return object;
+  const keys = [...new Set(pairs.map(([key]) => key))];
+  return new Proxy(object, { ownKeys: () => keys });
+}
+
+/** Like JSON.stringify for what `parseExact` and `parseWith` return. */
+export function stringifyExact(value: unknown): string {
+  if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "null";
+  if (value instanceof JsonNumber) return value.text;
+  if (Array.isArray(value)) return `[${value.map(stringifyExact).join(",")}]`;
+  const fields = Object.entries(value).filter(([, inner]) => inner !== undefined);
+  return `{${fields.map(([key, inner]) => `${JSON.stringify(key)}:${stringifyExact(inner)}`).join(",")}}`;
+}
+
+/** Replaces the numbers of JSON text for which `replace` returns other JSON. */
+export function replaceNumbers(
+  json: string,
+  replace: (text: string) => string | undefined,
+): string {
+  let replaced = "";
+  let from = 0;
+  eachToken(json, (token, at) => {
+    const other = isNumber(token) ? replace(token) : undefined;
+    if (other === undefined) return;
+    replaced += json.slice(from, at) + other;
+    from = at + token.length;
+  });
+  return replaced + json.slice(from);
+}
+
+/** Visits the brackets, strings, numbers and words of JSON text, which may be incomplete. */
+export function eachToken(json: string, visit: (token: string, at: number) => void): void {
+  const tokens = /["[\]{}]|[-+.\w]+/g;
+  for (let found = tokens.exec(json); found; found = tokens.exec(json)) {
+    if (found[0] === '"') tokens.lastIndex = stringEnd(json, found.index);
+    visit(json.slice(found.index, tokens.lastIndex), found.index);
+  }
+}
+
+/** A regular expression for a whole string would overflow its stack on a long one. */
+function stringEnd(json: string, start: number): number {
+  for (let at = json.indexOf('"', start + 1); at >= 0; at = json.indexOf('"', at + 1)) {
+    let backslashes = 0;
+    while (json[at - backslashes - 1] === "\\") backslashes++;
+    if (backslashes % 2 === 0) return at + 1;
+  }
+  return json.length;
+}
+
+function isNumber(token: string): boolean {
+  return /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[-+]?\d+)?$/i.test(token);
+}
