@@ -39,6 +39,7 @@ export async function openForAttempt(parent: Parent): Promise<Skein> {
     onRefused: (error) => {
       if (error.code === "attempt_over" || error.details.ended) parent.onGivenUp(error);
       sayWaiting(error);
+      if (error.details.waits) parent.onWaits();
     },
     SubmitGroups,
   });

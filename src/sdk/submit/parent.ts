@@ -17,6 +17,8 @@ export interface Parent {
   readonly returned: AbortSignal;
   /** Called when a master says that the attempt is over, which its worker may not know yet. */
   readonly onGivenUp: (error: Error) => void;
+  /** Called each time that a master tells a call to wait. */
+  readonly onWaits: () => void;
   /** Delays the attempt's success until the change has been made or has failed. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
   /** Returns the hash of the parent's bundle. @throws SkeinError `unknown_task` */

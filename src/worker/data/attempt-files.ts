@@ -7,12 +7,18 @@ import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { chmod, copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { isNoSpace } from "../../lib/files/no-space.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { busyController } from "../payloads/busy-signal.ts";
 import type { InputResolver } from "../payloads/inputs.ts";
 import { linkOrCopy, type Results, type StoreResultOptions } from "../payloads/results.ts";
-import type { NeedOptions, TaskFiles, WantedFile } from "../payloads/task-files.ts";
+import {
+  NoInputError,
+  type NeedOptions,
+  type TaskFiles,
+  type WantedFile,
+} from "../payloads/task-files.ts";
 import { identify } from "../payloads/upload.ts";
 import { eachLimited } from "../slots/shared/each-limited.ts";
 import type { BlobReader } from "./blob-reader.ts";
@@ -62,7 +68,10 @@ export class AttemptFiles implements TaskFiles {
       return 0;
     }
     if (file.size <= limits.blobBytesAbove) {
-      await writeFile(target, await inputs.payload(file, signal), { mode: 0o444 });
+      const bytes = await inputs.payload(file, signal);
+      await writeFile(target, bytes, { mode: 0o444 }).catch((error: unknown) => {
+        throw isNoSpace(error) ? new NoInputError(file.hash, "the worker's disk is full") : error;
+      });
       return 0;
     }
     if (!put && range) early.readsSlices(this.#job);

@@ -1,12 +1,12 @@
 // Workers whose disks fill up or fail (B7, B10). No task may fail for it.
 
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "vitest";
 import { mayMount, smallDisk } from "../../faults/tools.ts";
 import { LoopDisk, mayPlugIn } from "../../tools/loop-disk.ts";
 import { ProcessCluster } from "../process-cluster.ts";
-import { hashOf, makeFile, readFile } from "./worker-tasks.ts";
+import { hashOf, makeFile, readFile, writesLate } from "./worker-tasks.ts";
 import { intactOn, keepers, mib, on, scratch, startNamed } from "./worker-tools.ts";
 
 const machines = { workers: 0, machines: true };
@@ -52,6 +52,30 @@ describe.concurrent("a worker's disk", () => {
       await expect.poll(task).toContain("no_input");
       disk?.free();
       expect(await job.results()).toEqual([file.hash]);
+    },
+  );
+
+  test.skipIf(!mayMount)(
+    "if it is full, a put and a result wait for room (only root may mount a disk)",
+    async ({ expect }) => {
+      await using cluster = await ProcessCluster.start(machines);
+      await using skein = await cluster.connect();
+      mkdirSync(cluster.workerDir("w1"), { recursive: true });
+      await using disk = smallDisk(16, cluster.workerDir("w1"));
+      await using _first = { [Symbol.asyncDispose]: () => cluster.killAll() };
+      startNamed(cluster, "w1", "--cpus", "2");
+      const gate = join(cluster.dir, "gate");
+      const inputs = [true, false].map((puts) => ({ gate, puts }));
+      const job = await skein.map(writesLate, inputs, { retry: { attempts: 1 } });
+      await expect.poll(() => inputs.every(({ puts }) => existsSync(`${gate}.${puts}`))).toBe(true);
+      disk?.fill();
+      writeFileSync(gate, "");
+      for (const task of [0, 1]) {
+        const why = async () => (await skein.client.why(job.id, task)).verdict;
+        await expect.poll(why).toContain("its worker's disk is full");
+      }
+      disk?.free();
+      expect(await job.results()).toEqual(inputs.map(() => "0123456789".repeat(20_000)));
     },
   );
 

@@ -1,6 +1,7 @@
 // Tasks that make and read blobs, for the tests of workers.
 import { createHash, randomBytes } from "node:crypto";
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask, type StoredFile } from "skein";
 
@@ -12,6 +13,19 @@ export const makeFile = defineTask({
     const file = await ctx.put(randomBytes(size), { name: "made.bin" });
     if (hashOf(await file.bytes()) !== file.hash) throw new Error("it reads back other bytes");
     return file;
+  },
+});
+
+/** Once the gate exists, it puts a stream or returns a large result. */
+export const writesLate = defineTask({
+  name: "writes-late",
+  run: async ({ gate, puts }: { gate: string; puts: boolean }, ctx) => {
+    writeFileSync(`${gate}.${puts}`, "");
+    while (!existsSync(gate)) await sleep(20);
+    const text = "0123456789".repeat(20_000);
+    if (!puts) return text;
+    const stream = Readable.from([Buffer.from(text.slice(0, 7)), Buffer.from(text.slice(7))]);
+    return (await ctx.put(stream)).text();
   },
 });
 

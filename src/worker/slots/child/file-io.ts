@@ -2,12 +2,13 @@
 
 import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
-import { copyFile, mkdir, open, rm, stat, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, open, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { openSource, refOf, sourceChanged } from "../../../files/source.ts";
 import type { PutSource, Source, SourceOptions } from "../../../files/source.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
 import type { Answers, Question } from "../shared/file-questions.ts";
+import { whenRoom } from "./disk-room.ts";
 import { slotFolder } from "./own-folder.ts";
 
 export interface Asker {
@@ -47,8 +48,8 @@ export async function putSource(
   const without = [...(options.without ?? []), draft];
   const source = await openSource(given, { ...options, without });
   try {
-    await mkdir(slotFolder, { recursive: true });
-    await writeCopy(source, path);
+    await whenRoom(asker, 0, () => mkdir(slotFolder, { recursive: true }));
+    await writeCopy(asker, source, path);
     return refOf(source, await asker.ask({ kind: "put", path }));
   } catch (error) {
     await rm(path, { force: true });
@@ -57,11 +58,23 @@ export async function putSource(
 }
 
 /** The kernel copies a large file, which costs nothing on a file system that shares blocks. */
-async function writeCopy(source: Source, path: string): Promise<void> {
+async function writeCopy(asker: Asker, source: Source, path: string): Promise<void> {
   const { file, size = 0 } = source;
-  if (file === undefined || size <= chunkBytes) return writeFile(path, source.read());
+  if (file === undefined || size <= chunkBytes) return writeChunks(asker, source, path);
   const before = await stat(file);
-  await copyFile(file, path, constants.COPYFILE_FICLONE);
+  await whenRoom(asker, size, () => copyFile(file, path, constants.COPYFILE_FICLONE));
   const after = await stat(file);
   if (after.size !== size || after.mtimeMs !== before.mtimeMs) throw sourceChanged(source.name);
+}
+
+/** A stream can be read only once, so a write that found no room goes on where it stopped. */
+async function writeChunks(asker: Asker, source: Source, path: string): Promise<void> {
+  await using handle = await whenRoom(asker, 0, () => open(path, "w"));
+  let size = 0;
+  for await (const chunk of source.read()) {
+    size += chunk.length;
+    for (let done = 0; done < chunk.length;) {
+      done += (await whenRoom(asker, size, () => handle.write(chunk, done))).bytesWritten;
+    }
+  }
 }

@@ -1,6 +1,7 @@
 // Sends a result to the worker: short ones in rows, up to 64 KiB in a message, larger ones as files (W11).
 
 import { writeFileSync } from "node:fs";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
@@ -8,6 +9,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { endReasons } from "../../../protocol/model.ts";
+import { mayPass, whenRoom } from "./disk-room.ts";
 import { slotFolder } from "./own-folder.ts";
 import type { TaskDefinition } from "./slot-module.ts";
 import type { RunnerAttempt, Runner } from "./slot-runner.ts";
@@ -50,13 +52,26 @@ function endWithValue(
     return runner.endWithValue(attempt, { value: { bytes: Buffer.from(text) }, ...files });
   }
   const file = join(slotFolder, `result-${attempt.seq}`);
+  const succeed = () => runner.endWithValue(attempt, { value: { file }, ...files });
+  const fail = (cause: unknown) => {
+    const problem = new Error(`the result could not be written to ${file}`, { cause });
+    runner.end(attempt, endReasons.error.code, errorJson(toTaskError(problem)));
+  };
   try {
     writeFileSync(file, text);
   } catch (error) {
-    const problem = new Error(`the result could not be written to ${file}`, { cause: error });
-    return runner.end(attempt, endReasons.error.code, errorJson(toTaskError(problem)));
+    if (!mayPass(error)) return fail(error);
+    return void whenRoom(runner.files, size, () => writeWhole(file, text)).then(succeed, fail);
   }
-  runner.endWithValue(attempt, { value: { file }, ...files });
+  succeed();
+}
+
+/** Half a result must not take the room that another slot waits for. */
+async function writeWhole(file: string, text: string): Promise<void> {
+  await writeFile(file, text).catch(async (error: unknown) => {
+    await rm(file, { force: true });
+    throw error;
+  });
 }
 
 export function endTooLarge(runner: Runner, attempt: RunnerAttempt, size: string): void {

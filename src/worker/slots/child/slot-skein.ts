@@ -131,6 +131,8 @@ export class SlotSkein {
       over: this.#over.signal,
       returned: this.#returned.signal,
       onGivenUp: (error) => void (this.#givenUp ??= error),
+      // If the worker refuses, only the silence timeout goes on.
+      onWaits: () => void files.ask({ kind: "wait" }).catch(() => {}),
       track: this.track,
       bundleOf: (task) => {
         checkInBundle(task, name);

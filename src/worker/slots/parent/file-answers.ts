@@ -3,11 +3,13 @@
 // An input that cannot be had ends the attempt with a verdict (B10). So it does not matter whether the task's
 // code catches the error, throws another one, or returns a result without the data.
 
-import { rm } from "node:fs/promises";
+import { rm, statfs } from "node:fs/promises";
+import { dirname } from "node:path";
 import { fileOf, type FileRef, isFileName } from "../../../protocol/data/values.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError, waitsRetryMs } from "../../../protocol/errors.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { GoneError } from "../../payloads/master-http.ts";
+import { sizeText } from "../../payloads/store-failures.ts";
 import { NoInputError, type TaskFiles } from "../../payloads/task-files.ts";
 import type { Answers, Question, Questions } from "../shared/file-questions.ts";
 import type { Refusal, SlotAnswer, SlotQuestion } from "../shared/file-questions.ts";
@@ -30,6 +32,8 @@ interface Held {
   readonly files: TaskFiles;
   readonly inputs: HeldInputs;
   questions: number;
+  /** The size of what the attempt has put. */
+  putBytes: number;
   isOver: boolean;
 }
 
@@ -91,7 +95,7 @@ export class FileAnswers {
     let held = this.#held.get(entry);
     if (!held) {
       const files = this.#support.openFiles(entry.job, entry.given.task, entry.given.attempt);
-      held = { files, inputs: new Map(), questions: 0, isOver: false };
+      held = { files, inputs: new Map(), questions: 0, putBytes: 0, isOver: false };
       this.#held.set(entry, held);
     }
     return held;
@@ -118,6 +122,8 @@ export class FileAnswers {
           return (await held.files.kept(String(question.name))) ?? null;
         case "pass":
           return await this.#pass(entry);
+        case "wait":
+          return await this.#wait(entry, held, question);
         default:
           question satisfies never;
           throw new Error("This worker does not know what the task asks for: update it");
@@ -147,9 +153,30 @@ export class FileAnswers {
     }
   }
 
-  #put({ files }: Held, asked: Questions["put"]): Promise<Answers["put"]> {
+  async #put(held: Held, asked: Questions["put"]): Promise<Answers["put"]> {
     const slot = { folder: this.#folder, log: this.#support.log };
-    return withSlotFile(slot, asked.path, (path) => files.put(path));
+    const put = await withSlotFile(slot, asked.path, (path) => held.files.put(path));
+    held.putBytes += put.size;
+    return put;
+  }
+
+  /** A task that takes most of the disk is what fills it. If it waited, nothing would ever make room. */
+  async #wait(entry: SentAttempt, held: Held, { bytes }: Questions["wait"]): Promise<null> {
+    const { clock, onUnstored } = this.#support;
+    const at = { job: entry.job.number, task: entry.given.task, attempt: entry.given.attempt };
+    if (bytes !== undefined) {
+      const { blocks, bsize } = await statfs(dirname(this.#folder));
+      const own = held.putBytes + bytes;
+      if (!(own <= (blocks * bsize) / 2)) {
+        const message = `The worker's disk is full, and this task's ${sizeText(own)} are more than half of it.`;
+        throw new SkeinError("no_room", message, { hint: "Use a worker with a larger disk." });
+      }
+      onUnstored(at, "its worker's disk is full");
+    }
+    // The waits of a call that asks again must overlap.
+    await new Promise<void>((resolve) => clock.after(1.5 * waitsRetryMs, resolve));
+    if (bytes !== undefined) onUnstored(at, undefined);
+    return null;
   }
 
   async #pass({ job, given: { task, attempt } }: SentAttempt): Promise<Answers["pass"]> {

@@ -18,6 +18,8 @@ export interface Questions {
   readonly put: { readonly path: string };
   readonly kept: { readonly name: string };
   readonly pass: object;
+  /** A few seconds in which the attempt does not count as silent. With `bytes`, the disk has no room for them. */
+  readonly wait: { readonly bytes?: number };
 }
 
 export interface Answers {
@@ -28,6 +30,7 @@ export interface Answers {
   /** JSON with tags, or null if nothing has that name. */
   readonly kept: Uint8Array | null;
   readonly pass: AttemptPass;
+  readonly wait: null;
 }
 
 /** What an attempt needs to talk to the masters itself. */
