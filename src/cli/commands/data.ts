@@ -6,6 +6,7 @@ import type { Client } from "../../client/index.ts";
 import type { FreedView } from "../../protocol/data/data-views.ts";
 import { fileJson } from "../../protocol/data/values.ts";
 import { dataNameProblem, parseTaskName } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
 import { keepingMs } from "../../sdk/data/names.ts";
 import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
 import { getData } from "../data/get.ts";
@@ -17,7 +18,7 @@ import { printPage, sayPart, take } from "../invocation/lists.ts";
 import { clusterOptions, described, dryRunOption, excludeOption } from "../invocation/options.ts";
 import { jobArgument, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
-import { bytes, count, duration, shortId } from "../text/format.ts";
+import { bytes, count, duration, plural, shortId } from "../text/format.ts";
 import { hasEnded } from "../text/job-text.ts";
 
 export function defineData(data: Command, cli: Cli): void {
@@ -149,7 +150,7 @@ interface RemoveOptions extends ClusterOptions {
 function defineRemove(remove: Command, cli: Cli): void {
   const about =
     "Remove a name, or free the stored inputs and results of a job that has ended.\n" +
-    "A file stays as long as another name or job uses it.";
+    "A file stays as long as another name or job uses it. The job itself is not deleted.";
   described(remove, about, ["skein data rm genome.fa", "skein data rm 4f2a 77aa"]);
   remove.argument("<name|job...>", "names from `skein data list`, or ids of jobs");
   clusterOptions(jsonOption(dryRunOption(remove))).action(
@@ -163,9 +164,15 @@ function defineRemove(remove: Command, cli: Cli): void {
         return item;
       });
       if (options.json) cli.json({ dryRun, items });
+      else if (items.some((item) => "job" in item)) cli.say(whatStays);
     },
   );
 }
+
+const days = (ms: number) => plural(ms / 86_400_000, "day");
+const whatStays =
+  `This does not delete a job. Its command, labels, errors, and inputs and results of up to ${limits.inlineBytesMax / 1_024} KiB ` +
+  `can be read for ${days(limits.archiveMs)} after its end, and its logs for ${days(limits.logsMs)}. Backups keep them too.`;
 
 async function removeName(client: Client, name: string, dryRun: boolean, signal: AbortSignal) {
   if (dryRun) {
@@ -191,7 +198,8 @@ async function freeJob(client: Client, word: string, dryRun: boolean, signal: Ab
 
 function freedText({ job, payloads, bytes: size, shared }: FreedView): string {
   const id = shortId(job);
-  if (payloads + shared === 0) return `Job ${id} has no stored inputs or results.`;
+  if (payloads + shared === 0)
+    return `Nothing was freed: job ${id} has no large inputs or results, and no files.`;
   const freed = `The stored inputs and results of job ${id}${size > 0 ? ` (${bytes(size)})` : ""} were freed`;
   if (shared === 0) return `${freed}.`;
   if (payloads === 0) return `No room was freed: names or other jobs use all data of job ${id}.`;
