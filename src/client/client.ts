@@ -273,8 +273,8 @@ export function createClient(options: ClientOptions): PresentClient | PastClient
   };
 }
 
-/** The extra time allowed for a bulk change. */
-const bulkMs = 300_000;
+/** The extra time allowed for a bulk change, which may have millions of jobs. */
+const bulkMs = 24 * 3_600_000;
 /** The extra time allowed for a master to read its history: `pastTurnMs` and `pastAnswerMs`. */
 const reportMs = 130_000;
 /** A stream that sends nothing for this long, not even a heartbeat, is reopened. */

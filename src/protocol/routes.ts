@@ -181,7 +181,8 @@ export const routes = {
     may: may.submit,
     only: ownJobs,
     summary: "Retry all jobs that match a filter and ended without success, or have tasks that ask",
-    body: z.strictObject(bulkBody),
+    // With the `upTo` of a dry run, a request that is sent twice does not retry its own retries.
+    body: z.strictObject({ ...bulkBody, upTo: z.int().min(0).optional() }),
     answer: bulkSchema,
   },
   jobAttempts: {

@@ -261,8 +261,10 @@ export const bulkSchema = z.object({
   matched: z.int(),
   done: z.int(),
   dryRun: z.boolean(),
-  /** Says which jobs match the filter and are left alone, because they are versions of services. */
+  /** Says which jobs match the filter and are left alone: versions of services, and jobs that came meanwhile. */
   note: z.string().optional(),
+  /** For the dry run of a retry: the number of the newest job that matches. */
+  upTo: z.int().optional(),
   items: z.array(
     z.object({
       id: z.string(),

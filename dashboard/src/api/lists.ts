@@ -16,6 +16,20 @@ export function listQuery(filter: string, limit: number, cursor: string | undefi
   };
 }
 
+/** Reads a list to its end, for screens that show all of it. */
+export async function allPages<
+  Page extends { items: readonly unknown[]; nextCursor: string | null },
+>(ask: (query: ListQuery) => Promise<Page>): Promise<Page> {
+  let all = await ask({ limit: pageMax });
+  while (all.nextCursor !== null) {
+    const page = await ask({ limit: pageMax, cursor: all.nextCursor });
+    all = { ...page, items: [...all.items, ...page.items] };
+  }
+  return all;
+}
+
+const pageMax = 1_000;
+
 /** The minimum refetch interval of a list. It grows with the loaded pages, since all of them are refetched. */
 export function refetchMsOfPages(data: unknown): number {
   const { pages = [] } = (data ?? {}) as { readonly pages?: readonly unknown[] };

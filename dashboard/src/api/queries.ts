@@ -13,7 +13,7 @@ import type {
 import { parseWhen } from "../../../src/protocol/past/as-of.ts";
 import { pictureStates } from "../../../src/protocol/picture-states.ts";
 import { client } from "./client.ts";
-import { isRefused, listQuery, refetchMsOfPages } from "./lists.ts";
+import { allPages, isRefused, listQuery, refetchMsOfPages } from "./lists.ts";
 import { pastKey, usePagedRead, useRead } from "./reads.ts";
 import { roundsOf, type Member } from "./rounds.ts";
 
@@ -135,7 +135,7 @@ export const useGraph = (job: string) =>
 export const useWorkers = () =>
   useRead({
     key: ["workers"],
-    ask: (options) => client.workers({ limit: 1_000 }, options),
+    ask: (options) => allPages((query) => client.workers(query, options)),
     pollMs,
   });
 
@@ -193,7 +193,7 @@ export const useJobLogs = (job: string, grep: string, live: boolean) =>
 export const useQueues = () =>
   useRead({
     key: ["queues"],
-    ask: (options) => client.queues({ limit: 1_000 }, options),
+    ask: (options) => allPages((query) => client.queues(query, options)),
     pollMs: fallbackMs,
   });
 

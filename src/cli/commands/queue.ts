@@ -187,7 +187,7 @@ async function change(
   const client = await cli.client(options);
   const { signal } = cli.io;
   if (options.dryRun) {
-    const { items } = await client.queues({ limit: 1_000 }, { signal });
+    const { items } = await take(Infinity, (part) => client.queues(part, { signal }));
     const queue = items.find((one) => one.name === name);
     if (options.json) return cli.json({ dryRun: true, change: body, queue: queue ?? null });
     const known = queue ? `${count(queue.waiting)} tasks waiting` : "no such queue yet";

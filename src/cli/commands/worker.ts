@@ -181,7 +181,7 @@ function defineDrain(drain: Command, cli: Cli): void {
       ...(options.reason !== undefined && { reason: options.reason }),
     };
     const find = async (id: string) => {
-      const { items } = await take(10_000, (part) => client.workers(part, { signal }));
+      const { items } = await take(Infinity, (part) => client.workers(part, { signal }));
       return items.find((one) => one.id === id);
     };
     const workers = await forEach(ids, cli, async (id) => {

@@ -1,5 +1,5 @@
-// Applies one change to all jobs that match a filter. A dry run counts the jobs first, and the master refuses
-// the change if the count has changed since.
+// Applies one change to all jobs that match a filter. Only --expect ties it to a count, because the count of a
+// flood is never the same twice.
 
 import type { BulkView } from "../../client/index.ts";
 import type { Cli } from "./cli.ts";
@@ -21,6 +21,7 @@ interface Change {
   readonly ask: (body: {
     filter: string;
     expectedCount?: number;
+    upTo?: number;
     dryRun: boolean;
   }) => Promise<BulkView>;
 }
@@ -55,7 +56,13 @@ export async function changeMatching(
     for (const { id } of plan.items) cli.print(`${id}\n`);
     return cli.say(`Would ${verb} ${jobs}.`);
   }
-  const view = await ask({ filter, expectedCount: plan.matched, dryRun: false });
+  const { upTo } = plan;
+  const view = await ask({
+    filter,
+    ...expected,
+    ...(upTo !== undefined && { upTo }),
+    dryRun: false,
+  });
   const { ok, fail } = cli.err.symbols;
   if (view.done < view.matched) cli.exitCode = view.done > 0 ? exitCodes.partly : exitCodes.failed;
   if (json) return cli.json(view);
@@ -64,4 +71,5 @@ export async function changeMatching(
     if (!item.ok) cli.say(`${fail} ${shortId(item.id)}: ${item.message ?? item.code ?? ""}`);
   }
   if (view.done > 0) cli.say(`${ok} ${plural(view.done, "job")} ${done}.`);
+  if (view.note !== undefined && view.note !== plan.note) cli.say(view.note);
 }

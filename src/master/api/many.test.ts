@@ -82,6 +82,29 @@ test("a bulk retry makes one job of each that did not succeed, once for one key"
   expect((await list("/v1/jobs")).json["total"]).toBe(5);
 });
 
+test("a flood is listed to its end, cancelled while it goes on, and retried once", async () => {
+  const submit = () => world.submit([1], {}, gpu);
+  for (let i = 0; i < 11; i++) await Promise.all(Array.from({ length: 100 }, submit));
+  const first = await list("/v1/jobs", { limit: "1000" });
+  const rest = await list("/v1/jobs", { limit: "1000", cursor: cursorOf(first) });
+  expect([items(first).length, items(rest).length]).toEqual([1_000, 100]);
+  const filter = "queue:default";
+  const flood = { isOn: true };
+  const flooding = (async () => {
+    while (flood.isOn) await submit();
+  })();
+  const { json } = await world.post("/v1/jobs:cancel", { filter });
+  flood.isOn = false;
+  await flooding;
+  expect(json["done"]).toBeGreaterThanOrEqual(1_100);
+  expect(json["matched"]).toBe(json["done"]);
+  const { matched, upTo } = (await world.post("/v1/jobs:retry", { filter, dryRun: true })).json;
+  expect(matched).toBe(json["done"]);
+  // Jobs that fail after the dry run may be the retries of this very request.
+  await world.post(`/v1/jobs/${await submit()}/cancel`, {});
+  expect((await world.post("/v1/jobs:retry", { filter, upTo })).json["done"]).toBe(matched);
+}, 120_000);
+
 describe("attempts", () => {
   const names = (answer: Answered) =>
     items(answer).map(

@@ -12,6 +12,20 @@ const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
 export const listCases: readonly ArchiveCase[] = [
   {
+    name: "a page of jobs is as long as was asked",
+    async run({ open }) {
+      await using archive = await open();
+      archive.add(
+        1,
+        100,
+        Array.from({ length: 1_100 }, (_, i) => jobEvent(i + 1)),
+      );
+      for (const filter of ["", "!queue:none"]) {
+        equal((await listedJobs(archive, filter, { limit: 1_001 }))[0].length, 1_001);
+      }
+    },
+  },
+  {
     name: "jobs are listed newest first, with the total of all that fit",
     async run({ open }) {
       await using archive = await open();

@@ -1,5 +1,5 @@
-// Confirms a bulk action on all jobs that match a filter. A dry run counts the jobs, and the master acts only
-// if the count is still the same.
+// Confirms a bulk action on all jobs that match a filter. A dry run counts the jobs. If they are few, the master
+// acts only if the count is still the same. The count of a flood is never the same twice.
 
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
@@ -14,11 +14,15 @@ import { messageOf } from "../../ui/parts.tsx";
 interface Bulk {
   readonly filter: string;
   readonly expectedCount?: number;
+  readonly upTo?: number;
   readonly dryRun?: boolean;
 }
+/** Up to this many jobs, a person may have looked at each one. */
+const fewMax = 100;
 const does: Readonly<Record<Verb, (bulk: Bulk) => Promise<BulkView>>> = {
   retry: (bulk) => client.retryJobs(bulk, untilDone),
-  cancel: (bulk) => client.cancelJobs({ ...bulk, reason: "cancelled in the dashboard" }),
+  cancel: (bulk) =>
+    client.cancelJobs({ ...bulk, reason: "cancelled in the dashboard" }),
 };
 /** Filters that mean "all jobs". The master refuses an empty filter, because it may be an oversight. */
 export const everything: Readonly<Record<Verb, string>> = {
@@ -55,6 +59,7 @@ export function ConfirmFilter(props: {
           </p>
           <p className="dim">
             All {mayOperate ? "" : "your "}jobs that match <code>{filter}</code>
+            {bulk.isExact ? "" : ", even if their number changes meanwhile"}
           </p>
         </>
       )}
@@ -92,14 +97,15 @@ function Outcome({ outcome }: { readonly outcome: BulkView }) {
   return (
     <>
       <p role="status">
-        {count(outcome.done)} done, {count(failed.length)} failed.
+        {count(outcome.done)} done, {count(failed.length)} failed. {outcome.note}
       </p>
       <ul className="outcomes">
-        {failed.map(({ id, message }) => (
+        {failed.slice(0, fewMax).map(({ id, message }) => (
           <li key={id}>
             <code>{shortId(id)}</code> {message}
           </li>
         ))}
+        {failed.length > fewMax ? <li>and {count(failed.length - fewMax)} more</li> : null}
       </ul>
     </>
   );
@@ -119,12 +125,15 @@ function useBulk(verb: Verb, filter: string) {
     refetchOnWindowFocus: false,
   });
   const matched = asked.data?.matched;
+  const isExact = (matched ?? 0) <= fewMax && differed === undefined;
   const run = async () => {
     if (matched === undefined) return;
     setBusy(true);
     setRefused(undefined);
     try {
-      setOutcome(await does[verb]({ filter, expectedCount: matched }));
+      const upTo = asked.data?.upTo;
+      const bound = isExact ? { expectedCount: matched } : upTo !== undefined && { upTo };
+      setOutcome(await does[verb]({ filter, ...bound }));
       await queries.invalidateQueries({ queryKey: ["jobs"] });
     } catch (error) {
       const differs = error instanceof SkeinError && error.code === "count_differs";
@@ -137,7 +146,7 @@ function useBulk(verb: Verb, filter: string) {
     }
   };
   const trouble = refused ?? (asked.error ? messageOf(asked.error) : undefined);
-  return { matched, outcome, trouble, differed, isBusy, run };
+  return { matched, outcome, trouble, differed, isExact, isBusy, run };
 }
 
 export type Verb = "retry" | "cancel";

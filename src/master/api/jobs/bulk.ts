@@ -1,4 +1,4 @@
-// POST /v1/jobs:cancel and /v1/jobs:retry change all jobs that match a filter. The jobs are listed once,
+// POST /v1/jobs:cancel and /v1/jobs:retry change all jobs that match a filter, however many. The jobs are listed once,
 // checked against the expected count, and then changed one by one. There is no rollback: the response names
 // each failure, and the request can be repeated. For a submitter, the filter matches only its own jobs.
 // The jobs of services never match, so that a script that cancels everything goes on working beside them.
@@ -6,27 +6,35 @@
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseFilter, type Term } from "../../../protocol/filter.ts";
-import { limits } from "../../../protocol/limits.ts";
 import { servicesQueue } from "../../../protocol/model.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
+import { whom } from "../../archive/timeline/audit-words.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { requestKey } from "./idempotency-key.ts";
-import { listJobs, liveStates } from "./list.ts";
+import { listJobs, liveStates, matchingJobs, type Match } from "./list.ts";
 import { requireOwner } from "./owner.ts";
 import { retry, type KeyOf } from "./retry.ts";
 
 /** The number of concurrent requests to the loop. Concurrent requests share batches. */
-const atOnce = 64;
-/** Retries run with less concurrency because each one reads its job's inputs. */
-const retriesAtOnce = 4;
+const atOnce = 256;
+/** A retry reads its job's inputs, so few large jobs are retried at once. */
+const largeAtOnce = 4;
+const smallAtOnce = 64;
+const smallTasksMax = 100;
 
 /** A kind of job that a change applies to. */
 interface Eligible {
   readonly states: readonly JobView["state"][];
   readonly terms: readonly Term[];
+}
+
+interface Selection {
+  readonly filter: string;
+  readonly expectedCount?: number | undefined;
+  readonly upTo?: number | undefined;
 }
 
 const retriable: readonly Eligible[] = [
@@ -39,21 +47,28 @@ export async function handleCancelJobs(
   { bearer: asker, body }: Call<"cancelJobs">,
 ): Promise<BulkView> {
   const { master } = context;
-  const { fitting, note } = await fittingJobs(context, asker, body, [
-    { states: liveStates, terms: [] },
-  ]);
+  const cancellable = [{ states: liveStates, terms: [] }];
+  const { fitting, note } = await fittingJobs(context, asker, body, cancellable);
   if (body.dryRun) return { ...planned(fitting), note };
-  const changed = await changeAll(fitting, atOnce, async ({ number }) => {
-    await ask(master, {
-      kind: "cancelJob",
-      job: number,
-      reason: "cancelled",
-      said: body.reason,
-      asker,
+  const items = await changeAll(fitting, atOnce, async ({ number: job }) => {
+    const request = { kind: "cancelJob", job, reason: "cancelled", said: body.reason } as const;
+    await ask(master, { ...request, asker }).catch((error: unknown) => {
+      // The job has ended by itself, and has left the state.
+      if (!(error instanceof SkeinError && error.code === "not_found")) throw error;
     });
     return {};
   });
-  return { ...changed, note };
+  const now = await fittingJobs(context, asker, { filter: body.filter }, cancellable);
+  const [newest] = fitting;
+  const later = newest ? now.fitting.filter(({ number }) => number > newest.number) : [];
+  const notes = [note, stillComing(later)].filter((one) => one !== undefined);
+  return { ...changed(items), ...(notes.length > 0 && { note: notes.join(" ") }) };
+}
+
+function stillComing([newest, ...others]: readonly Match[]): string | undefined {
+  if (!newest) return undefined;
+  const more = others.length === 0 ? "1 more job was" : `${others.length + 1} more jobs were`;
+  return `${more} submitted meanwhile, the last by ${whom(newest.by)}. Stop that program, and cancel again.`;
 }
 
 export async function handleRetryJobs(
@@ -61,9 +76,10 @@ export async function handleRetryJobs(
   { bearer: asker, body, request }: Call<"retryJobs">,
 ): Promise<BulkView> {
   const { fitting, note } = await fittingJobs(context, asker, body, retriable);
-  if (body.dryRun) return { ...planned(fitting), note };
+  const upTo = fitting.reduce((most, { number }) => Math.max(most, number), 0);
+  if (body.dryRun) return { ...planned(fitting), note, upTo };
   const { traceparent: trace } = request.headers;
-  const changed = await changeAll(fitting, retriesAtOnce, async ({ id, number }) => {
+  const retryOne = async ({ id, number }: Match) => {
     const keyOf: KeyOf = (scope, content) => {
       const key = requestKey({ request, own: undefined, scope, content });
       // One request creates many jobs, so each gets its own key, derived from the request's key.
@@ -73,26 +89,27 @@ export async function handleRetryJobs(
     };
     const { id: job } = await retry(context, number, { asker, keyOf, trace });
     return { job };
-  });
-  return { ...changed, note };
+  };
+  const small = fitting.filter(({ tasks }) => tasks <= smallTasksMax);
+  const large = fitting.filter(({ tasks }) => tasks > smallTasksMax);
+  const items = await changeAll(small, smallAtOnce, retryOne);
+  return { ...changed(items.concat(await changeAll(large, largeAtOnce, retryOne))), note };
 }
 
 async function fittingJobs(
   context: ApiContext,
   bearer: Bearer,
-  {
-    filter,
-    expectedCount,
-  }: { readonly filter: string; readonly expectedCount?: number | undefined },
+  { filter, expectedCount, upTo = Infinity }: Selection,
   eligible: readonly Eligible[],
-): Promise<{ readonly fitting: readonly JobView[]; readonly note: string | undefined }> {
+): Promise<{ readonly fitting: readonly Match[]; readonly note: string | undefined }> {
   if (filter.trim() === "") {
     throw new SkeinError("invalid", "filter: an empty filter would match all jobs.", {
       hint: "To select all jobs, use state:unfinished or state:failed,cancelled.",
     });
   }
+  const asked = parseFilter("jobs", filter, context.clock.wall());
   // "No job matches" would mislead a submitter who asks for the jobs of another name.
-  for (const term of parseFilter("jobs", filter, context.clock.wall())) {
+  for (const term of asked) {
     if (term.kind !== "is" || term.field !== "by" || term.not) continue;
     for (const owner of term.values) requireOwner(bearer, owner);
   }
@@ -100,23 +117,14 @@ async function fittingJobs(
   const own = isAmong(bearer, may.operate) ? [] : [byName];
   const inServices = { kind: "is", field: "queue", not: false, values: [servicesQueue] } as const;
   const ordinary = [...own, { ...inServices, not: true }];
-  const list = ({ states, terms }: Eligible, limit: number, cursor?: string) =>
-    listJobs(context, { filter, limit, cursor }, states, [...ordinary, ...terms]);
-  let total = 0;
-  for (const kind of eligible) total += (await list(kind, 1)).total;
-  checkCount(total, expectedCount);
   // A job that ends between two lists is in both.
-  const found = new Map<string, JobView>();
-  for (const kind of eligible) {
-    let cursor: string | undefined;
-    do {
-      const page = await list(kind, 1_000, cursor);
-      for (const job of page.items) found.set(job.id, job);
-      cursor = page.nextCursor ?? undefined;
-    } while (cursor !== undefined);
+  const found = new Map<number, Match>();
+  for (const { states, terms } of eligible) {
+    for (const job of await matchingJobs(context, [...asked, ...ordinary, ...terms], states)) {
+      if (job.number <= upTo) found.set(job.number, job);
+    }
   }
   const fitting = [...found.values()];
-  // Some jobs may have ended between two pages.
   checkCount(fitting.length, expectedCount);
   const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));
   const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
@@ -130,23 +138,13 @@ function leftAlone({ items: [first], total }: ListPage<JobView>): string | undef
 }
 
 function checkCount(count: number, expected: number | undefined): void {
-  if (expected !== undefined && count !== expected) {
-    const message = `${count} jobs match, not ${expected}: nothing was done.`;
-    const hint = `Check which jobs match now, then expect ${count}.`;
-    throw new SkeinError("count_differs", message, { hint });
-  }
-  if (count <= limits.bulkJobsMax) return;
-  const most = limits.bulkJobsMax.toLocaleString("en-US");
-  throw new SkeinError(
-    "too_large",
-    `${count} jobs match; at most ${most} can be changed at once.`,
-    {
-      hint: "Narrow the filter, for example by created<1h.",
-    },
-  );
+  if (expected === undefined || count === expected) return;
+  const message = `${count} jobs match, not ${expected}: nothing was done.`;
+  const hint = `Check which jobs match now, then expect ${count}.`;
+  throw new SkeinError("count_differs", message, { hint });
 }
 
-function planned(jobs: readonly JobView[]): BulkView {
+function planned(jobs: readonly Match[]): BulkView {
   const items = jobs.map(({ id }) => ({ id, ok: true }));
   return { matched: jobs.length, done: 0, dryRun: true, items };
 }
@@ -154,23 +152,27 @@ function planned(jobs: readonly JobView[]): BulkView {
 type Item = BulkView["items"][number];
 
 async function changeAll(
-  jobs: readonly JobView[],
+  jobs: readonly Match[],
   lanes: number,
-  change: (job: JobView) => Promise<{ readonly job?: string }>,
-): Promise<BulkView> {
+  change: (job: Match) => Promise<{ readonly job?: string }>,
+): Promise<Item[]> {
   const items: Item[] = [];
   const rest = jobs.entries();
   const lane = async () => {
     for (const [place, job] of rest) items[place] = await tried(job, change);
   };
   await Promise.all(Array.from({ length: Math.min(lanes, jobs.length) }, lane));
+  return items;
+}
+
+function changed(items: Item[]): BulkView {
   const done = items.filter(({ ok }) => ok).length;
-  return { matched: jobs.length, done, dryRun: false, items };
+  return { matched: items.length, done, dryRun: false, items };
 }
 
 async function tried(
-  job: JobView,
-  change: (job: JobView) => Promise<{ readonly job?: string }>,
+  job: Match,
+  change: (job: Match) => Promise<{ readonly job?: string }>,
 ): Promise<Item> {
   const { id } = job;
   try {

@@ -50,6 +50,39 @@ export async function listJobs(
   return { items, total: found.total, nextCursor };
 }
 
+/** What a bulk change needs to know of a job. */
+export type Match = Pick<JobView, "id" | "number" | "tasks" | "by">;
+
+/** The jobs that one read of the archive returns to `matchingJobs`. */
+const matchesAtOnce = 4_000;
+
+/** Returns all jobs that match, newest first, however many they are. */
+export async function matchingJobs(
+  context: ApiContext,
+  filter: readonly Term[],
+  only: readonly JobState[],
+): Promise<Match[]> {
+  const { master } = context;
+  const { terms, states } = splitStates(await resolveTerms(context, filter), only);
+  const live = await look(master, (state) =>
+    fittingIn(state, terms, states).map(({ id, number, tasks, spec }) => {
+      return { id, number, tasks: tasks.count, by: spec.by };
+    }),
+  );
+  // A job that ends meanwhile is in the archive too.
+  const found = new Map<number, Match>(live.map((job) => [job.number, job]));
+  const ended = { ...ofArchive(terms, states), order: "newest", limit: matchesAtOnce } as const;
+  for (let beyond = Number.MAX_SAFE_INTEGER; ended.states.length > 0;) {
+    const { items } = await master.archive.jobs({ ...ended, beyond });
+    for (const { id, number, tasks, by } of items.map(viewOfRow)) {
+      found.set(number, { id, number, tasks, by });
+      beyond = number;
+    }
+    if (items.length < matchesAtOnce) break;
+  }
+  return [...found.values()].sort((a, b) => b.number - a.number);
+}
+
 export function readJobsListing(query: ListQuery, wall: number): Listing {
   return readListing(query, { resource: "jobs", wall, place: /^\d{1,15}$/ });
 }
@@ -114,12 +147,10 @@ async function findJobs(
   states: readonly JobState[],
 ): Promise<Found> {
   const live = liveStates.filter((state) => states.includes(state));
-  // Only the state knows which jobs ask, and a job that has ended never does.
-  const onAsks = asked.terms.filter(({ field }) => field === "asks");
-  const stored = { ...asked, terms: asked.terms.filter(({ field }) => field !== "asks") };
-  const final = endStates.filter((state) => states.includes(state) && holds(onAsks, () => "false"));
+  const { terms, states: final } = ofArchive(asked.terms, states);
+  const stored = { ...asked, terms };
   if (live.length === 0) return archivedJobs(context, stored, final);
-  if (live.length === liveStates.length && onAsks.length === 0) {
+  if (live.length === liveStates.length && terms.length === asked.terms.length) {
     return archivedJobs(context, asked, [...final, "unfinished"]);
   }
   const unfinished = await liveJobs(context, asked, live);
@@ -128,6 +159,15 @@ async function findJobs(
   const sign = asked.order === "newest" ? -1 : 1;
   const both = [...unfinished.items, ...ended.items].sort((a, b) => (a.number - b.number) * sign);
   return { items: both.slice(0, asked.limit), total: unfinished.total + ended.total };
+}
+
+/** The part of a filter that is for ended jobs. Only the state knows which jobs ask, and one that has ended never does. */
+function ofArchive(terms: readonly Term[], states: readonly JobState[]) {
+  const onAsks = terms.filter(({ field }) => field === "asks");
+  return {
+    terms: terms.filter(({ field }) => field !== "asks"),
+    states: endStates.filter((state) => states.includes(state) && holds(onAsks, () => "false")),
+  };
 }
 
 /** Lists jobs from the archive. A job that is still in the state gets its current view. */
@@ -154,9 +194,7 @@ function liveJobs(
   states: readonly JobState[],
 ): Promise<Found> {
   return look(master, (state) => {
-    const fitting = [...unfinished(state)].filter(
-      (job) => states.some((one) => one === jobStateOf(job)) && fitsTerms(job, terms),
-    );
+    const fitting = fittingIn(state, terms, states);
     if (order === "newest") fitting.reverse();
     const sign = order === "newest" ? -1 : 1;
     const rest = fitting.filter(({ number }) => {
@@ -166,8 +204,11 @@ function liveJobs(
   });
 }
 
-function* unfinished(state: State): Iterable<Job> {
-  for (const job of state.jobs.values()) if (job.ended === "") yield job;
+/** The unfinished jobs that match, oldest first. */
+function fittingIn(state: State, terms: readonly Term[], states: readonly JobState[]): Job[] {
+  return [...state.jobs.values()].filter(
+    (job) => job.ended === "" && states.includes(jobStateOf(job)) && fitsTerms(job, terms),
+  );
 }
 
 /** Whether a job in the state matches the terms, none of which is about `state`. */

@@ -28,15 +28,14 @@ export class JobLists {
   }
 
   page(query: JobsQuery): NumbersPage {
-    const asked = { ...query, limit: Math.max(0, Math.min(query.limit, 1_000)) };
     const terms = query.terms.filter((term) => !foldsChildren(term));
     const tag = tagOf(terms);
-    if (!tag) return this.#scan(asked);
+    if (!tag) return this.#scan(query);
     // Lists fold children by default, so that filter must not need a scan.
     const folds = terms.length < query.terms.length;
     const children = folds ? this.#tag(tagName(tag.queue, traitText("child", "true"))) : undefined;
-    if (children && tag.label !== undefined) return this.#scan(asked);
-    return this.#ofTag(this.#tag(tagName(tag.queue, tag.label)), children, asked);
+    if (children && tag.label !== undefined) return this.#scan(query);
+    return this.#ofTag(this.#tag(tagName(tag.queue, tag.label)), children, query);
   }
 
   #tag(name: string): Tag | undefined {
