@@ -2,12 +2,15 @@
 
 import { existsSync, realpathSync } from "node:fs";
 import { userInfo } from "node:os";
-import { isAbsolute } from "node:path";
+import { isAbsolute, join } from "node:path";
 import { mainFile } from "../daemon/children.ts";
 import { usageError } from "../text/errors.ts";
 
 /** Where npx, pnpm dlx, yarn dlx and bunx keep what they download. */
 const cachePattern = /\/(?:_npx|pnpm\/dlx|dlx-\d+|bunx-[^/]+)\//;
+
+const lingerDir = "/var/lib/systemd/linger";
+const systemUidMax = 999;
 
 /** Prefers the link that the user ran, because an upgrade may move the file behind it. */
 export function skeinFile(): string {
@@ -31,6 +34,15 @@ export function lastingPath(path: string): string {
   const isKept = (dir: string) =>
     isAbsolute(dir) && !cachePattern.test(dir) && !/\/(?:node_modules\/\.|node-gyp-)bin$/.test(dir);
   return [...new Set(path.split(":").filter(isKept))].join(":");
+}
+
+/** By default, logind deletes the IPC objects of all but system users and those who linger (RemoveIPC=). */
+export function logoutWarning(uid: number, user: string, lingering = lingerDir): string[] {
+  if (uid <= systemUidMax || existsSync(join(lingering, user))) return [];
+  return [
+    `When ${user} logs out, systemd deletes that user's shared memory and semaphores, which breaks running tasks. ` +
+      `Run \`sudo loginctl enable-linger ${user}\`, or type this command as a system user.`,
+  ];
 }
 
 /** Returns the user's number if the user has no name that every systemd accepts. */

@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeIo } from "../fakes.fixture.ts";
 import { runCli } from "../program.ts";
-import { lasting } from "./installation.ts";
+import { lasting, logoutWarning } from "./installation.ts";
 
 const secret = `skn_${"s".repeat(43)}`;
 const hasSystemd =
@@ -50,6 +50,24 @@ test("a gateway's unit has its cluster, no limits for tasks, and the right to a 
   expect(stderr).toContain("--role gateway");
   expect((await systemd("gateway --token-file t")).stdout).not.toContain("Ambient");
   expect((await systemd("gateway --advertise edge")).code).toBe(2);
+});
+
+test("a worker that was given no GPU gets none at the next boot either", async () => {
+  const env = { CUDA_VISIBLE_DEVICES: "", HIP_VISIBLE_DEVICES: "1", SKEIN_HOSTNAME: "" };
+  const { lines } = await systemd("worker", env);
+  expect(lines.filter((line) => /DEVICE|HOSTNAME/.test(line))).toEqual([
+    "Environment=CUDA_VISIBLE_DEVICES=",
+    "Environment=HIP_VISIBLE_DEVICES=1",
+  ]);
+});
+
+test("a login user is warned that a logout deletes the shared memory of tasks, unless the user lingers", () => {
+  const lingering = mkdtempSync(join(tmpdir(), "skein-linger-"));
+  onTestFinished(() => rmSync(lingering, { recursive: true }));
+  writeFileSync(join(lingering, "ben"), "");
+  expect(logoutWarning(1000, "ana", lingering)[0]).toContain("loginctl enable-linger ana");
+  expect(logoutWarning(1001, "ben", lingering)).toEqual([]);
+  expect(logoutWarning(998, "skein-worker", lingering)).toEqual([]);
 });
 
 test("paths become absolute, and the limits can be set", async () => {

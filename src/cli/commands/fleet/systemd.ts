@@ -10,9 +10,16 @@ import { parseMemoryMiB } from "../../../sdk/units.ts";
 import { checkSharedFlags, type ListenFlags } from "../../daemon/listen-flags.ts";
 import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../../daemon/run-worker.ts";
 import { withSkeinCode } from "../../../protocol/errors.ts";
+import { gpuNames } from "../../../worker/slots/shared/kept-environment.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, oneOf, showOptions, wholeNumber } from "../../invocation/options.ts";
-import { lasting, lastingPath, skeinFile, userName } from "../../systemd/installation.ts";
+import {
+  lasting,
+  lastingPath,
+  logoutWarning,
+  skeinFile,
+  userName,
+} from "../../systemd/installation.ts";
 import { checkNoSecret, serviceWords } from "../../systemd/service-command.ts";
 import { unitText } from "../../systemd/unit-file.ts";
 
@@ -39,11 +46,8 @@ interface Ceilings {
 const ceilingDefault = "90%";
 /** Variables that change what the command does, and that hold no secret. */
 const copiedNames = [
-  "SKEIN_PASS_ENV",
-  "SKEIN_HOSTNAME",
-  "XDG_CONFIG_HOME",
-  "NODE_EXTRA_CA_CERTS",
-  "CUDA_VISIBLE_DEVICES",
+  ...["SKEIN_PASS_ENV", "SKEIN_HOSTNAME", "XDG_CONFIG_HOME", "NODE_EXTRA_CA_CERTS"],
+  ...gpuNames,
 ];
 
 export function defineSystemd(systemd: Command, cli: Cli): void {
@@ -122,7 +126,8 @@ function environmentOf(name: Service, { io }: Cli): Record<string, string> {
   const takesUrl = name === "worker" || name === "gateway";
   for (const variable of takesUrl ? [...copiedNames, "SKEIN_URL"] : copiedNames) {
     const value = io.env[variable];
-    if (!value) continue;
+    // An empty list of GPUs means none, and a missing one means all.
+    if (value === undefined || (value === "" && !gpuNames.includes(variable))) continue;
     checkNoSecret(value);
     env[variable] = value;
   }
@@ -149,4 +154,5 @@ function* warnings(name: Service, flags: WorkerFlags, dataDir: string, { io }: C
   if (hasWorker(name) && process.getuid?.() === 0) {
     yield "Tasks will run as root. To avoid that, type this command as another user.";
   }
+  if (hasWorker(name)) yield* logoutWarning(process.getuid?.() ?? 0, userName());
 }

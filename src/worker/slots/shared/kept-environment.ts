@@ -4,13 +4,21 @@
 /** A comma-separated list of extra variables. `skein worker --pass-env` sets it, and `skein up` forwards it. */
 export const passEnvName = "SKEIN_PASS_ENV";
 
+/** These choose the GPUs that a program sees. */
+export const gpuNames: readonly string[] = [
+  "CUDA_VISIBLE_DEVICES",
+  "CUDA_DEVICE_ORDER",
+  "ROCR_VISIBLE_DEVICES",
+  "HIP_VISIBLE_DEVICES",
+];
+
 const names = new Set([
   ...["PATH", "HOME", "USER", "LOGNAME", "SHELL", "LANG", "LC_ALL", "LC_CTYPE", "TZ"],
   ...["LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH"],
   ...["SSL_CERT_FILE", "SSL_CERT_DIR", "NODE_EXTRA_CA_CERTS", "CURL_CA_BUNDLE"],
   ...["REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO"],
   // Without these, every command on a machine would use its first GPU.
-  ...["CUDA_VISIBLE_DEVICES", "CUDA_DEVICE_ORDER", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES"],
+  ...gpuNames,
 ]);
 const proxies = new Set(["http_proxy", "https_proxy", "ftp_proxy", "all_proxy", "no_proxy"]);
 
