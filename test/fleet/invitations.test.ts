@@ -119,6 +119,19 @@ describe("a joined worker", () => {
     expect(await cluster.holders()).toEqual(["w1", "w2"]);
   });
 
+  test("gets a name of its own beside another of its machine, also if that one is stopped", async () => {
+    const [cluster, desk, otherUser] = [await listeningCluster(), new Desk(), new Desk()];
+    const line = await cluster.invite();
+    const first = await desk.work(line);
+    const second = await otherUser.work(line);
+    expect(second.said).toMatch(
+      /The name (\S+) is taken, so this worker is (\1-\w+)\.[^]*\2 works/,
+    );
+    await first.stop();
+    await desk.work(`${line} --data ${desk.home}/third`);
+    expect(new Set(await cluster.holders()).size).toBe(3);
+  });
+
   test("must leave one cluster before its directory serves another", async () => {
     const [one, other, desk] = [await listeningCluster(), await listeningCluster(), new Desk()];
     await (await desk.work(await one.invite())).stop();

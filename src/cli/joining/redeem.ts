@@ -6,7 +6,7 @@
 
 import { accessSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import type { Client } from "../../client/index.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import { makeWholeSync } from "../../lib/files/whole-file.ts";
@@ -14,7 +14,8 @@ import { Dialer } from "../../lib/tls/dialer.ts";
 import type { JoinedView } from "../../protocol/access/token-views.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { readIntact, writeJoined, type Joined } from "../../sdk/joined.ts";
+import { isSameCluster, readIntact, writeJoined, type Joined } from "../../sdk/joined.ts";
+import { defaultDataDir, workerFile } from "../../sdk/locate.ts";
 import { clientOf } from "../connection/connection.ts";
 import { hashOfToken, listeningUrls } from "../connection/invitation.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
@@ -72,13 +73,15 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
   }
   const token = secretIn(pending, offer.token);
   const stored = () => rmSync(pending, { force: true });
-  const answer = await client
-    .join({ hash: hashOfToken(token), name: id, on: hostname() || id })
-    .catch((error: unknown) => {
-      // After a conflict the secret is of no use: the cluster has not taken it, or has ended it.
-      if (error instanceof SkeinError && error.code === "conflict") stored();
-      throw error;
-    });
+  const hash = hashOfToken(token);
+  const joinAs = (name: string) => client.join({ hash, name, on: hostname() || id });
+  const isFree = offered?.role === "worker" && offer.id === undefined;
+  const joining = isFree ? joinUnderFreeName(joinAs, { ...offer, id, hash }, cli) : joinAs(id);
+  const answer = await joining.catch((error: unknown) => {
+    // After a conflict the secret is of no use: the cluster has not taken it, or has ended it.
+    if (isConflict(error)) stored();
+    throw error;
+  });
   if (answer.role === "master") {
     // A repeated join learns its role only now, and the directory may have been used since the first try.
     if (!offered) await checkMasterPlace(offer.dataDir, answer.journalId, "used");
@@ -87,6 +90,31 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
   const redeemed = await store(answer, token);
   stored();
   return redeemed;
+}
+
+/**
+ * A worker takes its host's name, unless another has it. The second name is not a count such as `vm-2`, which
+ * may belong to a worker that is off: joining under a name ends that name's token.
+ */
+async function joinUnderFreeName(
+  joinAs: (name: string) => Promise<JoinedView>,
+  { id, hash, token, dataDir, env }: Offer & { readonly id: string; readonly hash: string },
+  cli: Cli,
+): Promise<JoinedView> {
+  const second = `${id}-${hash.slice(0, 6)}`;
+  const usual = resolve(defaultDataDir(env));
+  const [first] = usual === resolve(dataDir) ? [] : readIntact([workerFile(usual)]);
+  const isTakenHere = first?.name === id && isSameCluster(first.token, token);
+  const answer = await joinAs(isTakenHere ? second : id).catch((error: unknown) => {
+    if (isTakenHere || !isConflict(error)) throw error;
+    return joinAs(second);
+  });
+  if (answer.name === second) cli.say(`The name ${id} is taken, so this worker is ${second}.`);
+  return answer;
+}
+
+function isConflict(error: unknown): boolean {
+  return error instanceof SkeinError && error.code === "conflict";
 }
 
 /** Returns the token that an earlier try wrote to the file, or writes a new one. */
