@@ -17,6 +17,7 @@ import { checkJournalId, newJournalId } from "./batch.ts";
 import { checkExpected, foreignJournal } from "./chain.ts";
 import { EtcdClient } from "./etcd/client.ts";
 import { hiddenLeader } from "./etcd/dial.ts";
+import { checkNotEnded } from "./etcd/end.ts";
 import { corruptCluster, EtcdRefusal } from "./etcd/errors.ts";
 import { FileWatch } from "./etcd/file-watch.ts";
 import { decodeId, encodeId, firstHead, JournalKeys } from "./etcd/keys.ts";
@@ -130,6 +131,7 @@ function journalIn(answer: Buffer, keys: JournalKeys): string | undefined {
   const mark = values.find(({ key }) => key.equals(Buffer.from(keys.journal)));
   const found = mark && decodeId(mark.value);
   if (found !== undefined) return found;
+  if (mark) checkNotEnded(mark.value);
   const other = values[0]?.key.toString();
   if (other === undefined) return undefined;
   throw new JournalHalt("foreign_journal", {

@@ -16,6 +16,7 @@ import { ownProcess } from "../lib/own-process.ts";
 import { version } from "../lib/version.ts";
 import { openPayloadStore } from "../payloads/payload-store.ts";
 import { SkeinError, withSkeinCode } from "../protocol/errors.ts";
+import { jobCounts } from "./api/cluster/status.ts";
 import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
 import type { Master, Stores } from "./parts.ts";
 import { openDataDir, type DataDir } from "./disk/data-dir.ts";
@@ -31,7 +32,11 @@ import { openHistory } from "./history/history.ts";
 import { replaceSecrets, takeKey, untilKeyIsNoted, workersNeedingTls } from "./keying.ts";
 import { openLogStore } from "./logs/log-store.ts";
 import { catchUp, copySnapshot } from "./recovery/catch-up.ts";
-import { checkNobodyElse, type DuplicateCheckOptions } from "./recovery/duplicate-check.ts";
+import {
+  checkNobodyElse,
+  watchFormerMasters,
+  type DuplicateCheckOptions,
+} from "./recovery/duplicate-check.ts";
 import { onceEngineAnswers } from "./recovery/engine-wait.ts";
 import { checkJournal, copyFiles, copyPayloads } from "./recovery/first-copy.ts";
 import { loadState } from "./recovery/load-state.ts";
@@ -77,7 +82,16 @@ export interface RunningMaster extends AsyncDisposable {
   readonly token: string;
   /** Resolves with the reason when the master halts or is told to stop. */
   readonly closed: Promise<string>;
+  /** Counts the work that is still to be done, as far as this master has read the journal. */
+  unfinished(): Unfinished;
   stop(): Promise<void>;
+}
+
+export interface Unfinished {
+  /** The last batch that was counted. */
+  readonly index: number;
+  readonly jobs: number;
+  readonly schedules: number;
 }
 
 const defaultId = "m1";
@@ -106,6 +120,16 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const folder = new OwnFolder({ dir: dir.own, archive, snapshots, log, halt, publish });
   master.folder = folder;
   opening.defer(() => folder.stop());
+  const former = formerMasters(dir, master);
+  if (former.length > 0) {
+    const watch = new AbortController();
+    const { signal } = watch;
+    const watched = watchFormerMasters(former, elsewhere(options, dir, master), { halt, signal });
+    opening.defer(() => {
+      watch.abort();
+      return watched;
+    });
+  }
   if (isNew) await untilKeyIsNoted(master, options.signal);
   log.info("master ready", { url, ...(address && { address }), journal: journal.journalId });
   const closer = opening.move();
@@ -120,7 +144,12 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   };
   const shutOut = plan.hasTls ? [] : master.loop.peek(workersNeedingTls);
   const closed = stopped.reason;
-  return { url, address, shutOut, token, closed, stop, [Symbol.asyncDispose]: stop };
+  const unfinished = () => master.loop.peek(unfinishedIn);
+  return { url, address, shutOut, token, closed, unfinished, stop, [Symbol.asyncDispose]: stop };
+}
+
+function unfinishedIn(state: State): Unfinished {
+  return { index: state.index, jobs: jobCounts(state).unfinished, schedules: state.schedules.size };
 }
 
 /** Loads the master once with the old secrets, because only with those can it find other masters. */
@@ -193,10 +222,14 @@ function addressesOfOthers({ loop, identity }: Master): readonly string[] {
   return masters.flatMap(({ id, addresses }) => (id === identity.id ? [] : addresses));
 }
 
+function formerMasters(dir: DataDir, { journal }: Master): readonly string[] {
+  return journal.engine === "sqlite" ? knownMasters(dir.own) : [];
+}
+
 /** The check must run before this master listens, or its own address would answer. */
 function elsewhere(options: MasterOptions, dir: DataDir, master: Master): DuplicateCheckOptions {
   const { journal, loop, tail, token, dialer, identity } = master;
-  const others = othersNamed(options, dir);
+  const others = [...othersNamed(options, dir), ...formerMasters(dir, master)];
   const asks = { token, dialer, journalId: journal.journalId, identity };
   return { ...asks, journal, loop, look: () => tail.look(), others };
 }

@@ -218,6 +218,13 @@ export class EtcdCluster implements AsyncDisposable {
     process.off("exit", this.#onExit);
   }
 
+  /** Restarts a member as the only one, as an operator does when the others are gone for good. */
+  async forceAlone(at: number): Promise<void> {
+    await this.kill(at);
+    this.#spawn(this.#member(at), ["--force-new-cluster"]);
+    await this.#until(async () => (await this.status(at)).leader !== "0", "the member to lead");
+  }
+
   async #startAll(): Promise<void> {
     for (const member of this.#members) this.#spawn(member);
     await this.#until(async () => {
@@ -226,7 +233,7 @@ export class EtcdCluster implements AsyncDisposable {
     }, "all members to agree on a leader");
   }
 
-  #spawn(member: Member): void {
+  #spawn(member: Member, more: readonly string[] = []): void {
     const { name, clientPort, peerPort } = member;
     const { quotaBytes, heartbeatMs = 50, electionMs = 500, tls, flags = [] } = this.#options;
     const scheme = tls ? "https" : "http";
@@ -248,6 +255,7 @@ export class EtcdCluster implements AsyncDisposable {
         ? []
         : [`--trusted-ca-file=${tls.clientCaFile}`, "--client-cert-auth"]),
       ...flags,
+      ...more,
     ];
     const log = openSync(join(this.#folder, `${name}.log`), "a");
     member.process = spawn(this.#binary, args, { stdio: ["ignore", log, log] });

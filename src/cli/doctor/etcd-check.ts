@@ -2,7 +2,7 @@
 // works as before, so nothing else shows that the next failure will stop it.
 
 import { asError } from "../../lib/as-error.ts";
-import { journalFile, readJournalUrl, shownUrl } from "../../lib/journal-file.ts";
+import { journalFile, readJournalUrl, shownUrl, withoutMajority } from "../../lib/journal-file.ts";
 import { bad, ok, warn, type Finding } from "./finding.ts";
 
 /** Finds nothing if the journal is in the directory. */
@@ -17,7 +17,7 @@ export async function examineEtcd(dataDir: string): Promise<Finding[]> {
     const todo = "Start the member. If it has lost its disk, replace it: see docs/etcd.md.";
     return [warn("etcd", `no answer from ${silent.join(", ")}`, why, todo)];
   } catch (error) {
-    const todo = `Check that etcd runs, and the URL in ${journalFile(dataDir)}.`;
+    const todo = `Check that etcd runs, and the URL in ${journalFile(dataDir)}. ${withoutMajority}`;
     return [bad("etcd", "the journal cannot be reached from here", asError(error).message, todo)];
   }
 }

@@ -3,7 +3,7 @@
 
 import type { Effect } from "../effect.ts";
 import type { Moved } from "../entry.ts";
-import { refuse, type Answer } from "../refusal.ts";
+import type { Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { checkFleetLevel } from "../commands/feature-level.ts";
@@ -12,15 +12,8 @@ export interface MoveJournalRequest extends Pick<Moved, "cluster" | "prefix"> {
   readonly kind: "moveJournal";
 }
 
+/** A journal that has come back to SQLite (M3) may move again. */
 export function moveJournal(turn: Turn, { cluster, prefix }: MoveJournalRequest): Answer {
-  const { moved } = turn.state;
-  if (moved?.cluster === cluster && moved.prefix === prefix) return { ok: true };
-  if (moved) {
-    const where = `${moved.prefix} in the etcd cluster ${moved.cluster}`;
-    return refuse("conflict", `The journal has already moved to ${where}.`, {
-      hint: "Use the URL of that cluster and prefix.",
-    });
-  }
   const refusal = checkFleetLevel(turn.state, "a journal that has moved");
   if (refusal) return refusal;
   emit(turn, { kind: "moved", v: 1, cluster, prefix });

@@ -1,6 +1,6 @@
 // The keys and values of a journal in etcd.
 //
-//     prefix/journal                  "skein journal 1 <journal id>"
+//     prefix/journal                  "skein journal 1 <journal id>", or where it has moved (end.ts)
 //     prefix/head                     the head, 64 bytes, see below
 //     prefix/begun                    the hash of the first batch, if the journal was moved here
 //     prefix/batch/0000000000000001   SHA-256 of the batch (32 bytes), then the encoded batch

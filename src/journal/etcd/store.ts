@@ -14,6 +14,7 @@ import { JournalHalt } from "../halt.ts";
 import { emptyHead, type AppendResult, type Head, type StoredBatch } from "../journal.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 import type { EtcdClient } from "./client.ts";
+import { checkNotEnded } from "./end.ts";
 import { EtcdRefusal } from "./errors.ts";
 import { decodeHead, decodeId, decodeSlot, encodeHead, encodeId, encodeSlot } from "./keys.ts";
 import { JournalKeys, type BatchSlot } from "./keys.ts";
@@ -169,7 +170,9 @@ export class EtcdStore {
   /** Checks the results of the preamble. `seen` is the highest head index known before the request. */
   #begin(ranges: readonly RangeAnswer[], seen: number) {
     const [journal, headRange, ...rest] = ranges;
-    const found = decodeId(journal?.values[0]?.value ?? Buffer.alloc(0));
+    const mark = journal?.values[0]?.value ?? Buffer.alloc(0);
+    const found = decodeId(mark);
+    if (found === undefined) checkNotEnded(mark);
     const value = headRange?.values[0]?.value;
     if (found === undefined || !value) throw vanished(this.#journalId);
     if (found !== this.#journalId) throw foreignJournal(this.#journalId, found);

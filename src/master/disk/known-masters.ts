@@ -1,5 +1,6 @@
 // The file `peers` in a master's folder: where the other masters last were. A master that was off while the
-// journal was trimmed must copy a snapshot before it has a state that could name them.
+// journal was trimmed must copy a snapshot before it has a state that could name them. Beside a journal
+// in SQLite, it names the masters that were given up when the journal came back from etcd (M3).
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,6 +18,10 @@ export function knownMasters(dir: string): readonly string[] {
   }
 }
 
+export function writeKnownMasters(dir: string, addresses: readonly string[]): void {
+  writeWholeSync(join(dir, "peers"), addresses.map((address) => `${address}\n`).join(""));
+}
+
 /** Keeps the file current, and returns a function that stops. The last addresses outlast their masters' absence. */
 export function keepKnownMasters(
   dir: string,
@@ -29,7 +34,7 @@ export function keepKnownMasters(
     if (text === "" || text === written) return;
     written = text;
     try {
-      writeWholeSync(join(dir, "peers"), `${text}\n`);
+      writeKnownMasters(dir, addresses());
     } catch (error) {
       log.warn("the addresses of the other masters could not be saved", { error });
     }

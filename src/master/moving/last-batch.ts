@@ -1,13 +1,14 @@
-// Prepares a move: wins an election in SQLite, brings every master's folder up to that batch, and composes
-// the batch that ends the journal there. Masters of any version can still continue from what this writes.
+// Prepares a move: wins an election in the old engine, brings every master's folder up to that batch, and
+// composes the first batch of the new one. Masters of any version can still continue from what this writes.
 //
-// etcd gets none of the earlier batches, so each folder needs a snapshot and a complete archive. The
+// The new engine gets none of the earlier batches, so each folder needs a snapshot and a complete archive. The
 // snapshot stops before the last batch, so every master that starts from it must understand `moved`.
 
 import { randomBytes } from "node:crypto";
 import { basename, join } from "node:path";
 import { featureLevels as levels, levelRaise } from "../../core/commands/feature-level.ts";
 import { decide, openTurn } from "../../core/machine.ts";
+import type { State } from "../../core/state.ts";
 import { emit } from "../../core/turn.ts";
 import { decodeBatch, newBatchId } from "../../journal/batch.ts";
 import { openJournal } from "../../journal/engines.ts";
@@ -29,17 +30,20 @@ import { snapshotName, writeSnapshot } from "../snapshots/snapshots.ts";
 
 export interface LastBatchOptions {
   readonly dataDir: string;
-  /** The SQLite file. */
-  readonly path: string;
+  /** The journal that ends. */
+  readonly url: string;
   /** The masters of the directory. The caller holds their locks. */
   readonly ids: readonly string[];
-  readonly to: { readonly cluster: string; readonly prefix: string };
+  /** The place in etcd. Without it, the journal moves to SQLite. */
+  readonly to?: { readonly cluster: string; readonly prefix: string };
+  /** May refuse the move before its election. `id` is the master that will remain on record. */
+  readonly check?: (state: State, id: string) => Promise<void>;
   readonly log: Log;
 }
 
 export async function prepareLastBatch(options: LastBatchOptions): Promise<EncodedBatch> {
-  const { dataDir, path, ids, log } = options;
-  await using journal = await openJournal(`sqlite:${path}`);
+  const { dataDir, url, ids, log } = options;
+  await using journal = await openJournal(url);
   const dirs = ids.map((id) => join(mastersDir(dataDir), id));
   // Any folder may have acknowledged batches that the journal has lost. They must precede the election.
   for (const dir of dirs) {
@@ -48,6 +52,7 @@ export async function prepareLastBatch(options: LastBatchOptions): Promise<Encod
   const usable = await thoseThatReach(journal, dirs);
   const [first] = usable;
   const replica = await catchUpFolder(first, journal, log);
+  await options.check?.(replica.state, basename(first));
   await elect(replica, basename(first), journal);
   for (const dir of usable) await keepSnapshot(dir, await catchUpFolder(dir, journal, log));
   return lastBatch(replica, basename(first), options.to);
@@ -69,7 +74,7 @@ async function thoseThatReach(
   throw new JournalHalt("trimmed", {
     what: `the journal begins at batch ${trimmed + 1}, and no master here has a snapshot that reaches it`,
     why: "the state cannot be built",
-    todo: "Restore the data directory from a backup",
+    todo: "Start this master beside another, from which it copies one. Without another, restore a backup",
   });
 }
 
@@ -116,7 +121,10 @@ async function elect(replica: Replica, id: string, journal: Journal): Promise<vo
   // term and the index fence the last batch, so it needs no leader.
   const resigned = { kind: "resigned", v: 1, to: null, digest: "" } as const;
   const elected = replica.encode(at, [{ kind: "elected", v: 1, ...who }, resigned], newBatchId());
-  checkAppended(await journal.append(index, elected));
+  checkAppended(
+    await journal.append(index, elected),
+    journal.engine === "etcd" ? "etcd" : "SQLite",
+  );
   replica.fold(decodeBatch(elected.bytes));
 }
 
@@ -136,7 +144,7 @@ function lastBatch(replica: Replica, own: string, to: LastBatchOptions["to"]): E
     ...others.map((id) => ({ kind: "forgetMaster", id }) as const),
     { kind: "noteSnapshot", index, digest: replica.digest(), file: snapshotName(index) },
     { kind: "trim", below: index + 1 },
-    { kind: "moveJournal", ...to },
+    ...(to ? [{ kind: "moveJournal", ...to } as const] : []),
   ] as const;
   const turn = openTurn(replica.state, term, time, wall);
   for (const entry of levelRaise(replica.state)) emit(turn, entry);
@@ -147,15 +155,15 @@ function lastBatch(replica: Replica, own: string, to: LastBatchOptions["to"]): E
   return replica.encode(turn, turn.entries, newBatchId());
 }
 
-export function checkAppended(result: AppendResult): void {
+export function checkAppended(result: AppendResult, engine: "SQLite" | "etcd"): void {
   if (result.kind === "appended") return;
   if (result.kind === "conflict") {
-    throw new SkeinError("conflict", "A master is writing to the journal in SQLite.", {
+    throw new SkeinError("conflict", `A master is writing to the journal in ${engine}.`, {
       hint: "Stop all masters, also those of other data directories, then run this command again.",
     });
   }
   const why = result.kind === "refused" ? result.why : result.cause.message;
-  throw new SkeinError("data_unusable", `The journal in SQLite cannot be written: ${why}.`, {
+  throw new SkeinError("data_unusable", `The journal in ${engine} cannot be written: ${why}.`, {
     hint: "Check the disk and its free space, then run this command again.",
   });
 }

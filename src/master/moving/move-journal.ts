@@ -68,7 +68,7 @@ export async function moveJournal(options: MoveOptions): Promise<MovedJournal> {
 }
 
 /** Returns the ids of the directory's masters. A new directory gets the first master's folder. */
-async function lockMasters(dataDir: string, locks: Closer): Promise<readonly string[]> {
+export async function lockMasters(dataDir: string, locks: Closer): Promise<readonly string[]> {
   const dir = mastersDir(dataDir);
   makePrivateDir(dir);
   const folders = readdirSync(dir, { withFileTypes: true }).filter((entry) => !entry.isFile());
@@ -99,9 +99,9 @@ async function closeSqlite(
   }
   onStep?.("checked");
   const to = { cluster: etcd.clusterId, prefix };
-  const last = await prepareLastBatch({ dataDir, path, ids, to, log });
+  const last = await prepareLastBatch({ dataDir, url: `sqlite:${path}`, ids, to, log });
   onStep?.("prepared");
-  checkAppended(endSqliteJournal(path, last));
+  checkAppended(endSqliteJournal(path, last), "SQLite");
   onStep?.("closed");
   return decodeBatch(last.bytes);
 }
@@ -125,7 +125,7 @@ function takenMeanwhile({ place: { prefix } }: EtcdClient): SkeinError {
 
 function movedAlready(dataDir: string, url: string): SkeinError {
   return new SkeinError("conflict", `The journal is already in etcd, at ${shownUrl(url)}.`, {
-    hint: `If the members or certificates have changed, edit the URL in ${journalFile(dataDir)}.`,
+    hint: `If the members or certificates have changed, edit the URL in ${journalFile(dataDir)}. To change to another etcd, run \`skein journal move sqlite\` first.`,
   });
 }
 

@@ -17,6 +17,9 @@ export async function makeMovedDir(): Promise<void> {
   await (
     await openJournal(`sqlite:${path}`, { journalId: "ckqyr7wmahypc9kknwhn" })
   )[Symbol.asyncDispose]();
-  endSqliteJournal(path, await prepareLastBatch({ dataDir, path, ids: ["m1"], to, log }));
+  endSqliteJournal(
+    path,
+    await prepareLastBatch({ dataDir, url: `sqlite:${path}`, ids: ["m1"], to, log }),
+  );
   writeJournalUrl(dataDir, movedUrl);
 }

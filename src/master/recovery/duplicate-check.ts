@@ -6,6 +6,7 @@
 // - A responding master shares this journal if its newest batch is in it. The journal is read again first,
 //   because it may have grown.
 // - If another process shares the journal and has this master's id, this one refuses to start.
+// - Masters that were given up for lost may only have been cut off. Their addresses are asked again and again.
 
 import { containsPosition } from "../../core/elections.ts";
 import type { State } from "../../core/state.ts";
@@ -27,16 +28,40 @@ export interface DuplicateCheckOptions extends Asks {
 
 const followMs = 5_000;
 const lookMs = 20;
+const formerMs = 5_000;
 
 /** Returns the other masters that answered. @throws SkeinError `conflict`, which names the other master */
 export async function checkNobodyElse(
   options: DuplicateCheckOptions,
 ): Promise<readonly Answering[]> {
-  const { loop, others, identity } = options;
+  const { loop, others } = options;
   const addresses = loop.peek(({ leader, masters }) =>
     [...(leader ? [leader] : []), ...masters.values()].flatMap((master) => master.addresses),
   );
-  const running = await whoAnswers([...addresses, ...others], options);
+  return checkAt([...addresses, ...others], options);
+}
+
+/** Halts this master if a former one turns out to work on (M3). Resolves when the signal is aborted. */
+export async function watchFormerMasters(
+  former: readonly string[],
+  options: DuplicateCheckOptions,
+  { halt, signal }: { readonly halt: (why: Error) => void; readonly signal: AbortSignal },
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      await delay(formerMs, signal);
+      await checkAt(former, options);
+    } catch (error) {
+      // Any other error proves nothing about them.
+      if (signal.aborted || !(error instanceof SkeinError && error.code === "conflict")) continue;
+      return halt(new Error(`${error.message} ${error.hint}`, { cause: error }));
+    }
+  }
+}
+
+async function checkAt(addresses: readonly string[], options: DuplicateCheckOptions) {
+  const { loop, identity } = options;
+  const running = await whoAnswers(addresses, options);
   for (const found of running) {
     const position = (await positionAt(found.address, options)) ?? positionOfOlder(found, loop);
     if (!(await isOurs(position, options))) throw goesOnElsewhere(found, position.index);
@@ -67,7 +92,7 @@ async function isOurs(position: JournalPosition, options: DuplicateCheckOptions)
 function goesOnElsewhere({ master, address }: Answering, index: number): SkeinError {
   const what = `Master ${master.id} at ${address} (process ${master.pid}) works for this cluster`;
   const why = `its newest batch, ${index}, is not in the journal here`;
-  const message = `${what}, and ${why}: this data directory is a copy of that master's, or an older backup.`;
+  const message = `${what}, and ${why}: this data directory is a copy of that master's, or an older backup, or one of the two was given up for lost.`;
   const hint =
     "Stop that master first if this directory is to take its place. For a second cluster with the same jobs use `skein backup` and `skein restore`.";
   return new SkeinError("conflict", message, { hint });

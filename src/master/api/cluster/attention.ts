@@ -5,6 +5,8 @@
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
+import { withoutMajority } from "../../../lib/journal-file.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { Master } from "../../parts.ts";
 import { ofFailures } from "../../troubles/of-failures.ts";
 import { ofSchedules, ofTokens } from "../../troubles/of-owners.ts";
@@ -112,7 +114,10 @@ function ofOwnProcess(master: Master, { index }: State): Problem[] {
 function standsBy(master: Master): string {
   const leader = freshLeader(master);
   if (leader) return `Stands by: ${leader.id} at ${leader.addresses[0] ?? "?"} leads.`;
-  return "No master is known to lead: no work is accepted or started.";
+  const nobody = "No master is known to lead: no work is accepted or started.";
+  const isSilent = master.leadership.newsAgeMs() > limits.suspectAfterMs;
+  if (master.journal.engine !== "etcd" || !isSilent) return nobody;
+  return `${nobody} etcd does not answer. ${withoutMajority}`;
 }
 
 /** The gap never closes by itself, so it would be a trouble without an end. */
