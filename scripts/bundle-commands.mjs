@@ -40,8 +40,8 @@ async function bundle(name, command) {
   const { outputFiles, metafile } = await build({
     stdin: { contents, resolveDir: cli },
     ...packing,
-    // No short command runs these, and parsing them would slow every start.
-    external: ["esbuild", "*/services/calling.js", "*/services/serve.js"],
+    // Short commands run these rarely or never, and parsing them would slow every start.
+    external: ["esbuild", "@photostructure/sqlite", "*/services/calling.js", "*/services/serve.js"],
     plugins: [onlyCommand(command), originalUrls(folder)],
   });
   const inputs = Object.keys(metafile.inputs);

@@ -24,7 +24,13 @@ import { parseToken } from "../protocol/access/token.ts";
 import { errorKinds, fromProblem, SkeinError, waitsRetryMs } from "../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../protocol/errors.ts";
 import { positionHeader, seenHeader } from "../protocol/headers/position-text.ts";
-import { asRefusal, type Transport, type TransportResponse } from "./transport.ts";
+import {
+  asRefusal,
+  isSilence,
+  slowMasterHint,
+  type Transport,
+  type TransportResponse,
+} from "./transport.ts";
 import { LivenessMonitor, type LivenessWatch } from "./liveness.ts";
 import { retryDelayMs, onAbort, pause, abortReason } from "./wait.ts";
 
@@ -215,7 +221,8 @@ export class Caller {
       }
       const why = error instanceof Error ? messageOf(error) : String(error);
       const message = `${master} does not answer: ${why}`;
-      return { ok: false, error: new SkeinError("unreachable", message, { cause: error }) };
+      const details = { cause: error, ...(isSilence(error) && { hint: slowMasterHint }) };
+      return { ok: false, error: new SkeinError("unreachable", message, details) };
     } finally {
       guard.watch?.end();
       // The signal must be able to abort a stream for as long as it is being read.

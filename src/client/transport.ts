@@ -73,6 +73,17 @@ export function asRefusal(error: unknown): SkeinError | undefined {
   return new SkeinError(error.code, error.message, { hint: String(error.hint) });
 }
 
+/** A slow master needs other advice than one that cannot be reached. */
+export const slowMasterHint =
+  "The connection was open, so the master may only be overloaded or paused. Check the load on its machine, and try again.";
+
+/** Whether a transport gave up on an open connection. Skein's own say so in `wasOpen`, and undici by a code. */
+export function isSilence(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  if ("wasOpen" in error) return error.wasOpen === true;
+  return "code" in error && /^UND_ERR_(HEADERS|BODY)_TIMEOUT$/.test(String(error.code));
+}
+
 /** A fetch transport for web pages. It sends cookies, even cross-origin, and calls `headers` per request. */
 export function pageTransport(headers: () => Readonly<Record<string, string>>): Transport {
   return (request) =>

@@ -1,7 +1,9 @@
 // Finds an address of a cluster elsewhere that answers, or explains why none does.
 
+import { isSilence, slowMasterHint } from "../client/transport.ts";
 import { delay } from "../lib/abort.ts";
 import { asError } from "../lib/as-error.ts";
+import { isLoopback } from "../lib/tls/dialer.ts";
 import { DialRefused } from "../lib/tls/opening.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Environment, Located } from "./locate.ts";
@@ -9,6 +11,8 @@ import type { Environment, Located } from "./locate.ts";
 interface ReachOptions {
   /** How long to retry addresses that fail at once. */
   readonly retryMs: number;
+  /** How long to retry an address that accepts connections, but is too slow to open them. */
+  readonly slowMs?: number | undefined;
   readonly env: Environment;
   readonly signal?: AbortSignal | undefined;
 }
@@ -23,7 +27,8 @@ const staggerMs = 200;
 export async function reach(cluster: Located, options: ReachOptions): Promise<string[]> {
   const { masters, dialer } = cluster;
   const done = new AbortController();
-  const endAt = performance.now() + options.retryMs;
+  const begin = performance.now();
+  const { retryMs, slowMs = retryMs } = options;
   const tries = masters.map(async (url, position) => {
     const signal = AbortSignal.any([done.signal, ...(options.signal ? [options.signal] : [])]);
     for (let waitMs = position * staggerMs; ; waitMs = staggerMs) {
@@ -32,7 +37,8 @@ export async function reach(cluster: Located, options: ReachOptions): Promise<st
         (await dialer.dial(new URL(url), signal)).destroy();
         return url;
       } catch (error) {
-        if (error instanceof DialRefused || performance.now() >= endAt) throw error;
+        const isOver = performance.now() - begin >= (isSilence(error) ? slowMs : retryMs);
+        if (error instanceof DialRefused || isOver) throw error;
       }
     }
   });
@@ -60,22 +66,29 @@ export function notReached(
   const refused = errors.find((error) => error instanceof DialRefused);
   if (refused) return new SkeinError(refused.code, refused.message, { hint: refused.hint + moved });
   const urls = masters.map((url) => new URL(url));
-  const cause = asError(errors[0]);
-  const [why, advice] = explain(cause, urls[0]?.port || "443");
+  const slow = errors.find(isSilence);
+  const cause = asError(slow ?? errors[0]);
+  const [why, advice] = explain(cause, urls[0]);
+  const message = `Nobody answers at ${urls.map(({ host }) => host).join(", ")}: ${why}.`;
+  if (slow) return new SkeinError("unreachable", message, { cause, hint: slowMasterHint });
   // Only the variable's name is shown, because its value may contain a password.
   const variable = Object.keys(env).find((name) => /^(https?|all)_proxy$/i.test(name) && env[name]);
   const proxy = variable
     ? ` ${variable} is set, but Skein does not support HTTP proxies yet: it needs a direct connection.`
     : "";
-  const message = `Nobody answers at ${urls.map(({ host }) => host).join(", ")}: ${why}.`;
   return new SkeinError("unreachable", message, { cause, hint: advice + moved + proxy });
 }
 
-function explain({ code = "", message }: NodeJS.ErrnoException, port: string): [string, string] {
-  const firewall = `Does a firewall block TCP port ${port}?`;
+function explain(
+  { code = "", message }: NodeJS.ErrnoException,
+  url: URL | undefined,
+): [string, string] {
+  const host = url?.hostname.replace(/^\[|\]$/g, "") ?? "";
+  const isHere = host === "localhost" || isLoopback(host);
+  const firewall = isHere ? "" : `Does a firewall block TCP port ${url?.port || "443"}?`;
   switch (code) {
     case "ECONNREFUSED":
-      return ["connection refused", `Does a master run there, with --listen? ${firewall}`];
+      return ["connection refused", `Does a master run there, with --listen? ${firewall}`.trim()];
     case "ENOTFOUND":
     case "EAI_AGAIN":
       return ["the host name cannot be looked up", "Check its spelling, or use the IP address."];
@@ -86,6 +99,9 @@ function explain({ code = "", message }: NodeJS.ErrnoException, port: string): [
         `Is it on, and in a network that this machine reaches? ${firewall}`,
       ];
     default:
-      return [message || code, firewall];
+      return [
+        message || code,
+        firewall || "The master on this machine may be overloaded. Try again.",
+      ];
   }
 }

@@ -9,6 +9,7 @@ import type { Looking } from "../../client/ask.ts";
 import { onceWaiting } from "../../client/wait.ts";
 import { createClient } from "../../client/client.ts";
 import type { CallOptions, Client, Transport } from "../../client/index.ts";
+import { isSilence } from "../../client/transport.ts";
 import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import { parseToken } from "../../protocol/access/token.ts";
@@ -30,6 +31,8 @@ export interface ClusterOptions {
 export interface Cluster extends Located {
   /** The advice to show if no master responds. */
   readonly hint: string;
+  /** Set if the masters are expected to run in this directory, which can then tell why they do not respond. */
+  readonly dataDir?: string;
   /** The cluster has a key, so its masters may be on other machines. */
   readonly listens?: boolean;
 }
@@ -80,7 +83,7 @@ export async function clientOf(
 async function answeringFirst(cluster: Cluster, env: Io["env"]): Promise<readonly string[]> {
   if (cluster.masters.length === 1 || !isElsewhere(cluster)) return cluster.masters;
   const { reach } = await import("../../sdk/reach.ts");
-  return reach(cluster, { retryMs: firstContactMs, env });
+  return reach(cluster, { retryMs: firstContactMs, slowMs: retryMs, env });
 }
 
 function isElsewhere({ masters }: Cluster): boolean {
@@ -101,7 +104,7 @@ export async function findCluster(options: ClusterOptions, env: Io["env"]): Prom
     const joined = await chooseJoined(wanted, env);
     if (joined) return { ...joined, hint: joinAgain, listens: true };
   }
-  const place = findMasters(named, dataDir, Boolean(tokenFile ?? env["SKEIN_TOKEN"]));
+  const place = await findMasters(named, dataDir, Boolean(tokenFile ?? env["SKEIN_TOKEN"]));
   // Likewise, prefer the token in --data only if a master has run there.
   const own = isOfMaster ? await readOwn(dataDir) : undefined;
   const token = given ?? own ?? (await findToken({ dataDir }, env));
@@ -112,28 +115,31 @@ export async function findCluster(options: ClusterOptions, env: Io["env"]): Prom
   return { ...place, token, dialer: dialerFor(token, keyDir ?? dataDir), listens };
 }
 
-function findMasters(
+async function findMasters(
   named: string | undefined,
   dir: string,
   hasToken: boolean,
-): Pick<Cluster, "masters" | "hint"> {
+): Promise<Pick<Cluster, "masters" | "hint" | "dataDir">> {
   if (named) return { masters: parseMasters(named).map(urlOfAddress), hint: startOne };
-  const left = leftAddresses(dir);
-  if (left.length > 0) {
-    const gone =
-      left.length === 1
-        ? `The master that left its address in ${dir} is gone: start it`
-        : `The ${left.length} masters that left their addresses in ${dir} are gone: start them`;
-    return { masters: left.map((one) => one.url), hint: `${gone} again with \`skein up\`.` };
+  const left = leftAddresses(dir).map(({ url }) => url);
+  if (left.length > 0 || hasToken) {
+    const masters = left.length > 0 ? left : [`http://127.0.0.1:${portDefault}`];
+    return { masters, hint: startOne, dataDir: dir };
   }
-  if (hasToken) {
-    return { masters: [`http://127.0.0.1:${portDefault}`], hint: startOne };
-  }
-  throw new SkeinError(
-    "unreachable",
+  throw await explainLocally(
+    dir,
     `No cluster is known here: SKEIN_URL is not set, and there is no ${join(mastersDir(dir), "*", "address")}.`,
-    { hint: startOne },
   );
+}
+
+/** Returns the error for masters of this directory that do not answer. `message` applies if none of them runs. */
+async function explainLocally(dir: string, message: string, cause?: unknown): Promise<SkeinError> {
+  if (!existsSync(mastersDir(dir)))
+    return new SkeinError("unreachable", message, { cause, hint: startOne });
+  const { goneHint, runningMaster } = await import("./local-masters.ts");
+  const running = runningMaster(dir);
+  const hint = running?.hint ?? (leftAddresses(dir).length > 0 ? goneHint(dir) : startOne);
+  return new SkeinError("unreachable", running?.message ?? message, { cause, hint });
 }
 
 async function readTokenFile(file: string): Promise<string> {
@@ -173,19 +179,22 @@ function reportingFailures(
       const why = (await import("./network-reason.ts")).networkReason(cause);
       // A connection that timed out has been failing all the time.
       const code = cause instanceof Error && "code" in cause ? cause.code : undefined;
-      const timedOut = code === "ETIMEDOUT";
+      const isSlow = isSilence(cause);
+      const timedOut = isSlow || code === "ETIMEDOUT";
       // A master that died during this change may have recorded it, so it is worth the full wait.
       if (code === "ECONNRESET" && request.method !== "GET" && !isElsewhere(cluster))
         answered = true;
       troubleSince ??= timedOut ? begin : performance.now();
       const spentMs = performance.now() - troubleSince;
       const { host } = new URL(request.url);
-      if (!answered && spentMs >= firstContactMs) {
+      // A master that has accepted the connection may only be slow, and gets the full wait.
+      if (!answered && !isSlow && spentMs >= firstContactMs) {
         if (isElsewhere(cluster)) {
           throw (await import("../../sdk/reach.ts")).notReached(cluster, [cause], env);
         }
         const where = cluster.masters.length > 1 ? cluster.masters.join(", ") : host;
         const message = `No master answers at ${where}: ${why} (tried for ${duration(spentMs)}).`;
+        if (cluster.dataDir) throw await explainLocally(cluster.dataDir, message, cause);
         throw new SkeinError("unreachable", message, { cause, hint: cluster.hint });
       }
       if (!told && spentMs >= quietMs) {
@@ -200,7 +209,7 @@ function reportingFailures(
 /** Longer than an election among healthy masters. */
 const leaderMs = 3_000;
 
-/** Reads from the leader, and falls back to any master if there is no leader. */
+/** Reads from the leader, and falls back to any master if there is no leader, or only a slow one. */
 export async function fromLeader<T>(
   cli: { readonly io: Io; readonly past?: object | undefined },
   ask: (options: CallOptions) => Promise<T>,
@@ -211,8 +220,8 @@ export async function fromLeader<T>(
   try {
     return await ask({ signal, strong: true, retryMs: leaderMs });
   } catch (error) {
-    const nobodyLeads = error instanceof SkeinError && nobody.has(error.code);
-    if (!nobodyLeads) throw error;
+    if (!(error instanceof SkeinError)) throw error;
+    if (!nobody.has(error.code) && !isSilence(error.cause)) throw error;
     return ask({ signal });
   }
 }

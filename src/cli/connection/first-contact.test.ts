@@ -1,8 +1,12 @@
 import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { expect, test } from "vitest";
-import { fakeIo, fakeJob } from "../fakes.fixture.ts";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { takeFileLock } from "../../lib/files/file-lock.ts";
+import { fakeIo, fakeJob, run } from "../fakes.fixture.ts";
 import { runCli } from "../program.ts";
 
 test("a submit whose master dies before its first answer waits for that master", async () => {
@@ -22,4 +26,25 @@ test("a submit whose master dies before its first answer waits for that master",
   expect(await exit).toBe(0);
   back.closeAllConnections();
   back.close();
+});
+
+test("a master is called gone only if it does not run, and one that waits for etcd says so", async () => {
+  const SKEIN_DATA = mkdtempSync(join(tmpdir(), "skein-local-"));
+  onTestFinished(() => rmSync(SKEIN_DATA, { recursive: true }));
+  const own = join(SKEIN_DATA, "masters", "b");
+  mkdirSync(own, { recursive: true });
+  writeFileSync(join(SKEIN_DATA, "token"), "secret");
+  const said = async () => {
+    const { code, stderr } = await run("status", { env: { SKEIN_DATA } });
+    expect(code).toBe(7);
+    return stderr;
+  };
+  const lock = takeFileLock(join(own, "lock"));
+  expect(await said()).toMatch(/Master b runs in .*, but is still starting\.\n/);
+  writeFileSync(join(SKEIN_DATA, "journal"), "etcd://ana:hunter2@a:2379/skein");
+  expect(await said()).toMatch(/waiting for etcd at etcd:\/\/a:2379\/skein[^]*skein journal move/);
+  if (lock.taken) lock.release();
+  writeFileSync(join(own, "address"), "http://127.0.0.1:2");
+  writeFileSync(join(SKEIN_DATA, "joined-master"), "{}");
+  expect(await said()).toMatch(/connection refused[^]*is gone\. Start again with `skein join`/);
 });

@@ -49,7 +49,9 @@ function answerTo(
   { silenceMs }: TransportRequest,
 ): Promise<TransportResponse> {
   return new Promise((resolve, reject) => {
-    call.setTimeout(silenceMs, () => call.destroy(new Error(`no byte for ${silenceMs} ms`)));
+    call.setTimeout(silenceMs, () =>
+      call.destroy(Object.assign(new Error(`no byte for ${silenceMs} ms`), { wasOpen: true })),
+    );
     call.on("error", reject);
     call.once("response", (response) => resolve(asAnswer(response)));
   });

@@ -21,7 +21,7 @@ export function adviceFor(cause: Cause, port: number): string {
     reset:
       "Something cuts the connection: a firewall, or a forwarded port with no master behind it.",
     silent: `Does a firewall block TCP port ${port}, or is that machine off? ${moved}`,
-    stalled: `The port accepts a connection and then stays silent. The master is paused, or large packets vanish. ${lowerMtu}`,
+    stalled: `The port accepts a connection and then stays silent. The master is overloaded or paused, or large packets vanish. ${lowerMtu}`,
   }[cause];
 }
 

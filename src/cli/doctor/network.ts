@@ -1,6 +1,7 @@
 // Measures the way from this machine to one address of a master.
 
 import { addresses } from "../../client/index.ts";
+import { isSilence, slowMasterHint } from "../../client/transport.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Cluster } from "../connection/connection.ts";
@@ -39,7 +40,11 @@ export async function reach(address: string, cluster: Cluster, io: Io): Promise<
     if (io.signal.aborted) throw error;
     const failed = { address, ms: undefined };
     if (error instanceof DialRefused) return { ...failed, why: error.message, todo: error.hint };
-    const todo = address.startsWith("https:") ? await diagnose(new URL(address), error) : undefined;
+    const todo = address.startsWith("https:")
+      ? await diagnose(new URL(address), error)
+      : isSilence(error)
+        ? slowMasterHint
+        : undefined;
     return { ...failed, why: networkReason(error), todo };
   }
 }

@@ -37,6 +37,12 @@ export class DialRefused extends Error {
   }
 }
 
+/** `wasOpen` tells a slow process, whose kernel accepts connections for it, from a firewall. */
+function silenceError(ms: number, wasOpen: boolean): Error {
+  const message = `no reply in ${ms / 1_000} s${wasOpen ? " on an open connection" : ""}`;
+  return Object.assign(new Error(message), { code: "ETIMEDOUT", wasOpen });
+}
+
 const openMs = 5_000;
 /** Probes keep an idle connection in the tables of firewalls and NAT routers. */
 const keepAliveMs = 15_000;
@@ -59,10 +65,11 @@ export function opened<S extends Socket>(
     let lastLook: NodeJS.Immediate | undefined;
     // If this process was paused, the reply may be waiting. It is read before the immediate runs.
     const timer = setTimeout(() => (lastLook = setImmediate(timeOut)), openMs);
-    const timeOut = () => fail("ETIMEDOUT", `no reply in ${openMs / 1_000} s`);
-    const abort = () => fail("ECONNABORTED", "the connection is no longer needed");
-    const fail = (code: string, message: string) =>
-      socket.destroy(Object.assign(new Error(message), { code }));
+    const timeOut = () => socket.destroy(silenceError(openMs, !socket.connecting));
+    const abort = () => {
+      const error = new Error("the connection is no longer needed");
+      socket.destroy(Object.assign(error, { code: "ECONNABORTED" }));
+    };
     const settle = () => {
       clearTimeout(timer);
       clearImmediate(lastLook);
