@@ -1,6 +1,7 @@
 // Connects to an existing cluster, or starts a private laptop cluster if no address is given.
 
 import { createClient, type Transport } from "../client/index.ts";
+import { isSilence } from "../client/transport.ts";
 import { SubmitGroups } from "../client/submit-groups.ts";
 import { parseToken, passUrlName } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -10,6 +11,7 @@ import { urlOfAddress } from "./address.ts";
 import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "./locate.ts";
 import { checkTokenIsWhole, parseMasters, type Environment, type Located } from "./locate.ts";
 import { openNodeTransport } from "./node-transport.ts";
+import { noticeOwnCluster } from "./own-cluster-notice.ts";
 import { Skein } from "./skein.ts";
 
 export interface ConnectOptions {
@@ -22,6 +24,11 @@ export interface ConnectOptions {
   readonly token?: string | undefined;
   /** The directory with the token file (default: `$SKEIN_DATA`), or in which a laptop cluster keeps its data. */
   readonly dataDir?: string | undefined;
+  /**
+   * Whether to start a laptop cluster if there is no address. With `false`, `connect` throws instead. With `true`,
+   * it does not warn at the start. By default it warns on stderr where such a cluster looks like a mistake.
+   */
+  readonly temporary?: boolean | undefined;
   /** The number of workers in a laptop cluster. Defaults to 1. */
   readonly workers?: number | undefined;
   /** The number of masters in a laptop cluster. Defaults to 1. */
@@ -33,6 +40,7 @@ export interface ConnectOptions {
 }
 
 const connectMs = 5_000;
+const slowMsDefault = 30_000;
 
 /**
  * Connects to a cluster. Without an address, it starts a local cluster of child processes, which stops on
@@ -47,11 +55,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   const { dataDir, signal, retryMs } = options;
   const env = environmentFor(options);
   const masters = parseMasters(options.url ?? env["SKEIN_URL"] ?? "");
-  if (masters.length === 0 && process.env["SKEIN_SLOT"]) {
-    // Only commands get here, because a function's bundle has a different `connect` (see in-task.ts).
-    const message = "connect() would start a cluster inside a task.";
-    throw new SkeinError("inside_task", message, { hint: "Set SKEIN_URL for the command." });
-  }
+  const onLater = masters.length === 0 ? allowOwnCluster(options, env) : undefined;
   const laptop =
     masters.length === 0
       ? await startLaptop({ dataDir, signal, workers: options.workers, masters: options.masters })
@@ -63,7 +67,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
         token: laptop.token,
         dialer: dialerFor(laptop.token, dataDir ?? defaultDataDir()),
       }
-    : await reached(await locate(masters, options, env), firstMs, signal);
+    : await reached(await locate(masters, options, env), firstMs, options);
   const { transport, close } = await openNodeTransport(cluster.dialer);
   const closeAll = async () => {
     await close();
@@ -79,17 +83,38 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     });
     // Report a wrong address or token now rather than at the first submit.
     await client.version({ signal, retryMs: firstMs }).catch((error: unknown) => {
-      if (error instanceof SkeinError && error.details.waits) return client.version({ signal });
+      const mayPass =
+        error instanceof SkeinError && (error.details.waits || isSilence(error.cause));
+      if (mayPass) return client.version({ signal });
       throw error;
     });
     // Learn the other masters now, in case the named one dies. Ignore failure.
     const known = laptop ? undefined : await client.masters({ signal, retryMs: 0 }).catch(() => {});
     if (known) cluster.remember?.(known.items.map(({ address }) => address));
-    return new Skein(client, closeAll, { isOwnCluster: laptop !== undefined });
+    return new Skein(client, closeAll, { isOwnCluster: laptop !== undefined, onLater });
   } catch (error) {
     await closeAll();
     throw error;
   }
+}
+
+/** Returns the function that tells the user of the laptop cluster. @throws SkeinError if there must be none */
+function allowOwnCluster(options: ConnectOptions, env: Environment): (reason: string) => void {
+  if (process.env["SKEIN_SLOT"]) {
+    // Only commands get here, because a function's bundle has a different `connect` (see in-task.ts).
+    const message = "connect() would start a cluster inside a task.";
+    throw new SkeinError("inside_task", message, { hint: "Set SKEIN_URL for the command." });
+  }
+  if (options.temporary === false) {
+    throw new SkeinError(
+      "unreachable",
+      "connect() has no address, and may not start a temporary cluster.",
+      {
+        hint: "Set SKEIN_URL, or pass the option url.",
+      },
+    );
+  }
+  return noticeOwnCluster(options, env, (line) => process.stderr.write(line));
 }
 
 /** The pass of a command goes only to the address that came with it. */
@@ -116,10 +141,18 @@ async function locate(
   return { masters, token, dialer: dialerFor(token, dataDir) };
 }
 
-async function reached(cluster: Located, retryMs: number, signal?: AbortSignal): Promise<Located> {
+async function reached(
+  cluster: Located,
+  retryMs: number,
+  options: ConnectOptions,
+): Promise<Located> {
+  const { signal, retryMs: slowMs = slowMsDefault } = options;
   if (!parseToken(cluster.token)) return cluster;
   const { reach } = await import("./reach.ts");
-  return { ...cluster, masters: await reach(cluster, { retryMs, signal, env: process.env }) };
+  return {
+    ...cluster,
+    masters: await reach(cluster, { retryMs, slowMs, signal, env: process.env }),
+  };
 }
 
 /** A laptop cluster never comes back after it exits, so calls then fail without retrying. */

@@ -39,7 +39,7 @@ describe("a laptop cluster", () => {
     const args = laptop.pids["args"] as string[];
     const dataDir = args[args.indexOf("--data") + 1] ?? "";
     expect(args.join(" ")).toBe(
-      `up --data ${dataDir} --port 0 --masters 1 --workers 2 --json --exit-with-stdin --remove-data`,
+      `up --data ${dataDir} --port 0 --masters 1 --workers 2 --json --exit-with-stdin --remove-data --loss-fd 3`,
     );
     expect(await readdir(dataDir)).toEqual([]);
     expect(laptop.ended()).toBeUndefined();

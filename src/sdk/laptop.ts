@@ -1,5 +1,8 @@
 // Starts a laptop cluster: `skein up` as a child process, by default in a temporary directory. `close` stops
 // it with a signal. If this process dies instead, the cluster exits because its stdin closes.
+//
+// A temporary cluster itself writes to this process's stderr what work it drops. That covers every way in which
+// this process can end, without a signal handler that would change how it does.
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -40,7 +43,12 @@ export interface Laptop {
 /** Generous, because a busy machine starts processes slowly. A failed start exits and is noticed immediately. */
 const readyMs = 120_000;
 const endMsDefault = 8_000;
+const stderrFd = 2;
 const stderrCharsMax = 8_192;
+
+/** One listener serves all clusters, because Node warns of more than ten. */
+const atExits = new Set<() => void>();
+const runAtExits = () => atExits.forEach((run) => run());
 
 /** Starts a cluster and waits until it is ready. @throws SkeinError `unreachable` with what it printed. */
 export async function startLaptop(options: LaptopOptions = {}): Promise<Laptop> {
@@ -48,11 +56,17 @@ export async function startLaptop(options: LaptopOptions = {}): Promise<Laptop> 
   const dataDir = options.dataDir ?? (await mkdtemp(join(tmpdir(), "skein-")));
   const child = spawnUp(options.cli ?? cliFile(), dataDir, options);
   const { exited, stderr, code } = watch(child);
+  const atExit = () => code() === undefined && stopNow(child, dataDir);
+  if (options.dataDir === undefined) {
+    if (!process.listeners("exit").includes(runAtExits)) process.on("exit", runAtExits);
+    atExits.add(atExit);
+  }
   const close = async () => {
     if (code() === undefined) child.kill("SIGTERM");
     const late = setTimeout(() => child.kill("SIGKILL"), options.endMs ?? endMsDefault);
     await exited;
     clearTimeout(late);
+    atExits.delete(atExit);
     if (options.dataDir === undefined) await rm(dataDir, { recursive: true, force: true });
   };
   try {
@@ -74,18 +88,27 @@ export async function startLaptop(options: LaptopOptions = {}): Promise<Laptop> 
   }
 }
 
+/** Waits without the event loop. In a container, the end of this process would kill the cluster in silence. */
+function stopNow(child: ChildProcess, dataDir: string): void {
+  child.kill("SIGTERM");
+  const never = new Int32Array(new SharedArrayBuffer(4));
+  const endAt = performance.now() + endMsDefault;
+  while (existsSync(dataDir) && performance.now() < endAt) Atomics.wait(never, 0, 0, 10);
+}
+
 function spawnUp(cli: string, dataDir: string, options: LaptopOptions): ChildProcess {
   const { masters = 1, workers = 1 } = options;
   const { SKEIN_URL: _url, SKEIN_DATA: _data, SKEIN_TOKEN: _token, ...env } = process.env;
   const counts = ["--masters", String(masters), "--workers", String(workers)];
   const args = ["--data", dataDir, "--port", "0", ...counts];
   // The cluster removes its own data, so that its token is not left behind if this process is killed.
-  const temporary = options.dataDir === undefined ? ["--remove-data"] : [];
+  const isTemporary = options.dataDir === undefined;
+  const temporary = isTemporary ? ["--remove-data", "--loss-fd", "3"] : [];
   return spawn(
     process.execPath,
     [cli, "up", ...args, "--json", "--exit-with-stdin", ...temporary],
     // Not detached, so that Ctrl-C in a terminal stops the cluster too.
-    { stdio: ["pipe", "pipe", "pipe"], env },
+    { stdio: ["pipe", "pipe", "pipe", isTemporary ? stderrFd : "ignore"], env },
   );
 }
 

@@ -58,6 +58,8 @@ type OutputOf<T> = T extends Task<never, infer Output> ? Output : unknown;
 interface Setting {
   /** `connect` had no address, and started a cluster. */
   readonly isOwnCluster?: boolean;
+  /** Is told of work that is planned for later, which a temporary cluster may not live to run. */
+  readonly onLater?: ((what: string) => void) | undefined;
   /** This is the `ctx.skein` of an attempt. */
   readonly parent?: Parent;
 }
@@ -73,12 +75,14 @@ export class Skein implements AsyncDisposable {
   readonly #close: () => Promise<void>;
   readonly #cancels = new Cancels((job) => this.#cancel(job));
   readonly #isOwnCluster: boolean;
+  readonly #onLater: Setting["onLater"];
   readonly #parent: Parent | undefined;
   #calling: Promise<Calling> | undefined;
   #closed = false;
 
   constructor(client: Client, close: () => Promise<void>, setting: Setting = {}) {
     this.#isOwnCluster = setting.isOwnCluster ?? false;
+    this.#onLater = setting.onLater;
     this.#parent = setting.parent;
     this.client = client;
     this.#uploads = new Uploads(client);
@@ -215,6 +219,7 @@ export class Skein implements AsyncDisposable {
     input: NoInfer<Input>,
     options: ScheduleOptions = {},
   ): Promise<ScheduleChangedView> {
+    this.#onLater?.("A schedule was set");
     const { gangSize, ...ofJob } = options;
     const plan = await this.#plan(
       task,
@@ -407,6 +412,7 @@ export class Skein implements AsyncDisposable {
   ): Promise<JobPlan> {
     const { code, bundle } = await codeOf(task, this.#parent);
     const spec = toSpec(task, code, options);
+    if (spec.delayMs) this.#onLater?.("A job has a delay");
     const { dependencies = [], onJob, traceparent } = more;
     const mayBeClaimed = this.#mayBeClaimed(options);
     return { spec, options, bundle, dependencies, onJob, traceparent, mayBeClaimed };

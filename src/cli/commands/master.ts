@@ -35,6 +35,7 @@ export interface MasterOptions extends LogFlags, ListenFlags, HistoryFlag {
   readonly host?: string;
   readonly port?: number;
   readonly nextPort?: boolean;
+  readonly tellUnfinished?: boolean;
   readonly newKey?: boolean;
   readonly id?: string;
   readonly journal?: string;
@@ -75,6 +76,8 @@ export function defineMaster(master: Command, cli: Cli): void {
         )
         // For the further masters of `skein up --listen`.
         .addOption(new Option("--next-port", "use the next free port if it is taken").hideHelp())
+        // For `skein up --remove-data`. A signal may reach its masters before it could ask them.
+        .addOption(new Option("--tell-unfinished", "at the end, count what is left").hideHelp())
         .option("--id <name>", "master id (default: m1, or the host name with --journal)")
         .option(
           "--join <urls>",
@@ -152,6 +155,7 @@ export async function runMaster(
   if (options.newKey)
     log.warn("the cluster has a new key, and all earlier tokens have ended", afterNewKey);
   const reason = await Promise.race([master.closed, shutdown.asked.then(() => undefined)]);
+  if (options.tellUnfinished) cli.jsonLine({ unfinished: master.unfinished() });
   if (reason !== undefined) {
     if (isText) cli.say(`${cli.err.red("error:")} the master stopped: ${reason}`);
     cli.exitCode = exitCodes.internal;

@@ -1,5 +1,6 @@
 // skein up: runs a local cluster in the foreground until Ctrl-C. The next run resumes from the same state.
 
+import { writeSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
 import { Option, type Command } from "commander";
@@ -39,6 +40,7 @@ interface UpOptions extends ListenFlags, SandboxFlags, DataFlags, HistoryFlag {
   readonly json?: boolean;
   readonly exitWithStdin?: boolean;
   readonly removeData?: boolean;
+  readonly lossFd?: number;
   readonly restart: boolean;
   /** More options for each worker, from `skein join`. */
   readonly workerWords?: readonly string[];
@@ -78,7 +80,12 @@ export function defineUp(up: Command, cli: Cli): void {
     )
     .option("--no-restart", "do not restart processes that die; print how to instead")
     // For a parent process that may die before it can clean up.
-    .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp());
+    .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp())
+    .addOption(
+      new Option("--loss-fd <fd>", "where to say what --remove-data drops (default: stderr)")
+        .argParser(wholeNumber(3))
+        .hideHelp(),
+    );
   dataOptions(sandboxOptions(historyOption(listenOptions(up))));
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     runUp(options, cli),
@@ -120,7 +127,7 @@ class Up {
       joinedId,
       workerWords: [...(options.workerWords ?? []), ...wordsForWorkers(options)],
       listening: options,
-      masterWords: historyWords(options),
+      masterWords: [...historyWords(options), ...(options.removeData ? ["--tell-unfinished"] : [])],
       masters: options.masters,
       workers,
       // A cluster on any free port, as in a test, must not take the gateway's usual port either.
@@ -155,9 +162,21 @@ class Up {
       if (error instanceof ChildFailed) throw new Quit(error.exit.code || exitCodes.failed);
       throw error;
     } finally {
-      const options = { recursive: true, force: true, maxRetries: 5 };
-      if (this.#options.removeData) await rm(this.#dataDir, options);
+      if (this.#options.removeData) await this.#removeData();
     }
+  }
+
+  /** The loss is told first, because a program that is exiting waits only until the directory is gone. */
+  async #removeData(): Promise<void> {
+    const { lossFd } = this.#options;
+    const loss = lossText(this.#cluster.masters.filter(({ url }) => url !== ""));
+    try {
+      if (loss && lossFd !== undefined) writeSync(lossFd, `${loss}\n`);
+      else if (loss) this.#cli.say(loss);
+    } catch {
+      // Nobody reads the program's stderr any more.
+    }
+    await rm(this.#dataDir, { recursive: true, force: true, maxRetries: 5 });
   }
 
   async #start(): Promise<void> {
@@ -352,6 +371,26 @@ class Up {
   #note(text: string): void {
     if (!this.#options.json) this.#cli.say(text);
   }
+}
+
+/** Takes the masters that have served. Returns undefined if no work is lost. */
+function lossText(masters: readonly Service[]): string | undefined {
+  const ended = "skein: The temporary cluster has ended";
+  const advice = "To keep work, set SKEIN_URL to a cluster that stays.";
+  const counts = masters.flatMap(({ child }) => child.unfinished ?? []);
+  const [last] = counts.toSorted((a, b) => b.index - a.index);
+  if (!last) {
+    return masters.length === 0
+      ? undefined
+      : `${ended}, and any unfinished jobs are lost. ${advice}`;
+  }
+  const lost = [
+    last.jobs > 0 ? plural(last.jobs, "unfinished job") : [],
+    last.schedules > 0 ? plural(last.schedules, "schedule") : [],
+  ].flat();
+  if (lost.length === 0) return undefined;
+  const are = last.jobs + last.schedules === 1 ? "is" : "are";
+  return `${ended}, and ${lost.join(" and ")} ${are} lost. ${advice}`;
 }
 
 function joinedText(joined: JoinedMaster, leader: string | undefined, address: string): string {

@@ -7,12 +7,15 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import type { Unfinished } from "../../master/master.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Io } from "../process/io.ts";
 
 export interface Ready {
   /** Set in the last line of a drained worker, which must not be restarted. */
   readonly left?: boolean;
+  /** Set in the last line of a master with --tell-unfinished. */
+  readonly unfinished?: Unfinished;
   readonly url?: string;
   /** Where other machines reach a master that listens for them. */
   readonly address?: string;
@@ -29,6 +32,7 @@ export interface Child {
   readonly lives: boolean;
   /** True once the child has reported that it is leaving for good. */
   readonly hasLeft: boolean;
+  readonly unfinished?: Unfinished | undefined;
   /** Never rejects. */
   readonly exited: Promise<Exit>;
   kill(signal: NodeJS.Signals): void;
@@ -78,19 +82,23 @@ export function startChild({ name, args, env, onLine }: DaemonChildOptions): Chi
   const { stdin, stdout, stderr } = child;
   // The child may have exited by the time its stdin is closed.
   stdin.on("error", () => {});
-  const lines = createInterface({ input: stderr });
-  lines.on("line", onLine);
-  const read = new Promise<void>((resolve) => lines.once("close", resolve));
+  const lines = createInterface({ input: stderr }).on("line", onLine);
+  const reports = createInterface({ input: stdout });
+  const read = Promise.all(
+    [lines, reports].map((one) => new Promise<void>((resolve) => one.once("close", resolve))),
+  );
   const exited = endOf(child).then(async (exit) => {
     await read;
     return exit;
   });
   const ready = defer<Ready>();
   let hasLeft = false;
-  createInterface({ input: stdout }).on("line", (line) => {
+  let unfinished: Unfinished | undefined;
+  reports.on("line", (line) => {
     const said = parseLine(line);
     if (said?.ready) ready.resolve(said);
     hasLeft ||= said?.left === true;
+    unfinished ??= said?.unfinished;
   });
   void exited.then((exit) => ready.reject(new ChildFailed(name, exit)));
   // Avoids an unhandled rejection if the caller does not await `ready`.
@@ -104,6 +112,9 @@ export function startChild({ name, args, env, onLine }: DaemonChildOptions): Chi
     },
     get hasLeft() {
       return hasLeft;
+    },
+    get unfinished() {
+      return unfinished;
     },
     exited,
     kill: (signal) => void child.kill(signal),
