@@ -1,5 +1,6 @@
 /**
  * `npm run bench`: Skein's goals, beside its peers (goals.ts).
+ * `npm run bench -- jobs …`: one job for each call, beside BullMQ (jobs/main.ts).
  * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
  * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
  * `npm run bench -- data …`: large files between workers, against the limit of their links (data/main.ts).
@@ -19,11 +20,13 @@ import { runFailover } from "./failover/main.ts";
 import { runFirstVersion } from "./first-version.ts";
 import { runFleet } from "./fleet/main.ts";
 import { runGoals } from "./goals.ts";
+import { runJobs } from "./jobs/main.ts";
 import { runReplay } from "./replay/main.ts";
 import { runPast } from "./past/main.ts";
 import { runWork } from "./work/main.ts";
 
 const suite = new Map([
+  ["jobs", runJobs],
   ["first-version", runFirstVersion],
   ["fleet", runFleet],
   ["data", runData],

@@ -21,12 +21,14 @@ export interface BullmqJob {
 export interface BullmqQueue {
   add(name: string, data: BullmqJob["data"]): Promise<BullmqJob>;
   addBulk(jobs: readonly { name: string; data: BullmqJob["data"] }[]): Promise<unknown>;
+  setMaxListeners(most: number): this;
   getJobCounts(...states: string[]): Promise<Readonly<Record<string, number>>>;
   waitUntilReady(): Promise<unknown>;
   close(): Promise<void>;
 }
 
 export interface BullmqEvents {
+  setMaxListeners(most: number): this;
   waitUntilReady(): Promise<unknown>;
   close(): Promise<void>;
 }
