@@ -2,7 +2,7 @@
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { z } from "zod";
-import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { Route } from "../../../protocol/route.ts";
@@ -13,7 +13,7 @@ import { acts, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, Handler, Handlers } from "./handler.ts";
 import { askedMoment, looksBack } from "./reads.ts";
-import { parseJson, schemaError } from "./validation.ts";
+import { parseBody, parseJson, schemaError } from "./validation.ts";
 
 /** The body limit for all routes that have none of their own. */
 const jsonBytesMax = 64 * 1024;
@@ -130,19 +130,18 @@ async function handle(
   const checking = context.reads.checkSeen(request);
   if (checking) await checking;
   if (route.method === "GET") {
-    const wanted = parse(readQuery, request.query, "bad_request", "The query") as ReadQuery;
+    const wanted = parse(readQuery, request.query, "The query") as ReadQuery;
     await context.reads.ready(wanted);
   }
-  const query = parse(route.query, ownQuery(route, request, reply), "bad_request", "The query");
+  const query = parse(route.query, ownQuery(route, request, reply), "The query");
   const fields = chosenFields(route, query);
   const bytes = request.body instanceof Uint8Array ? request.body : new Uint8Array(0);
   const isRaw = rawRoutes.some((raw) => raw === name);
   const call = {
     bearer: bearerOf(request.raw),
-    params: parse(route.params, request.params, "bad_request", "The address"),
+    params: parse(route.params, request.params, "The address"),
     query,
-    body:
-      isRaw || !route.body ? undefined : parse(route.body, parseJson(bytes), "invalid", "The body"),
+    body: isRaw || !route.body ? undefined : parseBody(route.body, parseJson(bytes)),
     bytes,
     request,
     reply,
@@ -202,14 +201,9 @@ function tooLate({ method }: FastifyRequest, ms: number): SkeinError {
       );
 }
 
-function parse(
-  schema: z.ZodType | undefined,
-  value: unknown,
-  code: ErrorCode,
-  what: string,
-): unknown {
+function parse(schema: z.ZodType | undefined, value: unknown, what: string): unknown {
   if (!schema) return undefined;
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
-  throw schemaError(code, what, parsed.error);
+  throw schemaError("bad_request", what, parsed.error);
 }

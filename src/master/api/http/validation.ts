@@ -17,6 +17,8 @@ function detailOf(issue: Issue): string {
       return `must be ${kinds[issue.expected] ?? `of the type ${issue.expected}`}`;
     case "invalid_value":
       return `must be ${issue.values.map((value) => JSON.stringify(value)).join(" or ")}`;
+    case "invalid_key":
+      return `is not a valid name. Use ${issue.issues[0]?.message ?? "another one"}`;
     case "invalid_format":
       return `must be ${issue.message}`;
     default:
@@ -65,6 +67,23 @@ export function schemaError(code: ErrorCode, what: string, error: z.ZodError): S
   const [first] = error.issues;
   const message = first ? sentenceOf(what, first) : `${what} is not valid.`;
   return new SkeinError(code, message, { fields });
+}
+
+/** Checks a body against its schema. @throws SkeinError `invalid` */
+export function parseBody<Body>(schema: z.ZodType<Body>, value: unknown): Body {
+  const parsed = schema.safeParse(value);
+  if (!parsed.success) throw schemaError("invalid", "The body", parsed.error);
+  if (!lacksProto(value, parsed.data)) return parsed.data;
+  throw new SkeinError("invalid", "A label, amount or variable cannot be named __proto__.", {
+    hint: "Choose another name.",
+  });
+}
+
+/** zod drops this key from a record without an error. */
+function lacksProto(given: unknown, kept: unknown): boolean {
+  if (given === kept || !(given instanceof Object) || !(kept instanceof Object)) return false;
+  if (Object.hasOwn(given, "__proto__")) return true;
+  return Object.entries(given).some(([key, one]) => lacksProto(one, Reflect.get(kept, key)));
 }
 
 /** Escapes a segment of a JSON pointer (RFC 6901). */

@@ -12,7 +12,7 @@ import {
   type Code,
   type JobSpec,
 } from "../../../protocol/model.ts";
-import { parseJson, schemaError } from "../http/validation.ts";
+import { parseBody, parseJson } from "../http/validation.ts";
 
 export interface SubmitHead {
   /** `spec.after` may still contain id prefixes. */
@@ -98,9 +98,8 @@ function cacheKey(by: string, head: string): string {
 }
 
 function parseHead(value: unknown, by: string): SubmitHead {
-  const parsed = headSchema.safeParse(value);
-  if (!parsed.success) throw schemaError("invalid", "The body", parsed.error);
-  const { spec, key, open, outlive = false } = parsed.data;
+  const parsed = parseBody(headSchema, value);
+  const { spec, key, open, outlive = false } = parsed;
   // The schema has filled in defaults. The cast is safe, because it has also found a spec there.
   const { spec: given } = value as { readonly spec: Partial<JobSpec> };
   const pieces = piecesOf(spec.code);
@@ -109,7 +108,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
   if (open && command?.pieces?.length) {
     throw new SkeinError("invalid", "A job with its own stdin cannot be submitted as an open job.");
   }
-  const payloads = [...parsed.data.payloads, ...pieces];
+  const payloads = [...parsed.payloads, ...pieces];
   return {
     spec: { ...spec, by, retryOf: null, needs: needsOf(spec) },
     key,
