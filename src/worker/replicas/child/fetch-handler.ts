@@ -1,17 +1,29 @@
 // Runs a module's `fetch(request, env)` for Node's requests. A handler that fails costs only its own call.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { FastResponse, NodeRequest, patchGlobalRequest, sendNodeResponse } from "srvx/node";
+import { FastResponse, NodeRequest, patchGlobalRequest } from "srvx/node";
 import { toTaskError } from "../../slots/shared/task-errors.ts";
+import { sendResponse, withTrueFields } from "./fetch-response.ts";
 import type { Handler } from "./module-server.ts";
 
 export type Fetch = (request: Request, env: NodeJS.ProcessEnv) => unknown;
 
+const noWebSockets =
+  "a client asks for a WebSocket, which a module with `fetch` cannot give. " +
+  "For WebSockets, serve a program that listens on $PORT";
+
 export function fetchHandler(fetch: Fetch): Handler {
   // Node's own Response makes a stream of every body, which costs more than all the rest of a short call.
-  Object.assign(globalThis, { Response: FastResponse });
+  Object.assign(globalThis, { Response: FastResponse, fetch: withTrueFields(globalThis.fetch) });
   patchGlobalRequest();
-  return (req, res, returned) => void answer(fetch, req, res, returned);
+  let hasMetWebSocket = false;
+  return (req, res, returned) => {
+    if (req.headers.upgrade !== undefined && !hasMetWebSocket) {
+      hasMetWebSocket = true;
+      process.stderr.write(`[skein] ${noWebSockets}\n`);
+    }
+    void answer(fetch, req, res, returned);
+  };
 }
 
 async function answer(
@@ -28,8 +40,7 @@ async function answer(
     } finally {
       returned();
     }
-    if (!(response instanceof Response)) throw new TypeError("fetch did not return a Response");
-    await sendNodeResponse(res, response);
+    await sendResponse(res, response);
   } catch (error) {
     failed(req, res, error);
   }
