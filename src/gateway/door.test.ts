@@ -163,6 +163,7 @@ describe("what a client says about the first client", () => {
       `X-Forwarded-For: 192.0.2.1, ${address.replace("::ffff:", "")}`,
       "X-Forwarded-Proto: https",
       "X-Forwarded-Host: a",
+      "X-Forwarded-Port: 443",
     ]);
   });
 
@@ -172,6 +173,7 @@ describe("what a client says about the first client", () => {
       "X-Forwarded-For: fd00::6",
       "X-Forwarded-Proto: http",
       "X-Forwarded-Host: a",
+      "X-Forwarded-Port: 80",
       'Forwarded: for="[fd00::6]";host="a";proto=http',
     ]);
   });

@@ -3,9 +3,10 @@
 
 import type { IncomingMessage } from "node:http";
 import { callHeaders } from "../protocol/services/calls.ts";
+import { mayHoldAddress, withPublicAddress, type PublicAddress } from "./own-address.ts";
 import type { Peer } from "./peers.ts";
 import type { ResponseHead } from "./response-parser.ts";
-import type { Target } from "./target.ts";
+import { parseTarget, type Target } from "./target.ts";
 
 export interface Forwarding {
   readonly target: Target;
@@ -28,6 +29,7 @@ const forwardedFields = new Set([
   "x-forwarded-for",
   "x-forwarded-proto",
   "x-forwarded-host",
+  "x-forwarded-port",
 ]);
 
 /** Returns the request line and the fields, with the empty line. Each character stands for one byte. */
@@ -50,12 +52,23 @@ export function requestHead(request: IncomingMessage, forwarding: Forwarding): s
   return `${head}${forwardedLines(peer.isTrusted ? headers : {}, peer, target)}\r\n`;
 }
 
-/** Returns names and values in turn. */
-export function responseFields({ fields, names, connection }: ResponseHead): string[] {
+/** Returns names and values in turn. `local` is the address of the replica that has answered the request. */
+export function responseFields(
+  { fields, names, connection }: ResponseHead,
+  request: IncomingMessage,
+  { peer, target, local }: Pick<Forwarding, "peer" | "target"> & { readonly local: string },
+): string[] {
   const named = namedBy(connection);
   const passed: string[] = [];
   for (let n = 0; n < names.length; n++) {
-    if (passes(names[n] ?? "", named)) passed.push(fields[2 * n] ?? "", fields[2 * n + 1] ?? "");
+    const name = names[n] ?? "";
+    if (!passes(name, named)) continue;
+    let value = fields[2 * n + 1] ?? "";
+    if (mayHoldAddress(name)) {
+      const given = peer.isTrusted ? request.headers : {};
+      value = withPublicAddress(name, value, local, publicAddress(given, peer, target));
+    }
+    passed.push(fields[2 * n] ?? "", value);
   }
   return passed;
 }
@@ -95,10 +108,29 @@ function forwardedLines(given: IncomingMessage["headers"], peer: Peer, target: T
   const lines =
     `X-Forwarded-For: ${clients === undefined ? address : `${String(clients)}, ${address}`}\r\n` +
     `X-Forwarded-Proto: ${String(proto ?? scheme)}\r\n` +
-    `X-Forwarded-Host: ${String(host ?? target.authority)}\r\n`;
+    `X-Forwarded-Host: ${String(host ?? target.authority)}\r\n` +
+    `X-Forwarded-Port: ${publicAddress(given, peer, target).port}\r\n`;
   if (given.forwarded !== undefined) return `${lines}Forwarded: ${given.forwarded}\r\n`;
   // A `Forwarded` about the balancer would contradict what the balancer has said about its client.
   if ((clients ?? proto ?? host) !== undefined) return lines;
   const node = address.includes(":") ? `"[${address}]"` : address;
   return `${lines}Forwarded: for=${node};host="${target.authority}";proto=${scheme}\r\n`;
+}
+
+/** What the first client has typed. Of a list that proxies have made, the first item is about that client. */
+function publicAddress(
+  given: IncomingMessage["headers"],
+  peer: Peer,
+  target: Target,
+): PublicAddress & { readonly port: string } {
+  const first = (name: string) => given[name]?.toString().split(",", 1)[0]?.trim();
+  const proto = first("x-forwarded-proto")?.toLowerCase();
+  const scheme = proto === "https" || proto === "http" ? proto : peer.scheme;
+  const host = first("x-forwarded-host");
+  const { authority } = (host && parseTarget("/", host)) || target;
+  const typed = /:(\d+)$/.exec(authority)?.[1];
+  if (typed !== undefined) return { scheme, authority, port: typed };
+  const usual = scheme === "https" ? "443" : "80";
+  const port = /^\d{1,5}$/.exec(first("x-forwarded-port") ?? "")?.[0] ?? usual;
+  return { scheme, authority: port === usual ? authority : `${authority}:${port}`, port };
 }

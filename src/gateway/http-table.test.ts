@@ -98,6 +98,7 @@ describe("the fields of a request", () => {
       "x-forwarded-for": "127.0.0.1",
       "x-forwarded-proto": "http",
       "x-forwarded-host": "localhost",
+      "x-forwarded-port": "80",
       forwarded: 'for=127.0.0.1;host="localhost";proto=http',
     });
   });
@@ -117,6 +118,68 @@ describe("the fields of a request", () => {
     const body = "2;x=y\r\nab\r\n0\r\nSkein-Call: f\r\n\r\n";
     new RawClient(port).send(post("Transfer-Encoding: Chunked") + body);
     await until(() => expect(got).toMatch(/\r\n\r\n2\r\nab\r\n0\r\n\r\n$/));
+  });
+});
+
+describe("an address in a response", () => {
+  /** The replica returns the request's X-Say as the field that X-Field names. PORT stands for its port. */
+  async function saying() {
+    const replica = await httpReplica(({ headers, socket }, response) => {
+      const value = String(headers["x-say"]).replaceAll("PORT", String(socket.localPort));
+      const port = String(headers["x-forwarded-port"]);
+      response.writeHead(302, { [String(headers["x-field"])]: value }).end(port);
+    });
+    const { port } = await gatewayFor([{ replicas: [replica.local] }]);
+    return async (field: string, say: string, more: Record<string, string> = {}) => {
+      const headers = { host: "10.1.1.1:7480", "x-field": field, "x-say": say, ...more };
+      const response = await ask(port, { headers });
+      const value = String(response.headers[field]);
+      return { value: value.replaceAll(replica.local.slice(-6), ":PORT"), port: response.body };
+    };
+  }
+
+  it("becomes the client's if it is the replica's own", async () => {
+    const said = await saying();
+    for (const [field, say, expected] of [
+      ["location", "http://localhost:PORT/a?b=1#c", "@/a?b=1#c"],
+      ["location", "HTTPS://127.0.0.1:PORT", "@"],
+      ["location", "http://[::]:PORT?a", "@?a"],
+      ["location", "//0.0.0.0:PORT/a", "@/a"],
+      ["location", "http://10.1.1.1:PORT/folder/", "@/folder/"],
+      ["content-location", "http://[::1]:PORT/a", "@/a"],
+      ["refresh", "0; URL='http://localhost:PORT/a'", "0; URL='@/a'"],
+      ["link", "<http://localhost:PORT/1>; rel=a, <http://localhost:PORT>", "<@/1>; rel=a, <@>"],
+    ] as const) {
+      const value = expected.replaceAll("@", "http://10.1.1.1:7480");
+      expect(await said(field, say)).toEqual({ value, port: "7480" });
+    }
+  });
+
+  it("stays as it is otherwise", async () => {
+    const said = await saying();
+    for (const say of [
+      "/a",
+      "http://localhost:3000/a",
+      "http://localhost:PORT0/a",
+      "http://other.example:PORT/a",
+      "http://localhost:PORT@other.example/",
+      "https://login.example/?back=http://localhost:PORT/a",
+    ]) {
+      expect((await said("location", say)).value).toBe(say);
+    }
+  });
+
+  it("becomes that of the balancer in front, whose port the replica is told too", async () => {
+    const said = await saying();
+    const via = (more: Record<string, string>) =>
+      said("location", "http://localhost:PORT/a", { "x-forwarded-proto": "https", ...more });
+    const host = { "x-forwarded-host": "shop.example, inner.example" };
+    expect(await via(host)).toEqual({ value: "https://shop.example/a", port: "443" });
+    expect(await via({ ...host, "x-forwarded-port": "8443" })).toEqual({
+      value: "https://shop.example:8443/a",
+      port: "8443",
+    });
+    expect((await via({ "x-forwarded-host": "a/b" })).value).toBe("https://10.1.1.1:7480/a");
   });
 });
 

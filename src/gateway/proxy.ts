@@ -40,6 +40,7 @@ export class ProxiedCall implements CallPort, ConnectionUser {
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
   readonly #call: Call;
+  readonly #incoming: Incoming;
   readonly #head: string;
   readonly #upload: Upload | undefined;
   readonly #connectionField: Forwarding["connection"];
@@ -53,6 +54,7 @@ export class ProxiedCall implements CallPort, ConnectionUser {
     this.#parts = parts;
     this.#request = request;
     this.#response = response;
+    this.#incoming = incoming;
     this.#call = new Call(incoming.call, this);
     this.#upload = hasBody(request)
       ? new Upload(request, (side) => this.#waitFor(side))
@@ -112,6 +114,7 @@ export class ProxiedCall implements CallPort, ConnectionUser {
 
   onResponse({ interim, head, body, isComplete, rest }: Parsed): void {
     const response = this.#response;
+    this.#parts.balancer.progressed(this.#call);
     if (interim) for (const one of interim) this.#passInterim(one);
     if (head?.status === 101) return this.#switchProtocols(head, rest);
     if (head?.status === 503 && head.names.includes(callHeaders.refused)) {
@@ -190,6 +193,7 @@ export class ProxiedCall implements CallPort, ConnectionUser {
 
   /** Once the response has begun, the upload may pause for as long as it likes. */
   #waitFor(side: "replica" | "client"): void {
+    if (side === "client") this.#parts.balancer.progressed(this.#call);
     if (this.#call.state === "sent") this.#parts.balancer.waitFor(this.#call, side);
   }
 
@@ -206,7 +210,7 @@ export class ProxiedCall implements CallPort, ConnectionUser {
     if (head.status === 100 || this.#request.httpVersion !== "1.1") return;
     if (!socket || socket.writableNeedDrain) return;
     socket.write(
-      headText(`HTTP/1.1 ${head.status} ${head.reason}`, responseFields(head)),
+      headText(`HTTP/1.1 ${head.status} ${head.reason}`, this.#fieldsOf(head)),
       "latin1",
     );
   }
@@ -215,9 +219,15 @@ export class ProxiedCall implements CallPort, ConnectionUser {
     this.#parts.balancer.answered(this.#call, head.status);
     this.#upload?.forget();
     if (this.#parts.isStopping()) this.#response.shouldKeepAlive = false;
-    const fields = responseFields(head);
+    const fields = this.#fieldsOf(head);
     if (head.names.includes("content-disposition")) moveLengthToEnd(fields);
     this.#response.writeHead(head.status, head.reason, fields);
+  }
+
+  #fieldsOf(head: ResponseHead): string[] {
+    const { peer, target } = this.#incoming;
+    const local = this.#call.replica?.listing.entry.local ?? "";
+    return responseFields(head, this.#request, { peer, target, local });
   }
 
   #complete(body: Buffer | undefined, isClean: boolean): void {
@@ -253,7 +263,7 @@ export class ProxiedCall implements CallPort, ConnectionUser {
     const { balancer, clock } = this.#parts;
     const replica = this.#connection.detach();
     this.#connection = undefined;
-    const fields = ["Upgrade", "websocket", "Connection", "Upgrade", ...responseFields(head)];
+    const fields = ["Upgrade", "websocket", "Connection", "Upgrade", ...this.#fieldsOf(head)];
     client.write(headText(`HTTP/1.1 101 ${head.reason}`, fields), "latin1");
     if (rest) client.write(rest);
     balancer.answered(this.#call, 101);

@@ -107,7 +107,34 @@ describe("a table", () => {
   });
 });
 
+it("a report names the replicas at which a slow call has just made progress", () => {
+  const world = new World({ replicas: replicas(1) });
+  const { call } = world.begin();
+  const seen = [0, 5_000].map((ms) => {
+    world.clock.pass(ms);
+    world.balancer.progressed(call);
+    return world.balancer.report().progressing;
+  });
+  world.clock.pass(5_000);
+  expect(seen).toEqual([undefined, ["1.0.1"]]);
+  expect(world.balancer.report().progressing).toBeUndefined();
+});
+
 describe("the choice of a replica", () => {
+  it("avoids one whose client has given up on it, until the timeout has passed", () => {
+    const world = new World({ replicas: replicas(2) });
+    const left = world.begin();
+    world.balancer.end(left.call, "gone");
+    const goesThere = () => {
+      const one = world.begin();
+      world.answer(one);
+      return one.sent[0] === left.sent[0];
+    };
+    expect(Array.from({ length: 20 }, goesThere)).not.toContain(true);
+    world.clock.pass(60_000);
+    expect(Array.from({ length: 20 }, goesThere)).toContain(true);
+  });
+
   it("keeps the replicas' numbers of calls close", () => {
     const world = new World({ replicas: replicas(10) });
     world.many(500);

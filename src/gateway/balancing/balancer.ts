@@ -38,12 +38,14 @@ export type Failure =
   | { readonly kind: "unreached" | "refused" | "broken" }
   | { readonly kind: "malformed"; readonly fault: string };
 
-export type Report = Pick<Beat, "journalId" | "have" | "calls" | "services">;
+export type Report = Pick<Beat, "journalId" | "have" | "calls" | "progressing" | "services">;
 
 /** How often a line is looked at, and how long a call stays away from a replica at which it failed. */
 const tickMs = 50;
 /** A timer that is this late shows that the process was paused. */
 const pausedMs = 1_000;
+/** Only calls that take this long explain why a replica does not answer its checks. */
+const slowMs = 1_000;
 
 export class Balancer {
   readonly #clock: Clock;
@@ -92,7 +94,11 @@ export class Balancer {
   report(): Report {
     const now = this.#clock.now();
     const used = [...this.#services.values()].filter(({ load }) => load.wasUsed);
-    const busy = used.flatMap((one) => one.allReplicas).filter(({ calls }) => calls.size > 0);
+    const replicas = used.flatMap((one) => one.allReplicas);
+    const busy = replicas.filter(({ calls }) => calls.size > 0);
+    const progressing = replicas
+      .filter(({ progressedAt }) => now - progressedAt < limits.gatewaySilentMs)
+      .map(({ listing }) => listing.entry.id);
     const calls: Record<string, number> = {};
     for (const { listing, calls: held } of busy) {
       calls[listing.entry.id] = (calls[listing.entry.id] ?? 0) + held.size;
@@ -101,6 +107,7 @@ export class Balancer {
       journalId: this.#directory?.table.journalId ?? null,
       have: this.#directory?.table.index ?? 0,
       calls,
+      ...(progressing.length > 0 && { progressing }),
       services: Object.fromEntries(
         used.map(({ entry, load, line }) => [entry.name, load.view(line.size, now)]),
       ),
@@ -120,6 +127,12 @@ export class Balancer {
   /** A new connection to the call's replica has opened. */
   reached(call: Call): void {
     call.replica?.breaker.worked();
+  }
+
+  /** The replica has sent a piece of its response, or taken one of the request. */
+  progressed({ replica, begunAt }: Call): void {
+    const now = this.#clock.now();
+    if (replica && now - begunAt >= slowMs) replica.progressedAt = now;
   }
 
   /** Starts the time limit of the side that has to act. Once a response has begun, a replica has none (G7). */
@@ -143,6 +156,7 @@ export class Balancer {
     call.status = status;
     call.deadline = Infinity;
     replica.breaker.worked();
+    replica.abandoned.count = 0;
     service.load.answeredAfter(now - call.begunAt);
     if (status >= 500) replica.erred(now);
     if (status !== 101) return;
@@ -182,7 +196,9 @@ export class Balancer {
     if (call.state === "ended") return;
     const service = this.#serviceOf(call);
     const now = this.#clock.now();
-    if (call.replica && how === "complete") call.replica.fullUntil = -Infinity;
+    const { replica } = call;
+    if (replica && how === "complete") replica.fullUntil = -Infinity;
+    if (replica && how === "gone" && call.state === "sent") replica.abandon(now);
     this.#close(service, call, how !== "complete" ? how : call.status >= 500 ? "error" : "ok", now);
     this.#serveLine(service, now);
   }

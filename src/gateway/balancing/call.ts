@@ -71,6 +71,10 @@ export class Replica {
   sockets = 0;
   /** It has refused a call, because other gateways fill it. Until this time it would only refuse the next. */
   fullUntil = -Infinity;
+  /** When a slow call last made progress here. */
+  progressedAt = -Infinity;
+  /** The calls whose clients have left since its last response, and the time at which they are forgotten. */
+  abandoned = { count: 0, until: -Infinity };
   readonly breaker = new Breaker();
   /** The errors of the second that began at `#secondAt`, and of the second before. */
   #errors = 0;
@@ -91,10 +95,18 @@ export class Replica {
 
   /** An error weighs as much as a call for about a second, or a replica that fails fast would get all calls. */
   weight(now: number): number {
-    const held = this.calls.size + this.sockets;
+    // A replica that has not answered since may still be at work on them, or hang.
+    const abandoned = now < this.abandoned.until ? this.abandoned.count : 0;
+    const held = this.calls.size + this.sockets + abandoned;
     if (now - this.#secondAt >= 2 * errorWeighsMs) return held;
     this.#turn(now);
     return held + this.#errors + this.#errorsBefore * (1 - (now - this.#secondAt) / errorWeighsMs);
+  }
+
+  abandon(now: number): void {
+    const { count, until } = this.abandoned;
+    const { timeoutMs } = this.listing.version;
+    this.abandoned = { count: now < until ? count + 1 : 1, until: now + timeoutMs };
   }
 
   erred(now: number): void {

@@ -44,6 +44,8 @@ export const beatSchema = z.object({
   state: z.enum(["serving", "stopping", "gone"]),
   /** By `replicaId`: the calls that a replica has now, without WebSockets. Replicas without any are left out. */
   calls: z.record(z.string().max(64), count),
+  /** The replicas at which a call that takes a second or more has made progress in the last 3 s. */
+  progressing: z.array(z.string().max(64)).optional(),
   /** By name. Services that have never had a call are left out. */
   services: z
     .record(z.string().max(128), serviceLoadSchema)
