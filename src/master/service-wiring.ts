@@ -34,7 +34,7 @@ export function wireServices(
     loop,
     times,
     loadOf: (name) => services.loadOf(name),
-    coresOf: (job, task) => parts().sessions.coresOf(job, task),
+    coresOf: (job, task) => parts().sessions.serving.coresOf(job, task),
     hasSilentGateway: () => services.term?.hasSilentGateway ?? true,
   });
   services.watch(() => scaler.changed());

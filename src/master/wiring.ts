@@ -376,6 +376,7 @@ function wireSessions(
     unseal: (name, sealed) => unseal(options.token, name, sealed),
     token: options.token,
     probe: portProbe(identity, parts),
+    workAt: (replica) => parts().services.term?.workAt(replica),
     dial: exitDial(networkId()),
     onBraked: (silent) => handOverIfCutOff(parts(), silent),
     onForbidden: (detail, from) =>

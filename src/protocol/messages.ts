@@ -155,8 +155,12 @@ export interface ServingReplica {
   readonly task: TaskNumber;
   readonly attempt: number;
   readonly state: "ready" | "sick";
+  /** It is sick only because its checks get no answer in time, so it may be busy with a call. */
+  readonly late?: boolean;
   /** See `isReplicaAddress`. */
   readonly local: string;
+  /** Where it listens beyond loopback, such as "0.0.0.0:20417". */
+  readonly exposed?: readonly string[];
   readonly functions: readonly ServedFunction[];
 }
 
@@ -253,6 +257,8 @@ export interface JobDescriptor {
   readonly scratch?: boolean;
   /** Set if the attempts are replicas. The values of its `env` are open. */
   readonly serves?: Serves;
+  /** The first hosts of the service's routes, for its health checks. */
+  readonly hosts?: readonly string[];
   /** The variables of `serves.env` that the master could not open. No replica may start without them. */
   readonly unopened?: readonly string[];
   /** The masters accept passes of this job's attempts. Replicas have passes without it. */

@@ -22,6 +22,7 @@ import * as ownMachine from "./machine.ts";
 import type { MachineProbe } from "./machine.ts";
 import * as network from "./network-checks.ts";
 import { carry, reach } from "./network.ts";
+import { examineReplicas } from "./replica-check.ts";
 import { httpTransport, httpTransportBy } from "../connection/http-transport.ts";
 
 export interface Examined {
@@ -220,7 +221,7 @@ async function ownWorker(id: string, { client, io }: Visit): Promise<WorkerView 
 }
 
 function checkSeen(
-  { status, view, workers, overview, server }: Awaited<ReturnType<typeof ask>>,
+  { status, view, workers, overview, server, replicas }: Awaited<ReturnType<typeof ask>>,
   reached: readonly Reached[],
   refused: Awaited<ReturnType<typeof refusedBy>> | undefined,
   { backup }: DoctorOptions,
@@ -234,6 +235,7 @@ function checkSeen(
     cluster.checkVersions({ own, cluster: server, masters: view.items, workers }),
     cluster.checkWorkers(workers, status),
     cluster.checkWorkerReach(workers, refused),
+    ...replicas,
     cluster.checkArchive(status),
     ...(backup === undefined ? [cluster.checkBackup(undefined)] : []),
     cluster.checkAttention(overview),
@@ -250,7 +252,8 @@ async function ask(client: Client, { signal }: Io) {
   ]);
   // A drill must not set off an alarm that relies on this command.
   const regular = workers.items.filter(({ id }) => !isDrillWorker(id));
-  return { status, view, workers: regular, overview, server };
+  const replicas = await examineReplicas(client, status, signal);
+  return { status, view, workers: regular, replicas, overview, server };
 }
 
 /** Returns the active workers whose port cannot be reached from here. */

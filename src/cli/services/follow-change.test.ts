@@ -64,3 +64,31 @@ test("a terminal shows what a deploy waits for, and Ctrl-C ends only the wait", 
   const changes = cluster.requests.filter(({ query }) => !query.has("for"));
   expect(changes).toMatchObject([{ route: patch, body: '{"restart":true}' }]);
 });
+
+test.each([
+  ["none is known", [], "No gateway has confirmed web v5."],
+  ["the only one is silent", [false], "No gateway has confirmed web v5."],
+  ["one of two is silent", [true, false], "The gateway g1 has not confirmed web v5."],
+])("a deploy names the gateways that have not confirmed it, if %s", async (_, heard, said) => {
+  const place = { localUrl: "http://127.0.0.1:7480", network: "", url: null, pin: null };
+  const items = heard.map((upToDate, n) => ({
+    ...place,
+    id: `g${n}`,
+    upToDate,
+    silentMs: upToDate ? 0 : 20_000,
+  }));
+  await using cluster = await fakeCluster({ ...routes, "GET /v1/gateways": () => ({ items }) });
+  expect((await cluster.run("service restart web")).stderr).toContain(said);
+});
+
+test("a deploy and the page of a service warn of a replica that listens on all addresses", async () => {
+  const open = { ...web, exposed: [{ worker: "w1", address: "0.0.0.0:20417" }] };
+  await using cluster = await fakeCluster({
+    ...routes,
+    [patch]: () => ({ ...open, version: 5, changed: true, done: true }),
+    "GET /v1/services/web": () => open,
+  });
+  const warning = "web listens on all addresses of w1 (0.0.0.0:20417).";
+  expect((await cluster.run("service restart web")).stderr).toContain(warning);
+  expect((await cluster.run("service get web")).stdout).toContain(warning);
+});

@@ -5,7 +5,8 @@ import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
 import type { ServiceChangedView } from "../../protocol/services/service-views.ts";
-import { informedGateways, routeUrls, sendChange, untilDone } from "../../sdk/services/deploy.ts";
+import { exposureText } from "../../protocol/services/service-words.ts";
+import { informGateways, routeUrls, sendChange, untilDone } from "../../sdk/services/deploy.ts";
 import type { Payloads } from "../../sdk/submit/uploads.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -45,7 +46,7 @@ export async function followChange(
     throw withFolderHint(error, change);
   });
   cli.progress("Waiting for a gateway");
-  const gateways = await informedGateways(client, cli.io.signal);
+  const { gateways, doubt } = await informGateways(client, service, cli.io.signal);
   cli.progress("");
   const urls = routeUrls(service.routes, gateways);
   if (options.json) cli.json({ ...service, urls });
@@ -54,9 +55,12 @@ export async function followChange(
     const isNew = change.code !== undefined && service.changed && service.version === 1;
     if (isNew) cli.say(cli.err.dim(`  It runs until you type: skein service remove ${name}`));
   }
-  if (gateways.length > 0) return;
-  const warning = `${cli.err.symbols.warn} No gateway runs, so no call can reach ${name}.`;
-  cli.sayNext(warning, ["start one", "skein gateway"]);
+  const { warn } = cli.err.symbols;
+  const exposure = exposureText(service);
+  if (exposure !== undefined) cli.say(`${warn} ${exposure}`);
+  if (doubt === undefined) return;
+  const start: Step[] = gateways.length === 0 ? [["if none runs", "skein gateway"]] : [];
+  cli.sayNext(`${warn} ${doubt}`, ...start);
 }
 
 function sayDetached({ name, version, changed }: ServiceChangedView, cli: Cli): void {

@@ -36,7 +36,7 @@ export function serviceOptions(command: Command): Command {
     ),
     option("--timeout <time>", "longest wait for a response to begin (at first: 60s)"),
     option("--start <time>", "time for a replica to become ready (at first: 60s)"),
-    option("--drain <time>", "time for its calls to end before a stop (at first: 30s)"),
+    option("--drain <time>", "time for its calls to end, and again after SIGTERM (at first: 30s)"),
     option("--health </path>", "a path that answers 2xx while a replica is healthy"),
     option("--stop-first", "stop the old version before the new one starts"),
     option("--no-stop-first", "start the new version first (as at first)"),

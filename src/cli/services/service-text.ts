@@ -3,7 +3,7 @@
 import type { AnyItem, AnyView } from "../../client/index.ts";
 import type { ServiceVersionView } from "../../protocol/services/service-views.ts";
 import { newestVersion, replicaLabel } from "../../protocol/services/service-words.ts";
-import { replicasText } from "../../protocol/services/service-words.ts";
+import { exposureText, replicasText } from "../../protocol/services/service-words.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { ago, amount, between, count, duration, labelText } from "../text/format.ts";
 import { fieldList, state, table } from "../text/render.ts";
@@ -55,8 +55,10 @@ export function servicePage(service: AnyView<"service">, cli: Cli): string {
     ],
     cli.out,
   );
+  const exposure = exposureText(service);
   return [
     linesOf(service.verdict, cli.out),
+    exposure === undefined ? "" : linesOf(`${cli.out.symbols.warn} ${exposure}`, cli.out),
     fields,
     versionTable(versions, cli),
     replicaTable(replicaList, cli),

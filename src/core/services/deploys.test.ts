@@ -56,6 +56,20 @@ describe("a deploy", () => {
     expect(cluster.service().record).toMatchObject({ current: 2, next: 0 });
   });
 
+  it("does not become the current version while a replica is busy, and goes back if that hangs", () => {
+    const cluster = served(1);
+    cluster.set({ code: command("v2") });
+    cluster.settle();
+    for (let ms = 0; ms < 4 * limits.versionProvenMs; ms += 10_000) {
+      cluster.say(cluster.replica(2, 0), "busy");
+      cluster.wait(10_000);
+    }
+    expect(cluster.service().record).toMatchObject({ current: 1, next: 2 });
+    cluster.say(cluster.replica(2, 0), "sick");
+    cluster.wait(limits.sickMs);
+    expect(cluster.service().record).toMatchObject({ current: 1, next: 0 });
+  });
+
   it("keeps the settings that are not given, and does nothing if nothing differs", () => {
     const cluster = served(1, 16, { env: { A: "1", B: "2" }, concurrency: 7 });
     expect(cluster.set({ code: command("v1"), env: { B: "2" } })).toMatchObject({ changed: false });
@@ -223,7 +237,9 @@ describe("a deploy without room", () => {
     cluster.set({ code: command("v2") });
     expect(cluster.picture()).toBe("v1/0 ready a, v2/0 waiting");
     const { verdict, change } = cluster.explained();
-    expect(verdict).toContain("v2 is being deployed: 0 of 1 replica is ready. The next one waits");
+    expect(verdict).toContain(
+      "deployed: no replica is ready. The first replica waits for room on a worker",
+    );
     expect(change[0]?.command).toBe("skein service set web --stop-first");
   });
 

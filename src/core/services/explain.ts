@@ -73,6 +73,7 @@ function verdictOf(
 }
 
 function readyText(ready: number, wanted: number): string {
+  if (ready === 0 && wanted === 1) return "no replica is ready";
   const verb = ready === 1 || wanted === 1 ? "is" : "are";
   return `${Math.min(ready, wanted)} of ${wanted} ${wanted === 1 ? "replica" : "replicas"} ${verb} ready`;
 }
@@ -80,16 +81,19 @@ function readyText(ready: number, wanted: number): string {
 function roomReasons(state: State, service: Service, waits: Replica, said: WorkerFacts): string[] {
   const { job, task } = waits;
   const all = replicasOf(state, service);
+  const isFirst = all.every((one) => one.job !== job || (needsRoom(one) && one.attempt === 0));
+  const who = `The ${isFirst ? "first" : "next"} replica`;
   if (mayStart(service, job, all) === 0 && clearsTheWay(state, service, job, all)) {
-    return ["The next one starts when the old ones have ended, as --stop-first asks."];
+    return [`${who} starts when the old ones have ended, as --stop-first asks.`];
   }
   const { reasons } = explain(state, job, task, state.time, said);
   const texts = reasons
     .filter(({ rule }) => rule !== "order")
     .map(({ workers, text }) => (workers.length === 0 ? text : `${listed(workers)}: ${text}`));
-  const [first = "It is placed in a moment", ...rest] = texts;
+  const [first, ...rest] = texts;
+  if (first === undefined) return [`${who} gets a worker in a moment.`];
   return [
-    `The next one waits for room. ${first.replace(/\.$/, "")}.`,
+    `${who} waits for room on a worker. ${first.replace(/\.$/, "")}.`,
     ...rest.map((text) => `${text}.`),
   ];
 }

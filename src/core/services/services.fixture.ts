@@ -64,11 +64,16 @@ export class ServiceCluster extends Cluster {
       .join(", ");
   }
 
-  say(replica: Replica, state: "ready" | "sick", functions: readonly ServedFunction[] = []): void {
+  say(
+    replica: Replica,
+    said: "ready" | "sick" | "busy",
+    functions: readonly ServedFunction[] = [],
+  ): void {
     const { job, task, attempt, worker } = replica;
     const { number, info } = present(worker, "worker");
     const place = { local: "127.0.0.1:4000", via: "", pin: "" };
-    const replicas = [{ job: job.number, task, attempt, state, place, functions }];
+    const health = { state: said === "sick" ? said : "ready", isBusy: said === "busy" } as const;
+    const replicas = [{ job: job.number, task, attempt, ...health, place, functions }];
     this.ask({ kind: "serving", worker: number, incarnation: info.incarnation, replicas });
   }
 

@@ -20,6 +20,8 @@ export interface ReplicaAttempt {
 
 export interface ServingReplica extends ReplicaAttempt {
   readonly state: "ready" | "sick";
+  /** It counts as ready only because it may be at work on a call. The leader repeats this while it lasts. */
+  readonly isBusy?: boolean;
   readonly place: ReplicaPlace;
   readonly functions: readonly ServedFunction[];
 }
@@ -34,13 +36,14 @@ export interface ServingRequest {
 export function serving(turn: Turn, { worker, incarnation, replicas }: ServingRequest): Answer {
   const { state } = turn;
   if (state.workers.get(worker)?.info.incarnation !== incarnation) return { ok: true };
-  for (const { job: number, task, attempt, state: said, place, functions } of replicas) {
+  for (const { job: number, task, attempt, state: said, isBusy, place, functions } of replicas) {
     const job = state.jobs.get(number);
     const service = job && serviceOf(state, job);
     if (!service || !isCurrent(job, task, attempt, worker)) continue;
     const before = runningRecord(service, job, task);
     if (before && !takesCalls(before)) continue;
     if (!learnFunctions(turn, service, job, functions)) continue;
+    if (isBusy) proveAnew(turn, service, job);
     // A replica that recovers before its replacement is ready may stay.
     const to = said === "sick" && before?.state === "replacing" ? "replacing" : said;
     if (before?.state === to && isSamePlace(before.place, place)) continue;
@@ -48,6 +51,12 @@ export function serving(turn: Turn, { worker, incarnation, replicas }: ServingRe
     changeReplica(turn, { job: number, task, attempt, state: to, place: { local, via, pin } });
   }
   return { ok: true };
+}
+
+/** A busy replica may also hang. Its version must not become the current one before that is known (V2). */
+function proveAnew(turn: Turn, { record }: Service, job: Job): void {
+  if (record.next !== servesOf(job).version || record.completeSince < 0) return;
+  setRecord(turn, { ...record, completeSince: turn.time }, { kind: "noted" });
 }
 
 /** Only a running module knows what it exports. Returns false if the version must not take calls. */

@@ -18,6 +18,18 @@ function serving() {
   return { leader, dismiss, state };
 }
 
+test("a replica has the calls that any gateway has told of, and may have some in a young term", () => {
+  const { leader } = serving();
+  const work = () => Object.values(leader.term.workAt("1.0.1"));
+  expect(work()).toEqual([true, false]);
+  leader.clock.pass(limits.gatewayWaitMs);
+  expect(work()).toEqual([false, false]);
+  leader.gateway().catchUp({ ...busy, progressing: ["1.0.1"] });
+  expect(work()).toEqual([true, true]);
+  leader.clock.pass(limits.gatewaySilentMs);
+  expect(work()).toEqual([true, false]);
+});
+
 describe("a leaving replica stops", () => {
   test("at once if no gateway has ever heard of it", () => {
     const { dismiss, state } = serving();

@@ -184,6 +184,15 @@ export class ServiceTerm {
     return serving.every(({ confirmed }) => confirmed >= index);
   }
 
+  /** What the gateways say about a replica. One that is silent, or not yet known, may have a call there. */
+  workAt(replica: string): { readonly hasCalls: boolean; readonly isProgressing: boolean } {
+    const hasCalls = this.#gateways.known().some(({ beat }) => beat.calls[replica]);
+    return {
+      hasCalls: hasCalls || this.#ageMs < limits.gatewayWaitMs,
+      isProgressing: this.#gateways.live().some(({ beat }) => beat.progressing?.includes(replica)),
+    };
+  }
+
   /** False in the first moments of a term, when the gateways are still looking for the leader. */
   get lacksGateway(): boolean {
     if (this.#ageMs < limits.gatewaySilentMs) return false;

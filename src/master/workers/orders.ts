@@ -20,6 +20,9 @@ export interface AssignedRange {
 /** Opens the value of a service's variable. Returns undefined if the cluster's token has changed. */
 export type Unseal = (name: string, sealed: string) => string | undefined;
 
+/** A check that fails asks for each host, so it must not have many. */
+const hostsMax = 3;
+
 const cannotOpen: Unseal = () => undefined;
 
 export function describeJob(job: Job, unseal = cannotOpen): JobDescriptor {
@@ -87,7 +90,9 @@ export function startMessages(
     if (!job) continue;
     const round = job.gang && roundOf(clusterToken, job, start.attempt);
     for (const range of rangesOf(job, start)) {
-      if (!told.has(job.number)) jobs.push(Object.assign(describeJob(job, unseal), passes));
+      if (!told.has(job.number)) {
+        jobs.push(Object.assign(describeJob(job, unseal), passes, hostsOf(state, job)));
+      }
       told.add(job.number);
       ranges.push(round ? { ...range, round } : range);
       bytes += range.inputs.length + (round ? round.hosts.join().length : 0);
@@ -96,6 +101,13 @@ export function startMessages(
   }
   flush();
   return messages;
+}
+
+/** Routes belong to the service and not to a version, so a replica knows those of the time of its start. */
+function hostsOf({ services }: State, { spec }: Job): Pick<JobDescriptor, "hosts"> {
+  const routes = spec.serves && services.get(spec.serves.service)?.record.routes;
+  const hosts = [...new Set(routes?.map(({ host }) => host))].filter((host) => host !== "");
+  return hosts.length > 0 ? { hosts: hosts.slice(0, hostsMax) } : {};
 }
 
 /** Splits a start at part boundaries, and attaches the inputs to each range. */

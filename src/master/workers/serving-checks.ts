@@ -2,7 +2,7 @@
 
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { isReplicaAddress } from "../../protocol/services/replica-address.ts";
+import { exposedMax, isReplicaAddress } from "../../protocol/services/replica-address.ts";
 import { asFields, checkWhole, type Fields, list, wrong } from "../sockets/message-fields.ts";
 import { checkPort } from "./blob-checks.ts";
 
@@ -18,6 +18,14 @@ export function checkServing(serving: Fields): void {
       throw wrong("local", local, "the loopback port or the socket of a replica");
     }
     checkFunctions(list(replica, "functions"));
+    if (replica["exposed"] !== undefined) checkExposed(list(replica, "exposed"));
+  }
+}
+
+function checkExposed(exposed: readonly unknown[]): void {
+  const isAddress = (one: unknown) => typeof one === "string" && /^[\da-f:.[\]]{1,64}$/.test(one);
+  if (exposed.length > exposedMax || !exposed.every(isAddress)) {
+    throw wrong("exposed", exposed, `at most ${exposedMax} IP addresses with ports`);
   }
 }
 

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
 import { present } from "../../core/invariants.ts";
@@ -6,7 +6,8 @@ import type { WorkerPort } from "../../protocol/messages.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
 import { addWorker, end, patch, replicas, server } from "../api/services/service-world.fixture.ts";
 import type { Endpoint } from "../blobs/blob-ports.ts";
-import { describeJob } from "./orders.ts";
+import type { ReplicaWork } from "./busy-replicas.ts";
+import { describeJob, startMessages } from "./orders.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 
@@ -16,6 +17,7 @@ let serving: ServingReplicas;
 let session: WorkerSession;
 let probes: ((found: Endpoint | Error) => void)[];
 let requests: number;
+let work: ReplicaWork;
 
 const replica = () => present(replicas(world)[0], "the replica");
 const key = () => ({ job: replica().job.number, task: 0, attempt: replica().attempt });
@@ -24,7 +26,11 @@ const local = "127.0.0.1:20000";
 beforeEach(async () => {
   world = await ApiWorld.open();
   const worker = await addWorker(world);
-  await patch(world, "web", { ...server, env: { A: "1", B: "2" } });
+  await patch(world, "web", {
+    ...server,
+    env: { A: "1", B: "2" },
+    routes: ["/", "a.test", "a.test/b"],
+  });
   await vi.waitUntil(() => replicas(world)[0]?.state === "starting", 30_000);
   [clock, probes, requests] = [new HandClock(0), [], 0];
   const { loop } = world.master;
@@ -34,7 +40,8 @@ beforeEach(async () => {
   };
   const probe: SessionsPorts["probe"] = (_, done) => void probes.push(done);
   const counted = { peek: loop.peek.bind(loop), request };
-  serving = new ServingReplicas({ clock, log: silentLog, loop: counted, probe }, () => true);
+  const ports = { clock, log: silentLog, loop: counted, probe, workAt: () => work };
+  serving = new ServingReplicas(ports, () => true);
   const connection = { remote: "10.0.0.7:5", send: () => {}, close: () => {} };
   const { incarnation = "" } = replica().worker?.info ?? {};
   session = {
@@ -96,6 +103,57 @@ test("a new leader that cannot reach the port keeps the way that is known", asyn
   say("sick");
   probes[1]?.(new Error("no answer"));
   await recorded("sick", "https://10.0.0.7:7421", "p");
+});
+
+describe("a replica whose checks get no answer", () => {
+  const timeoutMs = 60_000;
+
+  async function becomesLate(hasCalls: boolean): Promise<void> {
+    const said = { ...key(), local, functions: [] };
+    serving.take(session, { kind: "serving", replicas: [{ ...said, state: "ready" }] });
+    await recorded("ready", "", "");
+    work = { hasCalls, isProgressing: false };
+    serving.take(session, { kind: "serving", replicas: [{ ...said, state: "sick", late: true }] });
+  }
+
+  /** Requests are decided in order, so the answer to a later one shows that the earlier ones are. */
+  async function stateAfter(ms: number): Promise<string> {
+    clock.pass(ms);
+    await new Promise((done) =>
+      world.master.loop.request({ kind: "replicasIdle", replicas: [] }, 1, done),
+    );
+    return replica().state;
+  }
+
+  test("is sick at once if it has no call, and a later call does not heal it", async () => {
+    await becomesLate(false);
+    expect(await stateAfter(0)).toBe("sick");
+    work = { hasCalls: true, isProgressing: true };
+    serving.forget(session);
+    const replicas = [{ ...key(), local, functions: [], state: "sick", late: true } as const];
+    serving.take(session, { kind: "serving", replicas });
+    expect(await stateAfter(5_000)).toBe("sick");
+  });
+
+  test("stays ready for the timeout if it has a call, and no longer although calls keep coming", async () => {
+    await becomesLate(true);
+    expect(await stateAfter(timeoutMs - 1_000)).toBe("ready");
+    expect(await stateAfter(1_000)).toBe("sick");
+  });
+
+  test("stays ready for as long as slow calls make progress", async () => {
+    await becomesLate(true);
+    work = { hasCalls: true, isProgressing: true };
+    expect(await stateAfter(3 * timeoutMs)).toBe("ready");
+    work = { hasCalls: true, isProgressing: false };
+    expect(await stateAfter(timeoutMs)).toBe("sick");
+  });
+});
+
+test("an order names the hosts of the routes", () => {
+  const range = { job: key().job, first: 0, count: 1, attempt: 1, fence: 1 };
+  const [order] = world.master.loop.peek((state) => startMessages(state, [range]));
+  expect(order?.jobs[0]?.hosts).toEqual(["a.test"]);
 });
 
 test("the cores of a replica count only from its own worker, while fresh, and for that attempt", async () => {

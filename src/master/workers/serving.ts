@@ -1,5 +1,5 @@
 // Passes what workers say about their replicas to the core, with the address at which other machines reach
-// them. It also keeps the cores that each replica uses, which are never journaled.
+// them. It also keeps the cores that each replica uses and where it listens, which are never journaled.
 //
 // - A worker repeats its whole list. The core hears only the items that differ from what it has heard.
 // - The list waits a moment for the check of the worker's port. Otherwise an old replica could leave in favor
@@ -9,9 +9,16 @@ import { isCurrent } from "../../core/tasks.ts";
 import { replicaKey } from "../../core/service.ts";
 import type { ReplicaAttempt } from "../../core/services/serving.ts";
 import type { State } from "../../core/state.ts";
-import type { ReplicaLoad, WorkerPort, WorkerServing } from "../../protocol/messages.ts";
+import type { CancelTimer } from "../../lib/clock.ts";
+import type {
+  ReplicaLoad,
+  ServingReplica,
+  WorkerPort,
+  WorkerServing,
+} from "../../protocol/messages.ts";
 import type { ReplicaPlace } from "../../protocol/model.ts";
 import { replicaId } from "../../protocol/services/calls.ts";
+import { busyUntil } from "./busy-replicas.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 
 /** A firewall may never answer the check of a port. */
@@ -19,8 +26,10 @@ const probeWaitMs = 2_000;
 const againMs = { first: 1_000, max: 60_000 };
 /** A worker measures each second, so an older figure is of a replica that has ended or is cut off. */
 const loadFreshMs = 5_000;
+/** The leader looks at a busy replica this often, and reminds the core of it less often. */
+const busyMs = { look: 1_000, remind: 10_000 };
 
-type ServingPorts = Pick<SessionsPorts, "clock" | "log" | "probe"> & {
+type ServingPorts = Pick<SessionsPorts, "clock" | "log" | "probe" | "workAt"> & {
   readonly loop: Pick<SessionsPorts["loop"], "peek" | "request">;
 };
 
@@ -36,12 +45,17 @@ interface Said {
   way: Way | undefined;
   /** What the core has heard, as JSON by `replicaId`. */
   passed: Map<string, string>;
+  /** By `replicaId`: the time until which a replica whose checks get no answer counts as busy. */
+  busy: Map<string, number>;
+  nextLook?: CancelTimer;
 }
 
 export class ServingReplicas {
   readonly #ports: ServingPorts;
   readonly #isBound: (session: WorkerSession) => boolean;
   readonly #said = new WeakMap<WorkerSession, Said>();
+  /** By worker: its replicas that listen beyond loopback. */
+  readonly #exposed = new Map<number, readonly ServingReplica[]>();
   /** By `replicaKey`, the oldest figure first. */
   readonly #loads = new Map<string, ReplicaLoad & { worker: number; at: number }>();
 
@@ -56,6 +70,9 @@ export class ServingReplicas {
   }
 
   take(session: WorkerSession, { replicas, port }: WorkerServing): void {
+    const exposed = replicas.filter((one) => one.exposed?.length);
+    if (exposed.length > 0) this.#exposed.set(session.worker, exposed);
+    else this.#exposed.delete(session.worker);
     const before = this.#said.get(session);
     const portText = JSON.stringify(port ?? null);
     if (before?.port === portText) {
@@ -67,6 +84,7 @@ export class ServingReplicas {
       port: portText,
       way: undefined,
       passed: new Map(before?.passed),
+      busy: new Map(before?.busy),
     };
     this.#said.set(session, said);
     if (!port || !this.#ports.probe) return this.#found(session, said, noWay);
@@ -108,12 +126,16 @@ export class ServingReplicas {
     const { loop, clock } = this.#ports;
     const { worker, incarnation } = session;
     said.passed = new Map();
-    for (const { job, task, attempt, state, local, functions: told } of said.replicas) {
+    this.#findBusy(session, said);
+    for (const { job, task, attempt, state: own, local, functions: told } of said.replicas) {
       const id = replicaId(job, task, attempt);
+      const isBusy = said.busy.has(id);
       const functions = told.map(({ name, repeatable }) => ({ name, repeatable }));
       const known = way === noWay && loop.peek((all) => wayBefore(all, { job, task, attempt }));
-      const replica = { job, task, attempt, state, place: { local, ...(known || way) }, functions };
-      const text = JSON.stringify(replica);
+      const place = { local, ...(known || way) };
+      const state = isBusy ? "ready" : own;
+      const replica = { job, task, attempt, state, place, functions, ...(isBusy && { isBusy }) };
+      const text = JSON.stringify([replica, isBusy && Math.floor(clock.now() / busyMs.remind)]);
       said.passed.set(id, text);
       if (before.get(id) === text) continue;
       const request = { kind: "serving", worker, incarnation, replicas: [replica] } as const;
@@ -123,6 +145,31 @@ export class ServingReplicas {
         clock.after(againMs.first, () => this.#pass(session, said));
       });
     }
+  }
+
+  #findBusy(session: WorkerSession, said: Said): void {
+    const { loop, clock, workAt } = this.#ports;
+    const before = said.busy;
+    const now = clock.now();
+    said.busy = new Map();
+    for (const replica of said.replicas) {
+      const id = replicaId(replica.job, replica.task, replica.attempt);
+      const work = replica.late === true ? workAt?.(id) : undefined;
+      if (!work) continue;
+      const late = { ...replica, ...work, until: before.get(id) };
+      const until = loop.peek((state) => busyUntil(state, late, now));
+      if (until > now) said.busy.set(id, until);
+    }
+    said.nextLook?.();
+    if (said.busy.size === 0) return;
+    said.nextLook = clock.after(busyMs.look, () => this.#pass(session, said));
+  }
+
+  /** Where a replica listens beyond loopback, if its worker has said so. */
+  exposedBy(worker: number, { job, task, attempt }: ReplicaAttempt): readonly string[] {
+    const isIt = (one: ServingReplica) =>
+      one.job === job && one.task === task && one.attempt === attempt;
+    return this.#exposed.get(worker)?.find(isIt)?.exposed ?? [];
   }
 
   takeLoads(worker: number, loads: readonly ReplicaLoad[] | undefined): void {
@@ -140,6 +187,7 @@ export class ServingReplicas {
     }
   }
 
+  /** The cores that a replica has used in about the last second, if its worker has said so. */
   coresOf(job: number, task: number): number | undefined {
     const { clock, loop } = this.#ports;
     const load = this.#loads.get(replicaKey(job, task));

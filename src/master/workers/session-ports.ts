@@ -14,6 +14,7 @@ import type { BlobPorts } from "../blobs/blob-ports.ts";
 import type { Blobs } from "../blobs/blobs.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { MasterIdentity } from "../replica/replica.ts";
+import type { ReplicaWork } from "./busy-replicas.ts";
 import type { Unseal } from "./orders.ts";
 
 /** One connection of a worker. It hides frames, acks and pings. */
@@ -46,6 +47,8 @@ export interface SessionsPorts {
   readonly token?: string;
   /** Checks a worker's port. Without it, replicas can be reached only from their own machines. */
   readonly probe?: BlobPorts["probe"];
+  /** Takes a `replicaId`. Without it, every replica whose checks get no answer is sick. */
+  readonly workAt?: (replica: string) => ReplicaWork | undefined;
   /** The term of the journal's last batch. */
   headTerm(done: (term: number | Error) => void): void;
   /** Dials the worker's own port. Reports false only if that proves that its process has exited. */

@@ -48,7 +48,7 @@ export class WorkerSessions {
   readonly #clones: Clones;
   readonly conditions: Conditions;
   readonly lostAfterMs: number;
-  readonly #serving: ServingReplicas;
+  readonly serving: ServingReplicas;
   #hints = new Hints();
   #term = 0;
 
@@ -59,7 +59,7 @@ export class WorkerSessions {
     this.#strangers = new Strangers(ports);
     this.#clones = new Clones(ports);
     this.conditions = new Conditions(ports.clock);
-    this.#serving = new ServingReplicas(ports, (one) => this.#bound.get(one.worker) === one);
+    this.serving = new ServingReplicas(ports, (one) => this.#bound.get(one.worker) === one);
     this.#liveness = new WorkerLiveness(ports, {
       isBound: (worker) => this.#bound.has(worker),
       startedBy: (worker) => this.#hints.startedBy(worker),
@@ -97,11 +97,6 @@ export class WorkerSessions {
 
   progressOf(job: number, task: number): Pick<TaskProgress, "percent" | "message"> | undefined {
     return this.#hints.progressOf(job, task);
-  }
-
-  /** The cores that a replica has used in about the last second, if its worker has said so. */
-  coresOf(job: number, task: number): number | undefined {
-    return this.#serving.coresOf(job, task);
   }
 
   isStarted(worker: number, attempt: StartedAttempt): boolean {
@@ -293,7 +288,7 @@ export class WorkerSessions {
     }
     if (message.kind === "report") this.#report(session, message);
     else if (message.kind === "progress") this.#progress(session, message);
-    else if (message.kind === "serving") this.#serving.take(session, message);
+    else if (message.kind === "serving") this.serving.take(session, message);
     else if (message.kind === "logChunk") this.#ports.onLogChunk(session.worker, message);
     else if (message.kind === "leaving") this.#leaves(session, message.deadlineMs);
     else if (message.kind === "goodbye")
@@ -409,7 +404,7 @@ export class WorkerSessions {
     session.incarnation = incarnation;
     this.#bound.set(worker, session);
     this.#hints.forgetWorker(worker);
-    this.#serving.forget(session);
+    this.serving.forget(session);
     this.recalls.forget(worker);
     this.#liveness.watch(worker, this.#ports.clock.now());
   }
@@ -469,7 +464,7 @@ export class WorkerSessions {
 
   #progress({ worker, incarnation }: WorkerSession, message: WorkerProgress): void {
     this.#ports.loop.peek((state) => this.#hints.take(state, worker, message));
-    this.#serving.takeLoads(worker, message.load.replicas);
+    this.serving.takeLoads(worker, message.load.replicas);
     if (this.conditions.take(worker, incarnation, message.load)) this.#ports.loop.poke();
   }
 

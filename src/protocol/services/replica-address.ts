@@ -4,6 +4,9 @@
 /** These ports lie below those that kernels pick for outgoing connections. */
 export const replicaPorts = { first: 20_000, count: 6_000 } as const;
 
+/** A worker names at most this many addresses beyond loopback for one replica. */
+export const exposedMax = 8;
+
 export const replicaSocketName = "skein-replica.sock";
 
 /** The longest path of a Unix socket on macOS. Linux allows 107 bytes. */

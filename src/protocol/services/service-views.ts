@@ -37,6 +37,8 @@ export const serviceSchema = z.object({
   functions: z.array(z.string()),
   /** Rates are of the last 10 s. Only the leader knows them, so they are null on a standby. */
   calls: callsSchema.extend({ running: z.int(), waiting: z.int(), sockets: z.int() }).nullable(),
+  /** Where its replicas listen beyond loopback. It is absent if none does, and on a standby. */
+  exposed: z.array(z.object({ worker: z.string(), address: z.string() })).optional(),
 });
 export type ServiceView = z.infer<typeof serviceSchema>;
 

@@ -29,3 +29,24 @@ export function worstFirst<Service extends Pick<ServiceView, "state">>(
 ): Service[] {
   return services.toSorted((a, b) => urgency.indexOf(a.state) - urgency.indexOf(b.state));
 }
+
+/** The warning about replicas that listen beyond loopback, and its remedy. */
+export function exposureOf({ name, exposed = [] }: Pick<ServiceView, "name" | "exposed">) {
+  const [first] = exposed;
+  if (!first) return undefined;
+  const where = /^(?:0\.0\.0\.0|\[::\]):/.test(first.address)
+    ? "all addresses"
+    : "a network address";
+  const all = `${first.address}${exposed.length > 1 ? `, and ${exposed.length - 1} more` : ""}`;
+  return {
+    what: `${name} listens on ${where} of ${first.worker} (${all}).`,
+    why: "Whoever reaches that machine can call it without a gateway or a key.",
+    todo: 'Let it listen on 127.0.0.1, as with `app.listen(process.env.PORT, "127.0.0.1")` or `--bind 127.0.0.1:$PORT`.',
+  };
+}
+
+/** Returns the warning of `exposureOf` as one text. */
+export function exposureText(service: Pick<ServiceView, "name" | "exposed">): string | undefined {
+  const found = exposureOf(service);
+  return found && `${found.what} ${found.why} ${found.todo}`;
+}

@@ -50,20 +50,34 @@ export async function untilDone(
 
 /**
  * Waits briefly until the gateways know what the leader knows, so that the next call finds the new version.
- * The list is empty if no gateway has come in time.
+ * `gateways` are those that the leader hears. `doubt` is a warning if any may not have the change.
  */
-export async function informedGateways(
+export async function informGateways(
   client: Client,
+  { name, version }: Pick<ServiceChangedView, "name" | "version">,
   signal: AbortSignal | undefined,
-): Promise<GatewaysView["items"]> {
+): Promise<{ readonly gateways: GatewaysView["items"]; readonly doubt: string | undefined }> {
   let { items } = await client.gateways({ signal, waitMs: limits.gatewayWaitMs });
   const end = performance.now() + limits.gatewaySilentMs;
-  const heard = () => items.filter(({ silentMs }) => silentMs < limits.gatewaySilentMs);
-  while (heard().some(({ upToDate }) => !upToDate) && performance.now() < end) {
+  const isHeard = ({ silentMs }: { silentMs: number }) => silentMs < limits.gatewaySilentMs;
+  // Other services change the table too, so a gateway need not have the newest at the last look.
+  const informed = new Set<string>();
+  const behind = () => items.filter(({ id }) => !informed.has(id));
+  for (;;) {
+    for (const { id, upToDate } of items) if (upToDate) informed.add(id);
+    if (!behind().some(isHeard) || performance.now() >= end) break;
     await delay(gatewayLookMs, signal);
     ({ items } = await client.gateways({ signal }));
   }
-  return heard();
+  const ids = behind().map(({ id }) => id);
+  const what = `confirmed ${name} v${version}`;
+  const risk =
+    "A gateway that runs but is cut off from the leader goes on with the replicas that it knew.";
+  const some =
+    ids.length === 1 ? `The gateway ${ids[0]} has` : `The gateways ${ids.join(", ")} have`;
+  const who = informed.size === 0 ? "No gateway has" : `${some} not`;
+  const doubt = informed.size > 0 && ids.length === 0 ? undefined : `${who} ${what}. ${risk}`;
+  return { gateways: items.filter(isHeard), doubt };
 }
 
 /** Returns an address for each route, at the gateway that is best reached from here. */

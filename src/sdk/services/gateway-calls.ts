@@ -140,7 +140,8 @@ export class GatewayCalls {
         },
       );
     }
-    const what = failure === undefined ? "No gateway runs" : `No gateway answers (${failure})`;
+    const what =
+      failure === undefined ? "The leader knows no gateway" : `No gateway answers (${failure})`;
     return new SkeinError("unreachable", `${what}, so the call was not sent.`, {
       hint: "Start one with `skein gateway`.",
     });

@@ -4,10 +4,11 @@ import { fileURLToPath } from "node:url";
 import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { checkServiceName } from "../../protocol/services/names.ts";
+import { exposureText } from "../../protocol/services/service-words.ts";
 import { put } from "../data/put.ts";
 import { checkNames } from "../spec.ts";
 import { commandCode, moduleCode, nameOfModule, type CommandFolder } from "./code.ts";
-import { informedGateways, routeUrls, sendChange, untilDone } from "./deploy.ts";
+import { informGateways, routeUrls, sendChange, untilDone } from "./deploy.ts";
 import { settingNames, toChange, type ServiceSettings } from "./settings.ts";
 
 /** The path or URL of a module, or a program with its arguments. */
@@ -25,10 +26,12 @@ export interface Served {
   readonly version: number;
   /** False if nothing differed from what was running. */
   readonly changed: boolean;
-  /** An address for each route. It is empty if no gateway runs. */
+  /** An address for each route. It is empty if the leader hears from no gateway. */
   readonly urls: readonly string[];
   /** The names of the tasks that `call` can run. */
   readonly functions: readonly string[];
+  /** What `skein serve` warns of, such as a replica that listens beyond loopback. It is absent if all is well. */
+  readonly warnings?: readonly string[];
 }
 
 export async function serve(
@@ -46,9 +49,12 @@ export async function serve(
       ? await moduleCode(given)
       : await commandCode(given, options, (dir, more) => put(client, dir, { ...more, signal }));
   const sent = await sendChange(client, name, { ...change, code }, { ...uploads, signal });
-  const { version, changed, routes, functions } = await untilDone(client, sent, { signal });
-  const urls = routeUrls(routes, await informedGateways(client, signal));
-  return { name, version, changed, urls, functions };
+  const service = await untilDone(client, sent, { signal });
+  const { version, changed, routes, functions } = service;
+  const { gateways, doubt } = await informGateways(client, service, signal);
+  const urls = routeUrls(routes, gateways);
+  const warnings = [exposureText(service), doubt].filter((text) => text !== undefined);
+  return { name, version, changed, urls, functions, ...(warnings.length > 0 && { warnings }) };
 }
 
 function nameOf(given: string | readonly string[], options: ServeOptions): string {

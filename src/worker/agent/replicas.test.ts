@@ -148,6 +148,12 @@ describe("a replica", () => {
 });
 
 describe("a worker with replicas", () => {
+  test("gives one that leaves its drain time after SIGTERM, but only until its own deadline", () => {
+    const world = tell(serving(), drain(10_000), cancel);
+    world.clock.pass(10_000);
+    expect(world.cancels.map(({ graceMs }) => graceMs)).toEqual([web().serves?.drainMs, 5_000]);
+  });
+
   test("keeps them when it is cordoned, and gives back those that wait", () => {
     const world = tell(led(), startOf(1, [web({ cpu: 600 })], rangeOf(9, 0, 2)));
     world.slots[0]?.serves("ready");

@@ -174,8 +174,10 @@ export class WorkerReplicas {
   }
 
   #cancel(replica: Replica, code: number, now: boolean): void {
-    if (replica.cancelCode !== undefined && !now) return;
-    const { job, task, attempt, phase, slot } = replica;
+    const { job, task, attempt, phase, slot, cancelCode } = replica;
+    // A worker's own deadline shortens the time that a leaving replica has.
+    const isSooner = cancelCode === endReasons.unwanted.code && code === endReasons.drained.code;
+    if (cancelCode !== undefined && !now && !isSooner) return;
     replica.cancelCode ??= code;
     replica.startTimer?.();
     if (phase === "waiting") {
@@ -185,7 +187,7 @@ export class WorkerReplicas {
     } else if (phase === "starting" || replica.outcome) {
       replica.outcome ??= endItem(replica, replica.cancelCode);
       slot?.stop(true);
-    } else slot?.cancel(task, attempt, replica.cancelCode, now ? 0 : job.descriptor.killGraceMs);
+    } else slot?.cancel(task, attempt, replica.cancelCode, now ? 0 : graceMsOf(replica, code));
   }
 
   /** Takes the replicas that wait for room. */
@@ -235,6 +237,14 @@ export class WorkerReplicas {
       cpu === undefined ? [] : { job: job.number, task, attempt, cpu },
     );
   }
+}
+
+/** A server may go on working after its last response, so a planned stop gives it its drain time again (V8). */
+function graceMsOf({ job, serving }: Replica, code: number): number {
+  const { killGraceMs, serves } = job.descriptor;
+  // One that hangs would only keep its successor from a GPU.
+  const isPlanned = code === endReasons.unwanted.code && serving?.state === "ready";
+  return Math.max(killGraceMs, isPlanned ? (serves?.drainMs ?? 0) : 0);
 }
 
 /** A server that ran without one of its secrets might let everybody in. */

@@ -1,29 +1,61 @@
 // The single checks of a replica. Each resolves with what is wrong, or with undefined, and never rejects.
 
-import { get } from "node:http";
+import { get, type OutgoingHttpHeaders } from "node:http";
 import { connect, type NetConnectOpts } from "node:net";
 import { healthHeader } from "./shared/wire.ts";
 
-export type Check = (signal: AbortSignal) => Promise<string | undefined>;
+export interface Fault {
+  /** `late`: nothing came in time. `closed`: nothing listens. `refused`: a 3xx or 4xx, which time will not mend. */
+  readonly kind: "late" | "closed" | "refused" | "failed";
+  readonly text: string;
+}
 
-/** The replica is healthy if `path` answers 2xx. */
-export function pathCheck(local: string, path: string): Check {
-  const headers = { host: "localhost", connection: "close", [healthHeader]: "1" };
+export type Check = (signal: AbortSignal) => Promise<Fault | undefined>;
+
+/**
+ * The replica is healthy if `path` answers 2xx. Servers may insist on their own host or on HTTPS, so the check
+ * asks as a visitor of each of the `hosts` would, and last as a program on this machine. It then keeps to the
+ * first request that has passed.
+ */
+export function pathCheck(local: string, path: string, hosts: readonly string[]): Check {
+  let requests: OutgoingHttpHeaders[] = [
+    ...[...hosts, "localhost"].map((host) => ({ host, "x-forwarded-proto": "https" })),
+    { host: "localhost" },
+  ];
+  return async (signal) => {
+    const refusals = new Map<unknown, number>();
+    for (const headers of requests) {
+      const status = await statusOf(local, path, headers, signal);
+      if (typeof status !== "number") return status;
+      if (status >= 500) return { kind: "failed", text: `${path} answers ${status}` };
+      if (status >= 300) {
+        if (!refusals.has(headers.host)) refusals.set(headers.host, status);
+        continue;
+      }
+      requests = [headers];
+      return undefined;
+    }
+    const each = [...refusals].map(([host, status]) => `${status} for the host ${String(host)}`);
+    return { kind: "refused", text: `${path} answers ${each.join(", and ")}` };
+  };
+}
+
+/** Resolves with the status, or with the reason why there is none. */
+function statusOf(local: string, path: string, fields: OutgoingHttpHeaders, signal: AbortSignal) {
+  const headers = { ...fields, connection: "close", [healthHeader]: "1" };
   const createConnection = () => connect(targetOf(local));
-  return (signal) =>
-    new Promise((resolve) => {
-      const request = get({ path, headers, createConnection, signal }, (response) => {
-        const { statusCode = 0 } = response;
-        resolve(
-          statusCode >= 200 && statusCode < 300 ? undefined : `${path} answers ${statusCode}`,
-        );
-        // Some servers log an error if the client leaves early. The signal ends a body that is endless.
-        response.on("error", () => {}).resume();
-      });
-      request.on("error", (error: NodeJS.ErrnoException) => {
-        resolve(signal.aborted ? `${path} does not answer` : `${path} fails with ${error.code}`);
-      });
+  return new Promise<number | Fault>((resolve) => {
+    const request = get({ path, headers, createConnection, signal }, (response) => {
+      resolve(response.statusCode ?? 0);
+      // Some servers log an error if the client leaves early. The signal ends a body that is endless.
+      response.on("error", () => {}).resume();
     });
+    request.on("error", (error: NodeJS.ErrnoException) => {
+      if (signal.aborted) return resolve({ kind: "late", text: `${path} does not answer` });
+      const kind = error.code === "ECONNREFUSED" ? "closed" : "failed";
+      resolve({ kind, text: `${path} fails with ${error.code}` });
+    });
+  });
 }
 
 /**
@@ -44,9 +76,10 @@ export function portCheck(local: string): Check {
       // `close` follows, and the outcome is the same for every error.
       socket.on("error", () => {}).resume();
       socket.on("close", () => {
-        if (!isOpen) return resolve("its port is closed");
-        closes ||= !signal.aborted;
-        resolve(signal.aborted ? "it does not take connections from its port" : undefined);
+        const text = "it does not take connections from its port";
+        if (signal.aborted) return resolve({ kind: "late", text });
+        closes ||= isOpen;
+        resolve(isOpen ? undefined : { kind: "closed", text: "its port is closed" });
       });
     });
 }

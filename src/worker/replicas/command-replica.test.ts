@@ -46,13 +46,42 @@ describe("a command as a replica", () => {
     await trial.get("/200");
     await trial.until(() => trial.states.length === 3);
     expect(trial.states.map(({ state }) => state)).toEqual(["ready", "sick", "ready"]);
+    expect(trial.states.filter(({ late, exposed }) => late || exposed?.length)).toEqual([]);
   });
+
+  it.each([
+    ["the host of a route, over HTTPS", `host === "shop.example" && proto === "https"`],
+    ["localhost, over plain HTTP", `host === "localhost" && proto === undefined`],
+  ])("passes its health path if it accepts only %s", async (_, accepts) => {
+    const fields = `{ host, "x-forwarded-proto": proto }`;
+    const argv = node(
+      server(`res.statusCode = ((${fields}) => ${accepts} ? 200 : 400)(req.headers)`),
+    );
+    const job = { hosts: ["www.shop.example", "shop.example"] };
+    await using trial = await ReplicaTrial.ready({ argv, job, serves: { health: "/up" } });
+    expect(trial.state).toBe("ready");
+  });
+
+  it.runIf(process.platform === "linux")(
+    "that listens on all addresses is reported, also for a port that it opens later (needs Linux)",
+    async () => {
+      const later = `require("net").createServer().listen(0, "0.0.0.0") && 1`;
+      const argv = node(server(later, "", "process.env.PORT"));
+      await using trial = await ReplicaTrial.ready({ argv });
+      const [own] = trial.states[0]?.exposed ?? [];
+      expect(own).toMatch(new RegExp(`^(\\[::\\]|0.0.0.0):${trial.local.split(":")[1]}$`));
+      await trial.get("/");
+      await trial.until(() => trial.states.length === 2);
+      expect(trial.states[1]?.exposed).toEqual([own, expect.stringMatching(/^0\.0\.0\.0:\d+$/)]);
+    },
+  );
 
   it.concurrent("is sick in a busy loop, although the kernel accepts its connections", async () => {
     const more = `let checks = 0;
       server.on("connection", (socket) => socket.on("close", () => { if (++checks === 2) for (;;); }));`;
     await using trial = await ReplicaTrial.ready({ argv: node(server("1", more)) });
     await trial.until(() => trial.state === "sick");
+    expect(trial.states.at(-1)?.late).toBe(true);
     expect(Math.max(...trial.loads)).toBeGreaterThan(20);
   });
 
@@ -81,9 +110,11 @@ describe("a command as a replica", () => {
       server('(res.statusCode = 404, console.log("check", ++checks))', "let checks = 0;"),
     );
     await using trial = new ReplicaTrial({ argv, serves: { health: "/up" } });
-    await trial.prints("check 2");
+    await trial.prints("check 4");
     trial.cancel(endReasons.notReady);
-    expect((await trial.ended())?.message).toContain("not ready after 60 s: /up answers 404");
+    expect((await trial.ended())?.message).toContain(
+      "not ready after 60 s: /up answers 404 for the host localhost. --health needs a path",
+    );
     expect(trial.states).toEqual([]);
   });
 
@@ -114,11 +145,12 @@ describe("a command as a replica", () => {
     expect(trial.output).toContain("finished daemon");
   });
 
-  it("that ignores SIGTERM is killed after the grace period", async () => {
+  it("that ignores SIGTERM is killed after the shortest of its grace periods", async () => {
     const argv = node(server("process.pid", 'process.on("SIGTERM", () => {});'));
     await using trial = await ReplicaTrial.ready({ argv });
     const pid = Number((await trial.get("/")).text);
-    trial.cancel(endReasons.unwanted, 50);
+    trial.cancel(endReasons.unwanted, 3_600_000);
+    trial.cancel(endReasons.drained, 50);
     expect(await trial.ended()).toMatchObject({ reason: "unwanted" });
     await trial.until(() => !isAlive(pid));
   });

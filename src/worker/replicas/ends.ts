@@ -4,6 +4,7 @@
 import { endReasons, type TaskError } from "../../protocol/model.ts";
 import { exitCause } from "../slots/parent/exit-cause.ts";
 import type { ChildExit } from "../slots/parent/slot-child.ts";
+import type { Fault } from "./checks.ts";
 import type { StartStep } from "./shared/wire.ts";
 
 export interface ReplicaEnd {
@@ -42,7 +43,7 @@ export interface StartView {
   readonly port: number;
   readonly listens: readonly number[];
   /** What the last check found. */
-  readonly problem: string | undefined;
+  readonly fault: Fault | undefined;
 }
 
 const steps = {
@@ -52,12 +53,15 @@ const steps = {
   setup: "its setup was still running",
 };
 
-export function whyNotReady({ step, startMs, port, listens, problem }: StartView): string {
+export function whyNotReady({ step, startMs, port, listens, fault }: StartView): string {
   const late = `it was not ready after ${startMs / 1_000} s`;
   const longer = "If it needs longer, raise --start";
   if (step !== "socket" && step !== "port") return `${late}: ${steps[step]}. ${longer}`;
-  const isClosed = step === "port" && /closed|ECONNREFUSED/.test(problem ?? "");
-  if (!isClosed) return `${late}: ${problem ?? "it does not answer"}. ${longer}`;
+  if (fault?.kind === "refused") {
+    return `${late}: ${fault.text}. --health needs a path that answers 2xx, and --route the host that the server expects`;
+  }
+  const isClosed = step === "port" && fault?.kind === "closed";
+  if (!isClosed) return `${late}: ${fault?.text ?? "it does not answer"}. ${longer}`;
   if (listens.includes(port)) {
     return `it listens on $PORT (${port}), but not at 127.0.0.1. Let it listen on that address`;
   }

@@ -23,3 +23,8 @@ test.each(["SKEIN_URL", "SKEIN_TOKEN"])(
     expect([SKEIN_URL, SKEIN_TOKEN].filter(Boolean)).toEqual(["own"]);
   },
 );
+
+test("HOST is loopback unless the service sets it", async () => {
+  expect(await environmentWith({})).toMatchObject({ HOST: "127.0.0.1" });
+  expect(await environmentWith({ HOST: "shop.example" })).toMatchObject({ HOST: "shop.example" });
+});

@@ -17,9 +17,11 @@ export async function replicaEnvironment(
   issuePass: IssuePass,
 ): Promise<Labels> {
   const { serves, code } = job;
-  const given = { ...(code.kind === "command" && code.env), ...serves?.env };
+  const given: Labels = { ...(code.kind === "command" && code.env), ...serves?.env };
   return {
     ...(!namesCluster(given) && (await issuePass({ job: job.number, task, attempt }))),
+    // Many servers take their address from this, and listen on all addresses without it.
+    HOST: given["HOST"] ?? "127.0.0.1",
     ...serves?.env,
     PORT: String(port),
     SKEIN_SERVICE: serves?.service ?? "",

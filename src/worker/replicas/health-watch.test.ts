@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import type { Fault } from "./checks.ts";
 import { HealthWatch } from "./health-watch.ts";
 
 /** A replica whose checks pass, fail or hang as `answer` says at the time of the check. */
@@ -8,10 +9,11 @@ async function statesOf(answer: (ms: number) => "ok" | "fails" | "hangs", forMs:
   const since = clock.now();
   const states: [state: string, ms: number][] = [];
   const check = (signal: AbortSignal) =>
-    new Promise<string | undefined>((resolve) => {
+    new Promise<Fault | undefined>((resolve) => {
       const how = answer(clock.now() - since);
-      if (how === "hangs") signal.addEventListener("abort", () => resolve(how));
-      else resolve(how === "ok" ? undefined : how);
+      if (how === "hangs")
+        signal.addEventListener("abort", () => resolve({ kind: "late", text: how }));
+      else resolve(how === "ok" ? undefined : { kind: "failed", text: how });
     });
   const onChange = (state: string) => states.push([state, clock.now() - since]);
   const watch = new HealthWatch({ clock, checks: [check], onChange });
@@ -40,4 +42,12 @@ test("failures that are not three in a row do not make a replica sick", async ()
   const states = await statesOf(() => (checks++ % 3 === 0 ? "ok" : "fails"), 40_000);
   expect(checks).toBeGreaterThan(9);
   expect(states).toEqual([["ready", 0]]);
+});
+
+test("a replica that was only late is reported again when its checks begin to fail", async () => {
+  const states = await statesOf(
+    (at) => (at === 0 ? "ok" : at < 20_000 ? "hangs" : "fails"),
+    30_000,
+  );
+  expect(states.map(([state]) => state)).toEqual(["ready", "sick", "sick"]);
 });

@@ -1,11 +1,11 @@
-// Decides when a replica is ready, and when it is sick (V9).
+// Decides when a replica is ready, and when it is sick (V9). The leader may know that a late one is only busy.
 //
 // Before it is ready, checks follow each other closely, so that a start costs little more than the program
 // needs. A replica that hangs is sick after one interval and three timeouts at most.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { Check } from "./checks.ts";
+import type { Check, Fault } from "./checks.ts";
 
 /** The pause between two checks of a starting replica is a share of the time that it has taken so far. */
 const starting = { share: 0.05, minMs: 3, maxMs: 250 };
@@ -14,12 +14,13 @@ export interface HealthWatchOptions {
   readonly clock: Clock;
   /** All must pass. */
   readonly checks: readonly Check[];
-  readonly onChange: (state: "ready" | "sick", problem: string | undefined) => void;
+  /** Also called when the checks of a sick replica begin or cease to be late. */
+  readonly onChange: (state: "ready" | "sick", fault: Fault | undefined) => void;
 }
 
 export class HealthWatch {
   /** What the last check found. */
-  problem: string | undefined;
+  fault: Fault | undefined;
   readonly #o: HealthWatchOptions;
   readonly #since: number;
   #state: "starting" | "ready" | "sick" | "stopped" = "starting";
@@ -43,16 +44,18 @@ export class HealthWatch {
     const timeout = new AbortController();
     // The timer also outlives a check that has passed, and ends the connection that it may have left.
     clock.after(limits.healthTimeoutMs, () => timeout.abort());
-    const problems = await Promise.all(checks.map((check) => check(timeout.signal)));
+    const faults = await Promise.all(checks.map((check) => check(timeout.signal)));
     if (this.#state === "stopped") return;
-    this.problem = problems.find((problem) => problem !== undefined);
-    this.#failures = this.problem === undefined ? 0 : this.#failures + 1;
+    const wasLate = this.fault?.kind === "late";
+    this.fault = faults.find((fault) => fault !== undefined);
+    this.#failures = this.fault === undefined ? 0 : this.#failures + 1;
     const before = this.#state;
     if (this.#failures === 0) this.#state = "ready";
     else if (before === "ready" && this.#failures >= limits.healthFailuresMax) this.#state = "sick";
     this.#timer = clock.after(this.#pauseMs(began), () => void this.#look());
-    if (this.#state !== before && this.#state !== "starting")
-      this.#o.onChange(this.#state, this.problem);
+    const isOtherFault = this.#state === "sick" && wasLate !== (this.fault?.kind === "late");
+    if (this.#state !== "starting" && (this.#state !== before || isOtherFault))
+      this.#o.onChange(this.#state, this.fault);
   }
 
   #pauseMs(began: number): number {

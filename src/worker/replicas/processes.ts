@@ -1,7 +1,11 @@
 // Reads from Linux's /proc what a replica's processes use, and where they listen. Elsewhere it finds nothing.
 
 import { readdirSync, readlinkSync } from "node:fs";
+import { SocketAddress } from "node:net";
+import { endianness } from "node:os";
 import { statFields } from "../../lib/proc.ts";
+import { isLoopback } from "../../lib/tls/dialer.ts";
+import { exposedMax } from "../../protocol/services/replica-address.ts";
 import { readProc, treeOf } from "../slots/shared/process-tree.ts";
 
 /** /proc counts in hundredths of a second on every architecture that Node supports. */
@@ -16,16 +20,39 @@ export function cpuMsOf(root: number): number | undefined {
   return ticks.reduce((sum, one) => sum + Number(one), 0) * tickMs;
 }
 
-/** The TCP ports on which a process or its descendants listen. */
-export function portsOf(root: number): number[] {
+export interface Listener {
+  /** An IP address. "0.0.0.0" and "::" stand for all addresses. */
+  readonly host: string;
+  readonly port: number;
+}
+
+/** The TCP sockets on which a process or its descendants listen, by port. */
+export function listenersOf(root: number): Listener[] {
   const sockets = new Set(treeOf(root).flatMap(filesOf));
   const rows = ["tcp", "tcp6"].flatMap((name) => readProc(`net/${name}`).split("\n"));
-  const ports = rows.flatMap((row) => {
+  const listeners = rows.flatMap((row) => {
     const [, address = "", , state, , , , , , inode] = row.trim().split(/\s+/);
     const isOwn = state === listenState && sockets.has(`socket:[${inode}]`);
-    return isOwn ? Number.parseInt(address.slice(-4), 16) : [];
+    const [host = "", port = ""] = address.split(":");
+    return isOwn ? { host: hostOf(host), port: Number.parseInt(port, 16) } : [];
   });
-  return [...new Set(ports)].toSorted((a, b) => a - b);
+  return listeners.toSorted((a, b) => a.port - b.port);
+}
+
+/** The addresses, with their ports, at which other machines may reach a process or its descendants. */
+export function exposedBy(root: number): string[] {
+  const open = listenersOf(root).filter(({ host }) => !isLoopback(host));
+  const all = open.map(({ host, port }) => `${host.includes(":") ? `[${host}]` : host}:${port}`);
+  return [...new Set(all)].slice(0, exposedMax);
+}
+
+/** The kernel prints an address as words of 32 bits, each in the machine's byte order. */
+function hostOf(hex: string): string {
+  const bytes = Buffer.from(hex, "hex");
+  if (endianness() === "LE") bytes.swap32();
+  if (bytes.length === 4) return bytes.join(".");
+  const address = bytes.toString("hex").replace(/.{4}(?!$)/g, "$&:");
+  return new SocketAddress({ address, family: "ipv6" }).address;
 }
 
 function filesOf(pid: number): string[] {

@@ -13,7 +13,7 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReason, endReasons, type Serves, type TaskError } from "../../protocol/model.ts";
 import { replicaId } from "../../protocol/services/calls.ts";
 import { portAddress } from "../../protocol/services/replica-address.ts";
-import type { Slot, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
+import type { Serving, Slot, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
 import type { SentAttempt } from "../slots/parent/attempt-queue.ts";
 import { exitText } from "../slots/parent/exit-cause.ts";
 import { FileAnswers } from "../slots/parent/file-answers.ts";
@@ -25,12 +25,12 @@ import type { SlotSupport } from "../slots/parent/slot-support.ts";
 import { OutputTail } from "../slots/shared/command-output.ts";
 import { killGroup, killStraysGently } from "../slots/shared/process-tree.ts";
 import type { ReplicaAddresses } from "./addresses.ts";
-import { type Check, pathCheck, portCheck } from "./checks.ts";
+import { type Check, type Fault, pathCheck, portCheck } from "./checks.ts";
 import { endOfExit, type ReplicaEnd, type StartView, whyNotReady, withLastWords } from "./ends.ts";
 import { nodeEnvironment, replicaEnvironment } from "./environment.ts";
 import { HealthWatch } from "./health-watch.ts";
 import type { ReplicaPorts } from "./ports.ts";
-import { cpuMsOf, portsOf } from "./processes.ts";
+import { cpuMsOf, exposedBy, listenersOf } from "./processes.ts";
 import { ReplicaProcess } from "./replica-process.ts";
 import type { FromReplica } from "./shared/wire.ts";
 import type { SpareProcess } from "./spare-process.ts";
@@ -65,11 +65,14 @@ export class ReplicaSlot implements Slot {
   /** The process group of a command, as the worker numbers it. */
   #group = 0;
   #watch: HealthWatch | undefined;
-  #wasReady = false;
+  /** What the agent was last told. It is undefined until the replica is ready. */
+  #serving: Serving | undefined;
+  #measurements = 0;
   #onPong: (() => void) | undefined;
   #measured: { readonly at: number; readonly cpuMs: number } | undefined;
   #end: ReplicaEnd | undefined;
-  #killTimer: CancelTimer | undefined;
+  /** The first that fires kills the replica. */
+  readonly #killTimers: CancelTimer[] = [];
   #isGone = false;
 
   // ── 1. start ───────────────────────────────────────────────────────────────────────────
@@ -89,7 +92,7 @@ export class ReplicaSlot implements Slot {
       send: (answer) => this.#child.send(answer),
       // Once the replica serves, a file that cannot be had fails only the call that wants it.
       abort: (_, { code, reason, hash }) => {
-        if (!this.#wasReady) this.#stop(code, reason, 0, hash === undefined ? {} : { hash });
+        if (!this.#serving) this.#stop(code, reason, 0, hash === undefined ? {} : { hash });
       },
       onWaiting: () => {},
     });
@@ -172,23 +175,32 @@ export class ReplicaSlot implements Slot {
   #watchHealth({ onSocket, functions: said }: Extract<FromReplica, { kind: "running" }>): void {
     if (this.#watch || this.#end || !this.#entry) return;
     const { clock, addresses } = this.#support;
-    const { health } = this.#job.serves;
+    const { serves, hosts = [] } = this.#job;
+    const { health } = serves;
     const local = onSocket && this.#socket !== "" ? this.#socket : portAddress(this.#port);
     const functions = (Array.isArray(said) ? (said as typeof said) : [])
       .filter((one) => typeof one?.name === "string" && namePattern.test(one.name))
       .map(({ name, repeatable }) => ({ name, repeatable: Boolean(repeatable) }))
       .slice(0, limits.functionsMax);
-    const checks = [health === "" ? portCheck(local) : pathCheck(local, health)];
+    const checks = [health === "" ? portCheck(local) : pathCheck(local, health, hosts)];
     if (this.#isModule) checks.push(this.#askEventLoop);
     this.#step = onSocket ? "socket" : "port";
-    const onChange = (state: "ready" | "sick", problem: string | undefined) => {
-      if (state === "sick") this.#note(`this replica is sick: ${problem}`);
-      else if (this.#wasReady) this.#note("this replica is healthy again");
-      this.#wasReady = true;
+    const onChange = (state: "ready" | "sick", fault: Fault | undefined) => {
+      const late = fault?.kind === "late";
+      const is = late ? "is busy with a call, or else sick" : "is sick";
+      if (fault) this.#note(`this replica ${is}: ${fault.text}`);
+      else if (this.#serving) this.#note("this replica passes its checks again");
       addresses.set(this.#replicaId, local);
-      this.#handlers.onServing?.({ state, local, functions });
+      const exposed = this.#serving?.exposed ?? exposedBy(this.pid ?? 0);
+      this.#tell({ state, local, functions, exposed, ...(late && { late }) });
     };
     this.#watch = new HealthWatch({ clock, checks, onChange });
+  }
+
+  #tell(serving: Serving): void {
+    if (JSON.stringify(serving) === JSON.stringify(this.#serving)) return;
+    this.#serving = serving;
+    this.#handlers.onServing?.(serving);
   }
 
   get #replicaId(): string {
@@ -199,13 +211,20 @@ export class ReplicaSlot implements Slot {
   readonly #askEventLoop: Check = (signal) =>
     new Promise((done) => {
       this.#onPong = () => done(undefined);
-      signal.addEventListener("abort", () => done("its event loop is blocked"));
+      signal.addEventListener("abort", () =>
+        done({ kind: "late", text: "its event loop is blocked" }),
+      );
       this.#child.send({ kind: "ping" });
     });
 
   /** Tells the agent how many cores the replica has used since the last call. */
   measure(): void {
-    const cpuMs = this.#wasReady && !this.#isGone ? cpuMsOf(this.pid ?? 0) : undefined;
+    if (!this.#serving || this.#isGone) return;
+    // A server may open further ports. The kernel's list is long on a busy machine, so the looks become rarer.
+    if (Number.isInteger(Math.log2(++this.#measurements)) && !this.#end) {
+      this.#tell({ ...this.#serving, exposed: exposedBy(this.pid ?? 0) });
+    }
+    const cpuMs = cpuMsOf(this.pid ?? 0);
     if (cpuMs === undefined) return;
     const before = this.#measured;
     const at = this.#support.clock.now();
@@ -248,8 +267,8 @@ export class ReplicaSlot implements Slot {
 
   #startView(): StartView {
     const { startMs } = this.#job.serves;
-    const listens = portsOf(this.pid ?? 0);
-    return { step: this.#step, startMs, port: this.#port, listens, problem: this.#watch?.problem };
+    const listens = [...new Set(listenersOf(this.pid ?? 0).map(({ port }) => port))];
+    return { step: this.#step, startMs, port: this.#port, listens, fault: this.#watch?.fault };
   }
 
   stop(force: boolean): void {
@@ -259,15 +278,15 @@ export class ReplicaSlot implements Slot {
 
   /** If the signal has also reached the worker, the replica serves on until the leader has moved it. */
   #signalled(): void {
-    if (this.#support.isLeaving()) return;
+    if (this.#support.isLeaving() || this.#end) return;
     const message = "it was stopped by a signal that did not come from its worker";
     this.#stop(endReasons.crashed.code, message, this.#job.killGraceMs);
   }
 
   #failed({ code, error }: ReplicaEnd): void {
     const { state, code: known } = endReason(code);
-    if (state !== "failed" || typeof error?.message !== "string") return;
-    this.#end ??= { code: known, error: { ...error, name: String(error.name) } };
+    if (this.#end || state !== "failed" || typeof error?.message !== "string") return;
+    this.#end = { code: known, error: { ...error, name: String(error.name) } };
     this.#stop(known, error.message, this.#job.killGraceMs);
   }
 
@@ -288,9 +307,8 @@ export class ReplicaSlot implements Slot {
     this.#end ??= { code, error: { name: endReason(code).name, message, ...more } };
     this.#watch?.stop();
     if (graceMs === 0) return this.#kill();
-    if (this.#killTimer) return;
-    this.#child.send({ kind: "stop" });
-    this.#killTimer = this.#support.clock.after(graceMs, () => this.#kill());
+    if (this.#killTimers.length === 0) this.#child.send({ kind: "stop" });
+    this.#killTimers.push(this.#support.clock.after(graceMs, () => this.#kill()));
   }
 
   #kill(): void {
@@ -303,7 +321,7 @@ export class ReplicaSlot implements Slot {
   async #onExit(exit: ChildExit): Promise<void> {
     const { addresses, clock, logs, memory, ports } = this.#support;
     this.#isGone = true;
-    this.#killTimer?.();
+    for (const cancel of this.#killTimers) cancel();
     this.#watch?.stop();
     killGroup(this.#group);
     if (this.#memory) memory.remove(this.#memory);

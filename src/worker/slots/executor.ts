@@ -43,7 +43,7 @@ export interface SlotHandlers {
   readonly onExit: (reason: string) => void;
 }
 
-export type Serving = Pick<ServingReplica, "state" | "local" | "functions">;
+export type Serving = Omit<ServingReplica, "job" | "task" | "attempt">;
 
 export interface Slot {
   readonly id: number;

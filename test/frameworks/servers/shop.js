@@ -11,4 +11,4 @@ app.get("/", (_request, response) => response.send(greeting));
 app.post("/orders", (request, response) => {
   response.cookie("a", "1").cookie("b", "2").status(201).json({ ordered: request.body });
 });
-app.listen(process.env.PORT);
+app.listen(process.env.PORT, "127.0.0.1");

@@ -25,7 +25,7 @@ type Served = { readonly name: string } & (
 const about = `Run a web server or functions on the cluster, and wait until they take calls.
 
 A module that exports \`fetch\` answers HTTP, and its tasks can be called.
-Any other module, and a command after --, must listen on $PORT.
+Any other module, and a command after --, must listen on 127.0.0.1:$PORT.
 Serving a name again deploys its next version, without a failed call.
 Ctrl-C ends only the wait. The service runs until you remove it.`;
 

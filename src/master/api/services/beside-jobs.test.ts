@@ -134,9 +134,9 @@ test("a service that has failed needs attention", async () => {
   });
 });
 
-test("status and why say when no gateway runs", async () => {
+test("status and why say when the leader hears from no gateway", async () => {
   await using world = await scaledDown();
-  const sentence = "No gateway runs, so no call can reach a service.";
+  const sentence = "The leader hears from no gateway, so calls may not reach any service.";
   const why = async () => (await world.get("/v1/services/web/why")).json;
   await vi.waitFor(async () => expect((await why())["reasons"]).toContain(sentence), 10_000);
   expect((await why())["change"]).toMatchObject([{ command: "skein gateway" }]);

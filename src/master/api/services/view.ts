@@ -4,7 +4,7 @@ import { startWorkerAdvice } from "../../../core/explain/explain.ts";
 import type { Service, Version } from "../../../core/service.ts";
 import { explainService, type ServiceExplanation } from "../../../core/services/explain.ts";
 import { isHealthy, jobOf, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
-import { servesOf, zoneOf, type Replica } from "../../../core/services/replicas.ts";
+import { servesOf, takesCalls, zoneOf, type Replica } from "../../../core/services/replicas.ts";
 import { rollbackTarget, serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
 import { commandLine } from "../../../protocol/command-line.ts";
@@ -17,9 +17,25 @@ import type { Master } from "../../parts.ts";
 
 type Parts = Pick<Master, "services" | "sessions" | "pools">;
 
-export function serviceView({ services }: Parts, state: State, service: Service): ServiceView {
-  const calls = services.term?.traffic.callsOf(service.record.name) ?? null;
-  return { ...recordedService(state, service), calls };
+export function serviceView(master: Parts, state: State, service: Service): ServiceView {
+  const calls = master.services.term?.traffic.callsOf(service.record.name) ?? null;
+  const exposed = exposedOf(master, state, service);
+  return { ...recordedService(state, service), calls, ...(exposed.length > 0 && { exposed }) };
+}
+
+/** Replicas that are leaving do not count, or the deploy that mends this would still warn. */
+export function exposedOf({ sessions }: Parts, state: State, service: Service) {
+  return replicasOf(state, service)
+    .filter(takesCalls)
+    .flatMap(({ job, task, attempt, worker }) => {
+      if (!worker) return [];
+      const addresses = sessions.serving.exposedBy(worker.number, {
+        job: job.number,
+        task,
+        attempt,
+      });
+      return addresses.map((address) => ({ worker: worker.info.id, address }));
+    });
 }
 
 /** What the state says about a service. */

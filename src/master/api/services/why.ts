@@ -1,5 +1,5 @@
 // GET /v1/services/:service/why. The core explains what the journal shows. This file adds what only a master
-// knows: whether a gateway runs, and whether the secrets can still be opened.
+// knows: whether it hears a gateway, whether the secrets can still be opened, and where replicas listen.
 
 import { listed } from "../../../core/explain/explain.ts";
 import type { Service } from "../../../core/service.ts";
@@ -8,12 +8,13 @@ import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
 import type { Serves } from "../../../protocol/model.ts";
 import type { ServiceWhyView } from "../../../protocol/services/service-views.ts";
+import { exposureText } from "../../../protocol/services/service-words.ts";
 import { unseal } from "../../access/sealing.ts";
 import { look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { findService } from "./get.ts";
-import { explained } from "./view.ts";
+import { explained, exposedOf } from "./view.ts";
 
 /** Something that keeps calls from a service, and the step that removes it. */
 export interface Obstacle {
@@ -31,11 +32,15 @@ export function handleServiceWhy(
     const obstacles = [lostSecrets(master, state, service), missingGateway(master)].filter(
       (one) => one !== undefined,
     );
+    const exposure = exposureText({
+      name: params.service,
+      exposed: exposedOf(master, state, service),
+    });
     return {
       service: params.service,
       state: serviceState(state, service),
       verdict,
-      reasons: [...obstacles.map(({ text }) => text), ...reasons],
+      reasons: [...obstacles.map(({ text }) => text), ...reasons, ...(exposure ? [exposure] : [])],
       change: [...obstacles.map(({ step }) => step), ...change],
     };
   });
@@ -43,8 +48,11 @@ export function handleServiceWhy(
 
 export function missingGateway({ services }: Pick<Master, "services">): Obstacle | undefined {
   if (!services.term?.lacksGateway) return undefined;
-  const step = { text: "Start a gateway.", command: "skein gateway" };
-  return { text: "No gateway runs, so no call can reach a service.", step };
+  const step = {
+    text: "Start a gateway, unless one runs and is cut off.",
+    command: "skein gateway",
+  };
+  return { text: "The leader hears from no gateway, so calls may not reach any service.", step };
 }
 
 /** Looks at the version whose settings the next deploy keeps. */

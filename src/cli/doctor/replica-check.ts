@@ -1,0 +1,23 @@
+// Finds the services whose replicas can be called from other machines, past every gateway.
+
+import type { Client, StatusView } from "../../client/index.ts";
+import { exposureOf } from "../../protocol/services/service-words.ts";
+import { ok, unknown, warn, type Finding } from "./finding.ts";
+
+const check = "replica ports";
+
+/** A cluster without services has no such check. */
+export async function examineReplicas(
+  client: Pick<Client, "services">,
+  { services = {}, leader }: Pick<StatusView, "services" | "leader">,
+  signal: AbortSignal,
+): Promise<Finding[]> {
+  if (Object.keys(services).length === 0) return [];
+  // A leader that cannot answer is the finding of another check.
+  const list = leader && (await client.services({ signal, strong: true }).catch(() => undefined));
+  if (!list) return [unknown(check, "only a leader knows where replicas listen")];
+  const [first, ...rest] = list.items.flatMap((service) => exposureOf(service) ?? []);
+  if (!first) return [ok(check, "no worker reports a replica beyond loopback")];
+  const why = [first.why, ...rest.map(({ what }) => what)].join("\n");
+  return [warn(check, first.what, why, first.todo)];
+}
