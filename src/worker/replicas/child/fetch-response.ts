@@ -44,7 +44,8 @@ async function copyOf(response: AnyResponse): Promise<FastResponse> {
 function streamOf(body: unknown): ReadableStream | undefined {
   if (body instanceof ReadableStream) return body;
   const { getReader, pipe } = (body ?? {}) as Partial<ReadableStream & Readable>;
-  if (!getReader) return pipe && (new FastResponse(body as Readable).body ?? undefined);
+  // srvx converts a stream of Node, although its types for browsers do not say so.
+  if (!getReader) return pipe && (new FastResponse(body as ReadableStream).body ?? undefined);
   const reader = (body as ReadableStream<unknown>).getReader();
   return new ReadableStream({
     async pull(to) {
