@@ -7,12 +7,13 @@
 //           | [ "!" ] field ( ">" | "<" ) moment     later or earlier
 //   values  = value { "," value }
 //   value   = text without spaces, commas, or quotes, or a JSON string: "night shift, Berlin"
-//   moment  = an ISO 8601 time, or a duration before now: created>2h means within the last two hours
+//   moment  = a time with a zone, a day in UTC, or a duration: created>2h means within the last two hours
 //
 // - Nothing is guessed. An unknown field or word is an error that lists the valid ones and the closest match.
 // - "!" is the exact complement. Every item matches either `x` or `!x`, even if the field has no value.
 // - Parsing is pure. The current time is passed in.
 
+import { exactTime, midnightOf, timeAgo } from "./data/time.ts";
 import { SkeinError } from "./errors.ts";
 import { filterFields, type FieldKind, type FilterResource } from "./filter-fields.ts";
 import { limits } from "./limits.ts";
@@ -212,29 +213,11 @@ class FilterReader {
   }
 }
 
-const unitMs: Readonly<Record<string, number>> = {
-  d: 86_400_000,
-  h: 3_600_000,
-  m: 60_000,
-  s: 1_000,
-  ms: 1,
-};
-const duration = /^(?:\d{1,12}(?:\.\d{1,6})?(?:ms|[dhms]))+$/;
-const isoTime =
-  /^\d{4}-\d{2}-\d{2}(?:T\d{2}:\d{2}(?::\d{2}(?:\.\d{1,9})?)?(?:Z|[+-]\d{2}:\d{2}))?$/;
-
 function momentOf(field: string, value: string, now: number): number {
-  if (duration.test(value)) {
-    let ago = 0;
-    for (const [, number, unit] of value.matchAll(/([\d.]+)(ms|[dhms])/g)) {
-      ago += Number(number) * (unitMs[unit ?? ""] ?? 0);
-    }
-    // Clamp very long durations to the epoch.
-    return Math.max(0, now - Math.round(ago));
-  }
-  const at = isoTime.test(value) ? Date.parse(value) : NaN;
-  if (Number.isFinite(at)) return at;
-  const hint = "Write 90s, 2h, 7d or 1h30m (that long ago), or 2026-11-21T00:00:00Z.";
+  const at = timeAgo(value, now) ?? exactTime(value) ?? midnightOf(value);
+  if (at !== undefined) return at;
+  const hint =
+    "Write 90s, 2h, 7d or 1h30m (that long ago), or a time with its zone: 2026-11-21T00:00:00Z.";
   throw bad(`${field}: ${JSON.stringify(value)} is neither a duration nor a time`, hint);
 }
 

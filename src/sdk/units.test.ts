@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { defineCommand } from "./define-task.ts";
 import { toSpec } from "./spec.ts";
@@ -11,20 +12,68 @@ describe("a duration", () => {
     ["1h30m", 5_400_000],
     ["2d", 172_800_000],
     ["1m1s1ms", 61_001],
+    ["5min", 300_000],
+    ["1 hour", 3_600_000],
+    ["1h 30m", 5_400_000],
+    ["300ms20s 5day", 432_020_300],
+    ["1w", 604_800_000],
+    ["01:30:00", 5_400_000],
+    ["2-12", 216_000_000],
+    ["1-00:30", 88_200_000],
+    ["P1DT30M", 88_200_000],
+    ["0", 0],
     [250, 250],
     [0, 0],
   ])("%s is %i ms", (text, ms) => {
     expect(parseDuration(text)).toBe(ms);
   });
 
-  it.each(["", "10", "s", "10 s", "10sec", "-1s", "30m1h", "1s1s", "1e3s", "1h30", "Infinity"])(
-    "%j is refused",
-    (text) => {
-      expect(() => parseDuration(text, "timeouts.run")).toThrow(
-        `timeouts.run: ${JSON.stringify(text)} is not a duration.`,
-      );
-    },
-  );
+  it.each([
+    "",
+    "10",
+    "s",
+    "-1s",
+    "1e3s",
+    "1h30",
+    "1,5h",
+    "1h,",
+    "P",
+    "0:61:00",
+    "100us",
+    "Infinity",
+  ])("%j is refused", (text) => {
+    expect(() => parseDuration(text, "timeouts.run")).toThrow(
+      `timeouts.run: ${JSON.stringify(text)} is not a duration.`,
+    );
+  });
+
+  it.each([
+    ["3600", "3600s, 3600m or 3600ms"],
+    ["01:30", "1h30m or 1m30s"],
+    ["2M", "2m, or 60d"],
+    ["1 month", "30d"],
+    ["P1M", "30d"],
+  ])("%j has two meanings, and is refused with %j", (text, forms) => {
+    const hint: unknown = expect.stringContaining(forms);
+    expect(() => parseDuration(text)).toThrow(expect.objectContaining({ hint }));
+  });
+
+  it("is the same in the spelling of Go, systemd, Slurm and ISO 8601", () => {
+    const parts = fc.tuple(fc.nat(400), fc.nat(23), fc.nat(59), fc.nat(59));
+    const two = (n: number) => String(n).padStart(2, "0");
+    const property = fc.property(parts, ([d, h, m, s]) => {
+      const texts = [
+        `${d * 24 + h}h${m}m${s}s`,
+        `${d} days ${h}hr ${m}min ${s} sec`,
+        `${d}-${two(h)}:${two(m)}:${two(s)}`,
+        `${d * 24 + h}:${two(m)}:${two(s)}`,
+        `P${d}DT${h}H${m}M${s}S`,
+      ];
+      const ms = (((d * 24 + h) * 60 + m) * 60 + s) * 1_000;
+      expect(texts.map((text) => parseDuration(text))).toEqual(texts.map(() => ms));
+    });
+    fc.assert(property, { seed: 22 });
+  });
 
   it.each([-1, Number.NaN, Infinity, 1e13])("%d is refused", (ms) => {
     expect(() => parseDuration(ms)).toThrow("is not a duration");
@@ -42,12 +91,28 @@ describe("a size", () => {
     expect(parseSize(text)).toBe(bytes);
   });
 
-  it.each(["", "512", "512M", "512mib", "MiB", "-1MiB", "1,5GiB", "9999999TiB"])(
+  it.each(["", "512", "512X", "5iB", "MiB", "-1MiB", "1,5GiB", "9999999TiB"])(
     "%j is refused",
     (text) => {
       expect(() => parseSize(text)).toThrow("is not a size");
     },
   );
+
+  it("counts in 1000 only with a unit such as GB, in any case", () => {
+    const end = fc.constantFrom("", "i", "iB", "B");
+    const property = fc.property(
+      fc.nat(4_000),
+      fc.nat(3),
+      end,
+      fc.boolean(),
+      (n, at, ending, isLower) => {
+        const text = `${n}${"KMGT"[at]}${ending}`;
+        const bytes = n * (ending === "B" ? 1_000 : 1_024) ** (at + 1);
+        expect(parseSize(isLower ? text.toLowerCase() : text)).toBe(bytes);
+      },
+    );
+    fc.assert(property, { seed: 22 });
+  });
 
   it("of memory may be a number of MiB", () => {
     expect([parseMemoryMiB(512), parseMemoryMiB("1GiB")]).toEqual([512, 1024]);

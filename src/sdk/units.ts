@@ -1,38 +1,37 @@
-// Parses human-readable durations and sizes. Anything unclear is rejected rather than guessed.
+// The one reader of sizes, and that of amounts such as cpus. Anything unclear is rejected rather than guessed.
 
 import { notA } from "../protocol/data/duration.ts";
 
 export { parseDuration, type Duration } from "../protocol/data/duration.ts";
 
-/** Text such as "512MiB", "1.5GiB", "200MB", "4096B". */
+/** Text such as "512MiB", "512Mi", "8G", "1.5GiB", "200MB", "4096B". */
 export type Size = string;
 
-const sizeUnits = {
-  B: 1,
-  KB: 1e3,
-  MB: 1e6,
-  GB: 1e9,
-  TB: 1e12,
-  KiB: 2 ** 10,
-  MiB: 2 ** 20,
-  GiB: 2 ** 30,
-  TiB: 2 ** 40,
-} as const;
-
 /**
- * Bytes of a size, as a whole number. KiB, MiB, GiB, TiB count in 1024; KB, MB, GB, TB in 1000.
+ * Bytes of a size, as a whole number. KB, MB, GB, TB count in 1000. KiB and Ki count in 1024, and so does a
+ * bare K, as for Docker, Slurm and systemd. Upper and lower case mean the same.
  *
  * @example
  * parseSize("1.5GiB"); // 1610612736
  * @throws SkeinError `invalid` when it is not a size.
  */
 export function parseSize(value: Size, what = "size"): number {
-  const match = /^(\d+(?:\.\d+)?) ?([KMGT]i?B|B)$/.exec(value.trim());
-  const unit = match?.[2];
-  if (unit === undefined || !(unit in sizeUnits)) {
-    throw notA(what, "size", value, 'such as "512MiB", "1.5GiB" or "200MB"');
+  // A program without types may pass anything.
+  const text = typeof value === "string" ? value.trim() : "";
+  const [whole, number, prefix = "", end = ""] =
+    /^(\d+(?:\.\d+)?|\.\d+) ?(?:([kmgtp])(i?b?)|b|bytes?)$/i.exec(text === "0" ? "0B" : text) ?? [];
+  if (!whole) {
+    const isBare = /^\d+(?:\.\d+)?$/.test(text);
+    const forms = 'such as "512MiB", "1.5GiB" or "200MB"';
+    throw notA(
+      what,
+      "size",
+      value,
+      isBare ? `with its unit: ${text}MiB, ${text}GiB or ${text}B` : forms,
+    );
   }
-  const bytes = Math.round(Number(match?.[1]) * sizeUnits[unit as keyof typeof sizeUnits]);
+  const power = prefix === "" ? 0 : "kmgtp".indexOf(prefix.toLowerCase()) + 1;
+  const bytes = Math.round(Number(number) * (/^b$/i.test(end) ? 1_000 : 1_024) ** power);
   if (Number.isSafeInteger(bytes)) return bytes;
   throw notA(what, "size", value, "below 8 PiB");
 }

@@ -5,6 +5,7 @@ import type { Client } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { parseServiceName, versionNumber } from "../services/service-name.ts";
+import { parseSince } from "../past/moment-flag.ts";
 import { usageError } from "../text/errors.ts";
 import { followTask, isMissing, printedNothing, writeRecord } from "../task-output/follow-task.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
@@ -50,7 +51,7 @@ export function defineLogs(logs: Command, cli: Cli): void {
       .option("--since <time>", "only lines newer than 90s, 10m, 2h, 1d, or a date and time")
       .option("--limit <n>", "maximum number of lines for a whole job", wholeNumber(1), 100_000),
   ).action(async (text: string, options: LogsOptions, command: Command) => {
-    const since = options.since === undefined ? undefined : timeOf(options.since, cli.io.now());
+    const since = options.since === undefined ? undefined : parseSince(options.since, cli.io.now());
     const client = await cli.client(options);
     const { signal } = cli.io;
     const { attempt, follow = false, grep, limit, tail, version } = options;
@@ -82,25 +83,6 @@ export function defineLogs(logs: Command, cli: Cli): void {
 }
 
 type Wanted = Omit<LogsOptions, "since"> & { readonly since: number | undefined };
-
-const units: Readonly<Record<string, number>> = {
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
-/** Parses an age ("10m") or a date into milliseconds since 1970. */
-function timeOf(text: string, now: number): number {
-  const [, number, unit = ""] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
-  if (number !== undefined) return now - Number(number) * (units[unit] ?? 0);
-  const time = Date.parse(text);
-  if (!Number.isNaN(time) && /^\d{4}-/.test(text)) return time;
-  throw usageError(
-    `"${text}" is not a valid time.`,
-    "Write 90s, 10m, 2h, 1d, or 2026-11-21T08:00:00Z.",
-  );
-}
 
 type Stream = "stdout" | "stderr" | "both";
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { parseMoment } from "./moment-flag.ts";
+import { parseMoment, parseSince } from "./moment-flag.ts";
 
 beforeEach(() => void vi.stubEnv("TZ", "Europe/Berlin"));
 afterEach(() => void vi.unstubAllEnvs());
@@ -15,6 +15,11 @@ test.each([
   ["23:30", "2026-11-16T23:30+01:00"],
   ["2h", "2026-11-17T13:00+01:00"],
   ["1h30m ago", "2026-11-17T13:30+01:00"],
+  ["5 minutes ago", "2026-11-17T14:55+01:00"],
+  ["now-1hour", "2026-11-17T14:00+01:00"],
+  ["2pm", "2026-11-17T14:00+01:00"],
+  ["Yesterday 12:30 AM", "2026-11-16T00:30+01:00"],
+  ["2026-11-17 05:40:00 UTC", "2026-11-17T05:40Z"],
   ["now", "2026-11-17T15:00+01:00"],
   ["yesterday 14:03", "2026-11-16T14:03+01:00"],
   [" 2026-07-01  14:03 ", "2026-07-01T14:03+02:00"],
@@ -29,14 +34,34 @@ test("the id of an event or an incident is passed on", () => {
   expect([read("4711.2"), read("4711")]).toEqual(["4711.2", "4711"]);
 });
 
-test.each(["", "0", "noon", "25:00", "14:60", "2026-02-30 10:00", "2 hours", "17.11.2026"])(
-  "%j is refused, with the forms that work",
-  (text) => {
-    expect(() => read(text)).toThrow(
-      expect.objectContaining({ code: "usage", hint: expect.stringContaining("14:03, 2h") }),
-    );
-  },
-);
+test.each([
+  "",
+  "0",
+  "noon",
+  "25:00",
+  "14:60",
+  "2026-02-30 10:00",
+  "13pm",
+  "today 14",
+  "17.11.2026",
+])("%j is refused, with the forms that work", (text) => {
+  expect(() => read(text)).toThrow(
+    expect.objectContaining({ code: "usage", hint: expect.stringContaining("14:03, 2h") }),
+  );
+});
+
+test("the abbreviation of a zone is refused, with the form that works", () => {
+  const hint: unknown = expect.stringContaining("+01:00");
+  expect(() => read("2026-11-17 14:03 IST")).toThrow(expect.objectContaining({ hint }));
+});
+
+test("logs take the same times, and a day alone is one in UTC", () => {
+  const since = (text: string) =>
+    new Date(parseSince(text, Date.UTC(2026, 10, 17, 14))).toISOString();
+  expect(["1h30m", "2pm", "2026-11-15", "1794920400"].map(since)).toEqual(
+    ["2026-11-17T12:30Z", "2026-11-17T13:00Z", "2026-11-15T00:00Z", "2026-11-17T13:00Z"].map(iso),
+  );
+});
 
 test("the future is refused", () => {
   expect(() => read("2026-11-17 15:01")).toThrow('--at: "2026-11-17 15:01" is in the future.');

@@ -1,63 +1,68 @@
 // Reads the moments that people type, such as "14:03" or "2h", by the clock and the zone of their machine (X8).
 
-import { parseDuration } from "../../protocol/data/duration.ts";
+import { exactTime, midnightOf, timeAgo, withIsoDay } from "../../protocol/data/time.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseWhen } from "../../protocol/past/as-of.ts";
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;
-const clockPattern = /^(?:(\d{4}-\d\d-\d\d|yesterday|today)[ T]?)?(?:(\d\d?):(\d\d)(?::(\d\d))?)?$/;
+const clockPattern =
+  /^(?:(\d{4}-\d\d-\d\d|yesterday|today)(?: at |[ t])?)?(?:(\d\d?)(?::(\d\d)(?::(\d\d(?:\.\d+)?))?)? ?([ap]m)?)?$/;
+const forms = `14:03, 2h (ago), "yesterday 14:03", "2026-11-17 14:03"`;
 
 /** Returns what the API takes: a time in ISO 8601, or an event's id. `flag` names the option in errors. */
 export function parseMoment(typed: string, flag: string, now = Date.now()): string {
-  const text = typed.trim().replaceAll(/\s+/g, " ");
-  const exact = parseWhen(text.replace(/^(\d{4}-\d\d-\d\d) /, "$1T"));
-  if (exact && "index" in exact) return text;
-  const refuse = (why: string, hint: string) =>
-    new SkeinError("usage", `${flag}: ${JSON.stringify(typed)} ${why}.`, { hint });
-  const wall = exact?.wall ?? agoOf(text, now) ?? localOf(text, now, refuse);
-  if (wall === undefined) {
-    const forms = `14:03, 2h (ago), "yesterday 14:03", "2026-11-17 14:03"`;
-    throw refuse("is not a moment", `Write ${forms}, or the id of an event.`);
-  }
-  if (wall > now) throw refuse("is in the future", "Give an earlier moment.");
-  return new Date(wall).toISOString();
+  const text = typed.trim();
+  const when = parseWhen(text);
+  if (when && "index" in when) return text;
+  const wall = when?.wall ?? parseTime(typed, flag, now, `Write ${forms}, or the id of an event.`);
+  if (wall <= now) return new Date(wall).toISOString();
+  throw refusing(typed, flag)("is in the future", "Give an earlier moment.");
 }
 
-function agoOf(text: string, now: number): number | undefined {
-  if (text === "now") return now;
-  try {
-    return now - parseDuration(text.replace(/^-| ago$/g, ""));
-  } catch {
-    return undefined;
-  }
+/** Like `parseMoment` for `skein logs`, where a number is Unix time, as for `docker logs`. */
+export function parseSince(typed: string, now: number): number {
+  // For this option, a day or a month alone has always been one in UTC, and a zone of the USA has been known.
+  const isOlder = /^\d{4}-\d\d(?:-\d\d)?$|^\d{4}-.* [ECMP][SD]T$/i.test(typed);
+  const wall = isOlder ? Date.parse(typed) : NaN;
+  if (!Number.isNaN(wall)) return wall;
+  return parseTime(typed.replace(/^(?=\d{10}(?:\.\d+)?$)/, "@"), "--since", now, `Write ${forms}.`);
+}
+
+function parseTime(typed: string, flag: string, now: number, hint: string): number {
+  const text = withIsoDay(typed);
+  const refuse = refusing(typed, flag);
+  const wall = exactTime(text) ?? timeAgo(text, now) ?? localOf(text.toLowerCase(), now, refuse);
+  if (wall !== undefined) return wall;
+  const zone = `Leave out the zone for local time, or give a date and an offset: "2026-11-17 14:03 +01:00".`;
+  throw refuse("is not a moment", /:\d\d ?[A-Z]{3,4}$/.test(text) ? zone : hint);
+}
+
+function refusing(typed: string, flag: string): Refuse {
+  return (why, hint) =>
+    new SkeinError("usage", `${flag}: ${JSON.stringify(typed)} ${why}.`, { hint });
 }
 
 type Refuse = (why: string, hint: string) => SkeinError;
 
 /** A "reading" is what a local clock shows, counted like a time in UTC. */
 function localOf(text: string, now: number, refuse: Refuse): number | undefined {
-  const [whole, day, hours = "0", minutes = "0", seconds = "0"] = clockPattern.exec(text) ?? [];
-  if (!whole || Number(hours) > 23 || Number(minutes) > 59 || Number(seconds) > 59)
+  const [whole, day, hour, minutes, seconds = "0", half] = clockPattern.exec(text) ?? [];
+  if (!whole || (hour !== undefined && (minutes ?? half) === undefined)) return undefined;
+  if (Number(hour) > (half ? 12 : 23) || Number(minutes) > 59 || Number(seconds) >= 60)
     return undefined;
+  const hours = half ? (Number(hour) % 12) + (half === "pm" ? 12 : 0) : Number(hour ?? 0);
   const today = Math.floor(readingOf(now) / dayMs) * dayMs;
-  const midnight = midnightOf(day ?? "today", today);
+  const midnight = { today, yesterday: today - dayMs }[day ?? "today"] ?? midnightOf(day ?? "");
   if (midnight === undefined) return undefined;
   const reading =
-    midnight + ((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * 1_000;
+    midnight + Math.round(((hours * 60 + Number(minutes ?? 0)) * 60 + Number(seconds)) * 1_000);
   if (day !== undefined) return onlyTimeOf(reading, refuse);
   const passed = timesOf(reading).findLast((wall) => wall <= now);
   if (passed !== undefined) return passed;
   // A time that the clocks skipped today must not silently mean yesterday's.
   const last = reading <= readingOf(now) ? reading : reading - dayMs;
   return timesOf(last).at(-1) ?? onlyTimeOf(last, refuse);
-}
-
-function midnightOf(day: string, today: number): number | undefined {
-  if (day === "today") return today;
-  if (day === "yesterday") return today - dayMs;
-  const when = parseWhen(`${day}T00:00Z`);
-  return when && "wall" in when ? when.wall : undefined;
 }
 
 function onlyTimeOf(reading: number, refuse: Refuse): number {

@@ -1,11 +1,27 @@
-// Parses durations such as "90d", for programs, the command line and the API's `?for=`.
+// The one reader of durations, for programs, the command line, filters and the API. It takes the spellings of
+// Go, systemd, Slurm and ISO 8601, and refuses one that has two meanings.
 
 import { SkeinError } from "../errors.ts";
 
-/** Milliseconds, or text: "500ms", "10s", "1h30m", "1.5h", "2d". */
+/** Milliseconds, or text: "500ms", "10s", "5min", "1h30m", "1.5 hours", "2d", "1w", "01:30:00". */
 export type Duration = number | string;
 
+/** The units in which Skein writes durations. */
 export const durationUnits = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
+
+const { d, h, m, s } = durationUnits;
+const unitNames: readonly (readonly [RegExp, number])[] = [
+  [/^(?:w|wks?|weeks?)$/i, 7 * d],
+  [/^(?:d|days?)$/i, d],
+  [/^(?:h|hrs?|hours?)$/i, h],
+  // "M" is a month for systemd.
+  [/^m$/, m],
+  [/^(?:mins?|minutes?)$/i, m],
+  [/^(?:s|secs?|seconds?)$/i, s],
+  [/^(?:ms|msecs?|millis|milliseconds?)$/i, 1],
+  [/^(?:[uµμ]s|usec|microseconds?)$/i, 1e-3],
+  [/^(?:ns|nsec|nanoseconds?)$/i, 1e-6],
+];
 
 /**
  * Milliseconds of a duration, as a whole number.
@@ -19,21 +35,47 @@ export function parseDuration(value: Duration, what = "duration"): number {
   if (typeof value === "number") return checkMs(value, value, what);
   // A program without types may pass anything.
   const text = typeof value === "string" ? value.trim() : "";
-  const pieces = [...text.matchAll(/(\d+(?:\.\d+)?)(ms|[dhms])/g)];
-  const units = pieces.map((piece) => piece[2] as keyof typeof durationUnits);
-  const order = Object.keys(durationUnits);
-  const falling = units.every((unit, i) => {
-    const before = units[i - 1];
-    return before === undefined || order.indexOf(before) < order.indexOf(unit);
-  });
-  if (pieces.length === 0 || !falling || pieces.map((piece) => piece[0]).join("") !== text) {
-    throw notA(what, "duration", value, 'such as "10s", "1h30m" or "500ms", or milliseconds');
-  }
-  const ms = pieces.reduce((sum, piece, i) => {
-    const unit = units[i];
-    return sum + Number(piece[1]) * (unit === undefined ? 0 : durationUnits[unit]);
-  }, 0);
+  const ms = text === "0" ? 0 : (msOfWords(text) ?? msOfClock(text));
+  if (ms === undefined) throw notA(what, "duration", value, adviceFor(text));
+  // Rounded to 0, it could mean "no limit".
+  if (ms > 0 && ms < 0.5 && /[uµμn]s/.test(text))
+    throw notA(what, "duration", value, "of 1ms or more");
   return checkMs(ms, value, what);
+}
+
+/** Reads numbers with units, such as "1h 30min" or "PT1H30M". The result is neither rounded nor bounded. */
+export function msOfWords(given: string): number | undefined {
+  const isIso = /^P(?:[\d.]+[WD])*(?:T(?:[\d.]+[HMS])+)?$/i.test(given);
+  const text = isIso ? given.toLowerCase().replace(/[pt]/g, "") : given;
+  const pieces = /(\d+(?:\.\d+)?|\.\d+) *([a-zµμ]+)(?:,? +(?:and +)?(?=\d))?/iy;
+  let sum = 0;
+  do {
+    const [, number, name = ""] = pieces.exec(text) ?? [];
+    const [, unit] = unitNames.find(([names]) => names.test(name)) ?? [];
+    if (unit === undefined) return undefined;
+    sum += Number(number) * unit;
+  } while (pieces.lastIndex < text.length);
+  return sum;
+}
+
+/** Slurm's H:MM:SS, D-H, D-H:MM and D-H:MM:SS. */
+function msOfClock(text: string): number | undefined {
+  const [whole, days, hours = 0, minutes = 0, seconds] =
+    /^(?:(\d+)-)?(\d+)(?::([0-5]?\d))?(?::([0-5]?\d(?:\.\d+)?))?$/.exec(text) ?? [];
+  if (!whole || (days === undefined ? seconds === undefined : +hours > 23)) return undefined;
+  return Number(days ?? 0) * d + +hours * h + +minutes * m + Number(seconds ?? 0) * s;
+}
+
+function adviceFor(text: string): string {
+  if (/^\d+(?:\.\d+)?$/.test(text)) return `with its unit: ${text}s, ${text}m or ${text}ms`;
+  const [, first, second] = (/^(\d+):(\d\d)$/.exec(text) ?? []).map(Number);
+  if (second !== undefined) return `with its units: ${first}h${second}m or ${first}m${second}s`;
+  const [, number] = /^(\d+) *M$/.exec(text) ?? [];
+  if (number !== undefined) return `in minutes or days: ${number}m, or ${+number * 30}d for months`;
+  if (/\d *(?:mo|months?|y|yrs?|years?)\b|^P\d+[YM]/i.test(text)) {
+    return "in days, such as 30d or 365d, because months and years differ in length";
+  }
+  return 'such as "10s", "1h30m", "500ms" or "01:30:00"';
 }
 
 function checkMs(ms: number, value: Duration, what: string): number {

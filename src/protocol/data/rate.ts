@@ -2,20 +2,26 @@
 
 import { limits } from "../limits.ts";
 import type { Rate } from "../model.ts";
-import { durationUnits, notA, parseDuration } from "./duration.ts";
+import { durationUnits, msOfWords, notA } from "./duration.ts";
 
 /**
- * Parses a number of starts and a period. A period of 1 may be left out: "100/m" is "100/1m".
+ * Parses a number of starts and a period. A period of 1 may be left out: "100/min" is "100/1m". Celery's
+ * "0.5/s", nginx's "10r/s" and "100 per hour" are rates too.
  *
  * @throws SkeinError `invalid` when it is not a rate; `what` names the field in the message.
  */
 export function parseRate(text: string, what = "rate"): Rate {
-  const pattern = /^(\d+)\/((?:\d+(?:\.\d+)?(?:ms|[dhms]))+|ms|[dhms])$/;
+  const pattern = /^(\d+)(?:\.(\d{1,3}))?(?:r\/| ?\/ ?| per )(.+)$/i;
   // A program without types may pass anything.
-  const [, starts, period] = (typeof text === "string" && pattern.exec(text.trim())) || [];
-  if (period === undefined) throw notA(what, "rate", text, 'such as "100/1m", "7/1s" or "1/90s"');
-  const count = Number(starts);
-  const perMs = parseDuration(/^\d/.test(period) ? period : `1${period}`, what);
+  const [, whole, fraction = "", period = ""] =
+    (typeof text === "string" && pattern.exec(text.trim())) || [];
+  const periodMs = msOfWords(/^[a-z]+$/i.test(period) ? `1${period}` : period);
+  if (periodMs === undefined) throw notA(what, "rate", text, 'such as "100/1m", "7/1s" or "1/90s"');
+  // The count is a whole number, so 1.5 in a second are 3 in two seconds.
+  const [starts, scale] = [Number(`${whole}${fraction}`), 10 ** fraction.length];
+  let periods = 1;
+  while (periods < scale && (starts * periods) % scale !== 0) periods++;
+  const [count, perMs] = [(starts * periods) / scale, Math.round(periodMs * periods)];
   const { rateCountMax, ratePeriodMaxMs } = limits;
   if (count >= 1 && count <= rateCountMax && perMs >= 1 && perMs <= ratePeriodMaxMs) {
     return { count, perMs };

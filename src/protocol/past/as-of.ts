@@ -1,6 +1,8 @@
 // How a request names a moment, and how an answer says that it is about one (X8, X9). Clients load this
 // module, so it uses no schema library.
 
+import { exactTime } from "../data/time.ts";
+
 /** Every answer about a moment has this header, with `AsOf.time`. Masters before 0.6.0 never send it. */
 export const atHeader = "skein-at";
 
@@ -21,19 +23,14 @@ export interface AsOf {
 }
 
 const eventId = /^(\d{1,15})(?:\.\d{1,6})?$/;
-const isoTime = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d)$/;
 
-/** Reads an ISO 8601 time with an offset, a batch's index, or an event's id. */
+/** Reads a time with a zone, a batch's index, or an event's id. */
 export function parseWhen(text: string): When | undefined {
   const index = eventId.exec(text)?.[1];
   if (index !== undefined) return Number(index) > 0 ? { index: Number(index) } : undefined;
   // A query string turns an unescaped plus into a space.
-  const time = text.replace(/ (?=\d\d:\d\d$)/, "+");
-  const day = isoTime.exec(time)?.[1];
-  const wall = Date.parse(time);
-  if (day === undefined || Number.isNaN(wall)) return undefined;
-  // `Date.parse` takes 30 February for 2 March.
-  return new Date(Date.parse(day)).toISOString().startsWith(day) ? { wall } : undefined;
+  const wall = exactTime(text) ?? exactTime(text.replace(/(?<=:[\d.]+) (?=\d\d:?\d\d$)/, "+"));
+  return wall === undefined ? undefined : { wall };
 }
 
 /** The routes that answer `?at=`. All others refuse it. */

@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
+import { exactTime } from "../data/time.ts";
 import { hash, milliseconds, name, page, pageQuery } from "../fields.ts";
 import { jobSpecSchema } from "../job-spec.ts";
 import { endStates, overlaps } from "../model.ts";
@@ -72,6 +73,14 @@ export type ScheduleChangedView = z.infer<typeof changedSchema>;
 const runSchema = jobSchema.extend({ skipped: z.literal(true).optional() });
 export type ScheduleRunView = z.infer<typeof runSchema>;
 
+const zonedTime = z
+  .string()
+  .max(64)
+  .refine(
+    (text) => exactTime(text) !== undefined,
+    "must be a time with a zone, such as 2027-03-01T01:30:00Z",
+  );
+
 const path = "/v1/schedules/:schedule";
 const params = z.object({ schedule: name });
 /** A pass is left out, because a task that is broken into must not make itself last. */
@@ -131,7 +140,7 @@ export const scheduleRoutes = {
     ...byOwner,
     status: 201,
     summary: "Run a schedule now; `scheduled` is the time that the run stands for",
-    body: z.strictObject({ scheduled: z.iso.datetime({ offset: true }).optional() }),
+    body: z.strictObject({ scheduled: zonedTime.optional() }),
     answer: runSchema,
   },
 } as const satisfies Record<string, Route>;

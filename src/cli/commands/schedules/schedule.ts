@@ -3,6 +3,7 @@
 import { InvalidArgumentError, type Command } from "commander";
 import type { Client, ScheduleChangedView } from "../../../client/index.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
+import { exactTime } from "../../../protocol/data/time.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli, ReadOptions } from "../../invocation/cli.ts";
 import { printPage, sayPart, take } from "../../invocation/lists.ts";
@@ -158,12 +159,8 @@ A run with --scheduled neither waits for other runs nor replaces them.`;
 
 /** A time without an offset could mean this machine's zone or the schedule's, so it is refused. */
 function isoTime(text: string): string {
-  const [, day] = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
-  const wall = Date.parse(text);
-  // `Date` would turn 30 February into a day in March.
-  if (day && !Number.isNaN(wall) && new Date(day).toISOString().startsWith(day)) {
-    return new Date(wall).toISOString();
-  }
+  const wall = exactTime(text);
+  if (wall !== undefined) return new Date(wall).toISOString();
   throw new InvalidArgumentError("It must be a time with an offset, such as 2027-03-01T01:30Z.");
 }
 

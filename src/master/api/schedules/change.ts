@@ -1,6 +1,7 @@
 // The routes that set, pause, remove and run a schedule.
 
 import { may } from "../../../protocol/access/may.ts";
+import { exactTime } from "../../../protocol/data/time.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { ScheduleChangedView } from "../../../protocol/schedules/schedule-routes.ts";
 import type { ScheduleRunView } from "../../../protocol/schedules/schedule-routes.ts";
@@ -60,7 +61,7 @@ export async function handleRunSchedule(
   const { master } = context;
   const { scheduled } = call.body;
   checkCapacity(master);
-  const run = { id: newJobId(), wall: scheduled === undefined ? null : Date.parse(scheduled) };
+  const run = { id: newJobId(), wall: exactTime(scheduled ?? "") ?? null };
   const request = { kind: "runSchedule", ...askedBy(call), ...run, calendar } as const;
   const bytes = master.loop.peek(({ schedules }) => schedules.get(request.name)?.bytes);
   const answer = await ask(master, request, bytes);
