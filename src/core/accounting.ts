@@ -3,14 +3,21 @@
 // tracked, which is enough because the worker promotes them in the same order.
 //
 // - For each worker and amount, `used` is the sum over active attempts, less what the sleeping ones lend.
-// - No attempt starts unless it fits. Only one that wakes can make `used` exceed `total` (F5).
+// - `slotsUsed` counts the active attempts that are awake. Replicas do not count toward `slotsMax`.
+// - No attempt starts unless it fits. Only one that wakes can exceed `total` or `slotsMax` (F5).
 // - An attempt is promoted only when it is the first of those ahead and it fits.
 
 import { assert, present } from "./invariants.ts";
 import type { Amount, Job, State, Worker } from "./state.ts";
 
-/** How many more attempts with these amounts fit into what is free; at least 0. */
-export function fitCount(worker: Worker, amounts: readonly Amount[], most: number): number {
+/** How many more of the job's attempts fit into what is free; at least 0. */
+export function fitCount(worker: Worker, job: Job, most: number): number {
+  const slots = job.spec.serves ? most : worker.slotsMax - worker.slotsUsed;
+  return fitByAmounts(worker, job.amounts, Math.max(0, Math.min(most, slots)));
+}
+
+/** The same, without regard to the worker's limit of slots. */
+export function fitByAmounts(worker: Worker, amounts: readonly Amount[], most: number): number {
   let fit = most;
   for (const [name, amount] of amounts) {
     const free = (worker.total.get(name) ?? 0) - (worker.used.get(name) ?? 0);
@@ -22,7 +29,7 @@ export function fitCount(worker: Worker, amounts: readonly Amount[], most: numbe
 
 /** How many attempts with these amounts the worker could hold if it were empty. */
 export function slotCount(worker: Worker, amounts: readonly Amount[], most: number): number {
-  let fit = most;
+  let fit = Math.min(most, worker.slotsMax);
   for (const [name, amount] of amounts) {
     fit = Math.min(fit, Math.floor((worker.total.get(name) ?? 0) / amount));
   }
@@ -32,7 +39,7 @@ export function slotCount(worker: Worker, amounts: readonly Amount[], most: numb
 /** Books `count` new attempts. Those that fit become active, unless others are already waiting ahead. */
 export function book(state: State, worker: Worker, job: Job, count: number): void {
   // Replicas have a line of their own on the worker, and it goes first.
-  const fit = worker.aheadCount > 0 && !job.spec.serves ? 0 : fitCount(worker, job.amounts, count);
+  const fit = worker.aheadCount > 0 && !job.spec.serves ? 0 : fitCount(worker, job, count);
   if (fit > 0) activate(state, worker, job, fit);
   if (fit < count) {
     const last = worker.ahead[worker.ahead.length - 1];
@@ -87,6 +94,11 @@ function useLendable(state: State, worker: Worker, job: Job, sign: 1 | -1): void
     worker.used.set(name, (worker.used.get(name) ?? 0) + sign * amount);
     queue.used.set(name, (queue.used.get(name) ?? 0) + sign * amount);
   }
+  useSlots(worker, job, sign);
+}
+
+export function useSlots(worker: Worker, job: Job, change: number): void {
+  if (!job.spec.serves) worker.slotsUsed += change;
 }
 
 export function unbookAll(state: State, worker: Worker): void {
@@ -105,6 +117,7 @@ function activate(state: State, worker: Worker, job: Job, count: number): void {
   }
   worker.active.set(job.number, (worker.active.get(job.number) ?? 0) + count);
   worker.activeCount += count;
+  useSlots(worker, job, count);
 }
 
 function deactivate(state: State, worker: Worker, job: Job, count: number): void {
@@ -121,6 +134,7 @@ function deactivate(state: State, worker: Worker, job: Job, count: number): void
   if (active === count) worker.active.delete(job.number);
   else worker.active.set(job.number, active - count);
   worker.activeCount -= count;
+  useSlots(worker, job, -count);
 }
 
 function takeAhead(worker: Worker, job: number, count: number, end: "front" | "back"): number {
@@ -146,7 +160,7 @@ function promote(state: State, worker: Worker): void {
   let promoted = 0;
   for (const run of worker.ahead) {
     const job = present(state.jobs.get(run.job), `job ${run.job}`);
-    const fit = fitCount(worker, job.amounts, run.count);
+    const fit = fitCount(worker, job, run.count);
     if (fit > 0) activate(state, worker, job, fit);
     run.count -= fit;
     promoted += fit;

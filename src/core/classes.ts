@@ -1,10 +1,14 @@
 // Groups ready tasks into classes of equal needs, queue, priority, and depth (S2). A class lists the jobs that have
 // ready tasks, oldest first. The tasks themselves are found in each job's state column.
+//
+// Placement tries only the first jobs of a class, because the others would fit no better. That is not true of
+// parents that a worker has enough of (F8). So they are set apart, in a class that lasts while any of them is ready.
 
 import type { WorkerNumber } from "../protocol/ids.ts";
-import { drillQueue, type JobSpec, type Needs } from "../protocol/model.ts";
+import { drillQueue, taskState, type JobSpec, type Needs } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { insertJob, makeLine, removeJob } from "./job-line.ts";
+import { isCrowded, parentKeyOf } from "./crowds.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
 import type { Amount, Job, State, TaskClass } from "./state.ts";
 
@@ -37,9 +41,18 @@ function needsOf({ needs, gang }: JobSpec) {
   return gang ? [...all, "gang"] : all;
 }
 
-export function makeClass(job: Job): TaskClass {
+/** The class that has the job's ready tasks, or would get them. */
+export function classFor(state: State, job: Job): TaskClass {
+  return state.classes.get(keyOfClass(job)) ?? makeClass(job);
+}
+
+export function keyOfClass(job: Job): string {
+  return job.apartKey ?? job.classKey;
+}
+
+function makeClass(job: Job): TaskClass {
   return {
-    key: job.classKey,
+    key: keyOfClass(job),
     queue: job.spec.queue,
     priority: job.spec.priority,
     depth: job.spec.childOf?.depth ?? 0,
@@ -55,7 +68,7 @@ export function makeClass(job: Job): TaskClass {
 }
 
 function classOf(state: State, job: Job): TaskClass {
-  const found = state.classes.get(job.classKey);
+  const found = state.classes.get(keyOfClass(job));
   if (found) return found;
   const made = makeClass(job);
   state.classes.set(made.key, made);
@@ -80,6 +93,15 @@ function dropClass(state: State, own: TaskClass): void {
 /** Updates the job's class after the number of its ready tasks changed by `change` to `now`. */
 export function readyChanged(state: State, job: Job, change: number, now: number): void {
   if (change === 0) return;
+  if (change === now) {
+    const key = parentKeyOf(job);
+    job.apartKey = state.classes.has(key) || isCrowded(state, job, key) ? key : null;
+  }
+  changeClass(state, job, change, now);
+  if (now === 0) job.apartKey = null;
+}
+
+function changeClass(state: State, job: Job, change: number, now: number): void {
   const own = classOf(state, job);
   const before = now - change;
   if (before === 0 && now > 0) {
@@ -97,6 +119,25 @@ export function readyChanged(state: State, job: Job, change: number, now: number
   } else if (change < 0 || own.headSince < 0) {
     own.headSince = state.time;
   }
+}
+
+/** Moves the ready jobs with this `parentKeyOf` into a class of their own, unless they have it. */
+export function setApart(state: State, key: string): void {
+  const common = state.classes.get(key.slice(0, key.indexOf("\n")));
+  if (!common || state.classes.has(key)) return;
+  const { headSince, reserved } = common;
+  const jobs = common.jobs.slice(common.head).map((one) => present(state.jobs.get(one), "job"));
+  if (!jobs.some((job) => parentKeyOf(job) === key)) return;
+  const readyOf = (job: Job) => job.tasks.counts[taskState.ready] ?? 0;
+  // A line changes cheaply only at its ends, so all jobs leave it and come back.
+  for (const job of jobs.toReversed()) changeClass(state, job, -readyOf(job), 0);
+  for (const job of jobs) {
+    if (parentKeyOf(job) === key) job.apartKey = key;
+    changeClass(state, job, readyOf(job), readyOf(job));
+    classOf(state, job).headSince = headSince;
+  }
+  const rest = state.classes.get(common.key);
+  if (rest) reserve(state, rest, reserved);
 }
 
 /** Reserves a worker for the class. Worker 0 clears the reservation. */

@@ -2,11 +2,13 @@
 // unsettled jobs, is omitted and rebuilt on load. The master serializes the plain data to bytes.
 
 import { servicesQueue, taskState } from "../protocol/model.ts";
+import { awakeOn, useSlots } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { bytesOf, copyAs } from "./arrays.ts";
-import { readyChanged, reserve } from "./classes.ts";
+import { readyChanged, reserve, setApart } from "./classes.ts";
 import { noteRetirable } from "./commands/end-job.ts";
 import { isWorkSpec } from "./commands/feature-level.ts";
+import { slotsMaxOf } from "./commands/register.ts";
 import { armNames } from "./commands/names.ts";
 import { isAway } from "./commands/worker.ts";
 import { touchAll } from "./digest.ts";
@@ -17,7 +19,7 @@ import { deriveTasksOn } from "./on-worker.ts";
 import { restoreSchedules } from "./schedules/records.ts";
 import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
-import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
+import type { Election, Job, State, Worker } from "./state.ts";
 import type { StoredPace } from "./work/pace.ts";
 import type { Schedule } from "./work/schedule.ts";
 
@@ -69,7 +71,7 @@ export function encodeState(state: State): Plain {
   } = state;
   const jobs = [...state.jobs.values()].map(encodeJob);
   const workers = [...state.workers].map(([number, worker]) => {
-    const { ranges: _ranges, ranged: _ranged, ...kept } = worker;
+    const { ranges: _ranges, ranged: _ranged, slotsMax: _max, slotsUsed: _used, ...kept } = worker;
     return [number, kept];
   });
   const queues = [...state.queues].map(
@@ -114,7 +116,16 @@ function versionFor(state: State): number {
 }
 
 function encodeJob(job: Job): unknown {
-  const { tasks, data, flow, paired: _paired, otherA: _a, otherB: _b, ...rest } = job;
+  const {
+    tasks,
+    data,
+    flow,
+    paired: _paired,
+    apartKey: _apart,
+    otherA: _a,
+    otherB: _b,
+    ...rest
+  } = job;
   const { count, run } = tasks;
   return {
     ...rest,
@@ -213,18 +224,35 @@ export function decodeState(data: Plain): State {
     if (job.ended !== "") continue;
     for (const upstream of job.pairedWith) state.jobs.get(upstream)?.paired.add(job.number);
   }
-  for (const [key, headSince, reserved] of loose["classes"] as [string, number, number][]) {
-    const own: TaskClass | undefined = state.classes.get(key);
-    if (!own) continue;
-    own.headSince = headSince;
-    reserve(state, own, reserved);
-  }
+  for (const worker of state.workers.values()) deriveSlots(state, worker);
+  restoreClasses(state, loose["classes"] as StoredClass[]);
   const away = [...state.workers.values()].filter(isAway);
   for (const { number } of away.toSorted((a, b) => a.lostTime - b.lostTime)) state.away.add(number);
   armTimers(state);
   armNames(state);
   touchAll(state);
   return state;
+}
+
+function deriveSlots(state: State, worker: Worker): void {
+  worker.slotsMax = slotsMaxOf(state, worker.info);
+  for (const number of worker.active.keys()) {
+    const job = state.jobs.get(number);
+    if (job) useSlots(worker, job, awakeOn(worker, job));
+  }
+}
+
+type StoredClass = readonly [key: string, headSince: number, reserved: number];
+
+function restoreClasses(state: State, classes: readonly StoredClass[]): void {
+  // Parents stay apart while any of them is ready, even if fewer sleep by now.
+  for (const [key] of classes) setApart(state, key);
+  for (const [key, headSince, reserved] of classes) {
+    const own = state.classes.get(key);
+    if (!own) continue;
+    own.headSince = headSince;
+    reserve(state, own, reserved);
+  }
 }
 
 function copyScalars(state: State, loose: Loose): void {
@@ -271,6 +299,7 @@ function decodeWorker(item: Loose): unknown {
     active: new Map(pairs(item["active"])),
     ranges: [],
     ranged: 0,
+    slotsUsed: 0,
   } as unknown as Worker;
 }
 
@@ -285,6 +314,7 @@ function decodeJob(item: Loose): Job {
     waitsFor: new Set(item["waitsFor"] as number[]),
     dependents: new Set(item["dependents"] as number[]),
     paired: new Set(),
+    apartKey: null,
     otherA: 0,
     otherB: 0,
     payloads: new Map(pairs(item["payloads"])),

@@ -89,7 +89,7 @@ export interface State {
   readonly passedOver: Set<string>;
   /** Derived: lost and gone workers, in the order they left. */
   readonly away: Set<WorkerNumber>;
-  /** Derived: class key → worker → the number of the class's attempts that sleep there. */
+  /** Derived: `parentKeyOf` → worker → the number of such attempts that sleep there. */
   readonly asleep: Map<string, Map<WorkerNumber, number>>;
   /** Derived: the families whose task has ended. */
   readonly orphans: Set<Family>;
@@ -152,6 +152,8 @@ export interface Job {
   readonly id: string;
   readonly spec: JobSpec;
   readonly classKey: string;
+  /** Derived: while its ready tasks are in a class of their own, that class's key (see classes.ts). */
+  apartKey: string | null;
   /** Amounts as sorted pairs, ready for arithmetic. */
   readonly amounts: readonly Amount[];
   readonly createdTime: number;
@@ -351,6 +353,9 @@ export interface Worker {
   ahead: { job: JobNumber; count: number }[];
   aheadCount: number;
   activeCount: number;
+  /** Derived: the most attempts that may be awake here (S8), and how many are. */
+  slotsMax: number;
+  slotsUsed: number;
   /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */
   ranges: TaskRange[];
   ranged: number;

@@ -38,6 +38,11 @@ export const limits = {
   blockTasksMax: 256,
   /** Tasks that one range entry may touch, so that applying it takes at most 5 ms (K7). */
   sliceTasksMax: 10_000,
+  /** Without `--slots-max`, a worker runs this many attempts at once for each core, and at least `slotsLeast`. */
+  slotsPerCore: 16,
+  slotsLeast: 32,
+  /** The highest value of `--slots-max`. */
+  slotsMax: 10_000,
   /** Attempts sent ahead, per slot. */
   aheadPerSlotMax: 1_024,
   /** A worker with few slots may still be sent this many attempts ahead, to keep it busy during commits. */
@@ -427,7 +432,7 @@ export const limits = {
   /** The children of one task, and how deeply children may be nested. */
   childrenMax: 10_000,
   childDepthMax: 16,
-  /** A worker gets no more tasks of a class while this many of them sleep there. */
+  /** A worker gets no more parents of one task and class while this many of them sleep there. */
   asleepMax: 32,
   /** The connections of one slot's `ctx.skein`. Half of them may wait for children. */
   slotConnectionsMax: 32,

@@ -461,6 +461,8 @@ export interface WorkerInfo {
    */
   readonly network?: string;
   readonly amounts: Amounts;
+  /** The most attempts that it runs at once, however little they need. Absent before 0.7.0. */
+  readonly slotsMax?: number;
   readonly labels: Labels;
   readonly pool: string;
   readonly namespace: string;

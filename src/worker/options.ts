@@ -30,7 +30,7 @@ export interface WorkerOptions extends DataOptions {
   /** The name by which masters tell machines apart. The default is the system's. */
   readonly hostname?: string | undefined;
   /** The maximum number of slot processes, however small their needs. */
-  readonly slotsMax?: number;
+  readonly slotsMax?: number | undefined;
   /** Runs every slot in bubblewrap. */
   readonly sandbox?: SandboxOptions | undefined;
   /** The time by which logs and bundles expire (T4). Without it, none expire on the worker's first day. */

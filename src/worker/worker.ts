@@ -12,8 +12,9 @@ import { networkId } from "../lib/network-id.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import { errorKinds, isErrorCode } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
 import { type MasterMessage, protocolVersion } from "../protocol/messages.ts";
-import type { JournalPosition, WorkerInfo } from "../protocol/model.ts";
+import type { Amounts, JournalPosition, WorkerInfo } from "../protocol/model.ts";
 import { Agent, type AgentPorts } from "./agent/agent.ts";
 import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
 import { Health } from "./health.ts";
@@ -310,10 +311,14 @@ class WorkerProcess implements Life {
   }
 
   #createAgent(): Agent {
-    const { log, slotsMax = slotsMaxDefault } = this.#o;
+    const { log } = this.#o;
     const { found, seen, spool } = this.#parts;
     return new Agent(
-      { info: this.info, slotsMax, predecessor: found.reports },
+      {
+        info: this.info,
+        slotsMax: slotsMaxOf(this.#o, this.info.amounts),
+        predecessor: found.reports,
+      },
       {
         clock: systemClock,
         executor: this.#health,
@@ -417,10 +422,14 @@ function exitOf({ code, message, hint }: SessionRefusal): WorkerExit {
   return { code: kind?.exit ?? 1, reason: reason.trimEnd() };
 }
 
-/** Enough slots for tasks that need a fraction of a processor, but too few to overload the machine. */
-const slotsMaxDefault = Math.max(32, availableParallelism() * 16);
+/** The default is enough for tasks that need a fraction of a processor, and never cuts what `--cpus` offers. */
+function slotsMaxOf({ slotsMax }: WorkerOptions, amounts: Amounts): number {
+  const byCores = availableParallelism() * limits.slotsPerCore;
+  return slotsMax ?? Math.max(limits.slotsLeast, byCores, Math.ceil((amounts["cpu"] ?? 0) / 1_000));
+}
 
 function infoOf(options: WorkerOptions, incarnation: string, address: string): WorkerInfo {
+  const amounts = detectAmounts(options.amounts);
   return {
     id: options.id,
     incarnation,
@@ -432,7 +441,8 @@ function infoOf(options: WorkerOptions, incarnation: string, address: string): W
     platform: `${process.platform}-${process.arch}`,
     address,
     network: networkId(),
-    amounts: detectAmounts(options.amounts),
+    amounts,
+    slotsMax: slotsMaxOf(options, amounts),
     labels: labelsOf(options),
     pool: options.pool ?? "default",
     namespace: options.namespace ?? "default",

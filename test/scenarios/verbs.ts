@@ -180,13 +180,14 @@ function registerWorker(world: World, { words, options, sections }: Command): vo
     life: lifeText,
     held: heldText = "",
     started = "",
+    slots,
     ...offer
   } = Object.fromEntries(options);
   const life = Number(lifeText ?? before?.life ?? 1);
   const same = before !== undefined && before.life === life;
   const amounts = Object.keys(offer).length > 0 ? amountsIn(offer) : (before?.info.amounts ?? {});
   const labels = sections.has("labels") ? labelsIn(sections) : (before?.info.labels ?? {});
-  const made = newWorker(id, life, { amounts, labels });
+  const made = newWorker(id, life, { amounts, labels, ...(slots && { slotsMax: Number(slots) }) });
   const worker = same ? { ...made, reports: before.reports } : made;
   const held = heldText === "" ? [] : heldText.split(",").map((word) => rangeOf(world, word));
   const ran = started === "" ? [] : started.split(",").map((word) => attemptIn(world, word));

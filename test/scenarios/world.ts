@@ -14,7 +14,7 @@ import { Loop } from "../../src/master/loop/loop.ts";
 import { decodeEntries } from "../../src/master/replica/codec.ts";
 import { createDigestCheck, foldBatch, type DigestCheck } from "../../src/master/replica/replay.ts";
 import type { LoadedState } from "../../src/master/replica/replica.ts";
-import type { Amounts, Labels, WorkerInfo } from "../../src/protocol/model.ts";
+import type { WorkerInfo } from "../../src/protocol/model.ts";
 import { assertState, digestOf } from "../simulator/check-state.ts";
 import { ScriptClock, ScriptJournal } from "./machine.ts";
 import { showEffects, showEntry, showTime, unexplained } from "./show.ts";
@@ -248,7 +248,7 @@ export class World {
 export function newWorker(
   id: string,
   life: number,
-  offer: { readonly amounts: Amounts; readonly labels: Labels },
+  offer: Pick<WorkerInfo, "amounts" | "labels" | "slotsMax">,
 ): ScriptWorker {
   const info = {
     id,

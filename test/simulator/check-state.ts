@@ -1,6 +1,8 @@
 // Recounts a state from its columns and throws at the first counter that differs. It also checks that the
 // derived structures (timers, unsettled, sweeping) cover everything that they must.
 
+import { keyOfClass } from "../../src/core/classes.ts";
+import { hasEnoughAsleep, parentKeyOf } from "../../src/core/crowds.ts";
 import { stateOf, isHeld, sumTask, workerOf } from "../../src/core/columns.ts";
 import { bytesOfSave } from "../../src/core/work/saves.ts";
 import {
@@ -197,8 +199,8 @@ function countJob(job: Job, counts: readonly number[], held: number, counted: Co
   queue.asleep += sleepersOf(job).length;
   const ready = counts[1] ?? 0;
   if (ready > 0) {
-    const own = counted.classes.get(job.classKey) ?? { ready: 0, jobs: [] };
-    counted.classes.set(job.classKey, own);
+    const own = counted.classes.get(keyOfClass(job)) ?? { ready: 0, jobs: [] };
+    counted.classes.set(keyOfClass(job), own);
     own.ready += ready;
     own.jobs.push(job.number);
   }
@@ -233,18 +235,22 @@ function checkWorker(state: State, worker: Worker, counted: Counted): void {
   const ranged = worker.ranges.reduce((sum, { count }) => sum + count, 0);
   same(worker.ranged, ranged, `${name} ranged`);
   const used = new Map<string, number>();
-  let active = 0;
+  let [active, slots] = [0, 0];
   for (const [number, count] of worker.active) {
     active += count;
     const job = state.jobs.get(number);
     if (job) addUsed(used, worker, job);
+    if (job && !job.spec.serves) slots += count - sleepersOn(worker, job);
   }
+  same(worker.slotsUsed, slots, `${name} slotsUsed`);
+  const mayHaveWoken = () => [...state.jobs.values()].some(({ flow }) => flow?.hasSlept);
+  holds(slots <= worker.slotsMax || mayHaveWoken(), `capacity: ${name} uses ${slots} slots`);
   same(worker.activeCount, active, `${name} activeCount`);
   const ahead = worker.ahead.reduce((sum, run) => sum + run.count, 0);
   same(worker.aheadCount, ahead, `${name} aheadCount`);
   for (const [amount, value] of worker.used) {
     same(value, used.get(amount) ?? 0, `${name} used ${amount}`);
-    if (isLent(amount) && [...state.jobs.values()].some(({ flow }) => flow?.hasSlept)) continue;
+    if (isLent(amount) && mayHaveWoken()) continue;
     holds(value <= (worker.total.get(amount) ?? 0), `capacity: ${name} uses ${value} ${amount}`);
   }
   for (const [amount, value] of used) same(worker.used.get(amount) ?? 0, value, `${name} used`);
@@ -257,15 +263,16 @@ function isLent(amount: string): boolean {
 
 function addUsed(used: Map<string, number>, worker: Worker, job: Job): void {
   const active = worker.active.get(job.number) ?? 0;
-  const asleep = sleepersOf(job).filter((task) => workerOf(job.tasks, task) === worker.number);
-  holds(
-    asleep.length <= active,
-    `job ${job.number} sleeps on ${worker.info.id} without being active`,
-  );
+  const asleep = sleepersOn(worker, job);
+  holds(asleep <= active, `job ${job.number} sleeps on ${worker.info.id} without being active`);
   for (const [amount, each] of job.amounts) {
-    const count = isLent(amount) ? active - asleep.length : active;
+    const count = isLent(amount) ? active - asleep : active;
     used.set(amount, (used.get(amount) ?? 0) + each * count);
   }
+}
+
+function sleepersOn(worker: Worker, job: Job): number {
+  return sleepersOf(job).filter((task) => workerOf(job.tasks, task) === worker.number).length;
 }
 
 function sleepersOf({ flow }: Job): number[] {
@@ -307,6 +314,11 @@ function checkClasses(state: State, counted: Counted): void {
     same(jobs.join(), (expected?.jobs ?? []).toSorted((a, b) => a - b).join(), `class ${key} jobs`);
     const open = own.open.jobs.slice(own.open.head);
     same(open.join(), openOf(state, jobs).join(), `class ${key} open jobs`);
+    // A parent that must wait for sleepers would hold back the other tasks of its class (F8).
+    for (const job of jobs.flatMap((number) => state.jobs.get(number) ?? [])) {
+      const isHeld = [...state.workers.values()].some((one) => hasEnoughAsleep(state, job, one));
+      holds(!isHeld || key === parentKeyOf(job), `job ${job.number} is not set apart`);
+    }
     holds(own.headSince >= 0, `class ${key} waits since never`);
     if (own.reserved !== 0) {
       holds(

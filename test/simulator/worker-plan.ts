@@ -7,6 +7,8 @@ export interface WorkerPlan {
   readonly id: string;
   readonly amounts: WorkerInfo["amounts"];
   readonly labels: WorkerInfo["labels"];
+  /** Absent if the worker does not tell the leader, like those before 0.7.0. */
+  readonly slotsMax?: number;
 }
 
 export function drawWorkers(random: Random, count: number): WorkerPlan[] {
@@ -16,6 +18,8 @@ export function drawWorkers(random: Random, count: number): WorkerPlan[] {
     const amounts = i === 0 || random.chance(0.3) ? { gpu: 1_000 } : {};
     const memory = i === 0 ? 4_000 : random.between(1, 4) * 1_000;
     const zone = i === 0 ? "a" : random.pick(["a", "b", "c"]);
-    return { id: `w${i + 1}`, amounts: { cpu, memory, ...amounts }, labels: { zone } };
+    const plan = { id: `w${i + 1}`, amounts: { cpu, memory, ...amounts }, labels: { zone } };
+    // In zone c, the slots run out before the amounts do.
+    return zone === "c" ? { ...plan, slotsMax: Math.ceil(cpu / 2_000) } : plan;
   });
 }

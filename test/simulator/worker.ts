@@ -116,7 +116,7 @@ export class WorkerLife {
       },
     };
     this.agent = new Agent(
-      { info, slotsMax: 64, predecessor },
+      { info, slotsMax: info.slotsMax ?? 64, predecessor },
       {
         clock: this.process.clock,
         executor: this.executor,
@@ -232,8 +232,9 @@ const inlineOnly: ResultKeeper = {
 };
 
 function infoOf(worker: SimWorker, life: number, incarnation: string): WorkerInfo {
-  const { id, amounts, labels } = worker.plan;
+  const { id, amounts, labels, slotsMax } = worker.plan;
   return {
+    ...(slotsMax !== undefined && { slotsMax }),
     id,
     incarnation,
     version: "0.0.0",

@@ -25,12 +25,12 @@ import {
   type ListenFlags,
 } from "../daemon/listen-flags.ts";
 import { described, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
-import { dataOptions, dataWords, type DataFlags } from "../daemon/data-flags.ts";
+import { limitOptions, limitWords, type LimitFlags } from "../daemon/limit-flags.ts";
 import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandbox-flag.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
-interface UpOptions extends ListenFlags, SandboxFlags, DataFlags, HistoryFlag {
+interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, HistoryFlag {
   readonly logLevel: string;
   readonly data?: string;
   readonly port: number;
@@ -86,7 +86,7 @@ export function defineUp(up: Command, cli: Cli): void {
         .argParser(wholeNumber(3))
         .hideHelp(),
     );
-  dataOptions(sandboxOptions(historyOption(listenOptions(up))));
+  limitOptions(sandboxOptions(historyOption(listenOptions(up))));
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     runUp(options, cli),
   );
@@ -99,7 +99,7 @@ export function runUp(options: UpOptions, cli: Cli): Promise<void> {
 function wordsForWorkers(options: UpOptions): string[] {
   // A cluster that is confined to one network must not serve its data on the others.
   const listen = typeof options.listen === "string" ? ["--listen", options.listen] : [];
-  return [...sandboxWords(options), ...dataWords(options), ...listen];
+  return [...sandboxWords(options), ...limitWords(options), ...listen];
 }
 
 class Up {

@@ -16,14 +16,14 @@ import { collected, pairs } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
-import { dataLimitsOf, dataOptions, type DataFlags } from "./data-flags.ts";
+import { dataLimitsOf, limitOptions, type LimitFlags } from "./limit-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
 
 /** How long running tasks may take to finish after a stop signal. */
 const drainMs = 10_000;
 
-export interface WorkerFlags extends LogFlags, SandboxFlags, DataFlags {
+export interface WorkerFlags extends LogFlags, SandboxFlags, LimitFlags {
   readonly data?: string | undefined;
   readonly json?: boolean | undefined;
   readonly id?: string;
@@ -54,7 +54,7 @@ export interface WorkerCluster {
 export function workerOptions(command: Command): Command {
   return ownedOption(
     logOptions(
-      dataOptions(sandboxOptions(command))
+      limitOptions(sandboxOptions(command))
         .option("--id <name>", "worker id (default: the host name)")
         .option("--cpus <n>", "CPUs to offer (default: all)")
         .option("--memory <size>", "memory to offer, such as 8GiB (default: 80%)")
@@ -117,6 +117,7 @@ export async function runWorker(
     listenHost: options.listen === true ? undefined : options.listen,
     advertise: options.advertise,
     ...dataLimitsOf(options),
+    slotsMax: options.slotsMax,
     onConnected: connect,
     onMasters,
     retentionClock,

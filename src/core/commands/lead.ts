@@ -18,6 +18,7 @@ import { refuse, type Answer } from "../refusal.ts";
 import type { MasterRecord, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { levelRaise } from "./feature-level.ts";
+import { slotsMaxOf } from "./register.ts";
 
 type LeadingEntry =
   | Elected
@@ -40,6 +41,7 @@ export function applyLeading(state: State, entry: LeadingEntry, effects: Effect[
       return applyResigned(state, entry, effects);
     case "featureLevel":
       state.featureLevel = entry.level;
+      for (const worker of state.workers.values()) worker.slotsMax = slotsMaxOf(state, worker.info);
       return;
     case "snapshotTaken":
       state.snapshotIndex = entry.index;

@@ -8,6 +8,7 @@ import type { WorkerRegistered } from "../entry.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { safetyLevel } from "./feature-level.ts";
 import { loseWorker } from "./lose-worker.ts";
 import { reportBlocks, type ReportedBlock } from "./report.ts";
 import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
@@ -93,6 +94,7 @@ export function applyWorkerRegistered(
   state.touched.workers.add(entry.worker);
   if (known && known.info.incarnation === info.incarnation) {
     known.info = info;
+    known.slotsMax = slotsMaxOf(state, info);
     known.term = state.term;
     setTotal(known, total);
     // A worker that was told to leave is still leaving when it returns from silence.
@@ -130,6 +132,8 @@ export function applyWorkerRegistered(
     ahead: [],
     aheadCount: 0,
     activeCount: 0,
+    slotsMax: slotsMaxOf(state, info),
+    slotsUsed: 0,
     ranges: [],
     ranged: 0,
   };
@@ -137,6 +141,14 @@ export function applyWorkerRegistered(
   state.workers.set(entry.worker, made);
   state.workerNumbers.set(info.id, entry.worker);
   state.nextWorker = Math.max(state.nextWorker, entry.worker + 1);
+}
+
+/**
+ * Older masters store a worker's limit of slots, but do not count against it. It decides which attempts are
+ * active, so it holds only from the level at which every master does. Older workers name no limit.
+ */
+export function slotsMaxOf({ featureLevel }: State, { slotsMax }: WorkerInfo): number {
+  return (featureLevel >= safetyLevel ? slotsMax : undefined) ?? Number.MAX_SAFE_INTEGER;
 }
 
 /** Adds a timeline note, unless the worker is merely registering with a new leader. */

@@ -218,6 +218,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
     id: entry.id,
     spec,
     classKey: classKeyOf(spec),
+    apartKey: null,
     amounts: sortedAmounts(spec.needs),
     createdTime: state.time,
     createdWall: state.wall,

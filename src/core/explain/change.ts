@@ -1,9 +1,12 @@
 // Finds the smallest change that would let a ready task run, or none if waiting is enough. Each step takes
 // one command. All steps are needed, and once they are done, placement assigns the task (a test checks this).
 
+import { limits } from "../../protocol/limits.ts";
 import type { Amounts, Labels } from "../../protocol/model.ts";
-import { makeClass } from "../classes.ts";
+import { fitByAmounts } from "../accounting.ts";
+import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
+import { asleepMaxOn } from "../crowds.ts";
 import {
   isOnSameSide,
   keyLimitRoom,
@@ -21,10 +24,27 @@ export type Change =
   | { readonly kind: "undrain"; readonly worker: string }
   /** Restart a worker with the labels that it lacks. */
   | { readonly kind: "label"; readonly worker: string; readonly labels: Labels }
+  /** Restart a worker with a higher limit of slots. */
+  | { readonly kind: "slotsMax"; readonly worker: string; readonly to: number }
+  /** Add this many workers for parents, because enough like them sleep on all others. */
+  | {
+      readonly kind: "parentWorkers";
+      readonly count: number;
+      readonly amounts: Amounts;
+      readonly labels: Labels;
+    }
   /** Add a worker of at least this size. */
   | { readonly kind: "worker"; readonly amounts: Amounts; readonly labels: Labels };
 
-export function smallestChange(state: State, job: Job, line: InLine): readonly Change[] {
+/** Workers that cannot start anything: worker number → reason. */
+type Ailing = ReadonlyMap<number, string>;
+
+export function smallestChange(
+  state: State,
+  job: Job,
+  line: InLine,
+  ailing: Ailing,
+): readonly Change[] {
   // No change helps until other attempts with the same concurrency key have ended.
   if (keyLimitRoom(state, job) === 0) return [];
   const queue = present(state.queues.get(job.spec.queue), "queue");
@@ -34,33 +54,65 @@ export function smallestChange(state: State, job: Job, line: InLine): readonly C
   const running = runningOf(queue);
   const full = runningMax > 0 && running >= runningMax;
   if (full) steps.push({ kind: "runningMax", queue: queue.name, to: running + 1 });
-  const where = whereItRuns(state, job);
-  if (where === "later") {
-    // Other tasks are in the way. An extra worker helps immediately only if this task is next.
-    const waitsForRate = queue.pace?.waits === true || keyRoom(state, job) === 0;
-    return steps.length > 0 || line.tasks > 0 || waitsForRate ? steps : [anotherWorker(job)];
-  }
-  return where === "now" ? steps : [...steps, where];
+  const all = refusalsOf(state, job, ailing);
+  if (all.some(({ by }) => by.length === 0)) return steps;
+  const able = all.filter((one) => isAble(one) && !drains(one.worker));
+  if (able.length === 0) return [...steps, changeOfWorkers(job, all)];
+  if (steps.length > 0 || queue.pace?.waits === true || keyRoom(state, job) === 0) return steps;
+  const limit = changeOfLimit(job, able, line);
+  if (limit) return [limit];
+  // Other tasks are in the way. An extra worker helps immediately only if this task is next.
+  return line.tasks > 0 ? [] : [{ kind: "worker", ...needsOf(job) }];
 }
 
-/** Whether a worker would take the task now or later without intervention. Otherwise, the change needed. */
-function whereItRuns(state: State, job: Job): "now" | "later" | Change {
-  const own = state.classes.get(job.classKey) ?? makeClass(job);
-  const workers = [...state.workers.values()].filter(
-    (worker) => worker.state !== "gone" && worker.state !== "lost" && isOnSameSide(job, worker),
-  );
-  const refusedBy = (worker: Worker) =>
-    workerFilters
-      .filter(({ refuses }) => refuses(state, job, own, worker) !== undefined)
-      .map(({ name }) => name);
-  const all = workers.map((worker) => ({ worker, by: refusedBy(worker) }));
-  if (all.some(({ by }) => by.length === 0)) return "now";
-  const passing = (names: readonly string[]) =>
-    !names.includes("labels") && !names.includes("size");
-  const drains = ({ state: is }: Worker) => is === "draining" || is === "drained";
-  if (all.some(({ worker, by }) => passing(by) && !drains(worker))) return "later";
+/** A worker, and the names of the filters that keep the task off it. */
+interface Refused {
+  readonly worker: Worker;
+  readonly by: readonly string[];
+}
+
+function refusalsOf(state: State, job: Job, ailing: Ailing): Refused[] {
+  const own = classFor(state, job);
+  return [...state.workers.values()]
+    .filter((worker) => worker.state !== "gone" && worker.state !== "lost")
+    .filter((worker) => isOnSameSide(job, worker) && !ailing.has(worker.number))
+    .map((worker) => {
+      const by = workerFilters.filter((one) => one.refuses(state, job, own, worker) !== undefined);
+      return { worker, by: by.map(({ name }) => name) };
+    });
+}
+
+function isAble({ by }: Refused): boolean {
+  return !by.includes("labels") && !by.includes("size");
+}
+
+function drains({ state }: Worker): boolean {
+  return state === "draining" || state === "drained";
+}
+
+/** The change that helps if the workers have the amounts, and only a limit of processes holds the task back. */
+function changeOfLimit(job: Job, able: readonly Refused[], line: InLine): Change | undefined {
+  const limited = able.find(({ by }) => by.length === 1 && by[0] === "slots")?.worker;
+  if (limited) {
+    const more = fitByAmounts(limited, job.amounts, limited.aheadCount + line.tasks + 1);
+    const to = Math.min(limits.slotsMax, limited.slotsUsed + more);
+    return to > limited.slotsMax ? { kind: "slotsMax", worker: limited.info.id, to } : undefined;
+  }
+  const [first] = able;
+  if (!first || !able.every(({ by }) => by.includes("asleep"))) return undefined;
+  const alike = line.before.filter((one) => one.job.apartKey === job.apartKey);
+  const waiting = alike.reduce((sum, { tasks }) => sum + tasks, 1);
+  const count = Math.ceil(waiting / asleepMaxOn(job, first.worker));
+  const { amounts, labels } = needsOf(job);
+  // How many may sleep on a worker depends on its memory.
+  const memory = "memory" in amounts && { memory: first.worker.total.get("memory") ?? 0 };
+  return { kind: "parentWorkers", count, amounts: { ...amounts, ...memory }, labels };
+}
+
+/** The change that is needed if no worker would take the task, however long it waited. */
+function changeOfWorkers(job: Job, all: readonly Refused[]): Change {
   const idle = all.filter(({ worker }) => worker.activeCount === 0 && worker.aheadCount === 0);
-  const drained = idle.find(({ worker, by }) => passing(by) && drains(worker));
+  const drained = idle.find((one) => isAble(one) && drains(one.worker));
   if (drained) return { kind: "undrain", worker: drained.worker.info.id };
   const unlabelled = idle.find(({ by }) => by.length === 1 && by[0] === "labels");
   if (unlabelled) {
@@ -71,10 +123,9 @@ function whereItRuns(state: State, job: Job): "now" | "later" | Change {
       labels: { ...info.labels, ...job.spec.needs.required },
     };
   }
-  return anotherWorker(job);
+  return { kind: "worker", ...needsOf(job) };
 }
 
-function anotherWorker(job: Job): Change {
-  const amounts = Object.fromEntries(job.amounts);
-  return { kind: "worker", amounts, labels: { ...job.spec.needs.required } };
+function needsOf(job: Job): { readonly amounts: Amounts; readonly labels: Labels } {
+  return { amounts: Object.fromEntries(job.amounts), labels: { ...job.spec.needs.required } };
 }

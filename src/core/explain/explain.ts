@@ -8,7 +8,7 @@ import {
   taskStates,
   type TaskState,
 } from "../../protocol/model.ts";
-import { makeClass } from "../classes.ts";
+import { classFor } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
@@ -236,12 +236,10 @@ function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing
   }
   const { concurrency } = job.spec;
   if (concurrency !== null && keyLimitRoom(state, job) === 0) {
-    reasons.push(
-      reason(
-        "concurrency",
-        `Key "${concurrency.key}" is running its limit of ${taskCount(concurrency.limit)}.`,
-      ),
-    );
+    // The newest job of a key sets its limit.
+    const { limit } = state.concurrency.get(concurrency.key) ?? concurrency;
+    const text = `Key "${concurrency.key}" is running its limit of ${taskCount(limit)}.`;
+    reasons.push(reason("concurrency", text));
   }
   for (const text of rateSentences(state, job, time)) reasons.push(reason("rate", text));
   const lacking = job.gang && roomText(state, job, time, ailing);
@@ -250,10 +248,10 @@ function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing
   }
   // Room for one of its tasks does not make a gang the next in line.
   const isNext = !reasons.some(({ rule }) => rule === "gang");
-  return [
-    ...reasons,
-    ...byWorkers(state, job, ailing).filter(({ rule }) => isNext || rule !== "order"),
-  ];
+  const refusals = byWorkers(state, job, ailing).filter(({ rule }) => isNext || rule !== "order");
+  // The limit of a queue or key passes, so it is not what matters if no worker could ever run the task.
+  const isHopeless = !queue.paused && !job.gang && refusals.every(({ rule }) => rankOf(rule) === 2);
+  return isHopeless ? [...refusals, ...reasons] : [...reasons, ...refusals];
 }
 
 /** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */
@@ -264,12 +262,14 @@ function byWorkers(state: State, job: Job, ailing: WorkerFacts["ailing"] = new M
   if (workers.length === 0) {
     return [reason("workers", `No worker has joined. ${startWorkerAdvice}`)];
   }
-  const own = state.classes.get(job.classKey) ?? makeClass(job);
+  const own = classFor(state, job);
   const refused = new Map<string, { filter: string; workers: string[] }>();
   let takers = 0;
   for (const worker of workers) {
-    const filter = workerFilters.find((one) => one.refuses(state, job, own, worker) !== undefined);
     const ails = ailing.get(worker.number);
+    // Room that comes free is of no use on a worker that can start nothing.
+    const filters = workerFilters.filter(({ name }) => ails === undefined || rankOf(name) > 0);
+    const filter = filters.find((one) => one.refuses(state, job, own, worker) !== undefined);
     const why =
       filter?.refuses(state, job, own, worker) ??
       (ails === undefined ? undefined : ailingText(ails));
@@ -283,10 +283,10 @@ function byWorkers(state: State, job: Job, ailing: WorkerFacts["ailing"] = new M
     entry.workers.push(worker.info.id);
     refused.set(key, entry);
   }
-  // The reason that rules out the most workers is the most informative, so it comes first.
+  // The workers that come closest to taking the task matter most, and then the reason that rules out the most.
   const reasons = [...refused]
     .map(([key, { filter, workers: ids }]) => reason(filter, key.slice(key.indexOf("\n") + 1), ids))
-    .toSorted((a, b) => b.workers.length - a.workers.length);
+    .toSorted((a, b) => rankOf(a.rule) - rankOf(b.rule) || b.workers.length - a.workers.length);
   if (takers > 0) {
     const before = own.jobs.slice(own.head).filter((number) => {
       const other = state.jobs.get(number);
@@ -299,6 +299,12 @@ function byWorkers(state: State, job: Job, ailing: WorkerFacts["ailing"] = new M
     reasons.unshift(reason("order", text));
   }
   return reasons;
+}
+
+/** 0 if such a worker is only busy, 1 if it takes no work now, and 2 if it could never run the task. */
+function rankOf(rule: string): number {
+  if (rule === "state" || rule === "ailing") return 1;
+  return workerFilters.some(({ name, passing }) => name === rule && !passing) ? 2 : 0;
 }
 
 /** `why` is empty if the caller has already shown the reason. */
@@ -318,7 +324,7 @@ function verdictOf(state: TaskState, reasons: readonly Reason[]): string {
   const isFilter = first.rule === "ailing" || workerFilters.some(({ name }) => name === first.rule);
   const isRefused = state === "ready" && isFilter;
   if (!isRefused) return first.text;
-  const isLasting = reasons.every(({ rule }) => rule === "size" || rule === "labels");
+  const isLasting = rankOf(first.rule) === 2;
   const none = isLasting ? "No worker in the cluster can run it" : "No worker can take it now";
   return `${none}. ${listed(first.workers)}: ${first.text}.`;
 }

@@ -2,8 +2,14 @@
 // are divided by the queue's share of the suitable slots. The text states what the estimate is based on, or
 // that nothing has been measured yet.
 
-import { fitCount, slotCount } from "../accounting.ts";
+import { slotCount } from "../accounting.ts";
+import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
+import { hasEnoughAsleep } from "../crowds.ts";
+import { hasRoom } from "../placement/choose.ts";
+import { isEligible } from "../placement/filters.ts";
+import { roomBesideGang } from "../placement/gang-reservation.ts";
+import { allowancesOf } from "../placement/gang-room.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { InLine } from "./in-line.ts";
 
@@ -24,23 +30,28 @@ export function forecast(
   state: State,
   job: Job,
   line: InLine,
-  takers: readonly Worker[],
+  suitable: readonly Worker[],
 ): Forecast {
-  const slots = takers.reduce((sum, worker) => sum + slotCount(worker, job.amounts, 1_000_000), 0);
-  if (slots === 0) return { ms: null, text: "No worker that may run it is available." };
-  if (line.tasks === 0 && takers.some((worker) => hasRoom(worker, job))) {
+  const own = classFor(state, job);
+  const takers = suitable.filter((worker) => isEligible(state, job, own, worker));
+  if (takers.length === 0 || roomBesideGang(state, job) === 0)
+    return heldBack(state, job, suitable);
+  const limit = fullLimitOf(state, job);
+  if (line.tasks === 0 && limit === Infinity && takers.some((worker) => hasRoom(worker, job))) {
     return { ms: 0, text: "It starts at once." };
   }
-  const known = runTimes(state);
-  const own = meanMicros(job, known);
+  const all = takers.reduce((sum, worker) => sum + slotCount(worker, job.amounts, 1_000_000), 0);
+  const slots = Math.max(1, Math.min(all, limit));
+  const known = runTimes(state, takers);
+  const usual = meanMicros(job, known);
   let work = 0;
   for (const { job: other, tasks } of line.before) {
-    const mean = meanMicros(other, known) ?? own;
+    const mean = meanMicros(other, known) ?? usual;
     if (mean === undefined) return unmeasured(job);
     work += mean * tasks;
   }
   for (const worker of takers) {
-    const left = leftOn(state, worker, known, own);
+    const left = leftOn(state, worker, known, usual);
     if (left === undefined) return unmeasured(job);
     work += left;
   }
@@ -61,12 +72,23 @@ export function forecastAt(due: number, time: number): Forecast {
   return { ms, text: `It will be ready in ${lasting(ms)}.` };
 }
 
-function hasRoom(worker: Worker, job: Job): boolean {
-  return worker.aheadCount === 0 && fitCount(worker, job.amounts, 1) > 0;
+/** Run times do not tell when sleeping tasks wake, or when a reservation has served its purpose. */
+function heldBack(state: State, job: Job, suitable: readonly Worker[]): Forecast {
+  const what = suitable.every((worker) => hasEnoughAsleep(state, job, worker))
+    ? "it starts when enough of the sleeping tasks have woken"
+    : "the room that comes free is kept for tasks that have waited longer";
+  return { ms: null, text: `No estimate: ${what}.` };
 }
 
+/** The lowest limit of the job's queue and key that is reached, or Infinity. */
+function fullLimitOf(state: State, job: Job): number {
+  const full = allowancesOf(state, job).filter(({ limit, running }) => running >= limit);
+  return Math.min(...full.map(({ limit }) => limit));
+}
+
+/** Older jobs may have ended, but they have left the state. */
 function unmeasured(job: Job): Forecast {
-  const text = `No estimate: no task "${job.spec.task}" has ended yet, so its run time is not known.`;
+  const text = `No estimate: no task "${job.spec.task}" has run to its end lately, so its run time is not known.`;
   return { ms: null, text };
 }
 
@@ -76,15 +98,17 @@ function meanMicros(job: Job, known: RunTimes): number | undefined {
 }
 
 /** Computed once per forecast, because 100,000 jobs may be ahead of the task. */
-function runTimes(state: State): RunTimes {
+function runTimes(state: State, workers: readonly Worker[]): RunTimes {
   const known = new Map<string, number>();
-  const last = Math.max(0, state.nextJob - 1 - alikeMax);
-  for (let number = state.nextJob - 1; number > last; number--) {
+  const add = (number: number) => {
     const job = state.jobs.get(number);
-    if (job && job.runCount > 0 && !known.has(job.spec.task)) {
-      known.set(job.spec.task, ownMean(job));
-    }
-  }
+    if (job && job.runCount > 0) known.set(job.spec.task, ownMean(job));
+  };
+  // In a flood, the newest jobs are all still waiting. Later ones replace the times of earlier ones.
+  for (const number of state.finished) add(number);
+  for (const worker of workers) for (const number of worker.active.keys()) add(number);
+  for (let number = Math.max(1, state.nextJob - alikeMax); number < state.nextJob; number++)
+    add(number);
   return known;
 }
 
@@ -134,5 +158,7 @@ export function lasting(ms: number): string {
   const seconds = Math.ceil(ms / 1_000);
   if (seconds <= 120) return `${seconds} s`;
   const minutes = Math.ceil(seconds / 60);
-  return minutes <= 120 ? `${minutes} min` : `${Math.ceil(minutes / 60)} h`;
+  if (minutes <= 120) return `${minutes} min`;
+  const hours = Math.ceil(minutes / 60);
+  return hours <= 72 ? `${hours} h` : `${Math.ceil(hours / 24)} days`;
 }

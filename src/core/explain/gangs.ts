@@ -3,7 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { endReason, taskState } from "../../protocol/model.ts";
-import { makeClass } from "../classes.ts";
+import { classFor } from "../classes.ts";
 import { endOfMember, gangOf, isSuccess } from "../members/ends.ts";
 import { couldEverRun, isSuitable } from "../placement/filters.ts";
 import { roomBesideGang } from "../placement/gang-reservation.ts";
@@ -84,7 +84,7 @@ export function roomText(
   const needs = `Its gang needs room for ${size} tasks at once`;
   if (ever === 0) return undefined;
   if (ever < size) return `${needs}, but all workers together can hold only ${ever}.`;
-  const own = state.classes.get(job.classKey) ?? makeClass(job);
+  const own = classFor(state, job);
   const open = workers.filter(
     (worker) => isSuitable(state, job, worker) && !isKeptFrom(state, job, own, worker),
   );

@@ -2,7 +2,9 @@
 // the same workers. Placement itself never uses this count.
 
 import { taskState } from "../../protocol/model.ts";
+import { keyOfClass } from "../classes.ts";
 import { stateOf } from "../columns.ts";
+import { hasEnoughAsleep } from "../crowds.ts";
 import { couldEverRun, isPassedBy } from "../placement/filters.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 
@@ -28,7 +30,7 @@ export function inLine(state: State, job: Job, task: number, takers: readonly Wo
   for (const own of state.classes.values()) {
     const lead = own.priority - job.spec.priority || own.depth - (job.spec.childOf?.depth ?? 0);
     if (own.queue !== job.spec.queue || lead < 0) continue;
-    if (own.key !== job.classKey && looks > 0) {
+    if (own.key !== keyOfClass(job) && looks > 0) {
       looks -= takers.length;
       if (!wantsOneOf(state, own, takers)) continue;
     }
@@ -47,7 +49,10 @@ export function inLine(state: State, job: Job, task: number, takers: readonly Wo
 
 function wantsOneOf(state: State, own: TaskClass, takers: readonly Worker[]): boolean {
   const first = state.jobs.get(own.jobs[own.head] ?? 0);
-  return first !== undefined && takers.some((worker) => couldEverRun(state, first, worker));
+  if (!first) return false;
+  return takers.some(
+    (worker) => couldEverRun(state, first, worker) && !hasEnoughAsleep(state, first, worker),
+  );
 }
 
 function readyBelow(job: Job, task: number): number {

@@ -198,5 +198,6 @@ function apply(cluster: Cluster, step: Change): void {
     const { amounts } = cluster.workerOf(number).info;
     cluster.lose(number);
     cluster.worker(step.worker, amounts, { labels: step.labels, incarnation: "anew" });
-  } else cluster.worker("another", step.amounts, { labels: step.labels });
+  } else if (step.kind === "worker")
+    cluster.worker("another", step.amounts, { labels: step.labels });
 }

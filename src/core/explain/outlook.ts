@@ -8,7 +8,7 @@ import { isAsking } from "../marks/asks.ts";
 import { isSuitable } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
 import { smallestChange, type Change } from "./change.ts";
-import { dueOf } from "./explain.ts";
+import { dueOf, type WorkerFacts } from "./explain.ts";
 import { forecast, forecastAt, type Forecast } from "./forecast.ts";
 import { gangChange } from "./gangs.ts";
 import { inLine, type InLine } from "./in-line.ts";
@@ -25,7 +25,13 @@ export interface Outlook {
 
 const nothing: Outlook = { line: null, forecast: null, change: [] };
 
-export function outlook(state: State, job: Job, task: number, time: number): Outlook {
+export function outlook(
+  state: State,
+  job: Job,
+  task: number,
+  time: number,
+  { ailing = new Map() }: WorkerFacts = {},
+): Outlook {
   const byte = stateOf(job.tasks, task);
   if (job.stopping !== null || isAsking(job, task)) return nothing;
   if (byte === taskState.backoff) {
@@ -37,9 +43,11 @@ export function outlook(state: State, job: Job, task: number, time: number): Out
   if (byte !== taskState.ready) return nothing;
   // A gang starts when enough has ended at the same moment, which no count of tasks foretells.
   if (job.gang) return { ...nothing, change: gangChange(state, job) };
-  const takers = [...state.workers.values()].filter((worker) => isSuitable(state, job, worker));
+  const takers = [...state.workers.values()].filter(
+    (worker) => isSuitable(state, job, worker) && !ailing.has(worker.number),
+  );
   const line = inLine(state, job, task, takers);
-  const change = smallestChange(state, job, line);
+  const change = smallestChange(state, job, line, ailing);
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const held = paused || takers.length === 0;
   if (held) return { line, change, forecast: null };

@@ -1,15 +1,16 @@
 // A task that waits for children sleeps, and lends its cpu and memory (F5). It wakes when the last of them has
 // ended, or just before its attempt ends. So everything that frees an attempt's amounts finds it awake.
 
-import { limits } from "../../protocol/limits.ts";
 import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
 import { isLendable, lend, takeBack } from "../accounting.ts";
+import { setApart } from "../classes.ts";
 import { attemptOf, workerOf } from "../columns.ts";
 import type { Effect } from "../effect.ts";
 import { present } from "../invariants.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { sumKin } from "../sums.ts";
 import type { Family } from "../work/flow.ts";
+import { asleepMaxOn, parentKeyOf } from "../crowds.ts";
 import { familyAbove, flowOf } from "./families.ts";
 
 export function isAsleep(job: Job, task: number): boolean {
@@ -30,20 +31,6 @@ export function sleepersOn(state: State, worker: Worker) {
   return sleepers;
 }
 
-/** The number of a class's attempts that sleep on a worker. */
-export function asleepOn(state: State, classKey: string, worker: WorkerNumber): number {
-  return state.asleep.get(classKey)?.get(worker) ?? 0;
-}
-
-/** Whether so many tasks of the job's class sleep on the worker that it gets no more of them (F8). */
-export function hasEnoughAsleep(state: State, job: Job, worker: Worker): boolean {
-  const count = asleepOn(state, job.classKey, worker.number);
-  if (count === 0) return false;
-  const memory = job.spec.needs.amounts["memory"] ?? 0;
-  const isHeavy = memory > 0 && 4 * count * memory >= (worker.total.get("memory") ?? 0);
-  return isHeavy || count >= limits.asleepMax;
-}
-
 /** Whether the job needs something, such as a gpu, that a sleeping task keeps on this worker. */
 export function needsWhatSleepersKeep(state: State, job: Job, worker: Worker): boolean {
   if (state.asleep.size === 0) return false;
@@ -55,6 +42,21 @@ export function needsWhatSleepersKeep(state: State, job: Job, worker: Worker): b
     }
   }
   return false;
+}
+
+/** Whether the job would lack something on the worker until a sleeping task has ended, whatever else ends. */
+export function lacksWhatSleepersKeep(state: State, job: Job, worker: Worker): boolean {
+  if (state.asleep.size === 0) return false;
+  return job.amounts.some(([name, amount]) => {
+    if (isLendable(name)) return false;
+    let kept = 0;
+    for (const number of worker.active.keys()) {
+      const other = state.jobs.get(number);
+      const asleep = other?.flow?.asleepOn.get(worker.number) ?? 0;
+      kept += asleep * (other?.spec.needs.amounts[name] ?? 0);
+    }
+    return kept > 0 && amount > (worker.total.get(name) ?? 0) - kept;
+  });
 }
 
 export function startWaiting(
@@ -99,18 +101,20 @@ function wakeUp(state: State, job: Job, task: number): void {
   countAsleep(state, job, task, -1);
 }
 
-/** Keeps the derived counts of sleeping attempts: by job, by class, and by queue. */
+/** Keeps the derived counts of sleeping attempts: by job, by jobs that are alike, and by queue. */
 export function countAsleep(state: State, job: Job, task: number, change: 1 | -1): void {
-  const worker = workerOf(job.tasks, task);
-  const ofClass = state.asleep.get(job.classKey) ?? new Map<WorkerNumber, number>();
-  for (const counts of [flowOf(job).asleepOn, ofClass]) {
-    const count = (counts.get(worker) ?? 0) + change;
-    if (count === 0) counts.delete(worker);
-    else counts.set(worker, count);
+  const worker = present(state.workers.get(workerOf(job.tasks, task)), "worker of a parent");
+  const key = parentKeyOf(job);
+  const alike = state.asleep.get(key) ?? new Map<WorkerNumber, number>();
+  for (const counts of [flowOf(job).asleepOn, alike]) {
+    const count = (counts.get(worker.number) ?? 0) + change;
+    if (count === 0) counts.delete(worker.number);
+    else counts.set(worker.number, count);
   }
-  if (ofClass.size === 0) state.asleep.delete(job.classKey);
-  else state.asleep.set(job.classKey, ofClass);
+  if (alike.size === 0) state.asleep.delete(key);
+  else state.asleep.set(key, alike);
   present(state.queues.get(job.spec.queue), "queue").asleep += change;
+  if (change > 0 && alike.get(worker.number) === asleepMaxOn(job, worker)) setApart(state, key);
 }
 
 function workerOfTask(state: State, job: Job, task: number): Worker {

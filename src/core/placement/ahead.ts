@@ -3,6 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { fitCount } from "../accounting.ts";
+import { keyOfClass } from "../classes.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import { needsWhatSleepersKeep } from "../marks/sleep.ts";
@@ -52,7 +53,7 @@ export function roomForOneAhead(state: State, job: Job, worker: Worker): number 
  * hours, whatever the shares of the queues are by then, and it would block the worker's other amounts.
  */
 function isWantedByOthers(state: State, job: Job, worker: Worker): boolean {
-  const others = state.classes.size - (state.classes.has(job.classKey) ? 1 : 0);
+  const others = state.classes.size - (state.classes.has(keyOfClass(job)) ? 1 : 0);
   if (others >= stuckClassesMax) return true;
   for (const run of worker.ahead) {
     const { classKey, spec } = present(state.jobs.get(run.job), "job of attempts ahead");
@@ -60,9 +61,9 @@ function isWantedByOthers(state: State, job: Job, worker: Worker): boolean {
     if (classKey !== job.classKey && !isLessUrgent(spec, job)) return true;
   }
   for (const other of state.classes.values()) {
-    const first = other.key === job.classKey ? undefined : waitingFor(state, other, worker);
+    const first = other.key === keyOfClass(job) ? undefined : waitingFor(state, other, worker);
     if (!first) continue;
-    if (!isLessUrgent(other, job) || fitCount(worker, first.amounts, 1) > 0) return true;
+    if (!isLessUrgent(other, job) || fitCount(worker, first, 1) > 0) return true;
   }
   return false;
 }

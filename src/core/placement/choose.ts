@@ -7,7 +7,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { fitCount, slotCount } from "../accounting.ts";
 import { attemptOf } from "../columns.ts";
-import { hasEnoughAsleep } from "../marks/sleep.ts";
+import { hasEnoughAsleep } from "../crowds.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { aheadDepth, givesWay, inputsAheadMax, isTiny, orderDepth } from "./ahead.ts";
 import { isKept, isOpen, isSuitable } from "./filters.ts";
@@ -88,7 +88,7 @@ export function chooseWorker(
   const avoided = avoidedFor(room, shape, job, own, task);
   const free = fits ? chooseFree(room, shape, job, own, avoided) : undefined;
   if (free && depth > 0 && goesInBulk(room.state, job, task)) {
-    const slots = fitCount(free, job.amounts, 1_000_000);
+    const slots = fitCount(free, job, 1_000_000);
     const more = Math.min(
       slots * orderDepth(room.state, job),
       limits.aheadPerWorker,
@@ -98,7 +98,7 @@ export function chooseWorker(
   }
   if (free) {
     const share = Math.ceil(own.ready / shape.suitable.length);
-    const count = fitCount(free, job.amounts, Math.max(1, share));
+    const count = fitCount(free, job, Math.max(1, share));
     return { worker: free, count, ahead: false };
   }
   if (depth === 0) return undefined;
@@ -135,7 +135,7 @@ export function mayReserve(room: Room, own: TaskClass): boolean {
   return room.shapes.get(shapeKey(room, own))?.allKept !== true;
 }
 
-/** A class with sleeping tasks may have fewer workers than others with its needs (F8). */
+/** A class that is set apart may have fewer workers than others with its needs (F8). */
 function shapeKey({ state }: Room, own: TaskClass): string {
   return state.asleep.has(own.key) ? own.key : own.shape;
 }
@@ -190,7 +190,7 @@ function avoidedFor(
 }
 
 export function hasRoom(worker: Worker, job: Job): boolean {
-  return worker.aheadCount === 0 && fitCount(worker, job.amounts, 1) > 0;
+  return worker.aheadCount === 0 && fitCount(worker, job, 1) > 0;
 }
 
 /** The best worker with room now: preferred labels, then the emptiest, then the lowest number. */

@@ -1,8 +1,8 @@
 // The ordered filters that decide whether a worker may take a task. Each gives its reason when it refuses
 // (S5). `place` and `explain` use the same filters, so an explanation always matches the decision.
 
-import { fitCount } from "../accounting.ts";
-import { makeClass } from "../classes.ts";
+import { fitByAmounts } from "../accounting.ts";
+import { classFor } from "../classes.ts";
 import { firstOf } from "../job-line.ts";
 import {
   drillQueue,
@@ -12,8 +12,9 @@ import {
   replicasProtocol,
   servicesQueue,
 } from "../../protocol/model.ts";
-import { asleepOn, hasEnoughAsleep } from "../marks/sleep.ts";
+import { asleepOn, hasEnoughAsleep } from "../crowds.ts";
 import { keyPaceOf } from "../marks/rates.ts";
+import { lacksWhatSleepersKeep } from "../marks/sleep.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 
 export interface WorkerFilter {
@@ -24,23 +25,13 @@ export interface WorkerFilter {
   readonly passing: boolean;
 }
 
+/** The permanent ones come first: a worker that could never run a task is not said to be lost or busy. */
 export const workerFilters: readonly WorkerFilter[] = [
   {
     name: "drill",
     passing: false,
     refuses: (_state, job, _own, worker) =>
       isOnSameSide(job, worker) ? undefined : "a drill's workers and tasks keep to themselves",
-  },
-  {
-    name: "state",
-    passing: true,
-    refuses(state, _job, _own, worker) {
-      if (isOpen(state, worker)) return undefined;
-      if (worker.state === "suspect") return "silent for a few seconds";
-      if (worker.state === "draining" || worker.state === "drained") return "takes nothing new";
-      if (worker.state !== "active") return worker.state;
-      return "not registered with the new leader yet";
-    },
   },
   {
     name: "labels",
@@ -72,14 +63,25 @@ export const workerFilters: readonly WorkerFilter[] = [
     },
   },
   {
+    name: "state",
+    passing: true,
+    refuses(state, _job, _own, worker) {
+      if (isOpen(state, worker)) return undefined;
+      if (worker.state === "suspect") return "silent for a few seconds";
+      if (worker.state === "draining" || worker.state === "drained") return "takes nothing new";
+      if (worker.state !== "active") return worker.state;
+      return "not registered with the new leader yet";
+    },
+  },
+  {
     name: "asleep",
     passing: true,
     refuses(state, job, _own, worker) {
       if (!hasEnoughAsleep(state, job, worker)) return undefined;
-      const count = asleepOn(state, job.classKey, worker.number);
+      const count = asleepOn(state, job, worker.number);
       return count === 1
-        ? "a task like it sleeps there until its children have ended"
-        : `${count} tasks like it sleep there until their children have ended`;
+        ? "a task like it sleeps there until its children have ended, and no more may"
+        : `${count} tasks like it sleep there until their children have ended, and no more may`;
     },
   },
   {
@@ -96,7 +98,7 @@ export const workerFilters: readonly WorkerFilter[] = [
     name: "free",
     passing: true,
     refuses(_state, job, _own, worker) {
-      if (fitCount(worker, job.amounts, 1) > 0) return undefined;
+      if (fitByAmounts(worker, job.amounts, 1) > 0) return undefined;
       for (const [name, amount] of job.amounts) {
         const total = worker.total.get(name) ?? 0;
         const used = worker.used.get(name) ?? 0;
@@ -108,9 +110,18 @@ export const workerFilters: readonly WorkerFilter[] = [
       return "full";
     },
   },
+  {
+    name: "slots",
+    passing: true,
+    refuses(_state, job, _own, worker) {
+      if (job.spec.serves || worker.slotsUsed < worker.slotsMax) return undefined;
+      const processes = worker.slotsMax === 1 ? "process" : "processes";
+      return `running its limit of ${worker.slotsMax} ${processes} (--slots-max)`;
+    },
+  },
 ];
 
-/** Whether the worker passes every filter except "free". */
+/** Whether the worker passes every filter except "free" and "slots". */
 export function isEligible(state: State, job: Job, own: TaskClass, worker: Worker): boolean {
   if (!isSuitable(state, job, worker) || hasEnoughAsleep(state, job, worker)) return false;
   return !isKept(state, own, worker);
@@ -153,14 +164,15 @@ export function isKept(state: State, own: TaskClass, worker: Worker): boolean {
   if (!other || other === own || other.priority < own.priority) return false;
   // A replica that has crashed must not wait until another service has found room.
   if (own.queue === servicesQueue) return false;
-  // The other class may wait for what a task above this one keeps, or for its own sleepers to wake (F8).
-  if (own.belowKeeper || (own.depth > 0 && waitsForSleepers(state, other, worker))) return false;
+  // The other class may wait for what a task above this one keeps, or for sleepers, which can take days (F8).
+  if (own.belowKeeper || waitsForSleepers(state, other, worker)) return false;
   return keeps(state, other);
 }
 
 function waitsForSleepers(state: State, own: TaskClass, worker: Worker): boolean {
-  const job = state.jobs.get(firstOf(own));
-  return job !== undefined && hasEnoughAsleep(state, job, worker);
+  const job = state.asleep.size > 0 && state.jobs.get(firstOf(own));
+  if (!job) return false;
+  return hasEnoughAsleep(state, job, worker) || lacksWhatSleepersKeep(state, job, worker);
 }
 
 /** Whether a reservation is in force. It is not while the queue is paused or full, or all keys are full. */
@@ -171,7 +183,7 @@ export function keeps(state: State, own: TaskClass): boolean {
 
 /** Whether the worker passes the permanent filters: drill, labels and size. */
 export function couldEverRun(state: State, job: Job, worker: Worker): boolean {
-  const own = state.classes.get(job.classKey) ?? makeClass(job);
+  const own = classFor(state, job);
   return workerFilters.every(
     (filter) => filter.passing || filter.refuses(state, job, own, worker) === undefined,
   );

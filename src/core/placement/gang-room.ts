@@ -22,7 +22,7 @@ export function sumOf(berths: readonly Berth[]): number {
 export function freeBerths(job: Job, workers: readonly Worker[]): Berth[] {
   return workers
     .filter(({ aheadCount }) => aheadCount === 0)
-    .map((worker) => ({ worker, count: fitCount(worker, job.amounts, membersMax(worker)) }))
+    .map((worker) => ({ worker, count: fitCount(worker, job, membersMax(worker)) }))
     .filter(({ count }) => count > 0);
 }
 
@@ -31,7 +31,10 @@ export function fullBerths(state: State, job: Job, workers: readonly Worker[]): 
   return workers
     .map((worker) => {
       const used = state.services.size > 0 ? usedByReplicas(state, worker) : nothing;
-      return { worker, count: fitCount({ ...worker, used }, job.amounts, membersMax(worker)) };
+      return {
+        worker,
+        count: fitCount({ ...worker, used, slotsUsed: 0 }, job, membersMax(worker)),
+      };
     })
     .filter(({ count }) => count > 0);
 }

@@ -127,7 +127,7 @@ function freeTakers({ room, job, task, own }: Head, workers: readonly Worker[]):
   return others
     .filter((worker) => preferredCount(job, worker) === labels)
     .toSorted((a, b) => emptiness(job, b) - emptiness(job, a))
-    .map((worker) => ({ worker, count: fitCount(worker, job.amounts, share), ahead: false }));
+    .map((worker) => ({ worker, count: fitCount(worker, job, share), ahead: false }));
 }
 
 /** The workers that can take attempts ahead, those with the most room first. */

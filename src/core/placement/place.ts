@@ -11,7 +11,7 @@
 // Tasks that take less time than a message are sent ahead even while other workers are free.
 
 import { limits } from "../../protocol/limits.ts";
-import { reserve } from "../classes.ts";
+import { keyOfClass, reserve } from "../classes.ts";
 import { attemptOf, firstReady, readyRun } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
@@ -236,7 +236,7 @@ function isStarved({ state, time }: Turn, own: TaskClass): boolean {
 export function applyAssigned(state: State, entry: Assigned, effects: Effect[]): void {
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
-  const own = state.classes.get(job.classKey);
+  const own = state.classes.get(keyOfClass(job));
   if (own?.reserved === worker.number) reserve(state, own, 0);
   assign(state, job, entry, worker);
   effects.push({

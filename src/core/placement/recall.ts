@@ -11,7 +11,7 @@ import type { Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { averageMicros, getsOneAhead, isRecalled, isTiny } from "./ahead.ts";
 import { isEligible } from "./filters.ts";
-import { makeClass } from "../classes.ts";
+import { classFor } from "../classes.ts";
 
 export interface Recall {
   readonly worker: number;
@@ -147,8 +147,7 @@ function helpAnother(
 }
 
 function couldHelp(state: State, job: Job, helper: Worker): boolean {
-  if (fitCount(helper, job.amounts, 1) === 0) return false;
-  const own = state.classes.get(job.classKey);
-  if (own) return own.ready === 0 && isEligible(state, job, own, helper);
-  return isEligible(state, job, makeClass(job), helper);
+  if (fitCount(helper, job, 1) === 0) return false;
+  const own = classFor(state, job);
+  return own.ready === 0 && isEligible(state, job, own, helper);
 }

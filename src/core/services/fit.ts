@@ -12,7 +12,7 @@ export function hasRoomSoon(state: State, job: Job, resting?: ReadonlySet<number
     (worker) =>
       (worker.state === "active" || worker.state === "suspect") &&
       !resting?.has(worker.number) &&
-      fitCount(worker, job.amounts, 1) > 0 &&
+      fitCount(worker, job, 1) > 0 &&
       couldEverRun(state, job, worker),
   );
 }
@@ -34,5 +34,5 @@ export function fitsWithout(
     const other = present(state.jobs.get(number), `job ${number}`);
     if (goes(other)) free(other, awakeOn(worker, other));
   }
-  return fitCount({ ...worker, used }, job.amounts, 1) > 0;
+  return fitCount({ ...worker, used }, job, 1) > 0;
 }

@@ -83,7 +83,7 @@ function expectSettled(cluster: ServiceCluster, name: string): void {
     return;
   }
   const free = [...cluster.state.workers.values()].filter(
-    (one) => isSuitable(cluster.state, waits.job, one) && fitCount(one, waits.job.amounts, 1) > 0,
+    (one) => isSuitable(cluster.state, waits.job, one) && fitCount(one, waits.job, 1) > 0,
   );
   expect(free).toEqual([]);
   const { verdict, reasons } = cluster.explained(name);

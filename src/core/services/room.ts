@@ -37,7 +37,7 @@ function placeVersion(turn: Turn, service: Service, job: Job, open: readonly Wor
   const spread = new Spread(own);
   const suitable = open.filter((worker) => isSuitable(state, job, worker));
   for (const { task, attempt } of own.filter(needsRoom).slice(0, mayStart(service, job, all))) {
-    const free = suitable.filter((worker) => fitCount(worker, job.amounts, 1) > 0);
+    const free = suitable.filter((worker) => fitCount(worker, job, 1) > 0);
     const worker = spread.emptiest(job, free);
     if (!worker) return true;
     spread.add(worker, 1);

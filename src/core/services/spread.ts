@@ -73,8 +73,6 @@ export function isLopsided(state: State, job: Job, replicas: readonly Replica[])
   if (starting) return inZone(starting.worker) + 2 <= most;
   return [...state.workers.values()].some(
     (worker) =>
-      inZone(worker) + 2 <= most &&
-      isSuitable(state, job, worker) &&
-      fitCount(worker, job.amounts, 1) > 0,
+      inZone(worker) + 2 <= most && isSuitable(state, job, worker) && fitCount(worker, job, 1) > 0,
   );
 }

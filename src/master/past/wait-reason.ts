@@ -69,6 +69,7 @@ function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reaso
   if (has("order")) return { rule: "waking", text: "for the leader to start it" };
   if (has("reserved"))
     return { rule: "reserved", text: "for a worker that was not reserved for larger tasks" };
+  if (has("slots")) return { rule: "slots", text: "for a worker below its limit of processes" };
   if (!has("free")) return { rule: "asleep", text: "for sleeping tasks like it to wake" };
   const free = ({ total, used }: Worker, name: string) =>
     (total.get(name) ?? 0) - (used.get(name) ?? 0);

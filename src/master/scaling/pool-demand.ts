@@ -30,6 +30,7 @@ export interface Shape {
   readonly labels: Labels;
   /** Unknown until a machine has joined. */
   readonly protocol?: number;
+  readonly slotsMax?: number;
 }
 
 export interface DemandQuery {
@@ -88,8 +89,10 @@ export function fits({ amounts, spec }: Job, { total, labels, protocol }: Shape)
 }
 
 /** The share of a machine that one task takes. Tasks of 5 cores take all of a machine with 8. */
-export function shareOf({ amounts }: Job, { total }: Pick<Shape, "total">): number {
+export function shareOf({ amounts, spec }: Job, shape: Pick<Shape, "total" | "slotsMax">): number {
+  const { total, slotsMax } = shape;
   const shares = amounts.map(([name, amount]) => 1 / Math.floor((total.get(name) ?? 0) / amount));
+  if (slotsMax !== undefined && !spec.serves) shares.push(1 / slotsMax);
   return Math.min(1, Math.max(shareMin, ...shares));
 }
 

@@ -62,7 +62,7 @@ export function canLeave(state: State, worker: Worker): boolean {
       if (left === 0) break;
       if (other === worker || !isSuitable(state, job, other)) continue;
       const used = booked.get(other) ?? new Map(other.used);
-      const taken = fitCount({ ...other, used }, job.amounts, left);
+      const taken = fitCount({ ...other, used }, job, left);
       for (const [name, amount] of job.amounts)
         used.set(name, (used.get(name) ?? 0) + taken * amount);
       booked.set(other, used);

@@ -109,7 +109,7 @@ export class Pool {
   #learn({ worker }: PoolMember): void {
     if (worker.registeredTime <= (this.#newest?.time ?? this.#since)) return;
     const { id, labels, protocol } = worker.info;
-    this.shape = { total: new Map(worker.total), labels, protocol };
+    this.shape = { total: new Map(worker.total), labels, protocol, slotsMax: worker.slotsMax };
     const lacks = [
       ...Object.entries(this.beat.amounts)
         .filter(([name, amount]) => (worker.total.get(name) ?? 0) < amount)

@@ -141,6 +141,7 @@ function checkInfo(info: Fields): void {
   checkText(info, "by");
   checkWhole(info, "protocol");
   checkWhole(info, "pid");
+  if (info["slotsMax"] !== undefined) checkWhole(info, "slotsMax");
   for (const [name, amount] of Object.entries(asFields(info["amounts"], "amounts"))) {
     if (!namePattern.test(name) || !isWhole(amount)) {
       throw wrong(`amounts.${name}`, amount, "a whole number of thousandths with a valid name");

@@ -114,10 +114,11 @@ export class FlowChecker {
   }
 
   #fewSleep({ job, worker }: Assigned): void {
-    const { classKey } = this.#job(job);
+    const { classKey, spec } = this.#job(job);
     const alike = [...this.sleepers().values()].filter((one) => {
-      const { classKey: other, tasks } = this.#job(one.job);
-      return other === classKey && tasks.run?.worker[one.task] === worker;
+      const other = this.#job(one.job);
+      const isAlike = other.classKey === classKey && other.spec.task === spec.task;
+      return isAlike && other.tasks.run?.worker[one.task] === worker;
     });
     const what = `F8: job ${job} goes to worker ${worker}, where ${alike.length} like it sleep`;
     this.#work.world.check(alike.length < limits.asleepMax, what);

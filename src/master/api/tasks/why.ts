@@ -61,18 +61,19 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const waits = conditions
         .unstored(state)
         .find((one) => one.job === found.number && one.task === task);
+      const ailing = conditions.ailing(state);
       const known = explain(state, found, task, time, {
         started: running,
-        ailing: conditions.ailing(state),
+        ailing,
         unstored: waits?.why,
         absent: (hash) => absentText(master, { state, job: found, task }, hash),
       });
       const fetches = fetchReasons(master, { state, job: found, task });
       const pools = known.state === "ready" ? master.pools.newsFor(state, found) : [];
       const said = withPools(known, fetches, pools);
-      const ahead = outlook(state, found, task, time);
+      const ahead = outlook(state, found, task, time, { ailing });
       const waitsInVain = said.state === "ready" && !pools.some(({ helps }) => helps);
-      const stuck = waitsInVain && isStuck(state, found, conditions.ailing(state));
+      const stuck = waitsInVain && isStuck(state, found, ailing);
       const tries = found.spec.serves ? undefined : found.spec.retry.attempts;
       return {
         id: found.id,
@@ -123,13 +124,19 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
       attemptsOf(record, live.tries, live.isGang),
     );
   const stopped = live.state === "ready" ? dispatchStopped(master) : undefined;
-  const reasons = stopped ? [stopped, ...live.reasons] : live.reasons;
   return {
-    ...whyView(live.id, task, { ...live, verdict: stopped?.text ?? live.verdict, reasons }),
+    ...whyView(live.id, task, stopped ? whileStopped(live, stopped) : live),
     state: live.running ? "running" : live.state,
     stuck: live.stuck || stopped !== undefined,
     attempts: attemptsOf(record, live.tries, live.isGang),
   };
+}
+
+/** While nothing is started, there is no forecast, and more room would not help. */
+function whileStopped(live: Live, stopped: Reason): Live {
+  const reasons = [stopped, ...live.reasons.filter(({ rule }) => rule !== "order")];
+  const change = live.stuck ? live.change : [];
+  return { ...live, verdict: stopped.text, reasons, forecast: null, change };
 }
 
 /** The view of what the core says about a task. */
@@ -202,6 +209,16 @@ export function toStep(change: Change): WhyView["change"][number] {
       return {
         text: `Restart worker ${change.worker} with ${labelWords(change.labels) || "this version of Skein"}.`,
         command: `skein worker --id ${change.worker}${labelOptions(change.labels)}`,
+      };
+    case "slotsMax":
+      return {
+        text: `Restart worker ${change.worker} with a limit of ${change.to} processes, if it has the memory for them, or start another worker.`,
+        command: `skein worker --id ${change.worker} --slots-max ${change.to}`,
+      };
+    case "parentWorkers":
+      return {
+        text: `Start ${change.count === 1 ? "another worker" : `${change.count} more workers`}. A flow that waits for days needs no process if it submits its next step with a delay, and returns.`,
+        command: `skein worker${amountOptions(change.amounts)}${labelOptions(change.labels)}`,
       };
     case "worker":
       return {

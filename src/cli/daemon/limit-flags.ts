@@ -1,37 +1,46 @@
-// The options that limit the data which a worker keeps and transfers.
+// The options that limit what a worker keeps, transfers and runs at once.
 
 import type { Command } from "commander";
+import { limits } from "../../protocol/limits.ts";
 import { parseSize } from "../../sdk/units.ts";
 import type { WorkerOptions } from "../../worker/options.ts";
+import { wholeNumber } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 
-export interface DataFlags {
+export interface LimitFlags {
   readonly dataMax?: string | undefined;
   readonly dataRate?: string | undefined;
+  readonly slotsMax?: number | undefined;
 }
 
 /** Below this rate, peers would take a transfer for stalled. */
 const rateLeast = 100_000;
 
-export function dataOptions(command: Command): Command {
+export function limitOptions(command: Command): Command {
   return command
     .option("--data-max <size>", "disk space for a worker's data, such as 200GiB; 0 keeps none")
-    .option("--data-rate <size>", "data per second to and from a worker, such as 100MB");
+    .option("--data-rate <size>", "data per second to and from a worker, such as 100MB")
+    .option(
+      "--slots-max <n>",
+      "task processes on a worker at once (default: 16 per core, at least 32)",
+      wholeNumber(1, limits.slotsMax),
+    );
 }
 
 /** Checks the options, and returns them as words for the command line of `skein worker`. */
-export function dataWords(flags: DataFlags): string[] {
+export function limitWords(flags: LimitFlags): string[] {
   dataLimitsOf(flags);
   return [
     ...(flags.dataMax === undefined ? [] : ["--data-max", flags.dataMax]),
     ...(flags.dataRate === undefined ? [] : ["--data-rate", flags.dataRate]),
+    ...(flags.slotsMax === undefined ? [] : ["--slots-max", String(flags.slotsMax)]),
   ];
 }
 
 export function dataLimitsOf({
   dataMax,
   dataRate,
-}: DataFlags): Pick<WorkerOptions, "dataBytesMax" | "dataBytesPerSecond"> {
+}: LimitFlags): Pick<WorkerOptions, "dataBytesMax" | "dataBytesPerSecond"> {
   const rate = bytesOf(dataRate?.replace(/\/s$/, ""), "--data-rate");
   if (rate !== undefined && rate < rateLeast) {
     throw usageError(

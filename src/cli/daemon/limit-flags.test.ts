@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { dataLimitsOf, dataWords } from "./data-flags.ts";
+import { dataLimitsOf, limitWords } from "./limit-flags.ts";
 import { checkWorkerAddress } from "./run-worker.ts";
 
 test("sizes and rates have units, except for 0", () => {
   const limits = { dataBytesMax: 0, dataBytesPerSecond: 1e8 };
   expect(dataLimitsOf({ dataMax: "0", dataRate: "100MB/s" })).toEqual(limits);
-  expect(dataWords({ dataMax: "2GiB" })).toEqual(["--data-max", "2GiB"]);
-  expect(() => dataWords({ dataMax: "200" })).toThrow('--data-max: "200" is not a size.');
-  expect(() => dataWords({ dataRate: "0" })).toThrow("too slow");
+  expect(limitWords({ dataMax: "2GiB" })).toEqual(["--data-max", "2GiB"]);
+  expect(() => limitWords({ dataMax: "200" })).toThrow('--data-max: "200" is not a size.');
+  expect(() => limitWords({ dataRate: "0" })).toThrow("too slow");
 });
 
 const check = (advertise: string) =>
