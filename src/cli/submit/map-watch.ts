@@ -114,6 +114,7 @@ export class MapWatch {
       `${symbols.fail} task ${name} failed${tries}: ${describeTaskError(error, reason)}`,
     );
     if (place !== undefined) this.#cli.say(dim(`  ${place.trim()}`));
+    if (error.hint !== undefined) this.#cli.say(`  ${error.hint}`);
     this.#cli.say(dim(`  logs: skein logs ${name}   why: skein why ${name}`));
   }
 

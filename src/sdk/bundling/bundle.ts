@@ -1,19 +1,23 @@
 // Bundles the module that defines a task into one JavaScript file, named by its SHA-256.
 //
 // - Bundles are reproducible. They do not depend on the machine, the time, or the working directory, except
-//   that native addons and external packages are referenced by path.
+//   that native addons and external packages are referenced by path (externals.ts).
 // - Inside a bundle, "skein" resolves to in-task.ts, so a bundle contains neither the client nor the bundler.
-// - A module is bundled once per process and version of its file.
+// - A module is bundled once per process and version of its files.
 
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import type { BuildFailure, BuildOptions, Message, Plugin, PluginBuild } from "esbuild";
+import { externalHint } from "../../files/bundle-hint.ts";
+import { packageOf, type PackageImport, withPackages } from "../../files/bundle-packages.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { withClassNames } from "./class-names.ts";
+import { differencesIn, nearestConfig } from "./differences.ts";
+import { externals, externalsOf } from "./externals.ts";
 import { moduleOf, type Task } from "../task.ts";
 
 export interface Bundle {
@@ -62,29 +66,47 @@ async function bundleModule(task: Task<never, unknown>): Promise<Bundle> {
   );
 }
 
-const bundles = new Map<string, { readonly mtimeMs: number; readonly bundle: Promise<Bundle> }>();
+interface Built {
+  readonly bundle: Bundle;
+  /** Whether all files that the bundle was made from are as they were. */
+  readonly isCurrent: () => boolean;
+}
 
-/** Bundles a file, once per process and version of the file. */
+const bundles = new Map<string, Promise<Built>>();
+
+/** Bundles a file, once per process and version of the files that it imports. */
 export async function bundleFile(file: string): Promise<Bundle> {
-  const { mtimeMs } = await stat(file).catch((cause: unknown) => {
+  await stat(file).catch((cause: unknown) => {
     const hint = "Check the path. It is relative to the current directory.";
     throw new SkeinError("bundle_failed", `${file} cannot be read.`, { cause, hint });
   });
   const known = bundles.get(file);
-  if (known?.mtimeMs === mtimeMs) return known.bundle;
-  const bundle = build(file);
-  bundles.set(file, { mtimeMs, bundle });
-  bundle.catch(() => bundles.delete(file));
-  return bundle;
+  const built = known && (await known);
+  if (built?.isCurrent()) return built.bundle;
+  // Another caller may have noticed the change first.
+  const newer = bundles.get(file);
+  const building = newer && newer !== known ? newer : build(file);
+  bundles.set(file, building);
+  building.catch(() => bundles.delete(file));
+  return (await building).bundle;
 }
 
-async function build(file: string): Promise<Bundle> {
+async function build(file: string): Promise<Built> {
+  const began = Date.now();
   // Loaded when first needed: most programs that import the SDK never bundle.
   const esbuild = await import("esbuild");
-  const built = await esbuild.build(optionsFor(file)).catch((error: unknown) => {
-    throw failure(file, error);
-  });
-  const bytes = Buffer.from(withClassNames(built.outputFiles[0]?.text ?? ""));
+  const project = projectOf(file);
+  const names = externalsOf(project);
+  const imports: PackageImport[] = [];
+  const built = await esbuild
+    .build(optionsFor(file, externals(names, imports)))
+    .catch((error: unknown) => {
+      throw failure(file, error);
+    });
+  const code = built.outputFiles[0]?.text ?? "";
+  const { warnings, required } = differencesIn(code, project, names);
+  for (const warning of warnings) warnOnce(warning);
+  const bytes = Buffer.from(withPackages(withClassNames(code), [...imports, ...required]));
   const [output] = Object.values(built.metafile.outputs);
   if (bytes.length > limits.bundleBytesMax) {
     const size = (bytes.length / 2 ** 20).toFixed(1);
@@ -97,7 +119,31 @@ async function build(file: string): Promise<Bundle> {
     );
   }
   const hash = createHash("sha256").update(bytes).digest("hex");
-  return { hash, bytes, exports: output?.exports ?? [] };
+  const sources = [
+    ...Object.keys(built.metafile.inputs).map((input) => resolve(project, input)),
+    ...imports.flatMap(({ path }) => path ?? []),
+    join(project, "package.json"),
+    nearestConfig(dirname(file)) ?? file,
+  ];
+  const bundle = { hash, bytes, exports: output?.exports ?? [] };
+  return { bundle, isCurrent: watch(sources, began) };
+}
+
+/** Unlike the time of a file's contents, that of its last change cannot be set back, as by `cp -p`. */
+function watch(files: readonly string[], since: number): () => boolean {
+  const changes = () =>
+    files.map((file) => statSync(file, { throwIfNoEntry: false })?.ctimeMs ?? 0);
+  const first = changes();
+  // esbuild may have read a file just before it changed.
+  const wasStill = first.every((time) => Math.floor(time) <= since);
+  return () => wasStill && changes().every((time, i) => time === first[i]);
+}
+
+const warned = new Set<string>();
+
+function warnOnce(warning: string): void {
+  if (!warned.has(warning)) process.emitWarning(warning, "SkeinWarning");
+  warned.add(warning);
 }
 
 /** Defines the globals that CommonJS code expects. */
@@ -117,7 +163,7 @@ function projectOf(file: string): string {
   }
 }
 
-function optionsFor(file: string) {
+function optionsFor(file: string, external: Plugin) {
   const folder = projectOf(file);
   return {
     entryPoints: [file],
@@ -135,43 +181,11 @@ function optionsFor(file: string) {
     logLevel: "silent",
     absWorkingDir: folder,
     outfile: join(folder, "skein-bundle.mjs"),
+    loader: { ".wasm": "binary" },
     banner: { js: banner },
     define: { __filename: "skeinFilename", __dirname: "skeinDirname" },
-    plugins: [packageRoot, installed(externalsOf(folder)), nativeAddons],
+    plugins: [packageRoot, external, nativeAddons],
   } as const satisfies BuildOptions;
-}
-
-/** Reads "skein": { "external": [...] } from the project's package.json. */
-function externalsOf(folder: string): readonly string[] {
-  const file = join(folder, "package.json");
-  if (!existsSync(file)) return [];
-  const { skein } = JSON.parse(readFileSync(file, "utf8")) as { skein?: { external?: unknown } };
-  const names = skein?.external ?? [];
-  if (Array.isArray(names) && names.every((name) => typeof name === "string")) return names;
-  throw new SkeinError("invalid", `${file}: skein.external is not a list of packages.`, {
-    hint: 'Write "skein": { "external": ["sharp"] }.',
-  });
-}
-
-/** Leaves these packages out of the bundle. A worker loads them from the same path as on this machine. */
-function installed(names: readonly string[]): Plugin {
-  const escaped = names.map((name) => name.replace(/[^\w@/-]/g, "\\$&"));
-  return {
-    name: "skein-external",
-    setup(build) {
-      if (names.length === 0) return;
-      const filter = new RegExp(`^(${escaped.join("|")})(/|$)`);
-      build.onResolve({ filter }, async ({ path, pluginData, ...from }) => {
-        // Ignore the recursive call from `build.resolve` below.
-        if (pluginData === installed) return undefined;
-        const found = await build.resolve(path, { ...from, pluginData: installed });
-        if (found.errors.length > 0) return { errors: found.errors };
-        const isRequired = from.kind === "require-call" || from.kind === "require-resolve";
-        const place = isRequired ? found.path : pathToFileURL(found.path).href;
-        return { path: place, external: true };
-      });
-    },
-  };
 }
 
 /** The path of an SDK module, whether it runs from source or compiled. */
@@ -239,7 +253,7 @@ const nativeAddons: Plugin = {
         } catch (cause) {
           throw new Error(
             "The native addon " + file + " cannot be loaded on this worker. Native code is not" +
-              " shipped with a task: install the package that holds it at the same place.",
+              " shipped with a task: install the package that holds it on each worker, and list it in skein.external.",
             { cause },
           );
         }`,
@@ -253,12 +267,19 @@ function failure(file: string, error: unknown): SkeinError {
   const shown = lines.slice(0, 5);
   if (lines.length > shown.length) shown.push(`and ${lines.length - shown.length} more`);
   const text = lines.length > 0 ? shown.join("\n") : String(error);
-  const hint = hintFor(errors?.[0]?.text ?? "");
+  const hint = hintFor(errors?.[0]);
   return new SkeinError("bundle_failed", text, { cause: error, ...(hint && { hint }) });
 }
 
-/** Chooses a hint from the text of esbuild's first error. */
-function hintFor(text: string): string | undefined {
+/** Chooses a hint for esbuild's first error. */
+function hintFor(first: Message | undefined): string | undefined {
+  const { text = "", location } = first ?? {};
+  const [, inside] = /.*node_modules\/(.*)/.exec(location?.file ?? "") ?? [];
+  const [, missing] = /^Could not resolve "([^./].*)"/.exec(text) ?? [];
+  if (inside !== undefined) {
+    const optional = missing && ` If it never uses ${missing}, listing that name is enough.`;
+    return `The package ${packageOf(inside)} cannot be bundled. ${externalHint(packageOf(inside))}${optional ?? ""}`;
+  }
   if (text.startsWith("Could not resolve")) {
     return "Install the package that it names, or correct the path of the import.";
   }

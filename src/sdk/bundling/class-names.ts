@@ -8,30 +8,47 @@
 
 /** Matches the first line of a class as esbuild prints it, and captures its variable, its own name, or both. */
 const heading =
-  /^(?:.{0,400}?[^\w$.])?(?:([\w$]+) = )?class(?: ([\w$]+))?(?: extends .{1,400})? \{$/gm;
+  /^(?:.{0,400}?[^\p{IDC}$.\n])?(?:([\p{IDC}$]+) = )?class(?: ([\p{IDC}$]+))?(?: \{|( extends .{1,400}))$/u;
+const strings = /(["'`])(?:\\.|(?!\1)[^\\])*\1/g;
 const mapComment = /\n\/\/# sourceMappingURL=data:application\/json;base64,([\w+/=]+)\s*$/;
 
 /** Adds a static block to each renamed class. Line numbers do not change. */
 export function withClassNames(code: string): string {
   const [comment = "", encoded = ""] = mapComment.exec(code) ?? [];
-  const lines = code.slice(0, code.length - comment.length);
+  const lines = code.slice(0, code.length - comment.length).split("\n");
+  const blocks = new Map<number, string>();
   let names: ReadonlyMap<string, string> | undefined;
-  let line = 0;
-  let counted = 0;
-  const named = lines.replace(heading, (text, variable?: string, own?: string, at = 0) => {
+  for (const [line, text] of lines.entries()) {
+    const [, variable, own, base] = (text.includes("class") && heading.exec(text)) || [];
     const given = own ?? variable;
-    if (given === undefined || !/^_|\d$/.test(given)) return text;
-    for (; counted < at; counted++) if (lines.charCodeAt(counted) === 10) line++;
+    if (given === undefined || !/^_|\d$/.test(given)) continue;
     names ??= renamed(encoded);
     const wanted = nameIn(names, { text, line, variable, own });
-    if (wanted === given) return text;
-    const name = JSON.stringify(wanted);
+    const body = base === undefined ? line : bodyLine(lines, line, base);
+    if (wanted === given || body === undefined) continue;
     // Leave a class alone if it defines its own static `name`.
     const isGiven = `this.name === ${JSON.stringify(given)}`;
-    const define = `Object.defineProperty(this, "name", { value: ${name}, configurable: true })`;
-    return `${text} static { if (${isGiven}) ${define}; }`;
-  });
-  return named + comment;
+    const define = `Object.defineProperty(this, "name", { value: ${JSON.stringify(wanted)}, configurable: true })`;
+    blocks.set(body, ` static { if (${isGiven}) ${define}; }`);
+  }
+  return lines.map((text, line) => text + (blocks.get(line) ?? "")).join("\n") + comment;
+}
+
+/**
+ * Finds the line that opens a class's body. What the class extends may take several lines, as in
+ * `extends Model("user", {`. esbuild indents the lines inside of that further.
+ */
+function bodyLine(lines: readonly string[], first: number, base: string): number | undefined {
+  const indent = lines[first]?.search(/\S/);
+  let depth = 0;
+  for (let line = first; line < lines.length; line++) {
+    if (lines[line]?.search(/\S/) !== indent) continue;
+    const text = (line === first ? base : (lines[line] ?? "")).replace(strings, "");
+    if (!/[{[(]$/.test(text)) return undefined;
+    depth += text.split(/[{[(]/).length - text.split(/[}\])]/).length;
+    if (depth === 1 && text.endsWith(" {") && !/\bclass\b|\bfunction\b/.test(text)) return line;
+  }
+  return undefined;
 }
 
 export function withoutClassNames(code: string): string {

@@ -4,6 +4,8 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { bundleHint } from "../../files/bundle-hint.ts";
+import { withFoundPackages } from "../../files/bundle-packages.ts";
 import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
 import { bundleFile } from "./bundle.ts";
 import { isTask, withModule, type Task } from "../task.ts";
@@ -55,9 +57,13 @@ function checkNames(file: string, tasks: ReadonlySet<Task<unknown, unknown>>): v
 
 async function importBytes(file: string, bytes: Uint8Array): Promise<Record<string, unknown>> {
   const folder = await mkdtemp(join(tmpdir(), "skein-load-"));
+  const copy = join(folder, "bundle.mjs");
+  const hadMaps = process.sourceMapsEnabled;
   try {
-    const copy = join(folder, "bundle.mjs");
     await writeFile(copy, bytes);
+    withFoundPackages(copy, folder);
+    // The stack of an error then tells which package has thrown it.
+    process.setSourceMapsEnabled(true);
     return (await import(pathToFileURL(copy).href)) as Record<string, unknown>;
   } catch (cause) {
     if (cause instanceof Error && "code" in cause && cause.name === "SkeinError") {
@@ -66,11 +72,17 @@ async function importBytes(file: string, bytes: Uint8Array): Promise<Record<stri
       if (isErrorCode(code)) throw new SkeinError(code, cause.message, { cause });
     }
     const why = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
-    throw new SkeinError("bundle_failed", `${file} threw while it was loaded: ${why}`, {
+    const hint = bundleHint(cause, copy);
+    // The rest is the package's own advice, which does not fit a bundle.
+    const shown = hint === undefined ? why : why.split("\n", 1)[0];
+    throw new SkeinError("bundle_failed", `${file} threw while it was loaded: ${shown}`, {
       cause,
-      hint: "Its top level runs wherever its tasks are loaded: correct it, or move it into a function.",
+      hint:
+        hint ??
+        "Its top level runs wherever its tasks are loaded: correct it, or move it into a function.",
     });
   } finally {
+    process.setSourceMapsEnabled(hadMaps);
     await rm(folder, { recursive: true, force: true });
   }
 }

@@ -9,6 +9,7 @@ import { phase } from "../shared/rows.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {
   issuesText,
+  hintForTask,
   loadTask,
   ModuleProblem,
   type TaskDefinition,
@@ -141,7 +142,12 @@ export class FunctionPerformer implements AttemptPerformer {
   #fail(attempt: RunnerAttempt, error: unknown): void {
     const final = isFinalError(error, this.#job.finalErrors);
     const reason = final ? endReasons.finalError : endReasons.error;
-    this.#runner.end(attempt, reason.code, errorJson(toTaskError(error)));
+    const hint = hintForTask(error);
+    this.#runner.end(
+      attempt,
+      reason.code,
+      errorJson({ ...(hint && { hint }), ...toTaskError(error) }),
+    );
   }
 
   #refuse(attempt: RunnerAttempt, message: string): void {

@@ -4,9 +4,13 @@
 // An exported task goes first. Others are found among the definitions that the top level has made, which is
 // how a child runs without being exported. A slot loads only one bundle.
 
+import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { bundleHint } from "../../../files/bundle-hint.ts";
+import { withFoundPackages } from "../../../files/bundle-packages.ts";
 import type { codecMark, ValueCodec } from "../../../protocol/data/codec.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { slotFolder } from "./own-folder.ts";
 
 const taskMark = Symbol.for("skein.task");
 
@@ -64,6 +68,7 @@ export class ModuleProblem extends Error {
   }
 }
 
+let imported = "";
 let exportedTasks: readonly TaskDefinition[] = [];
 const definedTasks: TaskDefinition[] = [];
 
@@ -127,7 +132,8 @@ export function checkInBundle(task: Functions & { readonly name: string }, paren
 export async function loadModule(file: string): Promise<Record<string, unknown>> {
   mark.loading = true;
   try {
-    const exported = (await import(pathToFileURL(file).href)) as Record<string, unknown>;
+    imported = withFoundPackages(file, join(slotFolder, "bundles"));
+    const exported = (await import(pathToFileURL(imported).href)) as Record<string, unknown>;
     exportedTasks = tasksAmong(exported);
     return exported;
   } catch (error) {
@@ -135,6 +141,11 @@ export async function loadModule(file: string): Promise<Record<string, unknown>>
   } finally {
     mark.loading = false;
   }
+}
+
+/** Says what to do if a task has failed because its code runs in a bundle. */
+export function hintForTask(error: unknown): string | undefined {
+  return bundleHint(error, imported);
 }
 
 /** @throws ModuleProblem */
@@ -179,11 +190,12 @@ function loadProblem(file: string, error: unknown): ModuleProblem {
   const { code, message } = error as { code?: unknown; message?: unknown };
   if (code === "inside_task") return new ModuleProblem(String(message), true, error);
   const why = typeof message === "string" ? message : String(error);
-  return new ModuleProblem(
-    `the module ${file} could not be loaded: ${why}. Its top level runs in every slot: it must work there`,
-    false,
-    error,
-  );
+  const hint = imported === "" ? undefined : bundleHint(error, imported);
+  // After its first line, a package gives advice that does not fit a bundle.
+  const rest = hint
+    ? `${why.split("\n", 1)[0]}. ${hint}`
+    : `${why}. Its top level runs in every slot: it must work there`;
+  return new ModuleProblem(`the module ${file} could not be loaded: ${rest}`, false, error);
 }
 
 export function issuesText(issues: readonly InputIssue[]): string {

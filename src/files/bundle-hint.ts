@@ -1,0 +1,48 @@
+// Recognises the errors of code that was taken out of its project by bundling, and says what to do. The
+// packages' own advice, such as to install them again, cannot help.
+
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { packageOf } from "./bundle-packages.ts";
+
+/** These find the native code of the package that calls them, or hold it for one platform. */
+const loaders = /^(?:bindings|node-gyp-build.*|.*node-pre-gyp|.*-(?:linux|darwin|win32)\w*-.*)$/;
+const loaderFrame = /\/node_modules\/(?:bindings|node-gyp-build)\//;
+const nativeWords = /\.node\b|native (?:addon|binding|build|module)|bindings file/i;
+
+/** The stack must be source-mapped. `bundle` is the file that was imported. */
+export function bundleHint(error: unknown, bundle: string): string | undefined {
+  if (!(error instanceof Error)) return undefined;
+  const { message, stack = "", code = "" }: NodeJS.ErrnoException = error;
+  const isModule = /^(?:ERR_)?MODULE_NOT_FOUND$/.test(String(code));
+  const isBeside = code === "ENOENT" && message.includes(`${dirname(bundle)}/`);
+  const isKnown = isModule || isBeside || nativeWords.test(message) || loaderFrame.test(stack);
+  const frames = stack
+    .split("\n")
+    .filter((line) => /^\s+at (?:ModuleJob|(?!.*\bnode:).*:\d+)/.test(line));
+  // A package whose own top level throws was not called wrongly. The frame that runs it is esbuild's or Node's.
+  const caller = frames.find((frame) => bundledPackageAt(frame) === undefined) ?? "";
+  const isStarting = /at (?:__require|__init|ModuleJob)/.test(caller);
+  const name = frames.map(bundledPackageAt).find((one) => one !== undefined && !loaders.test(one));
+  if (name !== undefined && (isKnown || isStarting)) {
+    return `The package ${name} seems to need native code or files of its own, which a bundle lacks. ${externalHint(name)}`;
+  }
+  if (isModule) {
+    return 'Workers get only what a module imports with `import`. Install other packages on each worker, and list them in package.json as "skein": { "external": […] }.';
+  }
+  return isBeside ? filesHint : undefined;
+}
+
+export function externalHint(name: string): string {
+  return `Add it to skein.external in package.json, as "skein": { "external": ["${name}"] }, and install it on each worker.`;
+}
+
+export const filesHint =
+  "Files beside a module do not travel with it. Import the file, pass it as an input with skein.put, or give a path that the workers have.";
+
+/** A package that is installed, and not bundled, has its frames in files that exist. */
+function bundledPackageAt(frame: string): string | undefined {
+  const [, path = "", inside] =
+    /(\/.*\/node_modules\/(.*?)):\d+:\d+\)?$/.exec(frame.replace("file://", "")) ?? [];
+  return inside === undefined || existsSync(path) ? undefined : packageOf(inside);
+}

@@ -1,0 +1,87 @@
+// Finds the packages that a bundle leaves out (`skein.external`) on the machine that loads it.
+//
+// A bundle imports such a package by the path that it had at the submit, which every version of a worker
+// understands. That path may be gone, because pnpm puts the version into it, or because the worker's project is
+// elsewhere. So the bundle also lists the packages by name. If a path is missing, a copy of the bundle imports
+// the name instead, from a folder that has a link to the package.
+
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, readSync } from "node:fs";
+import { rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+
+export interface PackageImport {
+  /** As the source has it, such as "sharp" or "pkg/sub". */
+  readonly specifier: string;
+  /** The folder of the module that imports it. */
+  readonly from: string;
+  /** The file that it named at the submit. Without one, the bundle has the specifier. */
+  readonly path?: string;
+}
+
+const start = "/* skein packages ";
+const end = " */";
+
+/** The list shares the first line, so that the source map stays right. */
+export function withPackages(code: string, imports: readonly PackageImport[]): string {
+  if (imports.length === 0) return code;
+  const sorted = [...new Set(imports.map((one) => JSON.stringify(one)))].sort();
+  return `${start}[${sorted.join().replaceAll("*/", "*\\/")}]${end}${code}`;
+}
+
+export function packageOf(specifier: string): string {
+  return specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
+}
+
+/** Returns the file to import: the bundle itself, or a copy in `folder`. */
+export function withFoundPackages(bundle: string, folder: string): string {
+  if (!hasList(bundle)) return bundle;
+  let code = readFileSync(bundle, "utf8");
+  const imports: PackageImport[] = JSON.parse(
+    code.slice(start.length, code.indexOf(end + "import")),
+  );
+  const missing = imports.filter(({ path }) => path === undefined || !existsSync(path));
+  if (missing.length === 0) return bundle;
+  mkdirSync(folder, { recursive: true });
+  for (const { specifier, from, path } of missing) {
+    const name = packageOf(specifier);
+    const found = [from, ...ownProjects()].map((place) => findPackage(name, place)).find(Boolean);
+    const link = join(folder, "node_modules", name);
+    if (found !== undefined) {
+      mkdirSync(dirname(link), { recursive: true });
+      rmSync(link, { force: true });
+      symlinkSync(found, link);
+    }
+    for (const spelled of path === undefined ? [] : [path, pathToFileURL(path).href])
+      code = code.replaceAll(JSON.stringify(spelled), () => JSON.stringify(specifier));
+  }
+  const copy = join(folder, basename(bundle));
+  writeFileSync(copy, code);
+  return copy;
+}
+
+function hasList(bundle: string): boolean {
+  const head = Buffer.alloc(start.length);
+  const fd = openSync(bundle, "r");
+  try {
+    readSync(fd, head);
+  } finally {
+    closeSync(fd);
+  }
+  return head.toString() === start;
+}
+
+/** The folder in which a shell has started this worker, and the project in which Skein is installed. */
+function ownProjects(): string[] {
+  const aboveSkein = fileURLToPath(new URL("../../..", import.meta.url));
+  return [process.env["PWD"] ?? aboveSkein, aboveSkein];
+}
+
+/** Looks where Node would. The folder itself may be gone. */
+function findPackage(name: string, from: string): string | undefined {
+  for (let folder = from; ; folder = dirname(folder)) {
+    const path = join(folder, "node_modules", name);
+    if (existsSync(path)) return path;
+    if (folder === dirname(folder)) return undefined;
+  }
+}
