@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { isAlive, Trial, type TrialOptions } from "./slot-trial.fixture.ts";
@@ -116,8 +116,21 @@ describe("a command", () => {
     expect(env.get("SKEIN_ATTEMPT")).toBe("SKEIN_ATTEMPT=1");
     expect(env.get("SKEIN_FENCE")).toBe("SKEIN_FENCE=77");
     expect(env.has("SECRET_OF_THE_WORKER")).toBe(false);
-    expect(env.get("TMPDIR")).toContain(trial.dataDir);
+    expect(env.get("PYTHONUNBUFFERED")).toBe("PYTHONUNBUFFERED=1");
     expect(env.has("NODE_OPTIONS")).toBe(false);
+  });
+
+  test("has a TMPDIR on the worker's disk whose path is short enough for sockets", async () => {
+    let short = "";
+    {
+      await using trial = new Trial({ command: shell("echo $TMPDIR; cd $TMPDIR; pwd -P") });
+      const [path = "", real] = (await trial.one()).value.stdout.split("\n");
+      // Python adds 32 bytes to it, and Chromium 45.
+      expect(path.length).toBeLessThan(50);
+      expect(real).toContain(trial.dataDir);
+      short = path.split("/", 3).join("/");
+    }
+    await expect.poll(() => existsSync(short)).toBe(false);
   });
 
   test("runs in a fresh folder that is gone afterwards", async () => {

@@ -40,6 +40,13 @@ describe.skipIf(!maySandbox)("in a sandbox (needs bubblewrap)", () => {
     expect(await trial.output(0, "stderr")).toBe("oh\n");
   });
 
+  test("a command has a short TMPDIR that it can write to", async () => {
+    await using trial = boxed(
+      shell('echo a > "$TMPDIR/a" && test ${#TMPDIR} -lt 50 && cat ../tmp/a'),
+    );
+    expect((await trial.one()).value.stdout).toBe("a\n");
+  });
+
   test("a function reads and puts stored files, and cannot change its input", async () => {
     const store = new FakeStore();
     const executor = { sandbox: { hidden: [] } };

@@ -6,6 +6,7 @@ import { passUrlName } from "../../../protocol/access/token.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { keptEnvironment, namesCluster } from "../shared/kept-environment.ts";
 import { cookieName } from "../shared/process-tree.ts";
+import { shortPathTo } from "../shared/short-folder.ts";
 import type { RunnerAttempt } from "./slot-runner.ts";
 
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -34,8 +35,10 @@ export function commandEnvironment(
   const own: Record<string, string> = {
     PATH: defaultPath,
     LANG: "C.UTF-8",
+    // Python holds back its output to a pipe, and loses it when a timeout or a cancel ends the process.
+    PYTHONUNBUFFERED: "1",
     ...keptEnvironment(process.env),
-    TMPDIR: join(folder, "tmp"),
+    TMPDIR: shortPathTo(join(folder, "tmp")),
     ...(attempt.trace && { TRACEPARENT: attempt.trace.traceparent }),
     ...attempt.member?.environment,
     ...env,

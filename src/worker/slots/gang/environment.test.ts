@@ -22,7 +22,7 @@ it("with GPUs they count by worker, because each worker numbers its GPUs from 0"
 it("every member is told where rank 0 listens, and never the secret", () => {
   const secret = "5ec2e7";
   const env = gangEnvironment(
-    { ...round, secret, amounts: { cpu: 2_500 } },
+    { ...round, secret, amounts: { cpu: 2_500 }, attemptsMax: 5 },
     { job: "j", task: 2, attempt: 3 },
   );
   expect(env).toMatchObject({
@@ -31,6 +31,8 @@ it("every member is told where rank 0 listens, and never the secret", () => {
     MASTER_ADDR: "a",
     MASTER_PORT: "21500",
     TORCHELASTIC_RESTART_COUNT: "2",
+    TORCHELASTIC_MAX_RESTARTS: "4",
+    ROLE_NAME: "default",
     OMP_NUM_THREADS: "2",
     SKEIN_GANG_HOSTS: "a,a,b,a",
   });

@@ -24,11 +24,17 @@ export function gangEnvironment(round: SlotRound, { job, task, attempt }: Member
     LOCAL_WORLD_SIZE: nodes.filter((node) => node === own).length,
     GROUP_RANK: distinct.findIndex((node) => node === own),
     GROUP_WORLD_SIZE: distinct.length,
+    ROLE_NAME: "default",
     ROLE_RANK: task,
     ROLE_WORLD_SIZE: hosts.length,
     MASTER_ADDR: hosts[0],
     MASTER_PORT: round.port,
     TORCHELASTIC_RESTART_COUNT: attempt - 1,
+    // Rounds that were nobody's fault do not count as attempts, so there may have been more.
+    TORCHELASTIC_MAX_RESTARTS: Math.max(attempt, round.attemptsMax ?? 1) - 1,
+    // No agent of torchrun listens at MASTER_PORT, so rank 0 must.
+    TORCHELASTIC_USE_AGENT_STORE: "False",
+    TORCH_NCCL_ASYNC_ERROR_HANDLING: 1,
     // Libraries take this as the sign that they must not start the other ranks themselves.
     TORCHELASTIC_RUN_ID: job,
     // Otherwise each member would start a thread for every processor of its machine.

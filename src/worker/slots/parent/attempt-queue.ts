@@ -224,7 +224,9 @@ export class AttemptQueue {
       attempts: taken.map((given) => given.attempt),
       fences: taken.map((given) => given.fence),
       inputs,
-      ...(round && { round: { ...round, amounts: job.needs.amounts } }),
+      ...(round && {
+        round: { ...round, amounts: job.needs.amounts, attemptsMax: job.attemptsMax },
+      }),
     };
   }
 

@@ -14,6 +14,7 @@ import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt, SlotHandlers } from "../executor.ts";
 import { OutputTail } from "../shared/command-output.ts";
 import { killStraysGently } from "../shared/process-tree.ts";
+import { shortFolder } from "../shared/short-folder.ts";
 import { decodeRows } from "../shared/rows.ts";
 import { errorBytes } from "../shared/task-errors.ts";
 import type { FromSlot, SlotCode } from "../shared/wire.ts";
@@ -438,6 +439,7 @@ export class ProcessSlot implements Slot {
     }
     await Promise.all([killStraysGently(this.#cookie), this.#uploads.settled()]);
     this.#files.close();
+    await removeFiles(shortFolder(this.#cookie), this.#support.log);
     await removeFiles(this.#folder, this.#support.log);
     const stderr = this.#stderr.toString().trim().slice(-500);
     const why = this.#leaving ?? `its process ${exitText(exit)}`;

@@ -16,6 +16,7 @@ import type { Log } from "../../../lib/log.ts";
 import { bootId, startTime } from "../../../lib/proc.ts";
 import { killGroup, killStrays } from "../shared/process-tree.ts";
 import { removeTree, removeTreeSync } from "../shared/remove-tree.ts";
+import { shortFolder } from "../shared/short-folder.ts";
 
 interface GroupRecord {
   readonly group: number;
@@ -35,11 +36,6 @@ export function makeSlotFolder(dataDir: string, id: number, cookie: string): str
   const folder = join(dataDir, "slots", `${id}-${cookie}`);
   mkdirSync(folder, { recursive: true });
   return folder;
-}
-
-/** The folder for a replica's socket, if the slot's own path is too long for one. */
-export function shortFolder(cookie: string): string {
-  return `/tmp/skein-${cookie}`;
 }
 
 export function inputsFolder(dataDir: string): string {

@@ -49,6 +49,7 @@ export interface SlotGive {
 export interface SlotRound extends Round {
   /** What each member needs. */
   readonly amounts: Amounts;
+  readonly attemptsMax?: number;
 }
 
 /** Drops up to `count` unstarted attempts, newest first. The slot responds with `dropped`. */

@@ -1,0 +1,31 @@
+// A slot's folder has too long a path for Unix sockets, which allow 107 bytes. So a slot can have a second
+// folder with a short one. The worker removes it together with the first.
+
+import { lstatSync, mkdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+
+export function shortFolder(cookie: string): string {
+  return `/tmp/skein-${cookie}`;
+}
+
+/**
+ * Returns a short path that leads to a place in a slot's folder, so the files stay on the worker's disk. The
+ * link is not its last part, which `find` and `rm -r` would not follow. If /tmp cannot be used, the path stays long.
+ */
+export function shortPathTo(path: string): string {
+  const [, slot, cookie, rest] = /^(.*\/\d+-([0-9a-f]{16}))\/(.*)$/s.exec(path) ?? [];
+  if (slot === undefined || cookie === undefined || rest === undefined) return path;
+  const folder = shortFolder(cookie);
+  const link = join(folder, "s");
+  try {
+    // This is repeated for each attempt, because /tmp is cleaned from time to time.
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const found = lstatSync(folder);
+    // Another user may have made it first.
+    if (!found.isDirectory() || found.uid !== process.getuid?.()) return path;
+    if (!lstatSync(link, { throwIfNoEntry: false })) symlinkSync(slot, link);
+    return join(link, rest);
+  } catch {
+    return path;
+  }
+}
