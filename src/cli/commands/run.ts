@@ -129,6 +129,8 @@ async function runCommand(
       : (await import("../submit/gang-run.ts")).awaitGang(skein.client, handle, cli, signal));
     const job = "job" in handle ? handle.job : handle;
     await conclude(skein.client, { job, outcome }, cli, signal, stop.signal.aborted);
+    if (outcome.state === "failed" && isOwnExit(outcome.reason) && !isSkipped)
+      (await import("../submit/unsent-files.ts")).sayUnsent(argv, options, cli);
     if (outcome.state !== "succeeded") return undefined;
     // An earlier job with the same name may be a function, whose result has no files.
     const isCommand = !isSkipped || (await job.view({ signal })).kind === "command";

@@ -1,6 +1,7 @@
 // Runs a map: submits the inputs, follows the outcomes, handles Ctrl-C and prints the summary.
 
 import { delay } from "../../lib/abort.ts";
+import { commandArguments } from "../../protocol/command-line.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Task } from "../../sdk/task.ts";
@@ -15,14 +16,16 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { count, duration, plural, shortId } from "../text/format.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
+import type { CommandFlags } from "./command-options.ts";
 import { outliveOption, replacedText, skippedText, wasSkipped } from "./flow-submit.ts";
 import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { MapWatch } from "./map-watch.ts";
+import { isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck } from "./warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 
-export interface MapRunOptions extends JobOptions {
+export interface MapRunOptions extends JobOptions, CommandFlags {
   readonly detach?: boolean;
   readonly stop?: boolean;
   readonly json?: boolean | undefined;
@@ -44,6 +47,8 @@ export class MapRun {
   /** The exit codes of failed commands, with undefined for a failure without one. */
   readonly #failures = new Set<number | undefined>();
   #job: JobHandle<unknown> | undefined;
+  /** The first command that failed by itself. */
+  #failedTask: number | undefined;
   #fed = false;
   #isSkipped = false;
 
@@ -91,6 +96,7 @@ export class MapRun {
       }
       await watched.promise;
       this.#conclude(job, watch, performance.now() - begin);
+      await this.#sayUnsent(task, job.id, signal);
     } catch (error) {
       if (started) await watched.promise.catch(() => {});
       if (this.#watching.signal.aborted) await this.#left(watch);
@@ -132,6 +138,7 @@ export class MapRun {
   #output(outcome: Outcome<unknown>, signal: AbortSignal) {
     if (outcome.state !== "succeeded") this.#failures.add(outcome.error.exitCode);
     const { task, attempt, logBytes } = outcome;
+    if (outcome.state === "failed" && isOwnExit(outcome.reason)) this.#failedTask ??= task;
     if (attempt === 0 || logBytes === 0) return "";
     // The result includes the tail of stdout. That is often the whole output, which saves fetching the log.
     const isOwnResult = outcome.state === "succeeded" && !this.#isSkipped;
@@ -212,6 +219,20 @@ export class MapRun {
     const bad = parts.filter(Boolean).join(", ");
     const steps = failedSteps({ id: job.id, tasks: watch.done, counts: watch.tally });
     cli.sayNext(`${symbols.fail} ${bad} of ${plural(watch.done, "task")} ${took}`, ...steps);
+  }
+
+  async #sayUnsent(
+    { command }: Task<unknown, unknown>,
+    job: string,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (!command || this.#failedTask === undefined || this.#isSkipped) return;
+    // Without the input, the other arguments are still worth a look.
+    const view = await this.#skein.client
+      .task(job, this.#failedTask, { signal })
+      .catch(() => undefined);
+    const argv = commandArguments(command, JSON.stringify(view?.input ?? null));
+    (await import("./unsent-files.ts")).sayUnsent(argv, this.#options, this.#cli);
   }
 
   /** Returns 126 or 127, like `skein run`, if every failure had that code. */

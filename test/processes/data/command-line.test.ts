@@ -181,3 +181,12 @@ test("a Python virtual environment is refused with a way that works", async () =
   const { stderr } = await attempt(`run --dir ${at()} -- .venv/bin/python job.py`);
   expect(stderr.replace(/\s+/g, " ")).toMatch(/virtual environment.*uv run.*--exclude \.venv/);
 });
+
+test.each([
+  "run -- sh -c 'cat package.json'",
+  "run --gang 2 --needs cpu=0.1 -- cat package.json",
+  "map --input - -- cat {.}.json",
+])("a command that fails for want of a local file is told so once: %s", async (line) => {
+  const { stderr } = await attempt(line, "package.a\npackage.b\n");
+  expect(stderr.match(/empty folder.*package\.json/g)).toHaveLength(1);
+});
