@@ -2,7 +2,7 @@
 // skein map --input … -- COMMAND…: runs a command for each input, and prints its output.
 
 import { existsSync } from "node:fs";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { Task } from "../../sdk/task.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -67,7 +67,8 @@ export function defineMap(map: Command, cli: Cli): void {
     .option("--separator <mark>", "cell separator for --rows (default: detected)")
     .option("--no-header", "--rows has no header row: columns are {1}, {2}, {3}")
     .option("--stop", "when a task fails, cancel those that have not ended")
-    .option("-d, --detach", "do not wait: print the job's id");
+    .option("-d, --detach", "do not wait: print the job's id")
+    .addOption(new Option("--out <dir>").hideHelp().argParser(refuseOut));
   const all = clusterOptions(
     jobOptions(jsonOption(commandFlags(map), "with --detach: print one JSON document")),
   );
@@ -83,6 +84,14 @@ export function defineMap(map: Command, cli: Cli): void {
     const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
     await new MapRun(cli, skein, options, shows).run(sent, inputs).catch(olderMaster);
   });
+}
+
+function refuseOut(): never {
+  throw usageError(
+    "skein map has no --out, but each task keeps the files that it leaves in $SKEIN_OUT.",
+    "Add --detach, wait with `skein job get JOB --wait`, and save each task's files:\n" +
+      "for task in 0 1 2; do skein data get JOB/$task FOLDER; done",
+  );
 }
 
 async function mapped(words: readonly string[], options: MapOptions, cli: Cli): Promise<Mapped> {

@@ -190,3 +190,8 @@ test.each([
   const { stderr } = await attempt(line, "package.a\npackage.b\n");
   expect(stderr.match(/empty folder.*package\.json/g)).toHaveLength(1);
 });
+
+test("skein map --out names the way that works", async () => {
+  const { code, stderr } = await attempt("map --input 1..2 --out got -- true");
+  expect([code, stderr]).toEqual([2, expect.stringContaining("skein data get JOB/$task")]);
+});
