@@ -317,3 +317,12 @@ describe("the log of a replica", () => {
     expect(() => segments.add(piece(bytes, { from: 2 ** 40 }), 1)).toThrow("impossible position");
   });
 });
+
+test("a quiet cluster's logs expire by the day, although no segment ever fills", () => {
+  const day = 86_400_000;
+  for (let task = 0; task < 10; task++) {
+    segments.add(piece(Buffer.from("a line"), { task }), (task + 1) * day);
+  }
+  segments.prune({ before: 3.5 * day, bytesMax: Infinity });
+  expect([2, 3].map((task) => read(0, task) !== null)).toEqual([false, true]);
+});

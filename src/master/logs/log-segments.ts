@@ -68,7 +68,7 @@ export class LogSegments {
     if (pieces.length === 0) return 0;
     // Ids are based on time so that they keep rising for followers even after all segments are deleted.
     const first = Math.max(this.#newest, Math.trunc(wall) * idsPerMs) + 1;
-    this.#current().add(pieces, wall, first);
+    this.#current(wall).add(pieces, wall, first);
     this.#newest = first + pieces.length - 1;
     for (const piece of sent) if ((piece.flags & pieceFlags.rolls) !== 0) this.#roll(piece);
     return pieces.length;
@@ -86,9 +86,11 @@ export class LogSegments {
     for (const segment of empty) segment.remove();
   }
 
-  #current(): LogSegment {
+  /** Only whole segments expire. So each day begins a new one, or a quiet cluster would keep its logs for years. */
+  #current(wall: number): LogSegment {
     const last = this.#all.at(-1);
-    if (last && last.bytes < this.#segmentBytes) return last;
+    const isOld = last !== undefined && last.came > 0 && dayOf(last.came) < dayOf(wall);
+    if (last && !isOld && last.bytes < this.#segmentBytes) return last;
     const number = ++this.#lastNumber;
     const file = join(this.#dir, `${String(number).padStart(8, "0")}.db`);
     const fresh = new LogSegment(file, number);
@@ -198,6 +200,10 @@ export class LogSegments {
     for (const segment of this.#all) segment.close();
     this.#all = [];
   }
+}
+
+function dayOf(wall: number): number {
+  return Math.floor(wall / 86_400_000);
 }
 
 function next(
