@@ -88,6 +88,9 @@ test("a flood is listed to its end, cancelled while it goes on, and retried once
   const first = await list("/v1/jobs", { limit: "1000" });
   const rest = await list("/v1/jobs", { limit: "1000", cursor: cursorOf(first) });
   expect([items(first).length, items(rest).length]).toEqual([1_000, 100]);
+  expect((await world.get("/v1/status")).json["verdict"]).toMatch(
+    /Queue "default" fills fast: 1100 of its waiting jobs came in .* the cluster's own token/,
+  );
   const filter = "queue:default";
   const flood = { isOn: true };
   const flooding = (async () => {

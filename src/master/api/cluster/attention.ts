@@ -20,6 +20,7 @@ import { freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
 import { recordedServiceProblems, serviceProblems } from "../services/problems.ts";
 import { askingProblems } from "./asking.ts";
+import { floodProblems } from "./floods.ts";
 
 export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link">;
 
@@ -48,6 +49,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ...found.failures.slice(0, eachMax),
     ...ofLastHour(master, state, found.failures).slice(0, eachMax),
     ...found.queues.slice(0, eachMax),
+    ...floodProblems(state, systemClock.wall()).slice(0, eachMax),
     ...found.tokens.slice(0, eachMax),
     ...ofAsking(state),
   ];
