@@ -413,6 +413,15 @@ export class SkeinError extends Error {
   }
 }
 
+/** Whether a request was refused because the disk of a master, or those of the workers, are full. */
+export function isFull({ code }: SkeinError): boolean {
+  return code === "journal_full" || code === "no_room";
+}
+
+export function asWaiting({ code, message, hint, details }: SkeinError): SkeinError {
+  return new SkeinError(code, message, { ...details, hint, waits: true });
+}
+
 export function isErrorCode(text: string): text is ErrorCode {
   return Object.hasOwn(errorKinds, text);
 }

@@ -42,6 +42,9 @@ test("a task whose owner has no token waits for a new one, and the status says s
   await endName(world, "ci");
   expect(await save()).toMatchObject({ code: "unauthorized", waits: true });
   expect(await verdict()).toMatch(/refuses the calls of task \w+\/0 .*skein token create ci/);
+  expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).json["verdict"]).toContain(
+    "its call to the cluster waits",
+  );
   await holder(world, "submitter", "ci");
   expect(await save()).toEqual({ step: 1 });
 });

@@ -10,7 +10,7 @@ import type { State } from "../../core/state.ts";
 import { isCurrent } from "../../core/tasks.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
-import { SkeinError, waitsRetryMs } from "../../protocol/errors.ts";
+import { asWaiting, waitsRetryMs, type SkeinError } from "../../protocol/errors.ts";
 import { asTrouble, bad, shortId, type Problem } from "./problem.ts";
 
 interface Held extends PassAttempt {
@@ -32,12 +32,11 @@ export class HeldTasks {
 
   /** Returns the refusal that the bearer of the pass gets. */
   hold(state: State, pass: PassAttempt, error: SkeinError): SkeinError {
-    const { code, message, hint, details } = error;
     if (state.jobs.get(pass.job)?.spec.serves) return error;
     const key = `${pass.job}/${pass.task}`;
     this.#held.delete(key);
-    this.#held.set(key, { ...pass, why: `${message} ${hint}`, at: this.#clock.now() });
-    return new SkeinError(code, message, { ...details, hint, waits: true });
+    this.#held.set(key, { ...pass, why: `${error.message} ${error.hint}`, at: this.#clock.now() });
+    return asWaiting(error);
   }
 
   /** Why a task's call waits, if one does. */

@@ -149,6 +149,8 @@ async function sendOnce(client: Client, source: Source, options: PutOptions): Pr
       yield chunk;
     }
   }
+  // Nothing of the stream is used up yet, so a task can still wait for room.
+  await client.checkUpload({ size: heldBytesMax + 1 }, { signal: options.signal });
   const hint =
     "A stream cannot be sent twice. Put it again, or put a file, whose upload is repeated.";
   const stored = await client

@@ -21,8 +21,7 @@ interface Bulk {
 const fewMax = 100;
 const does: Readonly<Record<Verb, (bulk: Bulk) => Promise<BulkView>>> = {
   retry: (bulk) => client.retryJobs(bulk, untilDone),
-  cancel: (bulk) =>
-    client.cancelJobs({ ...bulk, reason: "cancelled in the dashboard" }),
+  cancel: (bulk) => client.cancelJobs({ ...bulk, reason: "cancelled in the dashboard" }),
 };
 /** Filters that mean "all jobs". The master refuses an empty filter, because it may be an oversight. */
 export const everything: Readonly<Record<Verb, string>> = {

@@ -3,7 +3,7 @@
 
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
-import { SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { isFull, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import type { Master } from "../../parts.ts";
 
@@ -64,13 +64,13 @@ export function createErrorHandler(
   };
 }
 
-function heldIfFull(
+/** A running task is told to wait for room (D12). */
+export function heldIfFull(
   { loop, troubles }: Pick<Master, "loop" | "troubles">,
   request: FastifyRequest,
   error: SkeinError,
 ): SkeinError {
-  const isFull = error.code === "journal_full" || error.code === "no_room";
-  const pass = isFull ? bearerOf(request.raw).pass : undefined;
+  const pass = isFull(error) ? bearerOf(request.raw).pass : undefined;
   return pass ? loop.peek((state) => troubles.held.hold(state, pass, error)) : error;
 }
 

@@ -6,7 +6,7 @@ import type { OutgoingHttpHeaders } from "node:http";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { BodyStream, ReaderGone } from "./body-stream.ts";
 import { answered, type ApiContext } from "./handler.ts";
-import { sendRawProblem } from "./problems.ts";
+import { heldIfFull, sendRawProblem } from "./problems.ts";
 
 export interface StreamResponseOptions {
   readonly reply: FastifyReply;
@@ -42,7 +42,7 @@ export async function streamResponse(
   } catch (error) {
     // If nothing has been sent yet, the error can still be the response.
     if (error instanceof SkeinError && !response.headersSent && !body.over) {
-      sendRawProblem(response, error, reply.request.id);
+      sendRawProblem(response, heldIfFull(context.master, reply.request, error), reply.request.id);
     } else if (!isReaderGone(error)) {
       const { id: requestId, url } = reply.request;
       context.master.log.error("a stream failed", { requestId, url, error });

@@ -68,7 +68,11 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         unstored: waits?.why,
         absent: (hash) => absentText(master, { state, job: found, task }, hash),
       });
-      const fetches = fetchReasons(master, { state, job: found, task });
+      const held = master.troubles.held.reason(state, found.number, task);
+      const fetches = [
+        ...(held === undefined ? [] : [{ rule: "held", text: held, workers: [] }]),
+        ...fetchReasons(master, { state, job: found, task }),
+      ];
       const pools = known.state === "ready" ? master.pools.newsFor(state, found) : [];
       const said = withPools(known, fetches, pools);
       const ahead = outlook(state, found, task, time, { ailing });
