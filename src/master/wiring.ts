@@ -400,6 +400,7 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
     log,
     identity,
     version: options.version,
+    tzdata: process.versions["tz"],
     levels: identity.levels,
     journalId: stores.journal.journalId,
     leads: () => (parts().loop.leads ? parts().loop.peek(({ term }) => term) : 0),

@@ -13,6 +13,8 @@ export interface PeerIdentity {
   readonly id: string;
   readonly incarnation: Incarnation;
   readonly version: string;
+  /** The release of the time zone data in the sender's Node, such as "2025c". Since 0.7.0. */
+  readonly tzdata?: string | undefined;
   /** The feature levels that the sender can read and write. */
   readonly levels: readonly [min: number, max: number];
   readonly journalId: string;

@@ -285,6 +285,8 @@ export const masterSchema = z.object({
   incarnation: z.string(),
   address: z.string(),
   version: z.string().nullable(),
+  /** The release of its time zone data, such as "2025c". The leader's decides when schedules run. */
+  tzdata: z.string().optional(),
   /** The term that the master leads in or has last applied. */
   term: z.int().nullable(),
   /** The last batch that the master applied. `lag` is the number of batches it is behind the leader. */

@@ -94,6 +94,7 @@ function checkIdentity(message: Fields): void {
     throw wrong("incarnation", incarnation, "letters and digits");
   }
   checkText(message, "version");
+  if (message["tzdata"] !== undefined) checkText(message, "tzdata");
   checkText(message, "journalId");
   range(message, "levels");
   if (!Number.isFinite(wall)) throw wrong("wall", wall, "milliseconds");

@@ -30,6 +30,7 @@ export interface Standby extends StandbyProgress {
   readonly incarnation: string;
   readonly addresses: readonly string[];
   readonly version: string;
+  readonly tzdata?: string | undefined;
   /** The feature levels that it can read and write. */
   readonly levels: readonly [min: number, max: number];
   /** Its wall clock minus this master's. */
@@ -72,6 +73,7 @@ export interface PeersPorts {
   /** `addresses` may be filled in later. They are read when hello is sent. */
   readonly identity: MasterIdentity;
   readonly version: string;
+  readonly tzdata?: string | undefined;
   readonly levels: readonly [min: number, max: number];
   readonly journalId: string;
   /** The term in which this master leads, or 0. */
@@ -103,9 +105,10 @@ export interface PeersPorts {
 }
 
 export function identityOf(ports: PeersPorts): PeerIdentity {
-  const { identity, version, levels, journalId, clock } = ports;
+  const { identity, version, tzdata, levels, journalId, clock } = ports;
   const { id, incarnation } = identity;
-  return { id, incarnation, version, levels, journalId, wall: Math.floor(clock.wall()) };
+  const wall = Math.floor(clock.wall());
+  return { id, incarnation, version, levels, journalId, wall, ...(tzdata && { tzdata }) };
 }
 
 /** Returns the other master's clock minus this one's, and warns if they differ too much (T1). */

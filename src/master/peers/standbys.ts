@@ -201,12 +201,12 @@ export class Standbys {
     }
     const refusal = this.#refusalOf(hello);
     if (refusal) return this.#refuse(session, refusal);
-    const { id, incarnation, addresses, version, levels } = hello;
+    const { id, incarnation, addresses, version, tzdata, levels } = hello;
     const older = this.#byId.get(id);
     if (older && older !== session) this.#drop(older, "a newer session of this master came");
     const clockMs = compareClocks(this.#ports, hello);
     const nothing = { applied: 0, watermark: 0, snapshot: 0, doubts: 0 };
-    session.standby = { id, incarnation, addresses, version, levels, clockMs, ...nothing };
+    session.standby = { id, incarnation, addresses, version, tzdata, levels, clockMs, ...nothing };
     session.protocol = commonProtocol(hello.protocol) ?? 0;
     this.#byId.set(id, session);
     this.leadsAgain();

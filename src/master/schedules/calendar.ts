@@ -5,6 +5,8 @@ import { createRequire } from "node:module";
 import type * as Croner from "croner";
 import type { Calendar, CronTiming } from "../../core/schedules/calendar.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { cronDoubt, spelledOut } from "./cron-line.ts";
+import { checkZoneExists, zoneDoubt } from "./zones.ts";
 
 export const calendar: Calendar = {
   after: (timing, wall) => timeOf(timing, (cron) => cron.nextRun(new Date(wall))),
@@ -15,7 +17,7 @@ export const calendar: Calendar = {
 function timeOf(timing: CronTiming, find: (cron: Croner.Cron) => Date | null | undefined): number {
   const { Cron } = croner();
   try {
-    return find(new Cron(timing.cron, optionsOf(timing)))?.getTime() ?? 0;
+    return find(new Cron(spelledOut(timing.cron), optionsOf(timing)))?.getTime() ?? 0;
   } catch {
     // The master that accepted the schedule knew a time zone that this one does not.
     return 0;
@@ -50,13 +52,13 @@ const fieldWords: Readonly<Record<string, string>> = {
 /** @throws SkeinError `invalid` */
 export function checkCron(timing: CronTiming, wall: number): void {
   const { cron, timezone } = timing;
-  if (!isTimeZone(timezone)) {
-    throw new SkeinError("invalid", `There is no time zone ${JSON.stringify(timezone)}.`, {
-      hint: "Use a name such as Europe/Berlin, America/New_York or UTC.",
-    });
-  }
+  checkZoneExists(timezone);
+  const doubt = [zoneDoubt(timezone), cronDoubt(cron)].find((one) => one?.refuses);
+  if (doubt) throw new SkeinError("invalid", doubt.what, { hint: doubt.hint });
   const text = JSON.stringify(cron);
-  const hint = 'Write minute, hour, day, month and day of the week: "30 2 * * MON-FRI".';
+  const hint = /\/(?:[6-9]\d|\d{3})/.test(cron)
+    ? "A step counts within one hour or day. For a longer one, give an interval: --every 90m"
+    : 'Write minute, hour, day, month and day of the week: "30 2 * * MON-FRI".';
   const problem = cronProblem(timing);
   if (problem !== undefined) {
     throw new SkeinError("invalid", `${text} is not a cron expression: ${problem}.`, { hint });
@@ -67,8 +69,14 @@ export function checkCron(timing: CronTiming, wall: number): void {
   });
 }
 
+/** What the owner of a stored schedule should know about its times. */
+export function warningOf({ cron, timezone }: CronTiming): string | undefined {
+  const doubts = [zoneDoubt(timezone), cronDoubt(cron)].filter((one) => one !== undefined);
+  return doubts.map(({ what, hint }) => `${what} ${hint}`).join(" ") || undefined;
+}
+
 function cronProblem(timing: CronTiming): string | undefined {
-  const { cron } = timing;
+  const cron = spelledOut(timing.cron);
   if (/[^ -~]/.test(cron)) return "it has a character that is not printable ASCII";
   // Croner would read this as the date of a single run.
   if (cron.includes(":")) return "it has a colon";
@@ -80,17 +88,4 @@ function cronProblem(timing: CronTiming): string | undefined {
   if (field) return `${value} is not a valid list, range or step for ${field}`;
   if (cron.startsWith("@")) return "the names are @hourly, @daily, @weekly, @monthly and @yearly";
   return `it needs 5 fields, or 6 with seconds first, and has ${cron.split(" ").length}`;
-}
-
-/** Only newer versions of Node accept an offset such as +02:00, and the next leader may run an older one. */
-function isTimeZone(name: string): boolean {
-  if (name === "UTC") return true;
-  try {
-    return /^[a-z]/i.test(
-      new Intl.DateTimeFormat("en", { timeZone: name }).resolvedOptions().timeZone,
-    );
-  } catch {
-    // The constructor throws for a name that it does not know.
-    return false;
-  }
 }

@@ -37,6 +37,8 @@ export const scheduleSchema = z.object({
   cron: z.string().nullable(),
   timezone: z.string().nullable(),
   everyMs: z.int().nullable(),
+  /** Set if the expression or the zone may mean other times than its author thinks. */
+  warning: z.string().optional(),
   missed,
   overlap,
   paused: z.boolean(),

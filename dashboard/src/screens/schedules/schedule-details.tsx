@@ -25,6 +25,7 @@ export function ScheduleDetails({ name }: { readonly name: string }) {
     <>
       <dl className="schedule">
         <Fact name="When">{timingText(schedule)}</Fact>
+        {schedule.warning ? <Fact name="Warning">{schedule.warning}</Fact> : null}
         <Fact name="Next runs">
           {schedule.paused ? (
             <>

@@ -43,6 +43,7 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
       ["schedule", schedule.name],
       ["state", schedule.paused ? paused : state("active", style)],
       ["when", timingText(schedule)],
+      ["warning", schedule.warning],
       ["next", next.join("\n")],
       [
         "last",

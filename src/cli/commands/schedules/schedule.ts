@@ -54,6 +54,9 @@ function defineList(list: Command, cli: Cli): void {
         return cli.sayNext("No schedules yet.", ["set one", example]);
       }
       cli.print(scheduleTable(page.items, cli));
+      for (const { name, warning } of page.items) {
+        if (warning !== undefined) cli.say(`${cli.err.symbols.warn} ${name}: ${warning}`);
+      }
       sayPart(cli, page, "schedules", options.limit);
     },
   );

@@ -2,6 +2,7 @@
 
 import { Command } from "commander";
 import { limits } from "../../../protocol/limits.ts";
+import { timingText } from "../../../protocol/schedules/schedule-words.ts";
 import type { Task } from "../../../sdk/task.ts";
 import type { ScheduleTiming } from "../../../sdk/schedule.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
@@ -84,7 +85,11 @@ export function defineSet(set: Command, cli: Cli): void {
       const files = await commandFiles(cli, skein.client, options, { shared: false });
       const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
       const schedule = await skein.schedule(name, timing, sent, input, wanted);
+      if (schedule.warning !== undefined) cli.say(`${cli.err.symbols.warn} ${schedule.warning}`);
       if (options.json) return cli.json(schedule);
+      if (timing.cron !== undefined && timing.cron !== schedule.cron) {
+        cli.say(`The line is stored as: ${timingText(schedule)}`);
+      }
       const what = schedule.changed ? "is set" : "is unchanged";
       const text = `${cli.err.symbols.ok} ${name} ${what}. ${nextSentence(schedule, cli)}`;
       const [label, verb] = schedule.paused ? ["resume", "resume"] : ["try it", "run"];

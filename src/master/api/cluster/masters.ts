@@ -57,13 +57,22 @@ function ownView(master: Master, state: State) {
   const { term, index: applied, snapshotIndex: snapshot } = state;
   const role = loop.leads ? leading(state) : ({ state: "standing by", term } as const);
   const { watermark } = archive;
-  return { ...role, version, applied, lag: loop.leads ? 0 : null, watermark, snapshot, clockMs: 0 };
+  const versions = { version, tzdata: process.versions["tz"] };
+  return {
+    ...role,
+    ...versions,
+    applied,
+    lag: loop.leads ? 0 : null,
+    watermark,
+    snapshot,
+    clockMs: 0,
+  };
 }
 
 function standbyView(standby: Standby, { index }: State) {
-  const { version, incarnation, applied, watermark, snapshot, clockMs } = standby;
+  const { version, tzdata, incarnation, applied, watermark, snapshot, clockMs } = standby;
   const lag = Math.max(0, index - applied);
-  const more = { version, incarnation, applied, lag, watermark, snapshot, clockMs };
+  const more = { version, tzdata, incarnation, applied, lag, watermark, snapshot, clockMs };
   return { state: "standing by", ...more } as const;
 }
 

@@ -22,7 +22,8 @@ export async function handleSetSchedule(
   call: Call<"setSchedule">,
 ): Promise<ScheduleChangedView> {
   const { master, clock } = context;
-  const settings = toSettings(call, call.bearer.name, clock.wall());
+  const stored = master.loop.peek(({ schedules }) => schedules.get(call.params.schedule));
+  const settings = toSettings(call, call.bearer.name, clock.wall(), stored?.settings.timing);
   const { code, queue } = settings.spec;
   const { payloads, bytes: lines } = settings.input;
   checkCapacity(master);

@@ -6,7 +6,7 @@ import { noSuchSchedule } from "../../../core/schedules/change.ts";
 import type { Schedule } from "../../../core/work/schedule.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
 import { look, toError } from "../../loop/ask.ts";
-import { calendar } from "../../schedules/calendar.ts";
+import { calendar, warningOf } from "../../schedules/calendar.ts";
 import { afterCursor, cursorOf, firstByName } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
@@ -61,12 +61,14 @@ function scheduleView(schedule: Schedule, wall: number): ScheduleView {
   const { name, paused, last, failures, skipped } = schedule;
   const { timing, missed, overlap, spec } = schedule.settings;
   const { by, task, queue, labels, code } = spec;
+  const warning = timing.kind === "cron" ? warningOf(timing) : undefined;
   return {
     name,
     by,
     ...(timing.kind === "cron"
       ? { cron: timing.cron, timezone: timing.timezone, everyMs: null }
       : { cron: null, timezone: null, everyMs: timing.everyMs }),
+    ...(warning !== undefined && { warning }),
     missed,
     overlap,
     paused: paused !== null,

@@ -1,5 +1,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
+import { ask, look } from "../../loop/ask.ts";
+import { calendar } from "../../schedules/calendar.ts";
+import { cron, owner } from "../../schedules/leader.fixture.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 import { endName, holder, said, type Holder } from "../tokens/holders.fixture.ts";
 
@@ -33,6 +36,20 @@ test.each([
   expect(said(answer)).toMatch(/^4\d\d /);
   expect(said(answer)).toContain(text);
   expect((await world.get("/v1/schedules")).json).toMatchObject({ total: 0 });
+});
+
+test("a line and a zone that an older version has stored keep their times, with a warning", async () => {
+  const line = { cron: "0 9 */2 * MON", spec: commandSpec };
+  expect((await put(line)).json).toMatchObject({ cron: "0 9 */2 * +MON" });
+  const newer = await look(world.master, ({ schedules }) => schedules.get("s")?.settings);
+  if (!newer) throw new Error("The schedule was not stored.");
+  const settings = { ...newer, timing: cron(line.cron, "BST"), fingerprint: "older" };
+  await ask(world.master, { kind: "setSchedule", name: "s", ...owner, settings, calendar });
+  const { next, warning } = (await world.get("/v1/schedules/s")).json;
+  expect(warning).toMatch(/Asia\/Dhaka.*either day field/);
+  expect((await put({ ...line, timezone: "BST" })).json).toMatchObject({ next, warning });
+  expect(said(await put({ ...line, timezone: "Europe/London" }))).toContain("either day field");
+  expect(said(await put({ ...line, timezone: "BST" }, "other"))).toContain("is an abbreviation");
 });
 
 test("no view and no row of the timeline has the value of a variable", async () => {

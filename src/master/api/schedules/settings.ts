@@ -8,6 +8,7 @@ import { hashPattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ReferenceLine } from "../../../protocol/lines.ts";
 import { checkCron } from "../../schedules/calendar.ts";
+import { readCronLine } from "../../schedules/cron-line.ts";
 import type { Call } from "../http/handler.ts";
 import { parseJson } from "../http/validation.ts";
 import { toParts } from "../jobs/input-lines.ts";
@@ -16,10 +17,15 @@ import { inputLines, readSubmit } from "../jobs/submit-body.ts";
 type Sent = Pick<Call<"setSchedule">, "body" | "bytes">;
 type Body = Sent["body"];
 
-/** @throws SkeinError `invalid`, `too_large` */
-export function toSettings({ body, bytes }: Sent, by: string, wall: number): ScheduleSettings {
+/** `before` is the timing that the schedule has now, if any. @throws SkeinError `invalid`, `too_large` */
+export function toSettings(
+  { body, bytes }: Sent,
+  by: string,
+  wall: number,
+  before: Timing | undefined,
+): ScheduleSettings {
   const { missed, overlap } = body;
-  const timing = timingOf(body, wall);
+  const timing = timingOf(body, wall, before);
   const lines = linesOf(body, bytes);
   const first = JSON.stringify({ spec: body.spec, payloads: body.payloads });
   const { spec, payloads } = readSubmit(Buffer.from(first), true, by).head;
@@ -34,10 +40,19 @@ export function toSettings({ body, bytes }: Sent, by: string, wall: number): Sch
   return { timing, missed, overlap, spec, input, fingerprint: hash("sha256", whole) };
 }
 
-function timingOf({ cron, timezone, everyMs }: Body, wall: number): Timing {
+function timingOf(
+  { cron, timezone, everyMs }: Body,
+  wall: number,
+  before: Timing | undefined,
+): Timing {
   if (cron !== undefined && everyMs === undefined) {
     const text = cron.replaceAll(/\s+/g, " ");
-    const timing = { kind: "cron", cron: text, timezone: timezone ?? "UTC" } as const;
+    // A program sets its schedule at each start. After an upgrade, that must neither fail nor move the runs.
+    const isSame = before?.kind === "cron" && before.cron === text;
+    const zone = timezone ?? "UTC";
+    if (isSame && before.timezone === zone) return before;
+    const timing = isSame ? { ...before, timezone: zone } : readCronLine(text, timezone);
+    if (timing.kind === "every") return intervalOf(timing.everyMs);
     checkCron(timing, wall);
     return timing;
   }
@@ -49,6 +64,10 @@ function timingOf({ cron, timezone, everyMs }: Body, wall: number): Timing {
     const hint = "For a time of day, use a cron expression.";
     throw invalid("An interval has no time zone: it counts from when it was set.", hint);
   }
+  return intervalOf(everyMs);
+}
+
+function intervalOf(everyMs: number): Timing {
   if (everyMs >= limits.scheduleEveryMinMs) return { kind: "every", everyMs };
   const message = `An interval of ${everyMs} ms is too short: the shortest is ${limits.scheduleEveryMinMs / 1_000} s.`;
   throw invalid(message, "For more frequent work, use a loop in a task or in a service.");
