@@ -78,7 +78,7 @@ function ownProjects(): string[] {
 }
 
 /** Looks where Node would. The folder itself may be gone. */
-function findPackage(name: string, from: string): string | undefined {
+export function findPackage(name: string, from: string): string | undefined {
   for (let folder = from; ; folder = dirname(folder)) {
     const path = join(folder, "node_modules", name);
     if (existsSync(path)) return path;

@@ -12,7 +12,12 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { BuildFailure, BuildOptions, Message, Plugin, PluginBuild } from "esbuild";
 import { externalHint } from "../../files/bundle-hint.ts";
-import { packageOf, type PackageImport, withPackages } from "../../files/bundle-packages.ts";
+import {
+  findPackage,
+  packageOf,
+  type PackageImport,
+  withPackages,
+} from "../../files/bundle-packages.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { withClassNames } from "./class-names.ts";
@@ -184,7 +189,7 @@ function optionsFor(file: string, external: Plugin) {
     loader: { ".wasm": "binary" },
     banner: { js: banner },
     define: { __filename: "skeinFilename", __dirname: "skeinDirname" },
-    plugins: [packageRoot, external, nativeAddons],
+    plugins: [packageRoot, external, barePackages, nativeAddons],
   } as const satisfies BuildOptions;
 }
 
@@ -239,6 +244,22 @@ function withValuesEnclosed(source: string): string {
   const enclosed = `(() => {\n${modules.filter(isEnclosed).join("")}return ${names};\n})()`;
   return `${modules.filter((text) => !isEnclosed(text)).join("")}var ${names} = ${enclosed};\n`;
 }
+
+/**
+ * Node reads a package without a package.json as CommonJS, but esbuild would apply the project's "type" to it.
+ * It applies none to a path that a plugin has resolved.
+ */
+const barePackages: Plugin = {
+  name: "skein-bare-packages",
+  setup(build) {
+    build.onResolve({ filter: /^[\w@][^:]*$/ }, async ({ path, pluginData, ...at }) => {
+      const folder = pluginData ? undefined : findPackage(packageOf(path), at.resolveDir);
+      if (folder === undefined || existsSync(join(folder, "package.json"))) return undefined;
+      const found = await build.resolve(path, { ...at, pluginData: barePackages });
+      return found.errors.length > 0 || found.external ? undefined : { path: found.path };
+    });
+  },
+};
 
 /** Native code cannot be shipped. It is loaded by path, and a worker that lacks it reports a clear error. */
 const nativeAddons: Plugin = {

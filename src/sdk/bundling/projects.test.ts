@@ -10,7 +10,8 @@ import { bundleFile } from "./bundle.ts";
 
 type At = (name?: string) => string;
 
-const listing = (...names: string[]) => JSON.stringify({ skein: { external: names } });
+const listing = (...names: string[]) =>
+  JSON.stringify({ type: "module", skein: { external: names } });
 
 /** Bundles app/main.ts now. The returned function loads it as a worker does, and gives its default export. */
 async function bundled(at: At): Promise<() => unknown> {
