@@ -109,8 +109,8 @@ export function killLeftovers(dataDir: string, log: Log): number {
       log.warn("killed processes that the last worker in this directory left", { folder });
     }
     try {
-      if (folderPattern.test(name)) removeTreeSync(shortFolder(name.slice(-16)));
       removeTreeSync(folder);
+      if (folderPattern.test(name)) removeTreeSync(shortFolder(name.slice(-16)));
     } catch (error) {
       log.warn(notRemoved, { path: folder, error });
     }
