@@ -141,6 +141,14 @@ groups:
         annotations:
           summary: The leader hears no gateway, so calls may not reach any service.
           runbook_url: docs/runbooks.md#skeinnogateway
+      - alert: SkeinDataUnreadable
+        expr: max(skein_blobs{job="skein", copies="none"}) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} blobs that are in use have no copy that can be read.'
+          runbook_url: docs/runbooks.md#skeindataunreadable
       - alert: SkeinScheduleStopped
         expr: max(skein_schedules{job="skein", state="refused"}) > 0
         for: 1m

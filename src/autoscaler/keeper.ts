@@ -170,7 +170,11 @@ export class Keeper {
 
   #isRemoved({ machine, incarnation, state }: PoolOrders["workers"][number]): boolean {
     const name = this.#names.get(machine);
-    return name?.kind === "free" && name.removed === incarnation && state === "ended";
+    return (
+      name?.kind === "free" &&
+      name.removed === incarnation &&
+      (state === "ended" || state === "away")
+    );
   }
 
   #all(kind: Name["kind"]): number[] {

@@ -27,6 +27,7 @@ import { applyJobStopping, applySwept, applyWoken } from "./commands/stop.ts";
 import { applyJobClosed, applyJobCreated, applyPartAdded } from "./commands/submit.ts";
 import { applyTokenEnded, applyTokenMade } from "./commands/token-table.ts";
 import { applyWorkerChanged } from "./commands/worker.ts";
+import { applyWorkerHolds } from "./commands/holders.ts";
 import type { Effect } from "./effect.ts";
 import type { DigestTaken, Entry, Renewed, ReplicaChanged, ServiceSet } from "./entry.ts";
 import { applyAssigned, applyReserved } from "./placement/place.ts";
@@ -77,6 +78,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyWorkerChanged(state, entry, effects);
     case "workerLost":
       return applyWorkerLost(state, entry, effects);
+    case "workerHolds":
+      return applyWorkerHolds(state, entry);
     case "workerForgotten":
       return applyWorkerForgotten(state, entry);
     case "braked":

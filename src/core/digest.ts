@@ -176,6 +176,7 @@ function describeWorker(worker: Worker): string {
     [...worker.used].filter(([, used]) => used !== 0).toSorted(([x], [y]) => byText(x, y)),
     [...worker.active].toSorted(([x], [y]) => x - y),
     worker.ahead,
+    ...(worker.holdsData ? ["holds data"] : []),
   ]);
 }
 

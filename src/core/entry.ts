@@ -242,6 +242,13 @@ export interface WorkerLost {
   readonly gone: boolean;
   readonly charged: readonly (readonly [job: JobNumber, task: number])[];
 }
+/** Whether a worker has blobs that may matter if it goes away (B14). */
+export interface WorkerHolds {
+  readonly kind: "workerHolds";
+  readonly v: 1;
+  readonly worker: WorkerNumber;
+  readonly holds: boolean;
+}
 export interface WorkerForgotten {
   readonly kind: "workerForgotten";
   readonly v: 1;
@@ -450,6 +457,7 @@ export type Entry =
   | WorkerRegistered
   | WorkerChanged
   | WorkerLost
+  | WorkerHolds
   | WorkerForgotten
   | Braked
   | Reserved

@@ -26,9 +26,10 @@ import type { Schedule } from "./work/schedule.ts";
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
  * services. Version 5 adds flows, schedules, rates, gangs and saves. Version 6 adds troubles.
+ * Version 7 adds the workers that hold data.
  * A state is written in the lowest version that can hold it (L11).
  */
-const snapshotVersion = 6;
+const snapshotVersion = 7;
 
 /** Maps become arrays of pairs, and typed arrays become bytes. */
 export type Plain =
@@ -107,6 +108,7 @@ function usesWork(state: State): boolean {
 }
 
 function versionFor(state: State): number {
+  for (const { holdsData } of state.workers.values()) if (holdsData) return 7;
   if (state.troubles.size > 0) return 6;
   if (usesWork(state)) return 5;
   if (state.queues.has(servicesQueue)) return 4;
@@ -173,7 +175,7 @@ type Loose = Record<string, unknown>;
 /** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
 export function decodeState(data: Plain): State {
   const loose = data as Loose; // the snapshot's digest was verified before
-  if (![1, 2, 3, 4, 5, snapshotVersion].some((version) => version === loose["version"])) {
+  if (![1, 2, 3, 4, 5, 6, snapshotVersion].some((version) => version === loose["version"])) {
     throw new Error(
       `snapshot version ${String(loose["version"])} is unknown; this is ${snapshotVersion}`,
     );

@@ -341,6 +341,8 @@ export interface Worker {
   drainReason: string;
   /** The worker was cordoned when it left, so it will be cordoned again when it returns. */
   cordoned: boolean;
+  /** It has blobs, or had some that are not replaced yet. Ask `mayHoldData`. */
+  holdsData?: true;
   /** The highest recorded report number of this incarnation. */
   reports: number;
   /** The times of recent changes of incarnation. */

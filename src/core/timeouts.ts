@@ -11,6 +11,7 @@ import { finishDrains } from "./commands/worker.ts";
 import { expireNames } from "./commands/names.ts";
 import { freePayloads } from "./commands/payloads.ts";
 import { stateOf } from "./columns.ts";
+import { noteHolders } from "./commands/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
 import { isAsking } from "./marks/asks.ts";
 import { fireRate } from "./marks/rates.ts";
@@ -41,6 +42,7 @@ export function expire(turn: Turn): boolean {
   }
   settleSome(turn);
   if (turn.state.orphans.size > 0) releaseOrphans(turn);
+  noteHolders(turn);
   finishDrains(turn);
   forgetWorkers(turn);
   expireNames(turn);

@@ -39,5 +39,6 @@ export function wireServices(
   });
   services.watch(() => scaler.changed());
   const isStopped = () => parts().usage().share >= limits.stopDispatchAt;
-  return { services, pools: new Pools({ loop, times, isStopped }) };
+  const lastCopiesOn = (worker: number) => parts().blobs.lastCopiesOn(worker);
+  return { services, pools: new Pools({ loop, times, isStopped, lastCopiesOn }) };
 }

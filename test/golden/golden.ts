@@ -46,6 +46,7 @@ const kinds: Readonly<Record<EntryKind, true>> = {
   workerRegistered: true,
   workerChanged: true,
   workerLost: true,
+  workerHolds: true,
   workerForgotten: true,
   braked: true,
   reserved: true,

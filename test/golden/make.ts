@@ -69,6 +69,8 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: null });
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, about: "m4", until: null });
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: state.wall });
+  const [worker = 0] = state.workers.keys();
+  for (const holds of [true, false, true]) add(term, { kind: "workerHolds", v: 1, worker, holds });
   add(term, { kind: "moved", v: 1, cluster: "cdf818194e3a8c32", prefix: "/skein" });
   add(term, { kind: "workerForgotten", v: 1, worker: lost?.number ?? 0 });
   add(term, { kind: "resigned", v: 1, to: "m2", digest: digestOf(state) });

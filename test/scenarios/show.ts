@@ -59,6 +59,7 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
     case "workerRegistered":
     case "workerChanged":
     case "workerLost":
+    case "workerHolds":
     case "workerForgotten":
     case "braked":
     case "reserved":
@@ -198,6 +199,7 @@ type WorkerEntry = Extract<
       | "workerRegistered"
       | "workerChanged"
       | "workerLost"
+      | "workerHolds"
       | "workerForgotten"
       | "braked"
       | "reserved";
@@ -218,6 +220,8 @@ function workerWords(names: Names, entry: WorkerEntry, time: number): string {
     }
     case "workerLost":
       return lossWords(names, entry);
+    case "workerHolds":
+      return `${names.worker(entry.worker)} ${entry.holds ? "holds" : "holds no"} data`;
     case "workerForgotten":
       return names.worker(entry.worker);
     case "braked":

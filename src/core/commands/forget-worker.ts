@@ -11,7 +11,10 @@ import { isAway } from "./worker.ts";
 
 const forgottenPerTurn = 256;
 
-/** Many lost workers never return, so they are forgotten after a day, or sooner if there are too many. */
+/**
+ * Many lost workers never return, so they are forgotten after a day, or sooner if there are too many. One with the
+ * last copy of a blob stays, or nothing would say which machine to start (B14).
+ */
 export function forgetWorkers(turn: Turn): void {
   const { state, time } = turn;
   let forgotten = 0;
@@ -19,7 +22,7 @@ export function forgetWorkers(turn: Turn): void {
     const worker = present(state.workers.get(number), `worker ${number}`);
     const old = time - worker.lostTime > limits.lostWorkerMs;
     if (!old && state.away.size <= limits.lostWorkersMax) return;
-    if (!isBare(state, worker)) continue;
+    if (!isBare(state, worker) || turn.blobs.holdsLast?.(number)) continue;
     emit(turn, { kind: "workerForgotten", v: 1, worker: number });
     if (++forgotten === forgottenPerTurn) return;
   }
@@ -28,6 +31,8 @@ export function forgetWorkers(turn: Turn): void {
 export interface ForgetWorkerRequest {
   readonly kind: "forgetWorker";
   readonly worker: number;
+  /** Forgets it even if it has the last copy of a blob. */
+  readonly force?: boolean | undefined;
 }
 
 /** Forgets a worker on request. If it returns anyway, it is treated as a new worker. */
@@ -40,6 +45,12 @@ export function forgetWorker(turn: Turn, request: ForgetWorkerRequest): Answer {
   }
   if (!isBare(turn.state, worker)) {
     return refuse("conflict", `Worker ${worker.info.id} still holds attempts.`);
+  }
+  if (!request.force && turn.blobs.holdsLast?.(worker.number)) {
+    const { id } = worker.info;
+    return refuse("conflict", `Worker ${id} may have the last copy of data that is needed.`, {
+      hint: `Start it again. To give that data up instead: skein worker remove ${id} --force`,
+    });
   }
   emit(turn, { kind: "workerForgotten", v: 1, worker: worker.number });
   return { ok: true };

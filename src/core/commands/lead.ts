@@ -18,6 +18,7 @@ import { refuse, type Answer } from "../refusal.ts";
 import type { MasterRecord, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { levelRaise } from "./feature-level.ts";
+import { carryHoldersOver } from "./holders.ts";
 import { slotsMaxOf } from "./register.ts";
 
 type LeadingEntry =
@@ -40,6 +41,7 @@ export function applyLeading(state: State, entry: LeadingEntry, effects: Effect[
     case "resigned":
       return applyResigned(state, entry, effects);
     case "featureLevel":
+      carryHoldersOver(state, entry.level);
       state.featureLevel = entry.level;
       for (const worker of state.workers.values()) worker.slotsMax = slotsMaxOf(state, worker.info);
       return;

@@ -120,6 +120,7 @@ export function applyWorkerRegistered(
     drainExit: false,
     drainReason: "",
     cordoned: false,
+    ...(known?.holdsData && { holdsData: true }),
     reports: 0,
     changes: known
       ? [...known.changes, state.time].filter(

@@ -106,10 +106,13 @@ export function finishDrains(turn: Turn): void {
   }
 }
 
-/** Scripts delete a machine as soon as it is called drained. A cordon causes no copying. */
+/** Scripts delete a machine as soon as it is called drained, so a last copy outlasts the deadline. */
 function waitsForCopies({ time, blobs }: Turn, worker: Worker): boolean {
-  const isInTime = worker.drainDeadline === 0 ? worker.drainExit : time < worker.drainDeadline;
-  return isInTime && blobs.handsOver?.(worker.number) === true;
+  // A cordon causes no copying.
+  if (shownState(worker) === "cordoned") return false;
+  const isInTime = worker.drainDeadline === 0 || time < worker.drainDeadline;
+  if (isInTime && blobs.handsOver?.(worker.number)) return true;
+  return blobs.holdsLast?.(worker.number) === true;
 }
 
 export function applyWorkerChanged(state: State, entry: WorkerChanged, effects: Effect[]): void {

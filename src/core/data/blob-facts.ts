@@ -12,6 +12,10 @@ export interface BlobFacts {
   awayMs(hash: PayloadHash): number;
   /** Whether a draining worker may have blobs that still need a copy elsewhere (B11). */
   handsOver?(worker: WorkerNumber): boolean;
+  /** Whether a worker that drains or is away may have the last copy of a needed blob. It may if that is unknown. */
+  holdsLast?(worker: WorkerNumber): boolean;
+  /** The workers of which the state says wrongly whether they hold data, each with the truth (B14). */
+  holdingsToNote?(): Iterable<readonly [worker: WorkerNumber, holds: boolean]>;
 }
 
 export const noBlobs: BlobFacts = { holders: () => [], size: () => 0, awayMs: () => 0 };

@@ -99,7 +99,7 @@ export function endDrill(turn: Turn, { id, by }: EndDrillRequest): Answer<{ done
       (one) => one.kind === "workerLost" && one.worker === number,
     );
     if (isJustLost) done = false;
-    else forgetWorker(turn, { kind: "forgetWorker", worker: number });
+    else forgetWorker(turn, { kind: "forgetWorker", worker: number, force: true });
   }
   return { ok: true, done };
 }

@@ -36,6 +36,7 @@ const versions: Readonly<Record<EntryKind, number>> = {
   workerRegistered: 1,
   workerChanged: 1,
   workerLost: 1,
+  workerHolds: 1,
   workerForgotten: 1,
   braked: 1,
   reserved: 1,

@@ -10,6 +10,7 @@ import { CopyOrders } from "./copy-orders.ts";
 import { Enrolment } from "./enrolment.ts";
 import { Freeing } from "./freeing.ts";
 import type { Keeper } from "./keeper.ts";
+import { LastCopies } from "./last-copies.ts";
 import { Ledger } from "./ledger.ts";
 import { Repair } from "./repair.ts";
 import { Securing } from "./securing.ts";
@@ -27,6 +28,7 @@ export class BlobTerm {
   readonly seeking: Seeking;
   readonly freeing: Freeing;
   readonly census: Census;
+  readonly lastCopies: LastCopies;
   readonly repair: Repair;
   readonly #onReady: () => void;
   #isReviewDue = false;
@@ -37,12 +39,17 @@ export class BlobTerm {
     const orders = new CopyOrders(ledger, (hash) => this.#orderEnded(hash));
     this.ledger = ledger;
     this.orders = orders;
-    this.enrolment = new Enrolment(ledger, () => this.#refresh());
+    this.enrolment = new Enrolment(ledger, (bound) => {
+      if (bound) this.lastCopies.noteIfHolding(bound);
+      this.#refresh();
+    });
     this.securing = new Securing(ledger, orders);
     this.seeking = new Seeking(ledger);
     this.freeing = new Freeing(ledger);
     this.repair = new Repair(ledger, orders);
-    this.census = new Census({ ledger, orders, repair: this.repair, freeing: this.freeing });
+    this.lastCopies = new LastCopies(ledger);
+    const { repair, freeing, lastCopies } = this;
+    this.census = new Census({ ledger, orders, repair, freeing, lastCopies });
     this.#onReady = onReady;
     ledger.after(tickMs, () => this.#tick());
   }
@@ -109,7 +116,7 @@ export class BlobTerm {
 
   /** The blob has lost a copy, or needs more than before. */
   recheck(hash: string): void {
-    this.census.blobsChanged();
+    this.census.recheck(hash);
     this.repair.add(this.repair.wishFor(hash));
   }
 
@@ -195,6 +202,7 @@ export class BlobTerm {
     const isNew = holders.sizeOf(hash) === undefined;
     const isUnknown = isNew && !this.ledger.useOf(hash) && this.ledger.wanted(hash) === 0;
     const isCounted = holders.add(keeper, hash, size);
+    if (keeper.stored.blobs === 1) this.lastCopies.noteIfHolding(keeper);
     if (isUnknown && keptMs > 0) holders.keepUntil(hash, ports.clock.now() + keptMs);
     this.census.blobsChanged();
     this.seeking.ended(keeper, hash);

@@ -47,6 +47,14 @@ export interface BlobSummary extends Readonly<BlobCounts> {
   readonly workers: readonly KeeperFacts[];
 }
 
+/** Where a blob is that nobody can send now. */
+export interface Whereabouts {
+  /** The ids of workers, sorted. It is empty if the blob is on none that the cluster knows. */
+  readonly workers: readonly string[];
+  /** How long all of them have had no session. Undefined if they went before this term, and only may have it. */
+  readonly awayMs: number | undefined;
+}
+
 export class Blobs {
   readonly #ports: BlobPorts;
   readonly #waiting = new Set<(isReady: boolean) => void>();
@@ -59,6 +67,8 @@ export class Blobs {
     size: (hash) => this.sizeOf(hash) ?? 0,
     awayMs: (hash) => this.#term?.seeking.awayMs(hash) ?? 0,
     handsOver: (worker) => this.#term?.ledger.roster.handsOver(worker) ?? true,
+    holdsLast: (worker) => this.lastCopiesOn(worker) !== 0,
+    holdingsToNote: () => this.#term?.lastCopies.toNote() ?? [],
   };
 
   constructor(ports: BlobPorts) {
@@ -119,7 +129,10 @@ export class Blobs {
     const isUsed = ledger.usedCopies(hash) > 0;
     if (isUsed && (!ledger.roster.knowsAll || this.#ports.master.finds(hash))) return true;
     const holders = ledger.holders.of(hash);
-    return holders.some(({ standing }) => standing !== "off" && (isUsed || standing !== "lost"));
+    const isHeld = holders.some(
+      ({ standing }) => standing !== "off" && (isUsed || standing !== "lost"),
+    );
+    return isHeld || (isUsed && this.#term.lastCopies.unlisted().length > 0);
   }
 
   /** Whether a job, a name, an unrecorded result or a recent upload needs the blob. */
@@ -141,6 +154,19 @@ export class Blobs {
     const holders = this.#term?.ledger.holders.of(hash) ?? [];
     const known = holders.filter(({ standing, number }) => standing !== "off" && number !== 0);
     return onePerWorker(known).map((keeper) => this.#factsOf(keeper));
+  }
+
+  whereabouts(hash: string): Whereabouts {
+    const term = this.#term;
+    const known = onePerWorker(
+      term?.ledger.holders.of(hash).filter(({ number }) => number !== 0) ?? [],
+    );
+    if (known.length > 0) {
+      const awayMs = Math.min(...known.map((keeper) => this.#factsOf(keeper).awayMs));
+      return { workers: known.map(({ id }) => id).toSorted(), awayMs };
+    }
+    const isUsed = term !== undefined && term.ledger.usedCopies(hash) > 0;
+    return { workers: isUsed ? term.lastCopies.unlisted().toSorted() : [], awayMs: undefined };
   }
 
   /** Whether a worker or the masters have room for a copy that would make the blob safer. */
@@ -195,6 +221,11 @@ export class Blobs {
 
   progressOf(worker: number): FetchProgress[] {
     return [...(this.#term?.ledger.roster.latest.get(worker)?.fetching.values() ?? [])];
+  }
+
+  /** How many last copies a worker that drains or is away may have. Undefined while that is unknown (B14). */
+  lastCopiesOn(worker: number): number | undefined {
+    return this.#term?.lastCopies.of(worker);
   }
 
   /** Undefined for a worker that has not offered to keep blobs. */

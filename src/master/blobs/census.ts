@@ -1,10 +1,11 @@
 // Walks through all blobs, in slices that keep the loop responsive. The walk finds what must be copied or
-// deleted, tells draining workers when they may leave, and counts for `skein status`.
+// deleted, tells draining workers when they may leave, and counts for `skein status` and last-copies.ts.
 
 import type { CopyOrders, Wish } from "./copy-orders.ts";
 import { aimOf, spread, spreadOf } from "./copy-plan.ts";
 import type { Freeing } from "./freeing.ts";
 import type { Keeper } from "./keeper.ts";
+import { Lacks, type LastCopies } from "./last-copies.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Repair } from "./repair.ts";
 
@@ -41,6 +42,7 @@ interface Walk {
   /** The best spread that the workers and masters allow. */
   readonly ceiling: number;
   readonly owed: Map<Keeper, Keeper["owed"]>;
+  readonly lacks: Lacks;
   readonly unused: string[];
   steps: number;
 }
@@ -50,6 +52,7 @@ export interface CensusParts {
   readonly orders: CopyOrders;
   readonly repair: Repair;
   readonly freeing: Freeing;
+  readonly lastCopies: LastCopies;
 }
 
 /** A slice takes a few milliseconds. */
@@ -90,6 +93,14 @@ export class Census {
   workersChanged(): void {
     this.#news = "workers";
     this.#isCurrent = false;
+    this.#parts.lastCopies.workersChanged();
+  }
+
+  /** The blob has lost a copy, or needs more than before. The walk may have passed it. */
+  recheck(hash: string): void {
+    this.blobsChanged();
+    this.#walk?.lacks.add(this.#parts.ledger, hash, true);
+    this.#parts.lastCopies.recheck(hash);
   }
 
   beginIfDue(): void {
@@ -107,6 +118,7 @@ export class Census {
       counts: noCounts(),
       ceiling: spreadOf([...places, ...ledger.masterPlaces()]),
       owed: new Map(draining.map((keeper) => [keeper, { blobs: 0, bytes: 0 }])),
+      lacks: new Lacks(),
       unused: [],
       steps: 0,
     };
@@ -145,6 +157,7 @@ export class Census {
     if (holders.length === 0 && ledger.holders.sizeOf(hash) !== undefined) {
       return ledger.holders.tidy(hash);
     }
+    walk.lacks.add(ledger, hash);
     const wish = repair.wishFor(hash);
     if (wish.wanted === 0) return void (freeing.isUnused(hash) && walk.unused.push(hash));
     this.#count(walk, wish);
@@ -185,13 +198,14 @@ export class Census {
     }
   }
 
-  #finish({ counts, owed, steps }: Walk): void {
+  #finish({ counts, owed, lacks, steps }: Walk): void {
     const { ports, term, roster } = this.#parts.ledger;
     this.#walk = undefined;
     this.#counts = counts;
     this.#last = { endedAt: ports.clock.now(), steps };
     // If a worker has changed meanwhile, the walk may have relied on its copies.
     this.#isCurrent = this.#news !== "workers" && roster.isReady;
+    if (this.#isCurrent) this.#parts.lastCopies.counted(lacks);
     for (const [keeper, left] of owed) {
       keeper.owed = left;
       const isFree = keeper.stored.blobs === 0 || (this.#isCurrent && left.blobs === 0);

@@ -15,10 +15,10 @@ const againMsMax = 60_000;
 
 export class Enrolment {
   readonly #ledger: Ledger;
-  readonly #onChange: () => void;
+  readonly #onChange: (bound?: Keeper) => void;
   readonly #verdicts = new Map<Keeper, () => void>();
 
-  constructor(ledger: Ledger, onChange: () => void) {
+  constructor(ledger: Ledger, onChange: (bound?: Keeper) => void) {
     this.#ledger = ledger;
     this.#onChange = onChange;
   }
@@ -66,7 +66,7 @@ export class Enrolment {
   bound(link: BlobLink, number: number): void {
     const keeper = this.#ledger.roster.on(link);
     if (keeper) this.#ledger.roster.bind(keeper, number);
-    this.#onChange();
+    this.#onChange(keeper);
   }
 
   /** Calls `go` when the verdict need not wait for the check of the port any longer. */

@@ -122,7 +122,8 @@ test("a new leader repairs nothing and misses nothing until all lists are there"
   world.blobs.whenReady((isReady) => answers.push(isReady));
   b.die();
   world.pass(limits.repairAfterMs + 500);
-  expect([answers, c.ordered(), world.blobs.has(other)]).toEqual([[false, true], [hash], false]);
+  expect([answers, c.ordered(), world.blobs.has(other)]).toEqual([[false, true], [hash], true]);
+  expect(world.blobs.whereabouts(other).workers).toEqual(["b"]);
   expect(world.blobs.summary().missingHashes).toEqual([other]);
 });
 

@@ -151,6 +151,10 @@ function remedy(finding: Finding, now: Now): Advice[] {
       return [say("Start a gateway.", "skein gateway")];
     case "ResultsWait":
       return [say("Free space on the disks of the masters. The results are then stored.")];
+    case "DataUnreadable":
+      return [
+        say("Keep the disks of the workers that are away. To see which to start:", "skein status"),
+      ];
     case "ClockSkew":
       return [say("Run NTP on the machine of every master.")];
     case "NoWorker":

@@ -31,6 +31,7 @@ const rootsFirst = [
   "WorkerLost",
   "WorkerAiling",
   "WorkerSilent",
+  "DataUnreadable",
   "WorkerFailing",
   "TaskFailing",
   "QueuePaused",

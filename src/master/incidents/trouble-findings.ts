@@ -97,6 +97,7 @@ const sentences: Readonly<Partial<Record<TroubleName, Sentence>>> = {
   DiskFull: (about, was) => `${ofMasters(about)} ${was} short of disk space`,
   FolderDeleted: (about, was) => `${ofMasters(about)} ${was} running with a deleted folder`,
   ResultsWait: (_, was) => `No master ${was} able to store the results of some tasks`,
+  DataUnreadable: (_, was) => `Some stored data ${was} unreadable`,
   NoGateway: (_, was) => `No gateway ${was} in touch with the leader`,
   JournalEngine: (about, was) => `${ofMasters(about)} ${was} warned by the journal's engine`,
   JournalSlow: (about, was) => `${ofMasters(about)} ${was} waiting for a slow journal`,

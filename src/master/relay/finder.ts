@@ -4,7 +4,6 @@
 import { createReadStream } from "node:fs";
 import { addAbortSignal, type Readable } from "node:stream";
 import { json } from "node:stream/consumers";
-import { isAway } from "../../core/commands/worker.ts";
 import type { BlobId } from "../../payloads/blobs/blob-files.ts";
 import type { PayloadRange, PayloadRead } from "../../payloads/payload-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -58,24 +57,20 @@ export class Finder {
     }
   }
 
-  /** For a payload that `size` did not find: the error to answer with, unless the payload is gone for good. */
+  /** For a payload that `size` did not find: the error to answer with, unless no worker can bring it back. */
   mayReturn(hash: string): SkeinError | undefined {
     const { blobs, loop } = this.#parts;
     const use = loop.peek(({ payloads }) => payloads.get(hash));
     if (use && use.copies === undefined) return undefined;
     if (!blobs.isReady) return notListedYet();
-    if (!blobs.isNeeded(hash) || blobs.facts.awayMs(hash) >= limits.inputGoneMs) return undefined;
-    // A worker that left before the election has sent no list.
-    const isAnyUnknown = loop.peek(({ workers }) =>
-      [...workers.values()].some((worker) => isAway(worker) && !blobs.worker(worker.number)),
-    );
-    return isAnyUnknown || blobs.copiesOf(hash).length > 0 ? this.#away(hash) : undefined;
+    const isAway = blobs.isNeeded(hash) && blobs.whereabouts(hash).workers.length > 0;
+    return isAway ? this.#away(hash) : undefined;
   }
 
   #away(hash: string): SkeinError {
     const { blobs, loop } = this.#parts;
     if (!loop.leads) return new SkeinError("not_leading", "This master does not lead.");
-    const where = whereText(blobs.copiesOf(hash));
+    const where = whereText(blobs.whereabouts(hash));
     return new SkeinError("worker_away", `Payload ${hash} cannot be read now. ${where}`);
   }
 

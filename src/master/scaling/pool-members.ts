@@ -11,12 +11,26 @@ import { shareOf } from "./pool-demand.ts";
 
 export interface PoolMember extends Member {
   readonly worker: Worker;
+  /** Its machine would be removed if it had no last copies. */
+  readonly isKept: boolean;
+}
+
+export interface MemberRules {
+  /** How long a worker must be lost before its machine is removed. */
+  readonly lostMs: number;
+  /** Undefined while the leader does not know. */
+  lastCopiesOn(worker: number): number | undefined;
 }
 
 /** The journal keeps this reason, so a new leader can tell the pool's drains from those of people. */
 export const drainReason = "its pool no longer needs it";
 
-export function membersOf(state: State, pool: string, time: number, lostMs: number): PoolMember[] {
+export function membersOf(
+  state: State,
+  pool: string,
+  time: number,
+  rules: MemberRules,
+): PoolMember[] {
   const members: PoolMember[] = [];
   const prefix = `${pool}-`;
   for (const worker of state.workers.values()) {
@@ -26,11 +40,24 @@ export function membersOf(state: State, pool: string, time: number, lostMs: numb
     if (machine > limits.poolMachinesMax) continue;
     const isForeign = worker.info.pool !== pool;
     const isLetGo = worker.drainExit && worker.drainReason === drainReason;
-    const isOverdue = time - worker.lostTime >= lostMs && state.brakeUntil <= time;
-    const hasEnded = !isForeign && ((isLetGo && worker.state === "gone") || isOverdue);
+    const isOverdue = time - worker.lostTime >= rules.lostMs && state.brakeUntil <= time;
+    const isDue =
+      !isForeign && isAway(worker) && ((isLetGo && worker.state === "gone") || isOverdue);
+    // Only a person gives up the last copy of a blob (B14).
+    const lastCopies = isDue ? rules.lastCopiesOn(worker.number) : 0;
+    const hasEnded = isDue && lastCopies === 0;
+    const isKept = (lastCopies ?? 0) > 0;
     const isLeaving = isLetGo && worker.state === "draining";
     const load = loadOf(state, worker);
-    members.push({ machine, state: stateOf(worker, hasEnded), load, isLeaving, isForeign, worker });
+    members.push({
+      machine,
+      state: stateOf(worker, hasEnded),
+      load,
+      isLeaving,
+      isForeign,
+      isKept,
+      worker,
+    });
   }
   return members;
 }

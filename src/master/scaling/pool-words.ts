@@ -7,7 +7,7 @@ import { isAllowed } from "../../core/placement/gang-room.ts";
 import type { Job, State } from "../../core/state.ts";
 import { machineName, type PoolBeat } from "../../protocol/services/pool-routes.ts";
 import { fits, roomWithPool } from "./pool-demand.ts";
-import type { Pool } from "./pool.ts";
+import { keptText, type Pool } from "./pool.ts";
 
 export interface PoolNews {
   readonly text: string;
@@ -47,7 +47,10 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: Asked): Poo
   }
   if (news.length > 0) return news;
   if (members.length >= beat.max) {
-    return [bad(`Pool ${name} has its maximum of ${counted(beat.max, "machine")}.`)];
+    return [
+      `Pool ${name} has its maximum of ${counted(beat.max, "machine")}.`,
+      ...keptText(members),
+    ].map(bad);
   }
   return [{ text: `Pool ${name} adds machines if the work keeps waiting.`, helps: true }];
 }

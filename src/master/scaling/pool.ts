@@ -5,12 +5,20 @@ import { MachinePolicy } from "../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../autoscaler/times.ts";
 import type { Asker } from "../../core/commands/audit.ts";
 import { tokensNamed } from "../../core/commands/token-table.ts";
+import { isAway } from "../../core/commands/worker.ts";
+import { listed } from "../../core/explain/explain.ts";
 import type { Request } from "../../core/machine.ts";
 import { words } from "../../core/placement/filters.ts";
 import type { State } from "../../core/state.ts";
 import type { PoolBeat, PoolOrders } from "../../protocol/services/pool-routes.ts";
 import { demandOf, type Shape } from "./pool-demand.ts";
-import { canLeave, drainReason, membersOf, type PoolMember } from "./pool-members.ts";
+import {
+  canLeave,
+  drainReason,
+  membersOf,
+  type MemberRules,
+  type PoolMember,
+} from "./pool-members.ts";
 
 export interface Look {
   readonly state: State;
@@ -21,18 +29,26 @@ export interface Look {
   readonly isStopped: boolean;
 }
 
+export interface PoolPorts {
+  readonly times: ScalingTimes;
+  readonly lastCopiesOn: MemberRules["lastCopiesOn"];
+}
+
 export class Pool {
   readonly name: string;
   beat: PoolBeat;
   /** What the command says that a machine offers, until one has joined and shows it. */
   shape: Shape;
   readonly #times: ScalingTimes;
+  readonly #rules: MemberRules;
   readonly #policy: MachinePolicy;
   readonly #since: number;
   #newest: { readonly time: number; readonly warning: string[] } | undefined;
   #reports = 0;
 
-  constructor(name: string, beat: PoolBeat, time: number, times: ScalingTimes) {
+  constructor(name: string, beat: PoolBeat, time: number, ports: PoolPorts) {
+    const { times, lastCopiesOn } = ports;
+    this.#rules = { lostMs: times.poolLostMs, lastCopiesOn };
     this.name = name;
     this.beat = beat;
     const total = new Map(Object.entries({ memory: Infinity, ...beat.amounts }));
@@ -43,7 +59,7 @@ export class Pool {
   }
 
   members(state: State, time: number): PoolMember[] {
-    return membersOf(state, this.name, time, this.#times.poolLostMs);
+    return membersOf(state, this.name, time, this.#rules);
   }
 
   /** The machines that were asked for and have not joined. */
@@ -76,7 +92,11 @@ export class Pool {
     });
     const requests = beat.removed.flatMap(({ machine, incarnation }) => {
       const member = numbered(machine);
-      const isRemoved = member?.state === "ended" && member.worker.info.incarnation === incarnation;
+      // Its copy may have become the last one while the script ran, but the disk is gone.
+      const isRemoved =
+        member?.worker.info.incarnation === incarnation &&
+        isAway(member.worker) &&
+        !member.isForeign;
       return isRemoved ? forgetting(state, member, asker) : [];
     });
     const worker = numbered(drain ?? undrain)?.worker.number;
@@ -101,6 +121,7 @@ export class Pool {
       .map(({ worker }) => worker.info.id);
     return [
       ...foreign.map((id) => `${id} joined without --pool ${this.name}, so it is never removed.`),
+      ...keptText(members),
       ...(this.#newest?.warning ?? []),
     ];
   }
@@ -130,6 +151,17 @@ export class Pool {
   }
 }
 
+/** Says which machines stay for their data, and how a person lets them go. */
+export function keptText(members: readonly PoolMember[]): string[] {
+  const ids = members.flatMap(({ isKept, worker }) => (isKept ? worker.info.id : []));
+  if (ids.length === 0) return [];
+  const [are, they, them] = ids.length === 1 ? ["is", "it", "it"] : ["are", "they", "them"];
+  const kept = `${listed(ids)} ${are} not removed, because ${they} may have the last copy of data that is needed.`;
+  return [
+    `${kept} Start ${them} again, or give that data up: skein worker remove ${ids.join(" ")} --force`,
+  ];
+}
+
 /** The token may live on in a copy of the machine's disk, so it ends with the machine. */
 function forgetting(state: State, { worker }: PoolMember, asker: Asker): Request[] {
   const name = worker.info.id;
@@ -137,6 +169,6 @@ function forgetting(state: State, { worker }: PoolMember, asker: Asker): Request
     ...tokensNamed(state, name)
       .filter(({ role, invitation, ended }) => role === "worker" && !invitation && !ended)
       .map(({ hash }) => ({ kind: "endTokens", name, hash, asker }) as const),
-    { kind: "forgetWorker", worker: worker.number, asker },
+    { kind: "forgetWorker", worker: worker.number, force: true, asker },
   ];
 }

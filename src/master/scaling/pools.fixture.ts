@@ -9,6 +9,7 @@ export function poolsOf(cluster: Cluster, times: ScalingTimes, isStopped = () =>
   return new Pools({
     times,
     isStopped,
+    lastCopiesOn: (worker) => (cluster.blobs.holdsLast?.(worker) ? 1 : 0),
     loop: {
       leads: true,
       time: () => cluster.time,

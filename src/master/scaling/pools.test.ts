@@ -281,6 +281,29 @@ describe("a pool shrinks", () => {
     expect(states()).toEqual(["1 up", "2 ended"]);
   });
 
+  test("never by a machine with the last copy of a blob, until a person gives that up", () => {
+    const { cluster, pass, join, states, orders, news } = pool({ max: 2 });
+    const [holder, empty] = [join(1), join(2)];
+    cluster.blobs = { ...cluster.blobs, holdsLast: (worker) => worker === holder };
+    for (const worker of [holder, empty]) cluster.lose(worker);
+    pass(100);
+    expect(states()).toEqual(["1 away", "2 ended"]);
+    const word = /^gpu-1 is not removed, .*: skein worker remove gpu-1 --force$/;
+    expect(orders().warnings).toEqual([expect.stringMatching(word)]);
+    expect(news(cluster.submit())).toContainEqual(expect.stringMatching(word));
+    cluster.ask({ kind: "forgetWorker", worker: holder, force: true });
+    expect(states()).toEqual(["2 ended"]);
+  });
+
+  test("and forgets a removed machine even if its copy has become the last meanwhile", () => {
+    const { cluster, pass, join, states, orders } = pool();
+    cluster.lose(join(1));
+    pass(100);
+    cluster.blobs = { ...cluster.blobs, holdsLast: () => true };
+    orders({ removed: [{ machine: 1, incarnation: "gpu-1-1" }] });
+    expect(states()).toEqual([]);
+  });
+
   test("at once if it is above a lowered maximum", () => {
     const { join, orders } = pool();
     for (const machine of [1, 2]) join(machine);

@@ -2,7 +2,6 @@
 // so a pool without a command neither grows nor shrinks. Nothing of it is journaled, except for the drains.
 
 import { Lease } from "../../autoscaler/lease.ts";
-import type { ScalingTimes } from "../../autoscaler/times.ts";
 import type { Asker } from "../../core/commands/audit.ts";
 import type { Request } from "../../core/machine.ts";
 import { refuse, type Answer } from "../../core/refusal.ts";
@@ -15,11 +14,10 @@ import {
 } from "../../protocol/services/pool-routes.ts";
 import type { Loop } from "../loop/loop.ts";
 import { poolNews, type PoolNews } from "./pool-words.ts";
-import { Pool, type Look } from "./pool.ts";
+import { Pool, type Look, type PoolPorts } from "./pool.ts";
 
-export interface PoolsPorts {
+export interface PoolsPorts extends PoolPorts {
   readonly loop: Pick<Loop, "leads" | "time" | "read" | "request">;
-  readonly times: ScalingTimes;
   /** Whether a full disk has stopped dispatch. */
   isStopped(): boolean;
 }
@@ -99,7 +97,7 @@ export class Pools {
       return { answer: { ok: true, answer: { kind: "waiting", on: before?.beat.on ?? null } } };
     }
     const isSame = before?.beat.command === beat.command;
-    known.pool = isSame ? before : new Pool(name, beat, time, this.#ports.times);
+    known.pool = isSame ? before : new Pool(name, beat, time, this.#ports);
     const { orders, requests } = known.pool.hear(beat, look);
     return { answer: { ok: true, answer: orders }, requests };
   }

@@ -1,6 +1,7 @@
 // Keeps what troubles are judged by and the state does not hold: recent attempts, who paused a queue, and which
 // masters were stopped on purpose. Every master collects it, so a new leader has it too.
 
+import { isAway } from "../../core/commands/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Note } from "../../core/note.ts";
 import type { State } from "../../core/state.ts";
@@ -63,6 +64,9 @@ export class Evidence {
   isUndecided(state: State, { name, about }: Trouble, live: readonly Standby[]): boolean {
     if (name === "WorkerFailing") return this.#isWorkerUndecided(state, about);
     if (name === "TaskFailing") return this.#isTaskUndecided(state, about);
+    // No blob counts as missing until every worker has registered or is lost (B5).
+    if (name === "DataUnreadable")
+      return [...state.workers.values()].some((one) => !isAway(one) && one.term !== state.term);
     if (subjectOf(name) !== "master" || about === state.leader?.id) return false;
     return state.masters.has(about) && !live.some(({ id }) => id === about);
   }

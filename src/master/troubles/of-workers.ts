@@ -1,6 +1,7 @@
 // Finds the problems of workers: none takes work, or some are silent, lost or unable to start anything. The
 // workers of a drill are killed on purpose, so they do not count.
 
+import { mayHoldData } from "../../core/commands/holders.ts";
 import { listed } from "../../core/explain/explain.ts";
 import { brakeText, silenceOf } from "../../core/explain/silence.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
@@ -32,7 +33,9 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
   const lost = idsOf("lost");
   if (lost.length > 0) {
     const text = `${beingWorkers(lost)} lost: unfinished tasks restart elsewhere.`;
-    const hint = `skein worker remove ${lost.slice(0, 5).join(" ")}`;
+    const spare = workers.filter((one) => one.state === "lost" && !mayHoldData(state, one));
+    const ids = spare.slice(0, 5).map(({ info }) => info.id);
+    const hint = ids.length === 0 ? "skein worker list" : `skein worker remove ${ids.join(" ")}`;
     problems.push(warn(text, hint, placeOf(lost)));
   }
   return problems;

@@ -23,6 +23,7 @@ export const troubleSubjects = {
   ServiceShort: "service",
   NoGateway: "cluster",
   ResultsWait: "cluster",
+  DataUnreadable: "cluster",
   ScheduleStopped: "schedule",
   TokenEnding: "owner",
   TasksHeld: "cluster",

@@ -15,7 +15,7 @@ import { ofStandbys } from "../../troubles/of-standbys.ts";
 import { ofQueues, ofStuck } from "../../troubles/of-tasks.ts";
 import { ofAiling, ofWorkers } from "../../troubles/of-workers.ts";
 import { asTrouble, bad, shortId, warn, type Problem } from "../../troubles/problem.ts";
-import { blobProblems } from "../data/problems.ts";
+import { blobProblems, unreadableBlobs } from "../data/problems.ts";
 import { freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
 import { recordedServiceProblems, serviceProblems } from "../services/problems.ts";
@@ -44,7 +44,8 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ...found.schedules.slice(0, eachMax),
     ...found.results,
     ...found.held,
-    ...blobProblems(master, state).map((problem) => ({ ...problem, link: "/data" })),
+    ...found.data,
+    ...blobProblems(master, state),
     ...found.stuck.slice(0, eachMax),
     ...found.failures.slice(0, eachMax),
     ...ofLastHour(master, state, found.failures).slice(0, eachMax),
@@ -89,6 +90,7 @@ function findWatched(master: Master, state: State, time: number) {
     schedules: ofSchedules(state, systemClock.wall()),
     tokens: ofTokens(state, systemClock.wall()),
     results: ofResults(master, state),
+    data: unreadableBlobs(master, state),
     held: master.troubles.held.problems(state),
     stuck: ofStuck(state, time, ailing, isScaled),
     failures: ofFailures(state, evidence.attempts.failing(state), systemClock.now()),

@@ -7,7 +7,7 @@ import type { Master } from "../../parts.ts";
 import { listsKnown } from "../../relay/relay-parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
-import { blobProblems } from "./problems.ts";
+import { blobProblems, unreadableBlobs } from "./problems.ts";
 
 const atRiskMax = 100;
 
@@ -35,12 +35,13 @@ export function copiesView(master: Master, hash: string): CopiesView {
   const ids = (serve: boolean) =>
     holders.flatMap(({ id, serves }) => (serves === serve ? id : [])).toSorted();
   const isHere = payloads.has(hash) || (ids(true).length === 0 && relay.leftovers.has(hash));
+  const isReadable = isHere || ids(true).length > 0;
   return {
     hash,
     size: blobs.sizeOf(hash) ?? null,
     workers: ids(true),
     masters: [...(isHere ? [identity.id] : []), ...copies.standbysWith(hash)],
-    away: ids(false),
+    away: isReadable ? ids(false) : [...blobs.whereabouts(hash).workers],
   };
 }
 
@@ -57,7 +58,9 @@ export async function handleBlobs({ master }: ApiContext): Promise<BlobsView> {
       oneCopy: summary.single,
       noCopy: summary.missing,
       atRisk: atRisk.map((hash) => copiesView(master, hash)),
-      notes: blobProblems(master, state).map(({ text }) => text),
+      notes: [...unreadableBlobs(master, state), ...blobProblems(master, state)].map(
+        ({ text }) => text,
+      ),
       workers: summary.workers
         .filter(({ serves }) => serves)
         .toSorted((a, b) => a.number - b.number)

@@ -3,21 +3,17 @@
 import { jobsUsing, largestJobs } from "../../../core/data/users.ts";
 import { listed } from "../../../core/explain/explain.ts";
 import type { State } from "../../../core/state.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { Blobs, BlobSummary } from "../../blobs/blobs.ts";
-import { numberText, sizeText } from "../../relay/words.ts";
+import { anyOf, numberText, sizeText } from "../../relay/words.ts";
+import { asTrouble, bad, shortId, warn, type Problem } from "../../troubles/problem.ts";
 
-export interface BlobProblem {
-  readonly level: "warn" | "bad";
-  readonly text: string;
-  readonly hint: string | null;
-}
+type Known = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
 
-type Known = Pick<Blobs, "summary" | "copiesOf" | "canImprove" | "facts">;
-
-export function blobProblems({ blobs }: { readonly blobs: Known }, state: State): BlobProblem[] {
+/** The problems that are no troubles. */
+export function blobProblems({ blobs }: { readonly blobs: Known }, state: State): Problem[] {
   const summary = blobs.summary();
-  const problems: BlobProblem[] = [];
-  if (summary.missing > 0) problems.push(ofMissing(blobs, summary, state));
+  const problems: Problem[] = [];
   if (summary.isFull) problems.push(ofFull(blobs, state));
   if (summary.single > 0) problems.push(ofSingle(blobs, summary));
   // A closed port matters only in a cluster that has blobs.
@@ -26,7 +22,7 @@ export function blobProblems({ blobs }: { readonly blobs: Known }, state: State)
     const who = listed(closed.map(({ id }) => id));
     const why = closed[0].problem?.replace(/\.$/, "");
     const text = `The large data of ${who} passes through the leader: ${why}. Open the port, or use --advertise or --data-max 0.`;
-    problems.push({ level: "warn", text, hint: null });
+    problems.push(warn(text, null, "/data"));
   }
   return problems;
 }
@@ -36,32 +32,48 @@ function share(count: number, { blobs }: BlobSummary): string {
   return `${numberText(count)} of ${all} ${count === 1 ? "has" : "have"}`;
 }
 
-function ofMissing(blobs: Known, summary: BlobSummary, state: State): BlobProblem {
+/** Skein advises `data rm` only when it knows of no worker that could bring a copy back (B14). */
+export function unreadableBlobs({ blobs }: { readonly blobs: Known }, state: State): Problem[] {
+  const summary = blobs.summary();
   const { missing, missingHashes } = summary;
-  const away = new Set(missingHashes.flatMap((hash) => blobs.copiesOf(hash).map(({ id }) => id)));
+  if (missing === 0) return [];
+  const holders = missingHashes.map((hash) => blobs.whereabouts(hash).workers);
+  const away = [...new Set(holders.flat())].toSorted();
+  const isAnyEnough = holders.every(({ length }) => length === 0 || length === away.length);
   const what = `${share(missing, summary)} no copy that can be read`;
-  if (away.size > 0) {
-    const text = `${what}. Start ${listed([...away].toSorted())} again.`;
-    return { level: "bad", text, hint: "skein worker list" };
-  }
-  const ended = jobsUsing(state, missingHashes).find(({ endedWall }) => endedWall > 0)?.id;
-  const hint = ended === undefined ? "skein data list" : `skein data rm ${ended.slice(0, 8)}`;
-  return { level: "bad", text: `${what}. If no worker comes back with one: ${hint}.`, hint };
+  const ofJob = (): string => {
+    const job = jobsUsing(state, missingHashes).find(({ endedWall }) => endedWall > 0)?.id;
+    return job ? `skein data rm ${shortId(job)}` : "skein data rm NAME";
+  };
+  const problem =
+    away.length > 0
+      ? bad(
+          `${what}. Start ${isAnyEnough ? anyOf(away) : listed(away)} again.`,
+          "skein worker list",
+          "/data",
+        )
+      : bad(
+          `${what}, and no worker is known to have one. If no machine or backup brings one back: ${ofJob()}.`,
+          "skein data list",
+          "/data",
+        );
+  const patienceMs = pastLimits.troubleReturnMs;
+  return [asTrouble(problem, { name: "DataUnreadable", about: "", patienceMs, size: missing })];
 }
 
-function ofFull(blobs: Known, state: State): BlobProblem {
+function ofFull(blobs: Known, state: State): Problem {
   const jobs = largestJobs(state, blobs.facts, 3);
   const named = jobs.map(({ id, bytes }) => `${id.slice(0, 8)} (${sizeText(bytes)})`).join(", ");
   const most = named === "" ? "" : ` The jobs that take the most room: ${named}.`;
   const ended = jobs.find((job) => job.ended);
   const hint = ended ? `skein data rm ${ended.id.slice(0, 8)}` : "skein data list";
-  return { level: "warn", text: `The workers have little room left for data.${most}`, hint };
+  return warn(`The workers have little room left for data.${most}`, hint, "/data");
 }
 
-function ofSingle(blobs: Known, summary: BlobSummary): BlobProblem {
+function ofSingle(blobs: Known, summary: BlobSummary): Problem {
   const isRepaired =
     summary.copying > 0 || summary.singleHashes.some((one) => blobs.canImprove(one));
   const why = isRepaired ? "second copies are being made" : "no second machine has room";
   const text = `${share(summary.single, summary)} only one copy: ${why}.`;
-  return { level: "warn", text, hint: null };
+  return warn(text, null, "/data");
 }

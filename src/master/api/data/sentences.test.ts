@@ -7,11 +7,13 @@ import type { BlobSummary, KeeperFacts } from "../../blobs/blobs.ts";
 import { noCounts } from "../../blobs/census.ts";
 import { sizeText } from "../../relay/words.ts";
 import { fetchText, roomText } from "../tasks/why-data.ts";
-import { blobProblems } from "./problems.ts";
+import { blobProblems, unreadableBlobs } from "./problems.ts";
 
 /** The sentences read no other field. */
 const worker = (id: string, bytes: number) =>
   ({ id, host: id, serves: true, standing: "active", room: { bytes } }) as KeeperFacts;
+
+const places: Record<string, string[]> = { x: ["b", "c"], y: ["b", "c"], z: ["d"] };
 
 function said(more: Partial<BlobSummary>, hasPlace = false): string[] {
   const state = createState("journal");
@@ -28,11 +30,12 @@ function said(more: Partial<BlobSummary>, hasPlace = false): string[] {
   };
   const blobs = {
     summary: () => ({ ...calm, ...more }),
-    copiesOf: () => [worker("w1", 9e9)],
+    whereabouts: (hash: string) => ({ workers: places[hash] ?? [], awayMs: undefined }),
     canImprove: () => hasPlace,
     facts: { ...noBlobs, size: () => 2.1e9 },
   };
-  return blobProblems({ blobs }, state).map(({ text }) => text);
+  const problems = [...unreadableBlobs({ blobs }, state), ...blobProblems({ blobs }, state)];
+  return problems.map(({ text }) => text);
 }
 
 test("the status tells a repair that is coming from one that has no place", () => {
@@ -44,6 +47,16 @@ test("the status tells a repair that is coming from one that has no place", () =
     "12 of 812 blobs have only one copy: second copies are being made.",
   ]);
   expect(said({})).toEqual([]);
+});
+
+test("the status says which workers bring missing blobs back, and advises a removal only if none can", () => {
+  const without = (...missingHashes: string[]) => said({ missing: 2, missingHashes }).join();
+  expect(without("x", "y")).toBe(
+    "2 of 812 blobs have no copy that can be read. Start b or c again.",
+  );
+  expect(without("x", "z")).toMatch(/ Start b, c, d again\.$/);
+  expect(without("h", "z")).toMatch(/ Start d again\.$/);
+  expect(without("h")).toMatch(/no worker is known to have one\. If .*: skein data rm 4f2a91c0\.$/);
 });
 
 test("on full disks the status names the jobs that take the most room", () => {

@@ -74,12 +74,16 @@ function missingError(
     return new SkeinError("payload_missing", message, { fields, hint: "Submit the work again." });
   }
   if (file) {
-    const copies = blobs.copiesOf(file.hash);
-    const isLost = copies.length > 0 || blobs.isNeeded(file.hash);
-    const why = isLost ? whereText(copies) : "Nothing had used it for an hour.";
-    return new SkeinError("payload_missing", `${file.name} is no longer stored. ${why}`, {
+    const where = blobs.whereabouts(file.hash);
+    const isAway = where.workers.length > 0;
+    const isLost = isAway || blobs.isNeeded(file.hash);
+    const what = isAway ? "cannot be read now" : "is no longer stored";
+    const why = isLost ? whereText(where) : "Nothing had used it for an hour.";
+    return new SkeinError("payload_missing", `${file.name} ${what}. ${why}`, {
       fields,
-      hint: isLost ? "Put it again." : "Put it again, or keep it under a name.",
+      hint: isLost
+        ? "If you still have the file, put it again."
+        : "Put it again, or keep it under a name.",
     });
   }
   const others = missing.length > 1 ? ` and ${missing.length - 1} more` : "";

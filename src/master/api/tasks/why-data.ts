@@ -54,7 +54,7 @@ export function absentText(master: Master, found: TaskInState, hash: string): st
   const name = inputName(found, hash) ?? keptAs()?.name ?? `the file ${hash.slice(0, 8)}`;
   const waits = `It waits for ${name}.`;
   if (!blobs.isReady) return waits;
-  if (!isReadable(master, hash)) return `${waits} ${whereText(blobs.copiesOf(hash))}`;
+  if (!isReadable(master, hash)) return `${waits} ${whereText(blobs.whereabouts(hash))}`;
   const size = blobs.facts.size(hash);
   const worker = blobs.worker(found.job.data?.lacks.get(found.task)?.worker ?? 0);
   if (!worker || worker.room.bytes >= size) return `${waits} Its worker could not fetch it.`;

@@ -53,6 +53,7 @@ const consequenceKinds = [
   "gangReserved",
   "replicaChanged",
   "braked",
+  "workerHolds",
   "workerForgotten",
   "retired",
   "forgotten",
