@@ -432,8 +432,8 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
     onHave: (standby, hashes, applied) => parts().copies.had(standby, hashes, applied),
     fetch: (hash, from, done) => parts().copies.fetch(hash, parts().nearest(from), done),
     onRefused: (code, why) => {
-      log.error("the leader refuses this master", { code, why });
-      parts().leadership.refused();
+      log.error("the master at the leader's address refuses this one", { code, why });
+      parts().leadership.refused(code);
     },
   });
 }

@@ -239,6 +239,13 @@ describe("a candidate gives up", () => {
   });
 });
 
+test("a master stands although one of another cluster refuses it at the dead leader's address", () => {
+  led();
+  leadership.refused("foreign_journal");
+  clock.pass(10_000);
+  expect(stands).toBe(true);
+});
+
 describe("a master never stands", () => {
   test("when what may be written is beyond what it can read (L11)", () => {
     state.featureLevel = 2;
@@ -249,7 +256,7 @@ describe("a master never stands", () => {
 
   test("when the leader has refused it", () => {
     led();
-    leadership.refused();
+    leadership.refused("protocol_version");
     clock.pass(10_000);
     expect(stands).toBe(false);
   });

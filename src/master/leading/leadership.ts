@@ -225,9 +225,10 @@ export class Leadership {
     return min <= level && level <= max;
   }
 
-  /** The leader has refused this master, for example because of its version or its journal. */
-  refused(): void {
-    this.#refused = true;
+  /** The master at the leader's address has refused this one, for example because of its version. */
+  refused(code: string): void {
+    // This journal names the leader, so a master of another journal has only been given its address.
+    if (code !== "foreign_journal") this.#refused = true;
   }
 
   #giveUp(why: string): void {
