@@ -107,7 +107,7 @@ export interface Versions {
 export function checkVersions({ own, cluster, masters, workers }: Versions): Finding {
   if (own.protocol !== cluster.protocol) {
     const what = `this program speaks protocol ${own.protocol}, the cluster ${cluster.protocol}`;
-    const todo = `Install skein ${cluster.version} here, or upgrade the cluster.`;
+    const todo = `Install Skein ${cluster.version} here, as docs/fleet.md says, or upgrade the cluster.`;
     return bad("versions", what, "They cannot understand each other.", todo);
   }
   const all = new Map<string, string[]>([[own.version, ["this program"]]]);
