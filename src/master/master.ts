@@ -24,7 +24,7 @@ import { readKeyFiles } from "./disk/key-files.ts";
 import { journalUrlOf } from "./disk/journal-url.ts";
 import { keepKnownMasters, knownMasters } from "./disk/known-masters.ts";
 import { isReadOnly, OwnFolder } from "./disk/own-folder.ts";
-import { MasterRetention } from "./disk/retention.ts";
+import { lastKnownWall, MasterRetention } from "./disk/retention.ts";
 import { EngineWarnings, UsageWatch } from "./disk/usage-watch.ts";
 import { handOver } from "./hand-over.ts";
 import { retentionOf } from "./history/history-size.ts";
@@ -350,14 +350,8 @@ async function createMaster(
 }
 
 function startRetention(master: Master): MasterRetention {
-  master.retentionClock.beginAt(master.loop.peek(lastKnownWall));
+  master.retentionClock.beginAt(master.loop.peek(lastKnownWall) ?? systemClock.wall());
   return new MasterRetention({ ...master, logs: master.logStore, clock: systemClock });
-}
-
-/** The time that the journal has certainly reached. The leader's clock may have jumped since its election. */
-function lastKnownWall({ index, wall, time, leader }: State): number {
-  if (index === 0) return systemClock.wall();
-  return leader ? Math.min(wall, leader.electedWall + time - leader.electedAt) : wall;
 }
 
 function watchUsage({ log }: MasterOptions, stores: Stores, halt: (why: Error) => void) {

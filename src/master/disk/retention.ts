@@ -1,6 +1,7 @@
 // Periodically deletes retired jobs from the archive, old logs, and payloads that no entry ever named. The
 // core's own timers free the payloads that entries did name.
 
+import type { State } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
@@ -91,4 +92,10 @@ export class MasterRetention {
       await ask({ loop }, { kind: "freePayloads", hashes }, hashes.length * hashBytes);
     }
   }
+}
+
+/** The time that the journal has certainly reached, if it has begun. Its leader's clock may have jumped in the term. */
+export function lastKnownWall({ index, wall, time, leader }: State): number | undefined {
+  if (index === 0) return undefined;
+  return leader ? Math.min(wall, leader.electedWall + time - leader.electedAt) : wall;
 }
