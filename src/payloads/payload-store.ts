@@ -277,7 +277,9 @@ class DiskStore implements PayloadStore {
     let left = size;
     try {
       // Hash in slices, because half a gigabyte at once would block the event loop.
-      for await (const chunk of handle.createReadStream({ highWaterMark: sliceBytes })) {
+      // A small payload gets a small buffer, because thousands of them may be read at once.
+      const highWaterMark = Math.min(sliceBytes, size + 1);
+      for await (const chunk of handle.createReadStream({ highWaterMark })) {
         const bytes = chunk as Uint8Array; // a stream without an encoding gives buffers
         left -= bytes.length;
         if (left < 0) break;
