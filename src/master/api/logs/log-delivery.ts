@@ -108,7 +108,7 @@ export class LogDelivery {
     const { from, ran } = this.#o;
     const lost = ran.printed - this.#shown;
     if (from > 0 || this.#saidMissing || lost <= 0) return;
-    const words = `${lost} of the ${ran.printed} bytes that it printed are lost: a machine may have lost power`;
+    const words = `${lost} of the ${ran.printed} bytes that it printed are lost: a disk was full, or a machine lost power`;
     await body.write(missing(this.#position, words));
   }
 

@@ -78,7 +78,7 @@ describe("logs that workers have pushed", () => {
     await world.work(worker, job, () => ({ text: "1", logBytes: 10 }));
     await push(stdout("one\n"), 0, pieceFlags.ends);
     const words =
-      "[skein] 6 of the 10 bytes that it printed are lost: a machine may have lost power\n";
+      "[skein] 6 of the 10 bytes that it printed are lost: a disk was full, or a machine lost power\n";
     expect(await read()).toMatchObject({ status: 200, text: "one\n", missing: words });
     expect(await read("?grep=two")).toMatchObject({ text: "", missing: words });
   });
