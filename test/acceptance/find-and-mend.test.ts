@@ -86,6 +86,23 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
       expect(retries.map(({ tasks }) => tasks)).toEqual([10, 10]);
     });
 
+    test("a flood is cancelled at once, although its count has changed", async () => {
+      const flood = { queue: "flood", needs: { gpu: 1 } };
+      const more = () => skein.submit(shade, 0, flood);
+      const [first] = await Promise.all(Array.from({ length: 120 }, more));
+      const newest = await more();
+      const page = await dashboard.page();
+      await page.goto(`${dashboard.cluster.url}/jobs?filter=queue:flood`);
+      await page.getByRole("checkbox", { name: newest.id.slice(0, 8) }).check();
+      await page.getByRole("button", { name: "Choose all 121" }).click();
+      await page.getByRole("button", { name: "Cancel all" }).click();
+      await page.getByText("Cancel 121 jobs?").waitFor();
+      await more();
+      await page.getByRole("button", { name: "Cancel 121 jobs" }).click();
+      await page.getByText("122 done, 0 failed.").waitFor();
+      expect(await states([first?.id ?? ""])).toEqual(["cancelled"]);
+    });
+
     test("what has a label is cancelled, if it is still as much as was said", async () => {
       const labels = { team: "night shift" };
       const needs = { amounts: { gpu: 1_000 } };
