@@ -37,6 +37,7 @@ import {
   workerDetailSchema,
   workerSchema,
 } from "./views.ts";
+import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
 
 /** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();
@@ -141,7 +142,7 @@ export const routes = {
     may: may.view,
     summary: "One job; ?wait=MS waits up to that long for it to end",
     params: jobPath,
-    query: z.object({ wait: z.coerce.number().int().min(0).max(300_000).optional() }),
+    query: z.object({ wait: waitQuery.optional() }),
     answer: jobSchema,
   },
   cancelJob: {
@@ -279,7 +280,7 @@ export const routes = {
       /** Only the last lines. */
       tail: z.coerce.number().int().min(0).max(limits.logTailLinesMax).optional(),
       /** Only output from this time on (ms since 1970, by the worker's clock). */
-      since: z.coerce.number().min(0).optional(),
+      since: sinceQuery.optional(),
     }),
     /** Log records: see `log-record.ts`. */
     gives: ["application/octet-stream"],
@@ -293,7 +294,7 @@ export const routes = {
     query: z.object({
       ...pageQuery,
       grep: z.string().min(1).max(1_000).optional(),
-      since: z.coerce.number().min(0).optional(),
+      since: sinceQuery.optional(),
       stream: z.enum(["stdout", "stderr", "both"]).default("both"),
     }),
     answer: jobLogsSchema,

@@ -1,4 +1,4 @@
-// The one reader of sizes, and that of amounts such as cpus. Anything unclear is rejected rather than guessed.
+// The one reader of sizes, and of amounts such as cores. Anything unclear is rejected rather than guessed.
 
 import { notA } from "../protocol/data/duration.ts";
 
@@ -6,6 +6,9 @@ export { parseDuration, type Duration } from "../protocol/data/duration.ts";
 
 /** Text such as "512MiB", "512Mi", "8G", "1.5GiB", "200MB", "4096B". */
 export type Size = string;
+
+/** A number of cores, or thousandths of one as Kubernetes writes them: "500m". */
+export type Cores = number | `${number}m` | `${number}`;
 
 /**
  * Bytes of a size, as a whole number. KB, MB, GB, TB count in 1000. KiB and Ki count in 1024, and so does a
@@ -34,6 +37,20 @@ export function parseSize(value: Size, what = "size"): number {
   const bytes = Math.round(Number(number) * (/^b$/i.test(end) ? 1_000 : 1_024) ** power);
   if (Number.isSafeInteger(bytes)) return bytes;
   throw notA(what, "size", value, "below 8 PiB");
+}
+
+/** Reads the text of an amount. Only `cpu` may be in thousandths. Returns undefined if it is not an amount. */
+export function amountOf(name: string, text: string): number | undefined {
+  const isMilli = name === "cpu" && /\dm$/.test(text);
+  const value = isMilli ? Number(text.slice(0, -1)) / 1_000 : Number(text);
+  return text.trim() !== "" && Number.isFinite(value) && value >= 0 ? value : undefined;
+}
+
+/** @throws SkeinError `invalid` for text that is not a number of cores */
+export function parseCores(value: Cores): number {
+  const cores = typeof value === "string" ? amountOf("cpu", value) : value;
+  if (cores !== undefined) return cores;
+  throw notA("needs.cpu", "number of cores", value, 'such as 2, 0.5 or "500m"');
 }
 
 /** Converts text with a unit, or a number of MiB, to MiB. */

@@ -25,8 +25,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
   );
   clusterOptions(jsonOption(backup.argument("<file>", "the file to write"))).action(
     async (path: string, options: ClusterOptions & { readonly endedMax: string }) => {
-      const endedBytesMax =
-        options.endedMax === "0" ? 0 : parseSize(options.endedMax, "--ended-max");
+      const endedBytesMax = parseSize(options.endedMax, "--ended-max");
       const client = await cli.client(options);
       const { journal } = await client.status({ signal: cli.io.signal });
       const { masters, token, dialer } = await findCluster(options, cli.io.env);

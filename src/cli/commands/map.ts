@@ -7,6 +7,7 @@ import type { Task } from "../../sdk/task.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
+import { checkAmountNames } from "../submit/amount-names.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
@@ -80,6 +81,7 @@ export function defineMap(map: Command, cli: Cli): void {
     const words = first === undefined ? [] : [first, ...more];
     const { task, inputs, shows } = await mapped(words, options, cli);
     const skein = new Skein(await cli.client(options), async () => {});
+    await checkAmountNames(options, skein.client);
     const files = await commandFiles(cli, skein.client, options, { shared: true });
     const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
     await new MapRun(cli, skein, options, shows).run(sent, inputs).catch(olderMaster);

@@ -13,6 +13,7 @@ import { noInputFor, Skein } from "../../sdk/skein.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
+import { checkAmountNames } from "../submit/amount-names.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { Quit, usageError } from "../text/errors.ts";
@@ -81,6 +82,7 @@ export function defineRun(run: Command, cli: Cli): void {
       throw usageError("-n means --no-stdin, and takes no number.", hint);
     }
     const skein = new Skein(await cli.client(options), async () => {});
+    await checkAmountNames(options, skein.client);
     const result = await runCommand(skein, argv, options, cli);
     if (!result) return;
     if (out === undefined) return mentionOutputs(result, cli);

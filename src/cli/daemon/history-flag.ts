@@ -25,7 +25,7 @@ export function historyWords({ history }: HistoryFlag): string[] {
 
 export function historyBytesOf({ history }: HistoryFlag): number | undefined {
   if (history === undefined) return undefined;
-  const bytes = history === "0" ? 0 : parseSize(history, "--history");
+  const bytes = parseSize(history, "--history");
   if (bytes >= pastLimits.historyBytesMin) return bytes;
   throw usageError(
     `--history: ${history} is too little, because backups and new masters need the history too.`,

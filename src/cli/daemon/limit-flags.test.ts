@@ -19,3 +19,8 @@ test("a worker advertises a host, with or without a port", async () => {
     await expect(check(wrong)).rejects.toThrow("is not a valid address to advertise");
   }
 });
+
+test("a rate in bits is refused, because it would be read as eight times as much", () => {
+  expect(() => limitWords({ dataRate: "100Mb/s" })).toThrow("looks like bits");
+  expect(limitWords({ dataRate: "100MBps" })).toEqual(["--data-rate", "100MBps"]);
+});

@@ -41,7 +41,11 @@ export function dataLimitsOf({
   dataMax,
   dataRate,
 }: LimitFlags): Pick<WorkerOptions, "dataBytesMax" | "dataBytesPerSecond"> {
-  const rate = bytesOf(dataRate?.replace(/\/s$/, ""), "--data-rate");
+  if (dataRate !== undefined && /(?:[KMG]b|bits?)(?:\/s|ps)?$/.test(dataRate)) {
+    const hint = "Give bytes per second, which are an eighth: 125MB for a gigabit.";
+    throw usageError(`--data-rate: ${dataRate} looks like bits.`, hint);
+  }
+  const rate = bytesOf(dataRate?.replace(/(?:\/s|\/sec|(?<=B)ps)$/, ""), "--data-rate");
   if (rate !== undefined && rate < rateLeast) {
     throw usageError(
       `--data-rate: ${dataRate} is too slow for a transfer.`,
@@ -52,6 +56,5 @@ export function dataLimitsOf({
 }
 
 function bytesOf(text: string | undefined, flag: string): number | undefined {
-  if (text === undefined) return undefined;
-  return text === "0" ? 0 : parseSize(text, flag);
+  return text === undefined ? undefined : parseSize(text, flag);
 }

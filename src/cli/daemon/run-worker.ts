@@ -9,7 +9,7 @@ import { canExport } from "../../lib/tracing.ts";
 import { version } from "../../lib/version.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
-import { parseMemoryMiB } from "../../sdk/units.ts";
+import { amountOf, parseMemoryMiB } from "../../sdk/units.ts";
 import { passEnvName } from "../../worker/slots/shared/kept-environment.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected, pairs } from "../invocation/options.ts";
@@ -158,19 +158,20 @@ export function amountsOf(
   options: Pick<WorkerFlags, "cpus" | "memory" | "amount">,
 ): Readonly<Record<string, number>> {
   const amounts: Record<string, number> = {};
-  if (options.cpus !== undefined) amounts["cpu"] = thousandths("--cpus", options.cpus);
+  if (options.cpus !== undefined) amounts["cpu"] = thousandths("--cpus", "cpu", options.cpus);
   if (options.memory !== undefined) {
     amounts["memory"] = Math.floor(parseMemoryMiB(options.memory, "--memory")) * 1_000;
   }
   for (const [name, text] of Object.entries(options.amount ?? {})) {
-    amounts[name] = thousandths(`--amount ${name}`, text);
+    amounts[name] = thousandths(`--amount ${name}`, name, text);
   }
   return amounts;
 }
 
-function thousandths(what: string, text: string): number {
-  const value = Number(text);
-  if (text !== "" && Number.isFinite(value) && value >= 0) return Math.floor(value * 1_000);
+function thousandths(what: string, name: string, text: string): number {
+  const value = amountOf(name, text);
+  // 1.001 times 1,000 is a little less than 1,001.
+  if (value !== undefined) return Math.floor(value * 1_000 + 1e-6);
   throw usageError(
     `${what}: "${text}" is not a valid amount.`,
     "Use a number of 0 or more, such as 4 or 0.5.",

@@ -5,6 +5,8 @@ import { parseRate } from "../../protocol/data/rate.ts";
 import { failureModes, overlaps, type Overlap } from "../../protocol/model.ts";
 import type { TaskConcurrency, TaskNeeds } from "../../sdk/task.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
+import { amountOf } from "../../sdk/units.ts";
+import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, jobArgument, oneOf, pairs, wholeNumber } from "../invocation/options.ts";
 
@@ -167,7 +169,10 @@ export function needsOf({
 }: Pick<JobOptions, "needs" | "require" | "prefer">): TaskNeeds | undefined {
   const { cpu, memory, gpu, ...others } = needs;
   const custom: Record<string, number> = {};
-  for (const [name, text] of Object.entries(others)) custom[name] = number(name, text);
+  for (const [name, text] of Object.entries(others)) {
+    const own = name.slice(ownPrefix.length);
+    custom[name.startsWith(ownPrefix) && meantAmount(own) ? own : name] = number(name, text);
+  }
   return set({
     cpu: cpu === undefined ? undefined : number("cpu", cpu),
     // A number without a unit means MiB.
@@ -179,13 +184,14 @@ export function needsOf({
 }
 
 function number(name: string, text: string): number {
-  const value = Number(text);
-  if (text !== "" && Number.isFinite(value) && value >= 0) return value;
+  const value = amountOf(name, text);
+  if (value !== undefined) return value;
+  const meant = meantAmount(name);
   throw usageError(
     `--needs: ${name}=${text} is not a valid amount.`,
-    /^(mem|ram)$/i.test(name)
-      ? "Write memory=8GiB. Any other name is an amount of your own."
-      : "Use a number of 0 or more, such as cpu=2.",
+    meant === undefined
+      ? "Use a number of 0 or more, such as cpu=2."
+      : `Write ${meant}=${text}. Any other name is an amount of your own.`,
   );
 }
 

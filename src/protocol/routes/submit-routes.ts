@@ -5,6 +5,7 @@ import { may } from "../access/may.ts";
 import { submitSchema } from "../job-spec.ts";
 import type { Route } from "../route.ts";
 import { jobSchema } from "../views.ts";
+import { waitQuery } from "./time-queries.ts";
 
 const submittedSchema = jobSchema.extend({
   /** With `wait`, a job with a single task also has its `outcome`. */
@@ -30,7 +31,7 @@ export const submitRoutes = {
     may: may.submit,
     status: 201,
     summary: "Submit a complete job, or open one for parts. ?wait=MS waits for the job to end.",
-    query: z.object({ wait: z.coerce.number().int().min(0).max(300_000).optional() }),
+    query: z.object({ wait: waitQuery.optional() }),
     body: submitSchema,
     takes: ["application/json", "application/x-ndjson"],
     answer: submittedSchema,

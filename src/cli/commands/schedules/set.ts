@@ -16,6 +16,7 @@ import {
   wholeNumber,
 } from "../../invocation/options.ts";
 import { commandFiles, commandFlags, commandTask } from "../../submit/command-options.ts";
+import { checkAmountNames } from "../../submit/amount-names.ts";
 import type { CommandFlags } from "../../submit/command-options.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../../submit/job-options.ts";
 import { usageError } from "../../text/errors.ts";
@@ -82,6 +83,7 @@ export function defineSet(set: Command, cli: Cli): void {
       const input = options.input === undefined ? undefined : oneInput(options.input, reading);
       const { Skein } = await import("../../../sdk/skein.ts");
       const skein = new Skein(await cli.client(options), async () => {});
+      await checkAmountNames(options, skein.client);
       const files = await commandFiles(cli, skein.client, options, { shared: false });
       const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
       const schedule = await skein.schedule(name, timing, sent, input, wanted);

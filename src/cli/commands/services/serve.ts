@@ -11,6 +11,7 @@ import type { Cli } from "../../invocation/cli.ts";
 import { described, excludeOption } from "../../invocation/options.ts";
 import { changeOptions, followChange, type ChangeOptions } from "../../services/follow-change.ts";
 import { changeOf, serviceOptions, type ServiceFlags } from "../../services/service-flags.ts";
+import { checkAmountNames } from "../../submit/amount-names.ts";
 import { usageError } from "../../text/errors.ts";
 
 interface ServeOptions extends ChangeOptions, ServiceFlags, CommandFolder {
@@ -52,6 +53,7 @@ export function defineServe(serve: Command, cli: Cli): void {
       checkServiceName(name);
       const change = changeOf(options, cli.io.env);
       const client = await cli.client(options);
+      await checkAmountNames(options, client);
       const { code, ...uploads } = await codeOf(served, client, options, cli);
       await followChange(client, { name, change: { ...change, code }, ...uploads }, options, cli);
     },

@@ -12,6 +12,7 @@ import { changeOptions, followChange, type ChangeOptions } from "../../services/
 import { changeOf, serviceOptions, type ServiceFlags } from "../../services/service-flags.ts";
 import { versionNumber } from "../../services/service-name.ts";
 import { servicePage, serviceTable } from "../../services/service-text.ts";
+import { checkAmountNames } from "../../submit/amount-names.ts";
 import { usageError } from "../../text/errors.ts";
 import { plural } from "../../text/format.ts";
 
@@ -75,7 +76,9 @@ Replicas and routes change at once. Any other setting deploys a new version.`;
       if (Object.keys(change).length === 0) {
         throw usageError("Nothing to set.", "`skein service set --help` lists the settings.");
       }
-      await followChange(await cli.client(options), { name, change }, options, cli);
+      const client = await cli.client(options);
+      await checkAmountNames(options, client);
+      await followChange(client, { name, change }, options, cli);
     },
   );
 }

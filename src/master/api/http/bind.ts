@@ -3,6 +3,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { z } from "zod";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { waitQuery } from "../../../protocol/routes/time-queries.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { Route } from "../../../protocol/route.ts";
@@ -178,7 +179,7 @@ function bounded(
   answerMs: number,
 ): Promise<unknown> {
   const { wait } = request.query as { wait?: string };
-  const waitMs = wait === undefined ? preferredWaitMs(request) : Number(wait);
+  const waitMs = wait === undefined ? preferredWaitMs(request) : waitQuery.safeParse(wait).data;
   const pastMs = looksBack(request) ? pastLimits.pastTurnMs + pastLimits.pastAnswerMs : 0;
   const ms = answerMs + (waitMs || 0) + pastMs;
   return new Promise((resolve, reject) => {

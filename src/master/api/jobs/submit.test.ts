@@ -51,6 +51,12 @@ describe("a submit", () => {
     expect(json["input"]).toEqual({ id: { $skein: "BigInt", of: "1234567890123456789" } });
   });
 
+  test("may be waited for with a duration in place of milliseconds", async () => {
+    const body = { spec: commandSpec, inputs: [] };
+    expect((await world.post("/v1/jobs?wait=30s", body)).status).toBe(201);
+    expect((await world.post("/v1/jobs?wait=1h", body)).status).toBe(400);
+  });
+
   test("of no task is a job that has ended", async () => {
     const { json } = await world.post("/v1/jobs?wait=1000", { spec: commandSpec });
     expect(json).toMatchObject({ tasks: 0, state: "succeeded" });
