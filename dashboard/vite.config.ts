@@ -9,6 +9,7 @@ import { gzipSync } from "node:zlib";
 import { defineConfig, type Plugin } from "vite";
 
 const outDir = fileURLToPath(new URL("../dist/dashboard", import.meta.url));
+const visibleJsx = fileURLToPath(new URL("src/ui/visible-jsx.ts", import.meta.url));
 
 function packed(): Plugin {
   return {
@@ -24,9 +25,13 @@ function packed(): Plugin {
   };
 }
 
+// A shell may have another NODE_ENV, which would give the page the slow runtime for development.
+process.env["NODE_ENV"] = "production";
+
 export default defineConfig({
   root: fileURLToPath(new URL(".", import.meta.url)),
-  plugins: [react(), packed()],
+  plugins: [react({ jsxImportSource: "visible" }), packed()],
+  resolve: { alias: { "visible/jsx-runtime": visibleJsx } },
   build: {
     // In kB. This is about the 250 kB of gzipped script that the page may have.
     chunkSizeWarningLimit: 750,

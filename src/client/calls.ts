@@ -269,7 +269,7 @@ export class Caller {
     const lost = () => {
       this.#silent = { master, at: performance.now() };
       this.#masters.leave(master);
-      own.abort(new Error("it has fallen silent"));
+      own.abort(new Error("it has stopped responding"));
     };
     return { signal: own.signal, watch: liveness.watch(master, lost), lost, unlink };
   }

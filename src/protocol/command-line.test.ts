@@ -4,6 +4,7 @@ import {
   commandArguments,
   commandLine,
   jobTitle,
+  placeholderText,
   programName,
   shortCommandLine,
 } from "./command-line.ts";
@@ -104,4 +105,11 @@ describe("arguments", () => {
       "{constructor}",
     ]);
   });
+});
+
+test("the values of placeholders are shown as they were typed, and other inputs are not", () => {
+  expect(placeholderText('{"/":"seg 1.mp4","#":3}')).toBe("{/} = 'seg 1.mp4', {#} = 3");
+  for (const json of ['{"name":"a","name/":"a"}', '["a"]', '"a"', "{}", '{"/":"cut']) {
+    expect(placeholderText(json)).toBeUndefined();
+  }
 });

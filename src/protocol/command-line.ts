@@ -4,13 +4,12 @@
 
 import { parseExact, stringifyExact } from "./data/exact-json.ts";
 import type { CommandCode } from "./model.ts";
+import { unseen } from "./visible-text.ts";
 
 /** The longest command line shown in lists. */
 const lineCharsMax = 300;
 
 const plain = /^[\w@%+:,./-][\w@%+=:,./-]*$/;
-/** Control characters, bidirectional marks, line separators, and lone surrogates. */
-const unseen = /\p{Cc}|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]|\p{Cs}/u;
 const named: Readonly<Record<string, string>> = { "\n": "\\n", "\t": "\\t", "\r": "\\r" };
 
 /** Quotes one argument for a shell. */
@@ -32,9 +31,10 @@ function escaped(mark: string): string {
 
 export function commandLine([program = "", ...rest]: readonly string[]): string {
   // A shell would read a first word that contains "=" as a variable assignment.
-  const first = program.includes("=")
-    ? `'${program.replaceAll("'", "'\\''")}'`
-    : shellWord(program);
+  const first =
+    program.includes("=") && !unseen.test(program)
+      ? `'${program.replaceAll("'", "'\\''")}'`
+      : shellWord(program);
   return [first, ...rest.map(shellWord)].join(" ");
 }
 
@@ -108,4 +108,16 @@ function parsed(input: string): unknown {
     // The input has not been validated. If it is not JSON, it is passed on unchanged.
     return undefined;
   }
+}
+
+/**
+ * `skein map` sends the values of placeholders such as `{/}` as a command's input. Returns them as they were
+ * typed, as in `{/} = a.mp4`, or undefined for any other input.
+ */
+export function placeholderText(json: string): string | undefined {
+  const value = parsed(json);
+  const fields = typeof value === "object" && value !== null ? Object.entries(value) : [];
+  const isMark = ([name]: [string, unknown]) => /^(?:#|\d*(?:\/\.|\/\/|\/|\.)?)$/.test(name);
+  if (Array.isArray(value) || fields.length === 0 || !fields.every(isMark)) return undefined;
+  return fields.map(([name, one]) => `{${name}} = ${shellWord(fieldText(one))}`).join(", ");
 }

@@ -69,7 +69,7 @@ export function notReached(
   const slow = errors.find(isSilence);
   const cause = asError(slow ?? errors[0]);
   const [why, advice] = explain(cause, urls[0]);
-  const message = `Nobody answers at ${urls.map(({ host }) => host).join(", ")}: ${why}.`;
+  const message = `No master answers at ${urls.map(({ host }) => host).join(", ")}: ${why}.`;
   if (slow) return new SkeinError("unreachable", message, { cause, hint: slowMasterHint });
   // Only the variable's name is shown, because its value may contain a password.
   const variable = Object.keys(env).find((name) => /^(https?|all)_proxy$/i.test(name) && env[name]);

@@ -133,6 +133,21 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     expect(await page.locator(".lines b").count()).toBe(0);
   });
 
+  test("a right-to-left override is written out on every screen that shows it", async () => {
+    const labels = { note: "a\u202eb" };
+    const { id } = await dashboard.job("printf 'x\\342\\200\\256y' >&2; exit 3", {
+      labels,
+      ...beside,
+    });
+    await dashboard.ended(id);
+    const page = await dashboard.page();
+    for (const path of [`/jobs/${id}`, `/jobs/${id}/0`, `/jobs/${id}?tab=logs`]) {
+      await page.goto(at(path));
+      await page.getByText("\\u202e").first().waitFor();
+      expect(await page.content(), path).not.toContain("\u202e");
+    }
+  });
+
   test("every screen is reached and read by the keyboard alone", async () => {
     const page = await dashboard.page();
     const press = async (...keys: string[]) => {
@@ -384,8 +399,8 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     });
     await page.goto(at("/jobs?filter=state:failed"));
     await page.getByRole("checkbox", { name: failed.slice(0, 8) }).check();
-    await page.getByRole("button", { name: "Retry failed (1)" }).click();
-    await page.getByRole("button", { name: "Retry failed 1 job" }).click();
+    await page.getByRole("button", { name: "Retry (1)" }).click();
+    await page.getByRole("button", { name: "Retry 1 job" }).click();
     await page.getByRole("button", { name: "Working …" }).waitFor();
     await page.keyboard.press("Escape");
     await page.getByRole("region", { name: "Chosen jobs" }).waitFor({ state: "detached" });

@@ -203,7 +203,7 @@ describe("a person", () => {
     const [cluster, desk] = [await listeningCluster(), new Desk()];
     await desk.says(await cluster.invite("ana"), 0);
     await cluster.stop();
-    await desk.says("leave", 7, /Nobody answers[^]*--force/);
+    await desk.says("leave", 7, /No master answers[^]*--force/);
     await desk.says("leave --force", 0, /has not ended[^]*skein token end ana/);
     expect(desk.files()).toEqual([]);
   });

@@ -90,7 +90,9 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
       HTTPS_PROXY: "http://ana:hunter2@10.77.0.99:3128",
     });
     network.heal();
-    expect(blocked.stderr).toContain(`Nobody answers at ${atlas.address}:7420: no reply in 5 s.`);
+    expect(blocked.stderr).toContain(
+      `No master answers at ${atlas.address}:7420: no reply in 5 s.`,
+    );
     expect(blocked.stderr).toMatch(/firewall block TCP port 7420.*does not support HTTP proxies/);
     expect(blocked.stderr).not.toContain("hunter2");
     expect(blocked.code).toBe(7);

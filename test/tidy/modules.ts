@@ -52,6 +52,8 @@ const byHand = [
   /\.config\.ts$/,
   // The dashboard's HTML page loads this file.
   /^dashboard\/src\/main\.tsx$/,
+  // Vite substitutes this file for React's JSX runtime.
+  /^dashboard\/src\/ui\/visible-jsx\.ts$/,
   /\.d\.ts$/,
   // The bundler substitutes this file for the package root.
   /^src\/sdk\/in-task\.ts$/,

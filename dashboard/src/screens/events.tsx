@@ -63,6 +63,7 @@ export function Events() {
           columns={isTeam ? teamColumns : columns}
           rows={rows}
           keyOf={idOf}
+          wraps
           onOpen={(event) => {
             const to = linkOf(event);
             if (to !== undefined) location.assign(to);
@@ -174,13 +175,17 @@ const columns: readonly Column<EventView>[] = [
     id: "text",
     head: "What happened",
     width: "minmax(160px, 1fr)",
-    cell: ({ text }) => <Name text={text.replaceAll(longId, shortId)} />,
+    cell: ({ text }) => (
+      <span className="prose" title={text}>
+        {text.replaceAll(longId, shortId)}
+      </span>
+    ),
   },
   {
     id: "of",
     from: 560,
     head: "Subject",
-    width: "140px",
+    width: "110px",
     cell: (event) => {
       const { job, worker, queue, master } = event;
       const service = serviceOf(event);

@@ -9,7 +9,7 @@ import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
 import { bytes, count, duration, plural } from "../ui/format.ts";
-import { Ago, Card, Fact, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
+import { Card, Fact, For, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
 import { State } from "../ui/states.tsx";
 
 export function Masters() {
@@ -82,8 +82,8 @@ function MasterCard(props: {
           <code>{master.address}</code>
         </Fact>
         {master.since === null ? null : (
-          <Fact name="Leads since">
-            <Ago at={master.since} />
+          <Fact name="Has led for">
+            <For since={master.since} />
           </Fact>
         )}
         <Fact name="Applied">{number(master.applied)}</Fact>

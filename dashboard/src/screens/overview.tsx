@@ -8,6 +8,7 @@ import { jobTitle } from "../../../src/protocol/command-line.ts";
 import type { OverviewView, SeriesView } from "../../../src/client/index.ts";
 import { useCli } from "../ui/cli.tsx";
 import { count, duration, percent, rate, shortId } from "../ui/format.ts";
+import { headlineOf } from "../ui/headline.ts";
 import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";
 import { StateBar } from "../ui/states.tsx";
@@ -30,7 +31,7 @@ export function Overview() {
   if (!overview.data) return <Loading what="the overview" />;
   const { data } = overview;
   const jobs = status.data?.jobs;
-  const headline = <h1 className={`sentence level-${data.level}`}>{headlineOf(data)}</h1>;
+  const headline = <h1 className={`sentence level-${data.level}`}>{headlineOf(data, "below")}</h1>;
   if (jobs !== undefined && jobs.unfinished + jobs.finished === 0 && !data.services) {
     return (
       <div className="page">
@@ -84,13 +85,6 @@ function Workers({ view: { workers } }: { readonly view: OverviewView }) {
       <HeatMap workers={workers.items} />
     </Card>
   );
-}
-
-/** The headline shows only the worst problem. A card below lists all of them. */
-function headlineOf({ attention, verdict }: OverviewView): string {
-  const [worst, ...others] = attention;
-  if (!worst) return verdict;
-  return others.length === 0 ? worst.text : `${worst.text} And ${count(others.length)} more below.`;
 }
 
 type Span = "15m" | "24h";

@@ -2,6 +2,7 @@
 
 import { Link, Outlet, useNavigate, useRouterState } from "@tanstack/react-router";
 import { useEffect, useMemo, useState, useSyncExternalStore } from "react";
+import { headlineOf } from "../ui/headline.ts";
 import { useAccess } from "../api/access.ts";
 import { freshness } from "../api/freshness.ts";
 import { useLive } from "../api/live.ts";
@@ -193,11 +194,15 @@ function Verdict() {
   const isTold = useRouterState({ select: (state) => state.location.pathname === "/" });
   if (!data) return <span className="verdict dim">Loading …</span>;
   return (
-    <Link to="/" className={`verdict level-${data.level}`} title={data.verdict}>
-      <span className="dot" aria-hidden="true" />
-      <b>{levelWords[data.level]}</b>
-      {isTold ? null : <span className="words">{data.verdict.replace(/^\w+: /, "")}</span>}
-    </Link>
+    <>
+      <Link to="/" className={`verdict level-${data.level}`} title={data.verdict}>
+        <span className="dot" aria-hidden="true" />
+        <b>{levelWords[data.level]}</b>
+      </Link>
+      {isTold || data.level === "ok" ? null : (
+        <p className="verdict-words">{headlineOf(data, "on the Overview")}</p>
+      )}
+    </>
   );
 }
 
@@ -205,10 +210,12 @@ function PastVerdict() {
   const verdict = useStatusAt(useMoment()?.at).data?.verdict;
   const isTold = useRouterState({ select: (state) => state.location.pathname === "/" });
   return (
-    <Link to="/" className="verdict" title={verdict}>
-      <b>Then</b>
-      {isTold ? null : <span className="words">{verdict}</span>}
-    </Link>
+    <>
+      <Link to="/" className="verdict" title={verdict}>
+        <b>Then</b>
+      </Link>
+      {isTold ? null : <p className="verdict-words">{verdict}</p>}
+    </>
   );
 }
 

@@ -35,7 +35,7 @@ export const latency = (ms: number): string => (ms < 9.95 ? `${ms.toFixed(1)} ms
 export function roughly(ms: number): string {
   const s = Math.floor(ms / 1_000);
   if (s < 90) return `${s} s`;
-  if (s < 5_400) return `${Math.floor(s / 60)} m`;
+  if (s < 5_400) return `${Math.floor(s / 60)} min`;
   return s < 172_800 ? `${Math.floor(s / 3_600)} h` : `${Math.floor(s / 86_400)} d`;
 }
 

@@ -5,6 +5,7 @@ import { Link } from "@tanstack/react-router";
 import { useEffect, useState, type ReactNode } from "react";
 import { SkeinError } from "../../../src/client/index.ts";
 import { errorKinds } from "../../../src/protocol/errors.ts";
+import { visibleText } from "../../../src/protocol/visible-text.ts";
 import { toNow, useIsPast, useShownTime } from "../api/moment.ts";
 import { pastKey } from "../api/reads.ts";
 import { count, exactTime, localTimes, roughly, shortId } from "./format.ts";
@@ -31,6 +32,17 @@ export function Ago({ at }: { readonly at: string | null }) {
   return (
     <time dateTime={at} title={exactTime(at)}>
       {ms < 1_000 && !isPast ? "now" : `${roughly(ms)} ago`}
+    </time>
+  );
+}
+
+/** How long something has been as it is: "2 min". */
+export function For({ since }: { readonly since: string }) {
+  useNow();
+  const ms = Math.max(0, useShownTime() - Date.parse(since));
+  return (
+    <time dateTime={since} title={`Since ${exactTime(since)}`}>
+      {roughly(ms)}
     </time>
   );
 }
@@ -116,7 +128,8 @@ export function Fact({ name, children }: { readonly name: string; readonly child
 }
 
 export function Labels({ labels }: { readonly labels: Readonly<Record<string, string>> }) {
-  const pairs = Object.entries(labels);
+  // A label has no lines and no colors, so all of it is written out.
+  const pairs = Object.entries(labels).map(([name, value]) => [name, visibleText(value)] as const);
   const text = pairs.map(([name, value]) => `${name}=${value}`).join("  ");
   return pairs.length === 0 ? (
     <span className="dim">–</span>

@@ -1,7 +1,7 @@
-// An SVG sparkline that shows the value under the pointer.
+// A small SVG chart with two axes, which shows the value under the pointer.
 
 import { useId, useState, type PointerEvent } from "react";
-import { clockTime } from "./format.ts";
+import { clockTime, roughly } from "./format.ts";
 
 export interface SparkProps {
   readonly title: string;
@@ -25,7 +25,7 @@ export function Spark(props: SparkProps) {
   const [at, setAt] = useState<number | undefined>();
   const id = useId();
   const numbers = points.filter((one) => one !== null);
-  const top = Math.max(props.max ?? 0, ...numbers, 1e-9);
+  const top = roundTop(Math.max(props.max ?? 0, ...numbers));
   const x = (index: number) => (points.length < 2 ? 0 : (index / (points.length - 1)) * width);
   const y = (one: number) => height - 2 - (one / top) * (height - 6);
   const line = pathOf(points, x, y);
@@ -46,23 +46,41 @@ export function Spark(props: SparkProps) {
           ? `${format(pointed)} at ${clockTime(from + at * stepMs)}`
           : (note ?? peak)}
       </p>
-      <svg
-        viewBox={`0 0 ${width} ${height}`}
-        preserveAspectRatio="none"
-        role="img"
-        aria-label={`${title}: ${value}, ${peak}`}
-        onPointerMove={move}
-        onPointerLeave={() => setAt(undefined)}
-      >
-        <line className="base" x1="0" x2={width} y1={height - 1} y2={height - 1} />
-        {line === "" ? null : <path className="area" d={areaOf(points, x, y)} />}
-        {line === "" ? null : <path className="line" d={line} />}
-        {at === undefined ? null : (
-          <line className="cursor" x1={x(at)} x2={x(at)} y1="0" y2={height} />
-        )}
-      </svg>
+      <div className="plot">
+        <p className="axis y" aria-hidden="true">
+          <span>{format(top)}</span>
+          <span>0</span>
+        </p>
+        <svg
+          viewBox={`0 0 ${width} ${height}`}
+          preserveAspectRatio="none"
+          role="img"
+          aria-label={`${title}: ${value}, ${peak}`}
+          onPointerMove={move}
+          onPointerLeave={() => setAt(undefined)}
+        >
+          <line className="grid" x1="0" x2={width} y1={y(top)} y2={y(top)} />
+          <line className="base" x1="0" x2={width} y1={height - 1} y2={height - 1} />
+          {line === "" ? null : <path className="area" d={areaOf(points, x, y)} />}
+          {line === "" ? null : <path className="line" d={line} />}
+          {at === undefined ? null : (
+            <line className="cursor" x1={x(at)} x2={x(at)} y1="0" y2={height} />
+          )}
+        </svg>
+        <p className="axis x" aria-hidden="true">
+          <span>{points.length < 2 ? "" : `${roughly(points.length * stepMs)} ago`}</span>
+          <span>now</span>
+        </p>
+      </div>
     </section>
   );
+}
+
+/** Rounds up to 1, 2 or 5 times a power of ten, so that the axis has a short label. */
+function roundTop(value: number): number {
+  if (value <= 0) return 1;
+  const power = 10 ** Math.floor(Math.log10(value));
+  return ([1, 2, 5].find((step) => step * power >= value) ?? 10) * power;
 }
 
 type Scale = (value: number) => number;

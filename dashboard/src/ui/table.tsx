@@ -2,7 +2,15 @@
 // button, so nothing moves under the pointer or the focus.
 
 import { useVirtualizer } from "@tanstack/react-virtual";
-import { useEffect, useMemo, useReducer, useRef, type KeyboardEvent, type ReactNode } from "react";
+import {
+  useCallback,
+  useEffect,
+  useMemo,
+  useReducer,
+  useRef,
+  type KeyboardEvent,
+  type ReactNode,
+} from "react";
 import { useWidth } from "./canvas.ts";
 import { fitting } from "./columns.ts";
 import { count } from "./format.ts";
@@ -34,6 +42,8 @@ export interface TableProps<Row> {
   readonly mayChoose?: (row: Row) => boolean;
   readonly onChoose?: (row: Row) => void;
   readonly nameOf?: (row: Row) => string;
+  /** A row grows with its cells of the class `prose`. */
+  readonly wraps?: boolean;
 }
 
 const rowPx = 28;
@@ -45,12 +55,7 @@ export function Table<Row>(props: TableProps<Row>) {
   const columns = fitting(props.columns, width, props.chosen ? choicePx : 0);
   const { rows, held, show } = useHeld(props, scroller);
   const template = [props.chosen ? "28px" : "", ...columns.map(({ width }) => width)].join(" ");
-  const virtual = useVirtualizer({
-    count: rows.length,
-    getScrollElement: () => scroller.current,
-    estimateSize: () => rowPx,
-    overscan: 12,
-  });
+  const virtual = useVirtualRows(props, rows, scroller);
   const items = virtual.getVirtualItems();
   const last = items.at(-1)?.index ?? 0;
   const { more } = props;
@@ -101,12 +106,29 @@ export function Table<Row>(props: TableProps<Row>) {
               template={template}
               columns={columns}
               table={props}
+              measure={props.wraps ? virtual.measureElement : undefined}
             />
           ))}
         </div>
       </div>
     </div>
   );
+}
+
+function useVirtualRows<Row>(
+  { wraps, keyOf }: TableProps<Row>,
+  rows: readonly Row[],
+  scroller: { readonly current: HTMLElement | null },
+) {
+  // A measured height must stay with its row when new rows come in above it.
+  const getItemKey = useCallback((index: number) => keyOf(rows[index] as Row), [keyOf, rows]);
+  return useVirtualizer({
+    count: rows.length,
+    getScrollElement: () => scroller.current,
+    estimateSize: () => rowPx,
+    overscan: 12,
+    ...(wraps && { getItemKey }),
+  });
 }
 
 function TableRow<Row>(props: {
@@ -116,6 +138,7 @@ function TableRow<Row>(props: {
   readonly template: string;
   readonly columns: readonly Column<Row>[];
   readonly table: TableProps<Row>;
+  readonly measure: ((element: HTMLElement | null) => void) | undefined;
 }) {
   const { row, index, top, template, columns, table } = props;
   const key = table.keyOf(row);
@@ -123,7 +146,8 @@ function TableRow<Row>(props: {
   const isChosen = table.chosen?.has(key) ?? false;
   return (
     <div
-      className={isChosen ? "tr chosen" : "tr"}
+      ref={props.measure}
+      className={`tr${isChosen ? " chosen" : ""}${table.wraps ? " wraps" : ""}`}
       role="row"
       aria-rowindex={index + 2}
       data-index={index}

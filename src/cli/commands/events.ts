@@ -14,6 +14,7 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import type { Style } from "../text/style.ts";
+import { visibleView } from "../text/visible-view.ts";
 import { wrapped } from "../text/wrap.ts";
 
 interface EventsOptions extends ClusterOptions {
@@ -110,7 +111,7 @@ function valueOf(event: EventView, field: string): string | number | null {
 
 function show(event: EventView, { json }: EventsOptions, cli: Cli): void {
   if (json) cli.jsonLine(event);
-  else cli.print(linesOf(event, cli.out));
+  else cli.print(linesOf(visibleView(event), cli.out));
 }
 
 /** "2026-11-20T12:00:00Z ✖ Worker w3 is lost." */

@@ -220,7 +220,7 @@ function jobPage(job: JobView, cli: Cli): string {
       ["queue", job.priority === 0 ? job.queue : `${job.queue}, priority ${job.priority}`],
       ["tasks", `${count(job.tasks)}: ${jobCountsText(job, style)}`],
       ["asks", asks && `${askingText(asks.tasks)} what to do, until ${asks.until}`],
-      ["attempts", `${count(job.attempts)}${lost}`],
+      ["attempts", `${count(job.attempts)} assigned${lost}`],
       ["run time", `${duration(job.runMs)} across all attempts`],
       ["created", `${job.created} (${ago(job.created, now)})`],
       ["started", job.started === null ? undefined : `${job.started} (${ago(job.started, now)})`],
@@ -404,7 +404,8 @@ function defineReport(report: Command, cli: Cli): void {
       .argument("<job>", "job id, or a prefix of it", jobArgument)
       .argument("<file>", 'the file to write, or "-" for stdout'),
   ).action(async (id: string, path: string, options: ClusterOptions) => {
-    const client = await cli.client(options);
+    // The page makes text safe in its own way.
+    const client = await cli.client({ ...options, json: true });
     const { gather } = await import("../report/facts.ts");
     const { reportPage } = await import("../report/page.ts");
     const facts = await gather(client, id, () => cli.io.now(), cli.io.signal);

@@ -3,6 +3,8 @@
 import type { Command } from "commander";
 import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
 import { shownTaskStates } from "../../protocol/model.ts";
+import { placeholderText } from "../../protocol/command-line.ts";
+import { visibleText } from "../../protocol/visible-text.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { between, duration, shortId } from "../text/format.ts";
@@ -179,6 +181,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
   const error = taskError(failure.error);
   const at = task.progress ?? null;
   const reason = task.reason === null ? "" : ` (${task.reason})`;
+  const typed = task.command && placeholderText(JSON.stringify(task.input ?? null));
   const head = fieldList(
     [
       ["task", name],
@@ -186,7 +189,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
       ["command", task.command, "verbatim"],
       ["worker", task.worker ?? undefined],
       ["progress", at === null ? undefined : `${Math.round(at.percent)} % ${at.message ?? ""}`],
-      ["input", value(task.input, cli), "verbatim"],
+      ["input", typed ?? value(task.input, cli), "verbatim"],
       ["result", value(task.result, cli), "verbatim"],
       ["error", error && style.red(describeTaskError(error, failure.reason))],
       ["stack", error?.stack?.replace(/^.*\n\s+(?=at )/, ""), "verbatim"],
@@ -227,5 +230,6 @@ function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
 }
 
 function value(json: unknown, cli: Cli): string | undefined {
-  return json === undefined ? undefined : truncate(JSON.stringify(json), valueCharsMax, cli.out);
+  if (json === undefined) return undefined;
+  return truncate(visibleText(JSON.stringify(json)), valueCharsMax, cli.out);
 }

@@ -5,7 +5,7 @@ import { createClient, SkeinError, type Client, type JobView } from "../../clien
 import type { ServiceView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
+import { transportTo, type ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration } from "../text/format.ts";
 import { clusterOptions, described, jobArgument, jsonOption } from "../invocation/options.ts";
@@ -14,7 +14,6 @@ import { doneTasks, hasEnded } from "../text/job-text.ts";
 import { clusterFrame, clusterLine, gridRowsMax, jobFrame, jobLine } from "../watch/frames.ts";
 import type { JobSeen } from "../watch/frames.ts";
 import { Screen, sizeOf, type ScreenSize } from "../watch/screen.ts";
-import { httpTransportBy } from "../connection/http-transport.ts";
 
 export function defineWatch(watch: Command, cli: Cli): void {
   const text =
@@ -32,13 +31,14 @@ export function defineWatch(watch: Command, cli: Cli): void {
       jobArgument,
     ),
   ).action(async (job: string | undefined, options: ClusterOptions) => {
-    const { masters, token, dialer, hint } = await cli.cluster(options);
+    const cluster = await cli.cluster(options);
+    const { masters, token, hint } = cluster;
     // The shared connection prints network errors, but this command draws them, so it needs its own client.
     const client = createClient({
       masters,
       token,
       retryMs: askMs,
-      transport: httpTransportBy(dialer),
+      transport: transportTo(cluster),
     });
     const source = job === undefined ? ofCluster(client, cli) : ofJob(client, job, cli);
     await follow(source, hint, options, cli);

@@ -19,6 +19,7 @@ import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "../../sdk/l
 import { checkTokenIsWhole, parseMasters, type Located } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
 import { duration } from "../text/format.ts";
+import { showingSafely } from "../text/visible-view.ts";
 import { httpTransportBy } from "./http-transport.ts";
 
 export interface ClusterOptions {
@@ -35,6 +36,8 @@ export interface Cluster extends Located {
   readonly dataDir?: string;
   /** The cluster has a key, so its masters may be on other machines. */
   readonly listens?: boolean;
+  /** Its responses are printed as text, so they must be made safe. */
+  readonly isForPeople?: boolean;
 }
 
 /** How long to retry a failed connection if no master has responded yet. */
@@ -66,7 +69,7 @@ export async function clientOf(
   say: (text: string) => void,
   { at, onAsOf }: Looking = {},
 ): Promise<Client> {
-  const send = httpTransportBy(cluster.dialer);
+  const send = transportTo(cluster);
   const transport = reportingFailures(send, cluster, env, say);
   return createClient({
     masters: await answeringFirst(cluster, env),
@@ -80,6 +83,11 @@ export async function clientOf(
   });
 }
 
+export function transportTo({ dialer, isForPeople }: Cluster): Transport {
+  const send = httpTransportBy(dialer);
+  return isForPeople ? showingSafely(send) : send;
+}
+
 async function answeringFirst(cluster: Cluster, env: Io["env"]): Promise<readonly string[]> {
   if (cluster.masters.length === 1 || !isElsewhere(cluster)) return cluster.masters;
   const { reach } = await import("../../sdk/reach.ts");
@@ -91,6 +99,10 @@ function isElsewhere({ masters }: Cluster): boolean {
 }
 
 export async function findCluster(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
+  return { ...(await locate(options, env)), isForPeople: !options.json };
+}
+
+async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
   const { url, data, tokenFile } = options;
   const dataDir = data ?? defaultDataDir(env);
   // --data overrides SKEIN_URL only if a master has run there. A remote worker uses --data just for its own

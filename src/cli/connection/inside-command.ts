@@ -34,6 +34,7 @@ export async function findClusterInside(
     masters: [pass.url],
     token: pass.token,
     dialer: dialerFor(pass.token, ""),
+    isForPeople: !options.json,
     hint: "This is the address that the task's worker has given it. See whether a master leads.",
   };
   if (tokenFile !== undefined) return findCluster(options, env);

@@ -1,5 +1,6 @@
 // Renders `skein data list`: the table of names, and the page of one name.
 
+import { whom } from "../../protocol/access/whom.ts";
 import type { NameDetailView, NameView } from "../../protocol/data/data-views.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { ago, bytes, duration, plural, shortId } from "../text/format.ts";
@@ -31,7 +32,7 @@ export function namePage(view: NameDetailView, cli: Cli): string {
       ["name", view.name, "verbatim"],
       ["kind", kindOf(view)],
       ["size", bytes(view.size)],
-      ["kept", `${ago(view.kept, now)} by ${view.by}`],
+      ["kept", `${ago(view.kept, now)} by ${whom(view.by)}`],
       ["expires", expiryOf(view, now)],
       ["used by", view.jobs.map(shortId).join(", ") || "no job"],
     ],

@@ -10,7 +10,12 @@ import { clientProtocol } from "../../protocol/messages.ts";
 import { isDrillWorker } from "../../protocol/model.ts";
 import { joinedFiles } from "../../sdk/joined.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
-import { findCluster, type Cluster, type ClusterOptions } from "../connection/connection.ts";
+import {
+  findCluster,
+  transportTo,
+  type Cluster,
+  type ClusterOptions,
+} from "../connection/connection.ts";
 import type { Io } from "../process/io.ts";
 import { newestBackup } from "./backups.ts";
 import * as cluster from "./cluster-checks.ts";
@@ -23,7 +28,7 @@ import type { MachineProbe } from "./machine.ts";
 import * as network from "./network-checks.ts";
 import { carry, reach } from "./network.ts";
 import { examineReplicas } from "./replica-check.ts";
-import { httpTransport, httpTransportBy } from "../connection/http-transport.ts";
+import { httpTransport } from "../connection/http-transport.ts";
 
 export interface Examined {
   readonly findings: readonly Finding[];
@@ -143,13 +148,13 @@ async function examineCluster(
   options: DoctorOptions,
   io: DoctorIo,
 ): Promise<Examined> {
-  const { masters, token, dialer } = found;
+  const { masters, token } = found;
   const first = await Promise.all(masters.map((address) => reach(address, found, io)));
   const living = answering(first);
   if (living.length === 0) {
     return { findings: [cluster.checkReach(first)], localOnly: "no master answers from here" };
   }
-  const transport = httpTransportBy(dialer);
+  const transport = transportTo(found);
   const client = createClient({ masters: living, token, retryMs: askMs, transport });
   const visit = { found, client, options, io, first };
   const isNamed = parseToken(token) !== undefined;

@@ -18,12 +18,13 @@ import { cases, compiledCases } from "./cases.fixture.ts";
 import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
 import { dataRoutes, square } from "./data.fixture.ts";
 import { withFlows } from "./flows.fixture.ts";
+import { effect, harmless, withHostileText } from "./hostile.fixture.ts";
 import { incidentRoutes } from "./incidents.fixture.ts";
 import { whatIfRoutes } from "./what-if.fixture.ts";
 import { scheduleRoutes } from "./schedules.fixture.ts";
 import { serviceRoutes } from "./services.fixture.ts";
 import { tokenRoutes } from "./tokens.fixture.ts";
-import type { Case, Run } from "./transcript.fixture.ts";
+import { runUntil, type Case, type Run } from "./transcript.fixture.ts";
 import { machine, worldRoutes } from "./world.fixture.ts";
 
 const program = await wholeProgram(
@@ -43,24 +44,28 @@ const closer = new Closer();
 afterAll(() => closer[Symbol.asyncDispose]());
 
 /** The fake cluster of world.fixture.ts, and an idle real one for commands that need more than the API. */
-const places = { fake: { url: "", token: "secret" }, real: { url: "", token: "" } };
+const places = {
+  fake: { url: "", token: "secret" },
+  hostile: { url: "", token: "secret" },
+  real: { url: "", token: "" },
+};
 /** The template for each command's working folder. */
 let home = "";
 
 beforeAll(async () => {
   // Commands about the past show times by the local clock.
   vi.stubEnv("TZ", "UTC");
-  const fake = closer.use(
-    await fakeCluster({
-      ...tokenRoutes,
-      ...dataRoutes,
-      ...scheduleRoutes,
-      ...incidentRoutes,
-      ...whatIfRoutes,
-      ...serviceRoutes(() => places.fake.url),
-      ...withFlows(worldRoutes(() => places.fake.url)),
-    }),
-  );
+  const routes = {
+    ...tokenRoutes,
+    ...dataRoutes,
+    ...scheduleRoutes,
+    ...incidentRoutes,
+    ...whatIfRoutes,
+    ...serviceRoutes(() => places.fake.url),
+    ...withFlows(worldRoutes(() => places.fake.url)),
+  };
+  const fake = closer.use(await fakeCluster(routes));
+  places.hostile.url = closer.use(await fakeCluster(withHostileText(routes))).url;
   places.fake.url = fake.url;
   const dir = await realpath(await mkdtemp(join(tmpdir(), "skein-golden-")));
   closer.defer(() => rm(dir, { recursive: true, force: true, maxRetries: 3 }));
@@ -89,9 +94,30 @@ describe("every command, as it is seen in a terminal, a pipe and by programs", (
   });
 });
 
+test("users' text steers no terminal and forges no row, in any command", async () => {
+  const showing = new Set<string>();
+  for (const [command, lines] of Object.entries(cases)) {
+    for (const one of lines.filter(({ real, env, prepare }) => !real && !env && !prepare)) {
+      for (const look of [{ columns: 4_000 }, {}]) {
+        const io = fakeIo({ ...look, stdin: one.stdin ?? "" });
+        await runUntil(one, runOf(one, "hostile"), io);
+        const text = io.text.stdout + io.text.stderr;
+        expect.soft(text, one.line).not.toMatch(effect);
+        expect.soft(text, one.line).not.toContain("Internal error in the CLI");
+        if (!text.includes(harmless)) break;
+        showing.add(command);
+      }
+    }
+  }
+  const jobs = ["job list", "job get", "task get", "why", "events", "watch"];
+  const others = ["status", "doctor", "incident", "what-if", "queue list", "schedule get"];
+  const all = [...jobs, ...others, "worker list", "worker get", "service get"];
+  expect(all.filter((command) => !showing.has(command))).toEqual([]);
+}, 120_000);
+
 /** Runs a case in its own copy of `home`. */
-function runOf({ real = false, after, prepare }: Case): Run {
-  const { url, token } = places[real ? "real" : "fake"];
+function runOf({ real = false, after, prepare }: Case, fake: "fake" | "hostile" = "fake"): Run {
+  const { url, token } = places[real ? "real" : fake];
   return async (argv, io) => {
     const cwd = await mkdtemp(join(home, "..", "run-"));
     await cp(home, cwd, { recursive: true });

@@ -86,7 +86,7 @@ export async function jsonOf(one: Case, run: Run, scrub: Scrub): Promise<string>
   return `${promptOf(one)}\n── a pipe ── exit ${code}\n${scrub(textOf(io.pieces))}`;
 }
 
-async function runUntil({ line, endsAt }: Case, run: Run, io: FakeIo): Promise<number> {
+export async function runUntil({ line, endsAt }: Case, run: Run, io: FakeIo): Promise<number> {
   const ended = run(wordsOf(line), io);
   if (endsAt === undefined) return ended;
   let over = false;

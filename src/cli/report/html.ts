@@ -3,6 +3,8 @@
 // - Every interpolated value is escaped, unless it came from `markup` itself.
 // - Control characters and bidirectional marks are replaced with visible symbols.
 
+import { unseen } from "../../protocol/visible-text.ts";
+
 /** Markup that needs no escaping. */
 export class Html {
   readonly text: string;
@@ -42,12 +44,11 @@ function escaped(text: string): string {
   return visible(text).replace(/[&<>"']/g, (mark) => entities[mark] ?? "");
 }
 
-/** Matches control characters except tab and newline, bidirectional marks, and lone surrogates. */
-const unseen = /(?![\t\n])\p{Cc}|[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]|\p{Cs}/gu;
+const unseenInPage = new RegExp(`(?![\\t\\n])${unseen.source}`, "gu");
 const controlPictures = 0x2400;
 
 export function visible(text: string): string {
-  return text.replace(unseen, (mark) => {
+  return text.replace(unseenInPage, (mark) => {
     const code = mark.codePointAt(0) ?? 0;
     if (code < 0x20) return String.fromCodePoint(controlPictures + code);
     if (code >= 0xd800 && code <= 0xdfff) return "\ufffd";

@@ -108,7 +108,7 @@ function figures({ job, stream, at }: Facts): Html {
     [between(job.started, job.ended, at) || "none", job.ended === null ? "so far" : "took"],
     [waited || "none", job.started === null ? "not started yet" : "until it started"],
     [duration(job.runMs), "total run time"],
-    [count(job.attempts), `attempts${lostText(job)}`],
+    [count(job.attempts), `attempts assigned${lostText(job)}`],
     ...(sorted.length > 1
       ? [
           [duration(percentile(sorted, 0.5)), "median run time"] as const,

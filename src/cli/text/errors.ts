@@ -2,9 +2,11 @@
 
 import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
 import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
+import { visibleLines } from "../../protocol/visible-text.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { PipeClosed } from "../process/io.ts";
 import type { Style } from "./style.ts";
+import { visibleMessage } from "./visible-view.ts";
 import { wrapped } from "./wrap.ts";
 
 /** Ends a command with an exit code and no further message. */
@@ -138,12 +140,16 @@ const blockIndent = 7;
 
 function block(name: string, text: string, style: Style): string[] {
   const room = style.width - blockIndent;
-  const [first = "", ...rest] = text.split("\n").flatMap((line) => wrapped(line, room));
+  const [first = "", ...rest] = visibleLines(text)
+    .split("\n")
+    .flatMap((line) => wrapped(line, room));
   return [`  ${style.dim(name.padEnd(4))} ${first}`, ...rest.map((line) => `       ${line}`)];
 }
 
 function headLines(what: string, style: Style): string[] {
-  const [first = "", ...rest] = wrapped(`error: ${what}`, style.width);
+  const [first = "", ...rest] = `error: ${visibleMessage(what)}`
+    .split("\n")
+    .flatMap((line) => wrapped(line, style.width));
   const head = `${style.red("error:")} ${style.bold(first.slice("error: ".length))}`;
   return [head, ...rest.map((line) => style.bold(line))];
 }

@@ -1,6 +1,6 @@
 // Renders tables, field lists and states for the terminal. --json output does not pass through here.
 
-import { widthOf, type Style } from "./style.ts";
+import { ownText, widthOf, type Style } from "./style.ts";
 import { wrapped } from "./wrap.ts";
 
 export interface Column<Row> {
@@ -30,7 +30,7 @@ export function table<Row>(
   style: Style,
 ): string {
   const columns = fitting(all, rows, style.width);
-  const cells = rows.map((row) => columns.map((column) => column.cell(row)));
+  const cells = rows.map((row) => columns.map((column) => ownText(column.cell(row), style)));
   const widths = columns.map((column, i) => {
     if (column.prose) return proseMin;
     return Math.max(widthOf(column.title), ...cells.map((line) => widthOf(line[i] ?? "")));

@@ -1,5 +1,6 @@
 // Chooses colors and symbols, separately for stdout and stderr.
 
+import { visibleText } from "../../protocol/visible-text.ts";
 import type { Io, Sink } from "../process/io.ts";
 
 export interface StyleFlags {
@@ -107,4 +108,13 @@ export function plainText(text: string): string {
 /** Approximates a text's width in a terminal, ignoring color sequences. */
 export function widthOf(text: string): number {
   return Array.from(plainText(text)).length;
+}
+
+// oxlint-disable-next-line no-control-regex
+const ownColours = /(\u001b\[(?:1|2|22|3[12369])m)/;
+
+/** Writes out every control character but the colors of `style` and those in `kept`. */
+export function ownText(text: string, style: Style, kept = ""): string {
+  const parts = style.colours ? text.split(ownColours) : [text];
+  return parts.map((part, i) => (i % 2 === 1 ? part : visibleText(part, kept))).join("");
 }

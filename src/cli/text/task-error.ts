@@ -1,6 +1,7 @@
 // Formats a task's error for display.
 
 import type { TaskError } from "../../protocol/model.ts";
+import { visibleView } from "./visible-view.ts";
 
 /** Narrows an outcome's `error` field. Returns undefined if there is no error. */
 export function taskError(value: unknown): TaskError | undefined {
@@ -13,8 +14,10 @@ export function taskError(value: unknown): TaskError | undefined {
 const plainReasons: ReadonlySet<string> = new Set(["error", "final_error", "load_error"]);
 
 /** "exit code 3", "ended by SIGKILL", "TypeError: x is not a function", "run_timeout: …". */
-export function describeTaskError(error: TaskError | undefined, reason: string | null): string {
-  if (error === undefined) return reason ?? "no reason is known";
+export function describeTaskError(raw: TaskError | undefined, reason: string | null): string {
+  if (raw === undefined) return reason ?? "no reason is known";
+  // An outcome comes in a stream, which is not made safe as responses are.
+  const error = visibleView(raw);
   const own = reason === null || plainReasons.has(reason);
   const named = error.name !== "Error" && reason !== "load_error";
   if (own) return named ? `${error.name}: ${error.message}` : error.message;

@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { fakeCluster, fakeJob, fakeWorker, page } from "../fakes.fixture.ts";
 import { TerminalText } from "./terminal-text.ts";
 
 const esc = "\u001b";
@@ -30,9 +29,26 @@ describe("what a task printed, on a terminal", () => {
     ["a reset", `${esc}c`],
     ["a bell and a backspace", "\u0007\b"],
     ["C1 codes", "\u009b2J\u009d0;x\u0007"],
+    ["conceal", `${esc}[8m${esc}[08m`],
     ["a private colour", `${esc}[?25l`],
   ])("drops %s", (_, sequence) => {
     expect(shown(`before ${sequence}after\n`)).toBe("before after\n");
+  });
+
+  it("keeps the colours beside a conceal, and those whose number is 8", () => {
+    expect(shown(`${esc}[1;8;38;5;8;48;2;8;5;6;8m`)).toBe(`${esc}[1;38;5;8;48;2;8;5;6m`);
+  });
+
+  it("writes out a right-to-left override wherever it is cut, and keeps its neighbours", () => {
+    for (let at = 0; at < 12; at++) expect(shown("…\u202e✔\u2066", at)).toBe("…\\u202e✔\\u2066");
+  });
+
+  it("ends the colours that are left on, on request or with each line", () => {
+    const filter = new TerminalText();
+    const text = (bytes: Uint8Array) => Buffer.from(bytes).toString().replaceAll(esc, "^");
+    expect(text(filter.push(Buffer.from(`${esc}[30ma\nb\n`), true))).toBe("^[30ma^[0m\nb\n");
+    filter.push(Buffer.from(`${esc}[38;5;0m`));
+    expect([text(filter.endColours()), text(filter.endColours())]).toEqual(["^[0m", ""]);
   });
 
   it("does not lose the next line to a sequence that never ends", () => {
@@ -67,30 +83,5 @@ describe("what a task printed, on a terminal", () => {
         expect(codes.filter((code) => steers(code) && ![9, 10, 13].includes(code))).toEqual([]);
       }),
     );
-  });
-});
-
-describe("names, labels and errors", () => {
-  it("steer no terminal either, in whatever command they are told", async () => {
-    const evil = `${esc}[2J${esc}]0;owned\u0007${esc}[31mred 🧵 שלום`;
-    const labels = { note: evil };
-    await using cluster = await fakeCluster({
-      "GET /v1/jobs/4f2a": () => fakeJob({ labels }),
-      "GET /v1/workers": () => page([fakeWorker({ labels, fault: evil })]),
-      "GET /v1/events": () =>
-        page([{ id: "1.1", at: "", kind: "attempt.failed", level: "bad", text: evil }]),
-      "GET /v1/jobs/4f2b": () => ({ code: "conflict", detail: evil, hint: "" }),
-    });
-    for (const line of ["job get 4f2a", "worker list", "events", "job get 4f2b"]) {
-      const { stdout, stderr } = await cluster.run(line, { columns: 400 });
-      const all = stdout + stderr;
-      const sequences = all.split(esc).slice(1);
-      expect([line, sequences.filter((after) => !/^\[[0-9;]*m/.test(after))]).toEqual([line, []]);
-      expect(all).not.toContain("owned");
-      expect(all).not.toContain("\u0007");
-      expect(all).toContain("red 🧵 שלום");
-    }
-    // Output to a file is not filtered.
-    expect((await cluster.run("job get 4f2a")).stdout).toContain(evil);
   });
 });

@@ -1,5 +1,7 @@
 // Removes all terminal control sequences except colors from task output. A log must not be able to overwrite
-// the screen, set the title, or make the terminal respond as if the user had typed.
+// the screen, set the title, hide or reverse text, or make the terminal respond as if the user had typed.
+
+import { visibleText } from "../../protocol/visible-text.ts";
 
 const esc = 0x1b;
 const bell = 0x07;
@@ -11,33 +13,56 @@ const paramsMax = 64;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
+const reset = [...encoder.encode("\u001b[0m")];
+/** Blinking, concealing and other fonts. */
+const unwanted = /^0*(?:[568]|1\d|20)(?::|$)/;
 
-/** Filters a string. Names, labels and errors are untrusted too. */
-export function terminalText(text: string): string {
-  return decoder.decode(new TerminalText().push(encoder.encode(text)));
-}
-
-type State = "text" | "escape" | "between" | "sequence" | "string" | "string escape" | "lead";
+type State =
+  | "text"
+  | "escape"
+  | "between"
+  | "sequence"
+  | "string"
+  | "string escape"
+  | "lead"
+  | "mark";
 
 /** A streaming filter. A sequence may be split across pushes. */
 export class TerminalText {
   #state: State = "text";
   #params: number[] = [];
 
-  push(bytes: Uint8Array): Uint8Array {
+  /** The first bytes of a character that may be a bidirectional override. */
+  #mark: number[] = [];
+  #isColoured = false;
+
+  /** With `byLine`, a color ends with its line, because the next line may be another task's. */
+  push(bytes: Uint8Array, byLine = false): Uint8Array {
     const out: number[] = [];
-    for (const byte of bytes) this.#take(byte, out);
+    for (const byte of bytes) {
+      if (byLine && byte === newline) out.push(...this.endColours());
+      this.#take(byte, out);
+    }
     return Uint8Array.from(out);
+  }
+
+  /** Returns the bytes that end the colors which the output has left on, if there are any. */
+  endColours(): Uint8Array {
+    const bytes = Uint8Array.from(this.#isColoured ? reset : []);
+    this.#isColoured = false;
+    return bytes;
   }
 
   #take(byte: number, out: number[]): void {
     // A newline ends any sequence, so that an unterminated one cannot swallow the remaining output.
-    if (byte === newline && this.#state !== "lead") this.#state = "text";
+    if (byte === newline && this.#state !== "lead" && this.#state !== "mark") this.#state = "text";
     switch (this.#state) {
       case "text":
         return this.#text(byte, out);
       case "lead":
         return this.#afterLead(byte, out);
+      case "mark":
+        return this.#inMark(byte, out);
       case "escape":
         return this.#escape(byte, out);
       case "between":
@@ -58,6 +83,7 @@ export class TerminalText {
   #text(byte: number, out: number[]): void {
     if (byte === esc) this.#state = "escape";
     else if (byte === 0xc2) this.#state = "lead";
+    else if (byte === 0xe2) [this.#state, this.#mark] = ["mark", [byte]];
     else if ((byte >= 0x20 && byte !== 0x7f) || kept.has(byte)) out.push(byte);
   }
 
@@ -67,6 +93,16 @@ export class TerminalText {
     if (byte >= 0x80 && byte <= 0x9f) return this.#begin(byte - 0x40);
     out.push(0xc2);
     this.#take(byte, out);
+  }
+
+  /** The overrides, embeddings and isolates have three bytes in UTF-8, and the first is 0xe2. */
+  #inMark(byte: number, out: number[]): void {
+    const isPart = byte >= 0x80 && byte <= 0xbf;
+    if (isPart && this.#mark.push(byte) < 3) return;
+    this.#state = "text";
+    const text = isPart ? visibleText(decoder.decode(Uint8Array.from(this.#mark))) : undefined;
+    out.push(...(text === undefined ? this.#mark : encoder.encode(text)));
+    if (!isPart) this.#take(byte, out);
   }
 
   #escape(byte: number, out: number[]): void {
@@ -92,6 +128,20 @@ export class TerminalText {
     if (byte === esc) this.#state = "escape";
     // A color sequence ends with "m" and contains only digits, ";" and ":".
     const isColour = byte === 0x6d && this.#params.every((param) => param >= 0x30 && param <= 0x3b);
-    if (isColour) out.push(esc, 0x5b, ...this.#params, byte);
+    const codes = isColour ? wantedCodes(String.fromCharCode(...this.#params)) : [];
+    if (codes.length === 0) return;
+    this.#isColoured = !/^0*$/.test(codes.at(-1) ?? "");
+    out.push(...encoder.encode(`\u001b[${codes.join(";")}m`));
   }
+}
+
+/** Splits a color sequence into its codes. A code for 256 or more colors has numbers of its own behind it. */
+function wantedCodes(params: string): string[] {
+  const codes = `${params};`.match(/(?:0*[345]8;0*(?:5;\d*|2;\d*;\d*;\d*)|[\d:]*);/g) ?? [];
+  return codes.map((code) => code.slice(0, -1)).filter((code) => !unwanted.test(code));
+}
+
+/** Filters a string. */
+export function terminalText(text: string): string {
+  return decoder.decode(new TerminalText().push(encoder.encode(text)));
 }

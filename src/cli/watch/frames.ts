@@ -14,7 +14,6 @@ import { replicasText, worstFirst } from "../../protocol/services/service-words.
 import { serviceTable } from "../services/service-text.ts";
 import { between, count, duration, plural, shortId } from "../text/format.ts";
 import { bar, truncate, state } from "../text/render.ts";
-import { visible } from "../report/html.ts";
 import { widthOf, type Style } from "../text/style.ts";
 import { askingText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
@@ -51,7 +50,7 @@ function rateText(rate: number): string {
 function verdictLine(level: OverviewView["level"], verdict: string, style: Style): string {
   const { ok, warn, fail } = style.symbols;
   const marks = { ok, warn, bad: fail };
-  return `${marks[level]} ${style.bold(visible(verdict))}`;
+  return `${marks[level]} ${style.bold(verdict)}`;
 }
 
 // ── the cluster ──────────────────────────────────────────────────────────────────────────
@@ -114,8 +113,8 @@ function attentionLines({ attention }: OverviewView, style: Style): string[] {
   if (attention.length === 0) return [];
   const shown = attention.slice(0, attentionMax).flatMap(({ level, text, hint }) => {
     const mark = level === "bad" ? style.symbols.fail : style.symbols.warn;
-    const next = hint === null ? "" : style.dim(`  ${visible(hint)}`);
-    return [`${mark} ${visible(text)}${next}`];
+    const next = hint === null ? "" : style.dim(`  ${hint}`);
+    return [`${mark} ${text}${next}`];
   });
   const more = attention.length - attentionMax;
   return ["", ...shown, ...(more > 0 ? [style.dim(`  and ${more} more: skein status`)] : [])];
@@ -152,7 +151,7 @@ function jobsLines(
     const failed = lostTasks(job);
     const parts = [
       shortId(job.id),
-      truncate(visible(jobTitle(job)), 16, style).padEnd(16),
+      truncate(jobTitle(job), 16, style).padEnd(16),
       bar(done / Math.max(1, job.tasks), barWidth, style),
       `${count(done)}/${count(job.tasks)}`,
       failed > 0 ? style.red(`failed ${count(failed)}`) : "",
@@ -167,7 +166,7 @@ function jobsLines(
   );
   const others = still.slice(0, room - rows.length);
   for (const { id, task, state: word } of others) {
-    const name = truncate(visible(task), 16, style).padEnd(16);
+    const name = truncate(task, 16, style).padEnd(16);
     rows.push(
       [shortId(id), name, state(word, style), style.dim(`skein why ${shortId(id)}`)].join("  "),
     );
@@ -192,10 +191,10 @@ function workerLines(
   const sorted = workers.items.toSorted((a, b) => rank(a.state) - rank(b.state));
   const lines = Math.max(1, room - head.length);
   const shown = sorted.slice(0, sorted.length > lines ? lines - 1 : lines);
-  const wide = Math.min(24, Math.max(...shown.map(({ id }) => widthOf(visible(id)))));
+  const wide = Math.min(24, Math.max(...shown.map(({ id }) => widthOf(id))));
   const barWidth = columns >= 100 ? 24 : 12;
   const rows = shown.map(({ id, state: word, used, total, running }) => {
-    const name = truncate(visible(id), wide, style).padEnd(wide);
+    const name = truncate(id, wide, style).padEnd(wide);
     const load = bar(total === 0 ? 0 : used / total, barWidth, style);
     const said = state(word, style) + " ".repeat(Math.max(0, 8 - word.length));
     return `${name}  ${said}  ${load}  ${used} of ${total} cpu  ${running} running`;
@@ -221,7 +220,7 @@ export function clusterLine(
   const jobs = running.map((job) => `${shortId(job.id)} ${doneTasks(job)}/${job.tasks}`);
   const parts = [
     level,
-    visible(verdict),
+    verdict,
     `workers ${workers.total}`,
     `cpu ${cpu.used}/${cpu.total}`,
     `waiting ${tasks.waiting}`,
@@ -263,7 +262,7 @@ export function jobFrame(
   const text = numbers.join("  ");
   const wide = Math.max(10, columns - text.length - 2);
   const lines = [
-    `${style.bold(visible(jobTitle(job)))}  ${shortId(job.id)}  ${state(job.state, style)}  ${style.dim(`in queue ${visible(job.queue)}`)}`,
+    `${style.bold(jobTitle(job))}  ${shortId(job.id)}  ${state(job.state, style)}  ${style.dim(`in queue ${job.queue}`)}`,
     `${bar(done / Math.max(1, job.tasks), wide, style)}  ${text}`,
     "",
     `${style.dim("tasks".padEnd(labelColumns))}${jobCountsText(job, style)}`,
@@ -287,13 +286,13 @@ function errorLines(job: JobView, errors: ErrorGroupsView | undefined, style: St
     const [line = ""] = (group.message || group.reason).split("\n");
     const name = style.dim((i === 0 ? "errors" : "").padEnd(labelColumns));
     const where = style.dim(`  skein logs ${shortId(job.id)}/${group.first.task}`);
-    return `${name}${style.red(`${count(group.count)} x`)} ${visible(line)}${where}`;
+    return `${name}${style.red(`${count(group.count)} x`)} ${line}${where}`;
   });
 }
 
 function askingLines({ id, task, asks }: JobView, style: Style): string[] {
   if (!asks) return [];
-  const text = `${visible(task)}: ${askingText(asks.tasks)} what to do.   retry: skein job retry ${shortId(id)}`;
+  const text = `${task}: ${askingText(asks.tasks)} what to do.   retry: skein job retry ${shortId(id)}`;
   return ["", `${style.symbols.warn} ${text}`];
 }
 

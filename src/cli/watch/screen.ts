@@ -5,8 +5,7 @@
 
 import type { Sink } from "../process/io.ts";
 import { truncate } from "../text/render.ts";
-import { terminalText } from "../text/terminal-text.ts";
-import { plainText, widthOf, type Style } from "../text/style.ts";
+import { ownText, plainText, widthOf, type Style } from "../text/style.ts";
 
 const enter = "\u001b[?1049h\u001b[?25l\u001b[2J";
 const leave = "\u001b[?25h\u001b[?1049l";
@@ -55,7 +54,7 @@ export function fitted(
   { columns, rows }: ScreenSize,
   style: Style,
 ): string[] {
-  const shown = lines.slice(0, rows - 1).map(terminalText);
+  const shown = lines.slice(0, rows - 1).map((line) => ownText(line, style));
   return shown.map((line) =>
     widthOf(line) <= columns ? line : truncate(plainText(line), columns, style),
   );

@@ -17,7 +17,7 @@ const busy = fakeOverview({
   running: [
     {
       id,
-      task: "render \u001b[31m🎬",
+      task: "render 🎬",
       queue: "film",
       tasks: 1_000,
       counts: counts({ ready: 140, assigned: 48, succeeded: 809, failed: 3 }),
@@ -122,7 +122,7 @@ describe("the picture of a cluster", () => {
       ✖ The journal is 91 % full.
 
       JOBS      4 unfinished
-      4f2a91c0  render ␛[31m🎬    ██████████░░  812/1,000  failed 3  ETA 12 s
+      4f2a91c0  render 🎬         ██████████░░  812/1,000  failed 3  ETA 12 s
         and 3 more: skein job list
 
       WORKERS   40
@@ -208,7 +208,7 @@ describe("the picture of a job", () => {
 
       tasks    140 ready, 48 assigned, 809 succeeded, 3 failed
       done                                                  ▁▃█▆▅  6.2/s
-      errors   3 x frame 17 is bad␛[2J  skein logs 4f2a91c0/17
+      errors   3 x frame 17 is bad\\u001b[2J  skein logs 4f2a91c0/17
 
       a mark is a task
       ████████████████████████████████████████████████████████████✖▶▶▶▶···············

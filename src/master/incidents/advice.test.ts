@@ -9,7 +9,7 @@ const failed = {
   ...none,
   attempts: 9,
   tasks: 3,
-  jobs: [{ id: `${job}22334455`, task: "render", failed: 3 }],
+  jobs: [{ id: `${job}22334455`, task: "render", wall: 0, failed: 3 }],
   jobCount: 1,
 };
 

@@ -28,7 +28,7 @@ export class FailureCount {
     return this.#attempts;
   }
 
-  add({ id, spec }: Job, end: Failure): void {
+  add({ id, spec, createdWall: wall }: Job, end: Failure): void {
     const reason = endReason(end.code);
     if (reason.charged) this.#attempts++;
     const message = (end.error && messageOf(end.error)) || reason.text;
@@ -37,7 +37,7 @@ export class FailureCount {
     if (error.count++ === 0 && this.#errors.size < keptMax) this.#errors.set(alike, error);
     if (!end.isLast) return;
     this.#tasks++;
-    const job = this.#jobs.get(id) ?? { id, task: spec.task, failed: 0 };
+    const job = this.#jobs.get(id) ?? { id, task: spec.task, wall, failed: 0 };
     if (job.failed++ === 0 && this.#jobs.size < keptMax) this.#jobs.set(id, job);
   }
 

@@ -10,7 +10,7 @@ import { goesOn, type Finding } from "./finding.ts";
 const blocking = ["DiskFull", "ArchiveTrouble", "NoWorker", "QueuePaused", "WorkersSilent"];
 /** A shorter span says nothing about the pace. */
 const paceSpanMs = 10_000;
-const jobsNamed = 10;
+export const jobsNamed = 10;
 
 export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefined): string[] {
   const harm = [...findings.flatMap(withoutLeader), ...new Set(findings.flatMap(withoutStandby))];
@@ -72,13 +72,14 @@ function failuresText({ attempts, tasks, jobs, jobCount }: Failures): string {
   return `${failed}${counted(tasks, "task")} of ${whose} failed for good${most}.`;
 }
 
-function slowdown({ since, until, succeeded, paceBefore, waitingMax }: SpanFacts): string[] {
-  if (paceBefore === null || waitingMax === 0 || until - since < paceSpanMs) return [];
-  const pace = succeeded / ((until - since) / 1_000);
+/** A cluster that has finished its work is not slow, so only the time with a backlog counts. */
+function slowdown({ backlog: { ms, succeeded }, paceBefore }: SpanFacts): string[] {
+  if (paceBefore === null || ms < paceSpanMs) return [];
+  const pace = succeeded / (ms / 1_000);
   if (pace > paceBefore / 2) return [];
-  const [now, before] = [pace, paceBefore].map((one) => Math.round(one * 60));
+  const [now, before] = [pace, paceBefore].map((one) => counted(Math.round(one * 60), "task"));
   return [
-    `${counted(now ?? 0, "task")} a minute succeeded, and ${before?.toLocaleString("en-US")} a minute before.`,
+    `While work waited for ${took(ms)}, ${now} a minute succeeded. Before, ${before} a minute did.`,
   ];
 }
 

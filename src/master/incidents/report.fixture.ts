@@ -16,7 +16,15 @@ export async function reportOn(
 ): Promise<ReportView> {
   const span = { since: noon, until: noon + 600_000 };
   const counts = { submitted: 0, succeeded: 0, waitingMax: 0, paceBefore: null, cut: null };
-  const lists = { lost: [], ends: [], newCode: [], newVersions: [], blamed: none, others: none };
+  const lists = {
+    backlog: { ms: 0, succeeded: 0 },
+    lost: [],
+    ends: [],
+    newCode: [],
+    newVersions: [],
+    blamed: none,
+    others: none,
+  };
   const report = reportOf({
     ...span,
     findings: (await story.incidents()).flatMap(({ findings }) => findings),

@@ -76,6 +76,7 @@ describe("a trouble that has stopped, but is still open,", () => {
     const ends = (second: number) => [
       {
         task: "render",
+        wall: 0,
         worker: "w3",
         ended: 40,
         failed: 20,
@@ -153,7 +154,7 @@ describe("advice", () => {
 
   test("retries all jobs with one command, and points to a worker's commonest error", async () => {
     const ids = Array.from({ length: 8 }, (_, i) => `4f2a000${i}`);
-    const jobs = ids.map((id) => ({ id, task: "render", failed: 1 }));
+    const jobs = ids.map((id) => ({ id, task: "render", wall: 0, failed: 1 }));
     const blamed = {
       ...none,
       tasks: 8,

@@ -10,7 +10,7 @@ import { adviceFor, retries, type Advice, type Now } from "./advice.ts";
 import { changesOf, type Change } from "./changes.ts";
 import { goesOn, stopOf, type Finding } from "./finding.ts";
 import type { Incident } from "./group.ts";
-import { comparisons, harmOf } from "./harm.ts";
+import { comparisons, harmOf, jobsNamed } from "./harm.ts";
 import { inWords } from "./trouble-findings.ts";
 import { unknownsOf } from "./unknowns.ts";
 
@@ -73,6 +73,9 @@ export function reportOf(sources: ReportSources): ReportView {
     findings: findings.map(findingView),
     todo: withoutRepeats(todo),
     harm: harmOf(findings, facts),
+    jobs: [facts?.blamed, facts?.others]
+      .flatMap((failures) => failures?.jobs.slice(0, jobsNamed) ?? [])
+      .map(({ id, wall }) => ({ id, created: iso(wall) })),
     proof: proofOf(findings, comparisons(suspects, facts?.ends ?? [])),
     errors: [...((isBlamed ? facts.blamed : facts?.others)?.errors ?? [])],
     before: shown(before, findings),

@@ -63,6 +63,11 @@ class Tally implements Visitor {
   readonly #ends = new Map<string, Ends>();
   readonly #before = { succeeded: 0, first: 0 };
   readonly #counts = { submitted: 0, succeeded: 0, waitingMax: 0 };
+  /** The classes of the tasks that succeeded before the span. A task that needs something else says nothing about their pace. */
+  readonly #usual = new Set<string>();
+  readonly #backlog = { ms: 0, succeeded: 0 };
+  /** Whether usual work was waiting after the last batch. */
+  #hasBacklog = false;
   #spentMs = () => 0;
   #wall = 0;
 
@@ -88,8 +93,10 @@ class Tally implements Visitor {
 
   batch(state: State, _: StoredBatch, effects: readonly Effect[]): void {
     const counts = this.#counts;
+    this.#backlog.ms += this.#backlogMsUntil(state.wall);
     this.#wall = state.wall;
     for (const effect of effects) this.#see(state, effect);
+    this.#hasBacklog = this.#waitsAsUsual(state);
     // What waited at the last batch before the span still waited when it began.
     counts.waitingMax = Math.max(this.hasBegun ? counts.waitingMax : 0, this.#waiting(state));
     // The minutes before the span get only a part of the time.
@@ -107,12 +114,23 @@ class Tally implements Visitor {
       cut,
       ...this.#counts,
       paceBefore: succeeded >= paceMin && seconds >= 1 ? succeeded / seconds : null,
+      backlog: { ...this.#backlog, ms: this.#backlog.ms + (cut ? 0 : this.#backlogMsUntil(until)) },
       lost: [...this.#lost],
       blamed: this.#blamed.result(),
       others: this.#others.result(),
       ends: [...this.#ends.values()],
       ...this.#novelties.result(),
     };
+  }
+
+  #backlogMsUntil(wall: number): number {
+    return this.#hasBacklog ? Math.max(0, wall - Math.max(this.#wall, this.#question.since)) : 0;
+  }
+
+  #waitsAsUsual({ classes }: State): boolean {
+    for (const { key, ready } of classes.values())
+      if (ready > 0 && this.#usual.has(key)) return true;
+    return false;
   }
 
   #waiting({ queues }: State): number {
@@ -157,6 +175,8 @@ class Tally implements Visitor {
 
   #succeeded(job: Job, worker: string, count: number): void {
     if (!this.hasBegun) this.#before.first ||= this.#wall;
+    if (!this.hasBegun) this.#usual.add(job.classKey);
+    else if (this.#hasBacklog) this.#backlog.succeeded += count;
     (this.hasBegun ? this.#counts : this.#before).succeeded += count;
     // Successes before a suspect's first failure would dilute the comparison.
     if (this.#blamed.attempts === 0) return;

@@ -28,6 +28,8 @@ export interface Ends {
 export interface FailedJob {
   readonly id: string;
   readonly task: string;
+  /** When it was submitted. */
+  readonly wall: number;
   /** Tasks that failed for good. */
   failed: number;
 }
@@ -74,6 +76,8 @@ export interface SpanFacts {
   readonly succeeded: number;
   /** Successes a second in the minutes before the span, or null if there were too few to tell. */
   readonly paceBefore: number | null;
+  /** How long work of the kinds that succeeded before the span had to wait, and the successes in that time. */
+  readonly backlog: { readonly ms: number; readonly succeeded: number };
   /** The most tasks that waited at once, in the suspected queues if there are any. */
   readonly waitingMax: number;
   /** Attempts that were lost with their worker, by worker. */

@@ -8,9 +8,9 @@ import { regularWorkers } from "../../core/on-worker.ts";
 import { couldEverRun } from "../../core/placement/filters.ts";
 import type { Queue, State } from "../../core/state.ts";
 import { troubleKey } from "../../core/work/trouble.ts";
+import { whom } from "../../protocol/access/whom.ts";
 import { servicesQueue, taskState } from "../../protocol/model.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
-import { whom } from "../archive/timeline/audit-words.ts";
 import { asTrouble, bad, shortId, tasksWait, warn, type Problem } from "./problem.ts";
 
 /** Reports tasks that no worker will take, however long they wait. `isScaled` is as for `ofWorkers`. */

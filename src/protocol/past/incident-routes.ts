@@ -42,6 +42,8 @@ const reportSchema = z.object({
   /** What to do. `command` is null for advice. */
   todo: z.array(z.object({ text: z.string(), command: z.string().nullable() })),
   harm: z.array(z.string()),
+  /** The jobs that `harm` names, and when each was submitted. */
+  jobs: z.array(z.object({ id: z.string(), created: z.string() })).optional(),
   proof: z.array(z.string()),
   errors: z.array(z.object({ count: z.int(), message: z.string() })),
   /** The changes of the ten minutes before. They are not named as the cause. */

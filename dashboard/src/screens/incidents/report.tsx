@@ -2,6 +2,7 @@
 
 import { Link, useParams, useSearch } from "@tanstack/react-router";
 import type { ReactNode } from "react";
+import { byTime } from "../../../../src/protocol/past/by-time.ts";
 import { shellWord } from "../../../../src/protocol/command-line.ts";
 import type { ReportView } from "../../../../src/protocol/past/incident-routes.ts";
 import { useReport, type Reported } from "../../api/incidents.ts";
@@ -85,7 +86,7 @@ function Sections({ report }: { readonly report: ReportView }) {
         )}
       </Section>
       <ScreensThen report={report} />
-      <Section title="What happened" items={findings} paired>
+      <Section title="What happened" items={byTime(findings)} paired>
         {({ since, until, stopped, text }) => (
           <>
             <At time={since} />

@@ -1,17 +1,15 @@
-// A report's links to the screens as they were at its beginning.
+// A report's links to the screens as they were at its beginning. What came into it later may not have existed
+// then, so its link leads to that later time.
 
 import { Link, linkOptions } from "@tanstack/react-router";
 import { isTerm } from "../../../../src/protocol/filter.ts";
 import type { ReportView } from "../../../../src/protocol/past/incident-routes.ts";
 import { subjectOf } from "../../../../src/protocol/past/troubles.ts";
-import { count, dayAndTime, shortId } from "../../ui/format.ts";
+import { clockTime, count, dayAndTime, shortId } from "../../ui/format.ts";
 import { Card, Name } from "../../ui/parts.tsx";
 
 /** A whole zone of workers can be lost at once. */
 const namedMax = 24;
-
-/** Matches the id in "job 4f2a91c0" and in "4f2a91c0 (render)". */
-const jobId = /(?<=\b[Jj]ob )[0-9a-f]{8,16}\b|\b[0-9a-f]{8}(?= \()/g;
 
 const lists = [
   ["/", "Overview"],
@@ -27,9 +25,9 @@ export function ScreensThen({ report }: { readonly report: ReportView }) {
   return (
     <Card title="The cluster when it began" note={dayAndTime(at)} wide>
       <p>
-        {named.slice(0, namedMax).map(({ text, link }) => (
+        {named.slice(0, namedMax).map(({ text, link, from }) => (
           <Link key={text} className="chip on" {...link}>
-            <Name text={text} />
+            <Name text={from === at ? text : `${text} at ${clockTime(from)}`} />
           </Link>
         ))}
         {named.length > namedMax ? `and ${count(named.length - namedMax)} more ` : ""}
@@ -43,14 +41,16 @@ export function ScreensThen({ report }: { readonly report: ReportView }) {
   );
 }
 
-function namedIn({ since: at, text, findings, harm }: ReportView) {
-  // A report has no field for its jobs, but its sentences name them.
-  const jobs = [text, ...harm].join(" ").match(jobId) ?? [];
+function namedIn({ since: began, findings, jobs = [] }: ReportView) {
+  const from = (time: string) => (time > began ? time : began);
   return [
-    ...findings.flatMap(({ kind, about }) => about.flatMap((name) => linkTo(kind, name, at))),
-    ...jobs.map((job) => ({
+    ...findings.flatMap(({ kind, about, since }) =>
+      about.flatMap((name) => linkTo(kind, name, from(since))),
+    ),
+    ...jobs.map(({ id: job, created }) => ({
       text: `job ${shortId(job)}`,
-      link: linkOptions({ to: "/jobs/$job", params: { job }, search: { at } }),
+      link: linkOptions({ to: "/jobs/$job", params: { job }, search: { at: from(created) } }),
+      from: from(created),
     })),
   ];
 }
@@ -66,5 +66,5 @@ function linkTo(kind: string, name: string, at: string) {
     task: linkOptions({ to: "/jobs", search: { filter: isTerm("task", name), at } }),
   };
   const link = Object.entries(links).find(([one]) => one === subject)?.[1];
-  return link ? [{ text, link }] : [];
+  return link ? [{ text, link, from: at }] : [];
 }

@@ -174,7 +174,7 @@ function Picture(props: PictureProps) {
     <figure className="stream">
       <figcaption>
         <span>
-          {summary(stream)}: {stream.verdict}
+          {summary(stream)}: {stream.verdict} {unstarted(props)}
         </span>
         <span className="grow" />
         {zoom ? (
@@ -238,7 +238,15 @@ function barText({ stream: { bars, lanes }, at: begin }: Shown, at: number): str
 
 function summary({ total, lanes, from, to }: StreamView): string {
   const workers = new Set(lanes.map(({ worker }) => worker)).size;
-  return `${plural(total, "attempt")} on ${plural(workers, "worker")} in ${duration(to - from)}`;
+  return `${plural(total, "attempt")} ran on ${plural(workers, "worker")} in ${duration(to - from)}`;
+}
+
+/** A task that was sent ahead to a busy worker may be taken back. That is an attempt, but it has no bar. */
+function unstarted({ job, whole }: PictureProps): string {
+  const more = job.ended === null ? 0 : job.attempts - whole.total;
+  return more > 0
+    ? `${count(more)} more ${more === 1 ? "was" : "were"} assigned, but did not start.`
+    : "";
 }
 
 function Legend({ stream }: { readonly stream: StreamView }) {

@@ -31,7 +31,7 @@ export function Summary({ job }: { readonly job: JobView }) {
         title="Errors"
         note={
           failed > 0
-            ? `${plural(failed, "task")}, ${percent(failed / Math.max(1, failed + succeeded))} of those that ended; below by attempt`
+            ? `${plural(failed, "task")} failed, ${percent(failed / Math.max(1, failed + succeeded))} of those that ended. The list counts each failed attempt.`
             : undefined
         }
         wide

@@ -2,6 +2,7 @@
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
+import { placeholderText } from "../../../../src/protocol/command-line.ts";
 import type { AnyItem, JobView } from "../../../../src/client/index.ts";
 import { taskStates } from "../../../../src/protocol/model.ts";
 import { useAccess } from "../../api/access.ts";
@@ -18,6 +19,11 @@ import { Table, type Column } from "../../ui/table.tsx";
 import { Answers } from "../task/answers.tsx";
 
 type TaskView = AnyItem<"tasks">;
+
+function withTypedInput(row: TaskView): TaskView {
+  const inputText = row.inputText && placeholderText(row.inputText);
+  return inputText ? { ...row, inputText } : row;
+}
 
 export function Tasks({ job }: { readonly job: JobView }) {
   const { filter = "" } = useSearch({ from: "/jobs/$job" });
@@ -51,7 +57,7 @@ export function Tasks({ job }: { readonly job: JobView }) {
           columns={columnsOf(versionOfJob(job) !== undefined).filter(
             ({ id }) => !isPast || id !== "took",
           )}
-          rows={rows}
+          rows={job.kind === "command" ? rows.map(withTypedInput) : rows}
           keyOf={keyOf}
           nameOf={({ task }) => `task ${task}`}
           onOpen={({ task }) =>

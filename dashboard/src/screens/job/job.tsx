@@ -3,6 +3,7 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
 import { useState } from "react";
+import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
 import { isTerm } from "../../../../src/protocol/filter.ts";
@@ -213,14 +214,14 @@ function JobHead({ job }: { readonly job: JobView }) {
         </Fact>
         <Fact name="Priority">{job.priority}</Fact>
         <Fact name="Submitted">
-          <Ago at={job.created} /> by <Name text={job.by} />
+          <Ago at={job.created} /> by <Name text={whom(job.by)} />
         </Fact>
         <Fact name="Started">
           <Ago at={job.started} />
         </Fact>
         <Fact name="Run time, all attempts">{duration(job.runMs)}</Fact>
         <Fact name="Attempts">
-          {count(job.attempts)}
+          {count(job.attempts)} assigned
           {job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost` : ""}
         </Fact>
         {Object.keys(job.labels).length > 0 ? (

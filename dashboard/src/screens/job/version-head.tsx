@@ -1,6 +1,7 @@
 // The header of a job that is a version of a service. Such a job has no progress, and only its service changes it.
 
 import { Link } from "@tanstack/react-router";
+import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
 import { count } from "../../ui/format.ts";
@@ -36,7 +37,7 @@ export function VersionHead(props: {
         <Fact name="Replicas on workers">{count(job.counts.assigned)}</Fact>
         <Fact name="Starts">{count(job.attempts)}</Fact>
         <Fact name="Deployed">
-          <Ago at={job.created} /> by <Name text={job.by} />
+          <Ago at={job.created} /> by <Name text={whom(job.by)} />
         </Fact>
       </dl>
     </header>

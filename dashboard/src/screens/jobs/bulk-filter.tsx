@@ -151,6 +151,6 @@ function useBulk(verb: Verb, filter: string) {
 export type Verb = "retry" | "cancel";
 
 export const verbNames: Readonly<Record<Verb, string>> = {
-  retry: "Retry failed",
+  retry: "Retry",
   cancel: "Cancel",
 };

@@ -1,6 +1,7 @@
 // The versions that a service keeps, newest first, with their code and settings.
 
 import { Link } from "@tanstack/react-router";
+import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { AnyView, ServiceVersionView } from "../../../../src/client/index.ts";
 import { amount, count, duration, shortId } from "../../ui/format.ts";
 import { Ago, Card, Name } from "../../ui/parts.tsx";
@@ -19,7 +20,7 @@ export function Versions({ service }: { readonly service: AnyView<"service"> }) 
               </Link>
               <ServiceState state={version.state} />
               <span className="dim">
-                <Ago at={version.created} /> by <Name text={version.by} />
+                <Ago at={version.created} /> by <Name text={whom(version.by)} />
               </span>
             </div>
             <Failure version={version} />

@@ -1,6 +1,7 @@
 // The screen of one service: what it is doing and why, its calls, replicas, versions and output.
 
 import { Link, useParams } from "@tanstack/react-router";
+import { whom } from "../../../../src/protocol/access/whom.ts";
 import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
 import { shellWord } from "../../../../src/protocol/command-line.ts";
 import { replicasText } from "../../../../src/protocol/services/service-words.ts";
@@ -92,7 +93,7 @@ function Head({ service }: { readonly service: AnyView<"service"> }) {
           </Fact>
         )}
         <Fact name="Owner">
-          <Name text={service.by} />
+          <Name text={whom(service.by)} />
         </Fact>
       </dl>
     </header>

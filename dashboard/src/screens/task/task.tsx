@@ -2,6 +2,7 @@
 
 import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
+import { placeholderText } from "../../../../src/protocol/command-line.ts";
 import type { AnyView, TaskDetailView } from "../../../../src/client/index.ts";
 import { plainParsed } from "../../../../src/protocol/data/decode.ts";
 import { masterNow } from "../../api/clock.ts";
@@ -280,15 +281,21 @@ function Values({ task }: { readonly task: AnyView<"task"> }) {
   if (isPast && task.input === undefined) return null;
   return (
     <Card title={isPast ? "Its input" : "Input and result"}>
-      <Value name="Input" value={task.input} />
+      <Value name="Input" value={task.input} isOfCommand={task.command !== undefined} />
       {isPast ? null : <Value name="Result" value={task.result} />}
     </Card>
   );
 }
 
-function Value({ name, value }: { readonly name: string; readonly value: unknown }) {
-  const text =
+function Value(props: {
+  readonly name: string;
+  readonly value: unknown;
+  readonly isOfCommand?: boolean;
+}) {
+  const { name, value, isOfCommand } = props;
+  const json =
     value === undefined ? "" : JSON.stringify(plainParsed(structuredClone(value)), null, 2);
+  const text = (isOfCommand && placeholderText(json)) || json;
   return (
     <>
       <h3>

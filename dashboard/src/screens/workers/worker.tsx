@@ -12,10 +12,10 @@ import { useCli } from "../../ui/cli.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { amount, count, plural } from "../../ui/format.ts";
 import {
-  Ago,
   Card,
   Empty,
   Fact,
+  For,
   Labels,
   Loading,
   messageOf,
@@ -150,7 +150,7 @@ function Since({ worker: { changed, reason } }: { readonly worker: WorkerDetailV
   if (changed === null) return null;
   return (
     <span className="dim">
-      since <Ago at={changed} />
+      for <For since={changed} />
       {reason === null ? "" : `: ${reason}`}
     </span>
   );

@@ -63,10 +63,11 @@ export function defineInvite(invite: Command, cli: Cli): void {
         name === undefined
           ? `Paste this on each new ${role}.`
           : `With this, ${name} joins as ${role}.`;
-      const often = made.usesLeft === null ? "any number of uses" : plural(made.usesLeft, "use");
-      cli.say(
-        `${who} It is good for ${often} within ${between(made.created, made.expires, cli.io.now())}.`,
-      );
+      const often =
+        made.usesLeft === null
+          ? ""
+          : ` It can be used ${made.usesLeft === 1 ? "once" : plural(made.usesLeft, "time")}.`;
+      cli.say(`${who} It expires in ${between(made.created, made.expires, cli.io.now())}.${often}`);
       cli.say(made.install === null ? installByHand : firstLineInstalls);
       cli.print(`${linesOf(made).join("\n")}\n`);
     }

@@ -1,6 +1,7 @@
 // skein token create|list|end.
 
 import type { Command } from "commander";
+import { whom } from "../../../protocol/access/whom.ts";
 import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
 import { newToken } from "../../../protocol/access/token.ts";
 import { fromLeader, type ClusterOptions } from "../../connection/connection.ts";
@@ -147,7 +148,7 @@ function kindOf({ invitation, usesLeft }: TokenView): string {
 }
 
 function endOf({ state, ended, expires }: TokenView, now: number): string {
-  if (ended) return `ended by ${ended.by} ${ago(ended.at, now)}`;
+  if (ended) return `ended by ${whom(ended.by)} ${ago(ended.at, now)}`;
   if (state !== "active") return state;
   return expires === null ? "never" : `in ${duration(Date.parse(expires) - now)}`;
 }

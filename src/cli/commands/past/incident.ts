@@ -1,6 +1,7 @@
 // skein incident [ID]: lists the incidents, or prints the report on one of them or on a span.
 
 import type { Command } from "commander";
+import { byTime } from "../../../protocol/past/by-time.ts";
 import type { IncidentView, ReportView } from "../../../client/index.ts";
 import { withLocalTimes } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
@@ -11,7 +12,6 @@ import { parseMoment } from "../../past/moment-flag.ts";
 import { usageError } from "../../text/errors.ts";
 import { between, plural } from "../../text/format.ts";
 import { fieldList, table, type PageField } from "../../text/render.ts";
-import { terminalText } from "../../text/terminal-text.ts";
 import { linesOf, wrapped } from "../../text/wrap.ts";
 
 interface IncidentOptions extends ClusterOptions {
@@ -78,16 +78,15 @@ export function defineIncident(incident: Command, cli: Cli): void {
   });
 }
 
-/** Sentences quote what people have typed, such as the reason for a pause. */
 function local(sentence: string, today: number): string {
-  return terminalText(withLocalTimes(sentence, today));
+  return withLocalTimes(sentence, today);
 }
 
 /** Each finding has a row with its own times, because one may be over while another goes on. */
 function listPage(incidents: readonly IncidentView[], { out, io }: Cli): string {
   const now = io.now();
   const rows = incidents.flatMap(({ id, findings }) => {
-    const shown = findings.slice(0, pastLimits.findingsListed).map((finding, i) => ({
+    const shown = byTime(findings.slice(0, pastLimits.findingsListed)).map((finding, i) => ({
       id: i === 0 ? id : "",
       began: local(finding.since, now).replace(/:\d\d$/, ""),
       lasted: lastedText(finding, now),
@@ -122,16 +121,14 @@ function reportPage(report: ReportView, { out: style, io }: Cli): string {
     lines(list.map(({ at, text }) => `${at} ${text}`));
   const todo = report.todo.flatMap(({ text, command }) => [
     ...wrapped(said(text), style.width - namesWidth),
-    ...(command === null ? [] : [`  ${style.bold(terminalText(command))}`]),
+    ...(command === null ? [] : [`  ${style.bold(command)}`]),
   ]);
-  const errors = report.errors.map(
-    (one) => `${plural(one.count, "time")}: ${terminalText(JSON.stringify(one.message))}`,
-  );
+  const errors = report.errors.map((one) => `${plural(one.count, "time")}: "${one.message}"`);
   const [first, ...others] = report.findings;
   const when = (finding: Finding) => whenText(finding, said, io.now());
   const fields: PageField[] = [
     ["When", first && when(first)],
-    ...others.map((one): PageField => ["Also", `${said(one.text)}\n${when(one)}`]),
+    ...byTime(others).map((one): PageField => ["Also", `${said(one.text)}\n${when(one)}`]),
     ["Do", todo.join("\n"), "verbatim"],
     ["Harm", lines(report.harm)],
     ["Proof", lines(report.proof)],

@@ -12,7 +12,6 @@ import { exitCodes } from "../../process/exit-codes.ts";
 import { usageError } from "../../text/errors.ts";
 import { count, duration, plural } from "../../text/format.ts";
 import { table } from "../../text/render.ts";
-import { terminalText } from "../../text/terminal-text.ts";
 import { linesOf } from "../../text/wrap.ts";
 import { weightOf } from "../queue.ts";
 
@@ -95,7 +94,7 @@ const columnsWidth = "half the tasks waited at most  11:21:00  11:24:00  ".lengt
 
 function page(view: WhatIfView, showsQueues: boolean, cli: Cli): string {
   const { really, changed, refused } = view;
-  const prose = (text: string) => linesOf(terminalText(text), cli.out);
+  const prose = (text: string) => linesOf(text, cli.out);
   const span = withLocalTimes(`from ${view.since} to ${view.until}`, cli.io.now());
   const isLong = changed !== null && columnsWidth + changed.text.length > cli.out.width;
   const titles = [
@@ -105,7 +104,7 @@ function page(view: WhatIfView, showsQueues: boolean, cli: Cli): string {
     ...(changed ? [isLong ? "changed" : changed.text] : []),
   ];
   const columns = titles.map((title, i) => ({
-    title: terminalText(title),
+    title: title,
     cell: (row: readonly string[]) => row[i] ?? "",
   }));
   return [
@@ -141,7 +140,7 @@ function rowsOf(view: WhatIfView, showsQueues: boolean): string[][] {
     ["cpus in use", ...runs.map(({ cpuShare }) => `${Math.round(100 * cpuShare)} %`)],
     ...names.flatMap((name) =>
       timeRows(
-        [`queue ${terminalText(name)} ended`, "  half of it waited at most"],
+        [`queue ${name} ended`, "  half of it waited at most"],
         runs.map(({ queues }) => queues.find((one) => one.name === name)),
       ),
     ),

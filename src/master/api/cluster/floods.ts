@@ -6,7 +6,7 @@ import { countsOf } from "../../../core/explain/job-status.ts";
 import type { Job, Queue, State } from "../../../core/state.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter.ts";
-import { whom } from "../../archive/timeline/audit-words.ts";
+import { whom } from "../../../protocol/access/whom.ts";
 import { warn, type Problem } from "../../troubles/problem.ts";
 
 /** A flood is this many waiting jobs that came within this time. */

@@ -25,7 +25,7 @@ test.each([
   [words("memory", 2), "Nothing survives: the journal is in memory."],
   [
     words("sqlite", 0),
-    "No machine may be lost: one master on SQLite. A restart of the master loses nothing.",
+    "Losing the master's machine would lose the cluster: it has one master, on SQLite. A restart of the master loses nothing.",
   ],
   [words("sqlite", 2), "Can lose 2 of 3 masters, and no machine: all masters share one disk."],
   [
@@ -62,7 +62,9 @@ function onMachines(hosts: string, { members = 3, snapshot = 9, blobs = {} } = {
 
 test("the snapshot is on one machine until a master elsewhere has one that reaches the journal", () => {
   for (const said of [onMachines(""), onMachines("aa"), onMachines("bc", { snapshot: 8 })]) {
-    expect(said).toMatch(/^No machine may be lost: the snapshot is on one machine only/);
+    expect(said).toMatch(
+      /^Losing one machine would lose the cluster: the snapshot is on one machine only/,
+    );
   }
 });
 
@@ -74,7 +76,7 @@ test("a cluster on several machines counts machines, not processes", () => {
 });
 
 test.each([
-  [{ exposed: 1 }, "no machine may be lost: 1 blob is on one machine only"],
+  [{ exposed: 1 }, "losing one machine can lose data: 1 blob is on one machine only"],
   [{ missing: 1_200 }, "1,200 blobs cannot be read"],
   [{ isCurrent: false }, "the copies of blobs are still being counted"],
 ])("no machine can be spared while the blobs are %j", (blobs, why) => {

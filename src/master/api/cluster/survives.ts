@@ -49,7 +49,7 @@ function wordsForMachines(master: Master): string {
   const machines = new Set(hosts).size;
   if (machines === 1) {
     const todo = "Add masters with `skein invite --role master`.";
-    return `No machine may be lost: the snapshot is on one machine only. ${todo}`;
+    return `Losing one machine would lose the cluster: the snapshot is on one machine only. ${todo}`;
   }
   const members = journal.members?.();
   const masters = `Masters run on ${machines} machines`;
@@ -70,14 +70,14 @@ function riskOfBlobs({ blobs, loop }: Master): string | undefined {
   const count = exposed || missing;
   const what = count === 1 ? "1 blob" : `${numberText(count)} blobs`;
   if (exposed === 0) return `${what} cannot be read`;
-  return `no machine may be lost: ${what} ${count === 1 ? "is" : "are"} on one machine only`;
+  return `losing one machine can lose data: ${what} ${count === 1 ? "is" : "are"} on one machine only`;
 }
 
 function wordsFor(engine: string, live: number, members: number | undefined): string {
   const masters = live === 1 ? "no master" : `${live - 1} of ${live} masters`;
   if (engine === "sqlite") {
     return live === 1
-      ? "No machine may be lost: one master on SQLite. A restart of the master loses nothing."
+      ? "Losing the master's machine would lose the cluster: it has one master, on SQLite. A restart of the master loses nothing."
       : `Can lose ${masters}, and no machine: all masters share one disk.`;
   }
   // A stored payload is on the disks of two masters, if there are two.

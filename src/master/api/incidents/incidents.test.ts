@@ -73,6 +73,7 @@ test("the report on an incident counts its harm, and says what to do and what ha
     `skein job retry ${job}`,
   ]);
   expect(said.harm).toEqual([`4 attempts failed. 4 tasks of job ${job} (echo) failed for good.`]);
+  expect(said.jobs?.map((one) => [one.id, one.created >= said.since])).toEqual([[failedJob, true]]);
   expect(said.proof).toEqual([
     "w3 failed 4 of 4 attempts. Other workers failed 0 of 4 attempts of the same tasks.",
   ]);

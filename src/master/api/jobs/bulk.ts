@@ -3,13 +3,13 @@
 // each failure, and the request can be repeated. For a submitter, the filter matches only its own jobs.
 // The jobs of services never match, so that a script that cancels everything goes on working beside them.
 
+import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseFilter, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
-import { whom } from "../../archive/timeline/audit-words.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";

@@ -3,6 +3,7 @@
 import type { Asked } from "../../../core/entry.ts";
 import type { DataNote } from "../../../core/note.ts";
 import type { Token } from "../../../core/state.ts";
+import { whom } from "../../../protocol/access/whom.ts";
 import { ownTokenName } from "../../../protocol/model.ts";
 
 /** For each action, its words and the field of the row that names its object. */
@@ -71,10 +72,6 @@ export function tokenEndedWords(token: Token, by: string) {
   const what = invitation ? invited : `the token of ${name}${placeOf(token)}`;
   const did = token.ended?.why === "replaced" ? "A new token replaced" : `${subject(by)} ended`;
   return { text: `${did} ${what}`, by, ...machineOf(token) };
-}
-
-export function whom(by: string): string {
-  return by === ownTokenName ? "the cluster's own token" : by;
 }
 
 function subject(by: string): string {

@@ -1,8 +1,8 @@
 // The timeline's sentences about schedules. A run that starts needs none, because its job has a row.
 
 import type { ScheduleChange, ScheduleNote } from "../../../core/work/schedule.ts";
+import { whom } from "../../../protocol/access/whom.ts";
 import type { EventLevel } from "../../../protocol/event.ts";
-import { whom } from "./audit-words.ts";
 
 interface Words {
   readonly text: string;

@@ -1,8 +1,8 @@
 // The timeline's sentence for each change of a service.
 
 import type { ServiceNote } from "../../../core/note.ts";
+import { whom } from "../../../protocol/access/whom.ts";
 import type { EventLevel } from "../../../protocol/event.ts";
-import { whom } from "./audit-words.ts";
 
 interface Words {
   readonly text: string;

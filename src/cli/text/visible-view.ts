@@ -1,0 +1,57 @@
+// Makes all text in the masters' responses safe to show, before a command sees it. Later, a line end or a color
+// in a label could not be told from Skein's own. With --json, and in a task's input and result, text stays exact.
+
+import type { Transport } from "../../client/index.ts";
+import { visibleLines, visibleText, withoutColours } from "../../protocol/visible-text.ts";
+
+/** Stored values are saved and not shown. Logs keep their colors, and have a filter of their own. */
+const exactPaths = /^\/v1\/(?:data\/[^/]+$|payloads|attempt\/)|\/logs$/;
+/** These are shown as JSON, or saved. */
+const exactFields = new Set(["input", "result", "value", "payloads"]);
+/** The keys of these are users' words too, so a label named "input" is not exact. */
+const labelFields = new Set(["labels", "required", "preferred"]);
+
+export function showingSafely(transport: Transport): Transport {
+  return async (request) => {
+    const response = await transport(request);
+    const isJson = response.header("content-type")?.startsWith("application/json") ?? false;
+    if (!isJson || response.status >= 300 || exactPaths.test(new URL(request.url).pathname)) {
+      return response;
+    }
+    const text = async () => {
+      const json = await response.text();
+      // JSON has each such character either escaped or beyond ASCII.
+      return /\\|[^ -~]/.test(json) ? JSON.stringify(visibleView(JSON.parse(json))) : json;
+    };
+    return { ...response, text };
+  };
+}
+
+export function visibleView<View>(view: View): View {
+  // Only the contents of strings change.
+  return visibleValue(view, "") as View;
+}
+
+function visibleValue(value: unknown, field: string): unknown {
+  if (exactFields.has(field)) return value;
+  if (typeof value === "string") return visibleField(value, field);
+  if (Array.isArray(value)) return value.map((item) => visibleValue(item, field));
+  if (typeof value !== "object" || value === null) return value;
+  const entries = Object.entries(value).map(([name, one]) => [
+    visibleText(name),
+    visibleValue(one, labelFields.has(field) ? "label" : name),
+  ]);
+  return Object.fromEntries(entries);
+}
+
+function visibleField(text: string, field: string): string {
+  if (field === "message") return visibleMessage(text);
+  if (field === "stack" || field === "tail") return visibleLines(text);
+  // A master's sentences quote errors.
+  return visibleText(field === "label" ? text : withoutColours(text));
+}
+
+/** The later lines of a message are indented, so that none can pass for a line of Skein's. */
+export function visibleMessage(text: string): string {
+  return visibleLines(text).replace(/\n(?=[^\n\t ])/g, "\n  ");
+}

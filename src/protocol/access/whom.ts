@@ -1,0 +1,8 @@
+// Names the holder of a token in a sentence.
+
+import { ownTokenName } from "../model.ts";
+
+/** The name of the cluster's own token is "token", which says nothing after "by". */
+export function whom(by: string): string {
+  return by === ownTokenName ? "the cluster's own token" : by;
+}
