@@ -18,8 +18,8 @@ export interface PoolMember extends Member {
 export interface MemberRules {
   /** How long a worker must be lost before its machine is removed. */
   readonly lostMs: number;
-  /** Undefined while the leader does not know. */
-  lastCopiesOn(worker: number): number | undefined;
+  /** Undefined if the machine must stay until that is certain. */
+  lastCopiesOn(worker: Worker): number | undefined;
 }
 
 /** The journal keeps this reason, so a new leader can tell the pool's drains from those of people. */
@@ -44,7 +44,7 @@ export function membersOf(
     const isDue =
       !isForeign && isAway(worker) && ((isLetGo && worker.state === "gone") || isOverdue);
     // Only a person gives up the last copy of a blob (B14).
-    const lastCopies = isDue ? rules.lastCopiesOn(worker.number) : 0;
+    const lastCopies = isDue ? rules.lastCopiesOn(worker) : 0;
     const hasEnded = isDue && lastCopies === 0;
     const isKept = (lastCopies ?? 0) > 0;
     const isLeaving = isLetGo && worker.state === "draining";

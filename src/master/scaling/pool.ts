@@ -4,21 +4,16 @@
 import { MachinePolicy } from "../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../autoscaler/times.ts";
 import type { Asker } from "../../core/commands/audit.ts";
+import { mayHoldData } from "../../core/commands/holders.ts";
 import { tokensNamed } from "../../core/commands/token-table.ts";
 import { isAway } from "../../core/commands/worker.ts";
 import { listed } from "../../core/explain/explain.ts";
 import type { Request } from "../../core/machine.ts";
 import { words } from "../../core/placement/filters.ts";
-import type { State } from "../../core/state.ts";
+import type { State, Worker } from "../../core/state.ts";
 import type { PoolBeat, PoolOrders } from "../../protocol/services/pool-routes.ts";
 import { demandOf, type Shape } from "./pool-demand.ts";
-import {
-  canLeave,
-  drainReason,
-  membersOf,
-  type MemberRules,
-  type PoolMember,
-} from "./pool-members.ts";
+import { canLeave, drainReason, membersOf, type PoolMember } from "./pool-members.ts";
 
 export interface Look {
   readonly state: State;
@@ -31,7 +26,8 @@ export interface Look {
 
 export interface PoolPorts {
   readonly times: ScalingTimes;
-  readonly lastCopiesOn: MemberRules["lastCopiesOn"];
+  /** Undefined while the leader does not know. */
+  readonly lastCopiesOn: (worker: number) => number | undefined;
 }
 
 export class Pool {
@@ -40,7 +36,9 @@ export class Pool {
   /** What the command says that a machine offers, until one has joined and shows it. */
   shape: Shape;
   readonly #times: ScalingTimes;
-  readonly #rules: MemberRules;
+  readonly #lastCopiesOn: PoolPorts["lastCopiesOn"];
+  /** When each machine was last kept for its data. */
+  readonly #keptAt = new Map<number, number>();
   readonly #policy: MachinePolicy;
   readonly #since: number;
   #newest: { readonly time: number; readonly warning: string[] } | undefined;
@@ -48,7 +46,7 @@ export class Pool {
 
   constructor(name: string, beat: PoolBeat, time: number, ports: PoolPorts) {
     const { times, lastCopiesOn } = ports;
-    this.#rules = { lostMs: times.poolLostMs, lastCopiesOn };
+    this.#lastCopiesOn = lastCopiesOn;
     this.name = name;
     this.beat = beat;
     const total = new Map(Object.entries({ memory: Infinity, ...beat.amounts }));
@@ -59,7 +57,14 @@ export class Pool {
   }
 
   members(state: State, time: number): PoolMember[] {
-    return membersOf(state, this.name, time, this.#rules);
+    const lostMs = this.#times.poolLostMs;
+    const lastCopiesOn = (worker: Worker) => {
+      const count = this.#lastCopiesOn(worker.number);
+      // After an outage one holder returns first. The other gets time to follow, unless its copies are replaced.
+      const isEarly = time - (this.#keptAt.get(worker.number) ?? this.#since) < lostMs;
+      return count === 0 && isEarly && mayHoldData(state, worker) ? undefined : count;
+    };
+    return membersOf(state, this.name, time, { lostMs, lastCopiesOn });
   }
 
   /** The machines that were asked for and have not joined. */
@@ -75,6 +80,9 @@ export class Pool {
     this.beat = beat;
     const members = this.members(state, time);
     for (const member of members) this.#learn(member);
+    for (const { isKept, worker } of members) if (isKept) this.#keptAt.set(worker.number, time);
+    for (const number of this.#keptAt.keys())
+      if (!state.away.has(number)) this.#keptAt.delete(number);
     const numbered = (machine: number | undefined) =>
       members.find((one) => one.machine === machine);
     const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));

@@ -295,6 +295,19 @@ describe("a pool shrinks", () => {
     expect(states()).toEqual(["2 ended"]);
   });
 
+  test("not at once by the second holder, when the first has returned from an outage", () => {
+    const { cluster, pass, join, states } = pool();
+    cluster.state.copiesWanted = 2;
+    cluster.blobs = { ...cluster.blobs, holdsLast: () => true };
+    cluster.lose(join(1));
+    pass(100);
+    cluster.blobs = { ...cluster.blobs, holdsLast: () => false };
+    pass(59);
+    expect(states()).toEqual(["1 away"]);
+    pass(1);
+    expect(states()).toEqual(["1 ended"]);
+  });
+
   test("and forgets a removed machine even if its copy has become the last meanwhile", () => {
     const { cluster, pass, join, states, orders } = pool();
     cluster.lose(join(1));
