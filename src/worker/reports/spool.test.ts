@@ -1,7 +1,8 @@
-import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import fc from "fast-check";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import type { WorkerReport } from "../../protocol/messages.ts";
 import type { JournalPosition } from "../../protocol/model.ts";
@@ -90,26 +91,6 @@ test("a long recorded front is cut off, the rest stays", async () => {
   expect((await load()).reports.map(({ blocks }) => blocks[0]?.job)).toEqual([19, 20]);
 });
 
-test("a torn tail is cut, what is before it is found", async () => {
-  {
-    await using spool = await open();
-    spool.append([report(1), report(2)]);
-  }
-  await truncate(file, (await readFile(file)).length - 3);
-  expect((await load()).reports.map(({ blocks }) => blocks[0]?.job)).toEqual([1]);
-});
-
-test("a flipped bit ends what is believed", async () => {
-  {
-    await using spool = await open();
-    spool.append([report(1), report(2)]);
-  }
-  const bytes = await readFile(file);
-  bytes[bytes.length - 4] = (bytes.at(-4) ?? 0) ^ 1;
-  await writeFile(file, bytes);
-  expect((await load()).reports).toHaveLength(1);
-});
-
 test("a file that is no spool is set aside, never deleted", async () => {
   await writeFile(file, "what is this?");
   expect(await load()).toEqual(nothing);
@@ -141,4 +122,86 @@ test("it says what the worker had seen when it wrote the last report, also when 
   const found = await load();
   expect(found.position).toEqual(at(12));
   expect(found.reports.map(({ blocks }) => blocks[0]?.job)).toEqual([3]);
+});
+
+describe("after a crash", () => {
+  const anySizes = fc.array(fc.nat(40), { minLength: 1, maxLength: 4 });
+
+  /** Writes reports one at a time. Returns them, the file, and its length after each. */
+  async function written(sizes: readonly number[]) {
+    const reports = sizes.map((size, i) => report(i + 1, size));
+    const ends: number[] = [];
+    await using spool = await open();
+    for (const one of reports) {
+      position = { term: 1, index: one.n, incarnation: "m" };
+      spool.append([one]);
+      await spool.flushed();
+      ends.push((await readFile(file)).length);
+    }
+    const upTo = (at: number) => reports.filter((_, i) => (ends[i] ?? 0) <= at);
+    return { bytes: await readFile(file), upTo };
+  }
+
+  async function reportsIn(...pieces: Uint8Array[]): Promise<readonly WorkerReport[]> {
+    await writeFile(file, Buffer.concat(pieces));
+    return (await load()).reports;
+  }
+
+  test("a spool that is cut at any byte has exactly the reports before the cut", async () => {
+    const property = fc.asyncProperty(anySizes, async (sizes) => {
+      const { bytes, upTo } = await written(sizes);
+      for (let at = 0; at <= bytes.length; at++) {
+        expect(await reportsIn(bytes.subarray(0, at))).toEqual(upTo(at));
+      }
+    });
+    await fc.assert(property, { numRuns: 2 });
+  });
+
+  test("a flipped bit changes no report, and loses none before it", async () => {
+    const { bytes, upTo } = await written([0, 30, 7]);
+    const property = fc.asyncProperty(fc.nat(bytes.length - 1), fc.nat(7), async (at, bit) => {
+      const flipped = bytes.map((byte, i) => (i === at ? byte ^ (1 << bit) : byte));
+      expect(await reportsIn(flipped)).toEqual(upTo(at));
+    });
+    await fc.assert(property, { numRuns: 300 });
+  });
+
+  test("garbage or zeros in place of the last writes lose no report before them", async () => {
+    const { bytes, upTo } = await written([5, 30, 7]);
+    // A file system may have made the file longer without having written its blocks.
+    const zeros = fc.integer({ min: 1, max: 5_000 }).map((length) => new Uint8Array(length));
+    const places = fc.oneof(fc.constantFrom(0, bytes.length), fc.nat(bytes.length));
+    const tails = fc.oneof(zeros, fc.uint8Array({ minLength: 1, maxLength: 40 }));
+    const property = fc.asyncProperty(places, tails, async (at, tail) => {
+      fc.pre(tail[0] !== bytes[at]);
+      expect(await reportsIn(bytes.subarray(0, at), tail)).toEqual(upTo(at));
+    });
+    await fc.assert(property, { numRuns: 200 });
+  });
+
+  test("every unrecorded report is found, with the position of the last write", async () => {
+    const steps = fc.array(fc.constantFrom("append", "record", "advance"), { maxLength: 10 });
+    const property = fc.asyncProperty(steps, async (all) => {
+      let [appended, recorded] = [0, 0];
+      let last: JournalPosition | null = (position = null);
+      await using spool = await open();
+      for (const [index, step] of all.entries()) {
+        if (step === "advance") position = { term: 1, index, incarnation: "m" };
+        else if (step === "record") spool.recorded((recorded = appended));
+        else {
+          spool.append([report(++appended)]);
+          last = position;
+        }
+        await spool.flushed();
+      }
+      const found = await load();
+      const jobs = Array.from({ length: appended - recorded }, (_, i) => recorded + i + 1);
+      expect(found.reports.map(({ blocks }) => blocks[0]?.job)).toEqual(jobs);
+      expect(found.position).toEqual(jobs.length > 0 ? last : null);
+    });
+    const examples: [("append" | "record" | "advance")[]][] = [
+      [["append", "advance", "append", "record", "append"]],
+    ];
+    await fc.assert(property, { numRuns: 25, examples });
+  });
 });

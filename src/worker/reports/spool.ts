@@ -4,7 +4,7 @@
 // comes first, then the reports. A new incarnation renumbers the reports it finds and rewrites the file
 // before appending.
 //
-// - Recovery keeps every complete record. A torn tail is logged and discarded.
+// - Recovery keeps the records up to the first that is torn or damaged. The rest is logged and discarded.
 // - A failed write leaves the file unchanged and is retried.
 // - The file is emptied once all its reports are recorded. A long recorded prefix is compacted away.
 
@@ -70,7 +70,7 @@ export async function loadSpool(file: string, log: Log): Promise<FoundSpool> {
     .filter((record) => isReport(record))
     .map((report, i) => ({ ...report, n: i + 1 }));
   const cut = bytes.length - end;
-  if (cut > 0) log.warn("discarded a partial record at the end of the spool", { file, bytes: cut });
+  if (cut > 0) log.warn("discarded a partial or damaged end of the spool", { file, bytes: cut });
   if (reports.length > 0) log.info("found outcomes of an earlier run", { reports: reports.length });
   const { journalId, position = null } = header;
   const reached = rest.filter((record) => isReached(record)).map((record) => record.position);
@@ -219,6 +219,8 @@ export class FileSpool implements Spool, AsyncDisposable {
       await file.truncate(this.#headerSize);
       await file.datasync();
       this.#size = this.#headerSize;
+      // The records of positions are gone too.
+      this.#position = null;
       this.#entries = [];
       return;
     }
@@ -284,7 +286,8 @@ function recordsIn(bytes: Uint8Array): { records: unknown[]; end: number } {
   let end = 0;
   while (end + 8 <= buffer.length) {
     const next = end + 8 + buffer.readUInt32BE(end);
-    if (next > buffer.length) break;
+    // A crash can leave zeros at the end of a file. They would pass for an empty record, whose CRC is 0.
+    if (next > buffer.length || next === end + 8) break;
     const body = buffer.subarray(end + 8, next);
     if (crc32(body) !== buffer.readUInt32BE(end + 4)) break;
     // Pass a plain Uint8Array. Otherwise binary fields would be decoded as Buffers.
