@@ -55,6 +55,7 @@ export default defineConfig({
   plugins: mutantPlugins(),
   test: {
     pool: "forks",
+    setupFiles: ["test/seed.ts"],
     sequence: { sequencer: SlowFirst },
     // These timeouts only catch hangs. A busy machine makes a healthy test many times slower.
     testTimeout: 300_000,

@@ -1,5 +1,7 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
-import { clusterEvents, type ClusterEvent, type EventsPlace } from "./events.ts";
+import { anyCuts, cutAt } from "../protocol/chunks.fixture.ts";
+import { clusterEvents, MessageReader, type ClusterEvent, type EventsPlace } from "./events.ts";
 import type { TransportResponse } from "./transport.ts";
 
 const row = (n: number) =>
@@ -51,4 +53,44 @@ test("events are cut out of any pieces; a stream that breaks or ends is opened a
     { after: "7.2", journal: "j1" },
     { after: "7.3", journal: "j1" },
   ]);
+});
+
+test("any events are read back, in every spelling that the standard allows and wherever it is cut", () => {
+  const event = fc.record(
+    {
+      event: fc.constantFrom("timeline", "job", "new-kind"),
+      data: fc.record({ text: fc.string({ unit: "binary" }) }, { noNullPrototype: true }),
+      id: fc.stringMatching(/^[0-9a-f][0-9a-f:. ]{0,9}$/),
+    },
+    { requiredKeys: ["event", "data"], noNullPrototype: true },
+  );
+  const spelling = fc.tuple(
+    fc.constantFrom("\n", "\r\n", "\r"),
+    fc.constantFrom(" ", ""),
+    fc.nat(1),
+  );
+  const property = fc.property(
+    fc.array(event),
+    spelling,
+    anyCuts,
+    (all, [end, gap, indent], cuts) => {
+      const lines = all.flatMap(({ event: name, data, id }) => [
+        ": a comment",
+        "",
+        ...(id === undefined ? [] : [`id:${gap}${id}`]),
+        `event:${gap}${name}`,
+        ...JSON.stringify(data, null, indent)
+          .split("\n")
+          .map((part) => `data:${gap}${part}`),
+        "",
+      ]);
+      // The last event is unfinished, and must not be delivered.
+      const text = [...lines, "event: job", "data: {}", ""].join(end);
+      const reader = new MessageReader();
+      expect(cutAt(Buffer.from(text), cuts).flatMap((chunk) => [...reader.push(chunk)])).toEqual(
+        all,
+      );
+    },
+  );
+  fc.assert(property, { numRuns: 300 });
 });

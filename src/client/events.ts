@@ -71,33 +71,41 @@ export function clusterEvents(
   });
 }
 
-/** Parses messages from chunks as they arrive. */
-class MessageReader {
+/** Parses server-sent events from chunks as they arrive. A proxy may have changed their spelling. */
+export class MessageReader {
   readonly #decoder = new TextDecoder();
+  /** The unfinished line, and the fields of the unfinished message. */
   #rest = "";
+  #fields = new Map<string, string>();
+  #isAfterReturn = false;
 
   *push(chunk: Uint8Array): Generator<ClusterEvent> {
-    const pieces = (this.#rest + this.#decoder.decode(chunk, { stream: true })).split("\n\n");
-    this.#rest = pieces.pop() ?? "";
-    for (const piece of pieces) {
-      const message = parse(piece);
-      if (message) yield message;
+    const text = this.#decoder.decode(chunk, { stream: true });
+    if (text === "") return;
+    // A chunk may end between the two characters of "\r\n".
+    const from = this.#isAfterReturn && text.startsWith("\n") ? 1 : 0;
+    this.#isAfterReturn = text.endsWith("\r");
+    const [first = "", ...others] = text.slice(from).split(/\r\n?|\n/);
+    const lines = [this.#rest + first, ...others];
+    this.#rest = lines.pop() ?? "";
+    for (const line of lines) {
+      if (line !== "") this.#addField(line);
+      else yield* this.#takeMessage();
     }
   }
-}
 
-function parse(text: string): ClusterEvent | undefined {
-  const fields = new Map<string, string>();
-  for (const line of text.split("\n")) {
-    const at = line.indexOf(": ");
-    if (at > 0) fields.set(line.slice(0, at), line.slice(at + 2));
+  #addField(line: string): void {
+    const [, name = "", value = ""] = /^([^:]*):? ?(.*)$/s.exec(line) ?? [];
+    const before = name === "data" ? this.#fields.get(name) : undefined;
+    this.#fields.set(name, before === undefined ? value : `${before}\n${value}`);
   }
-  const [event, data, id] = [fields.get("event"), fields.get("data"), fields.get("id")];
-  if (event === undefined || data === undefined) return undefined;
-  // The master is trusted, and unknown kinds of events are passed through.
-  return {
-    event,
-    data: JSON.parse(data) as unknown,
-    ...(id !== undefined && { id }),
-  } as ClusterEvent;
+
+  #takeMessage(): ClusterEvent[] {
+    const [event, data, id] = ["event", "data", "id"].map((name) => this.#fields.get(name));
+    this.#fields = new Map();
+    if (event === undefined || data === undefined) return [];
+    const message = { event, data: JSON.parse(data) as unknown, ...(id !== undefined && { id }) };
+    // The master is trusted, and unknown kinds of events are passed through.
+    return [message as ClusterEvent];
+  }
 }

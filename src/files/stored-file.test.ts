@@ -20,7 +20,7 @@ test("slices of slices have the same bytes as those of a Blob", async () => {
     const expected = await new Blob([text]).slice(a, b).slice(c, d).text();
     expect(await fileOf().file.slice(a, b).slice(c, d).text()).toBe(expected);
   });
-  await fc.assert(same, { seed: 1 });
+  await fc.assert(same);
 });
 
 test("only the bytes that are asked for are read", async () => {

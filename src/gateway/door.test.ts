@@ -88,7 +88,7 @@ describe("a route", () => {
       if (mayClimb(`/v1/${rest}`)) return;
       for (const read of readings) expect(read(`/v1/${rest}`)).toMatch(/^\/v1(\/|$)/);
     });
-    fc.assert(property, { seed: 1, numRuns: 10_000 });
+    fc.assert(property, { numRuns: 10_000 });
   });
 
   it("is chosen by a host and a path that cannot break the new request's lines", () => {
@@ -99,7 +99,7 @@ describe("a route", () => {
       const target = parseTarget(url, host);
       if (target) expect(`${target.authority} ${target.url}`).toMatch(/^[\w.:[\]]+ \/\S*$/);
     });
-    fc.assert(property, { seed: 1, numRuns: 10_000 });
+    fc.assert(property, { numRuns: 10_000 });
   });
 });
 

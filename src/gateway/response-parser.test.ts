@@ -78,7 +78,7 @@ describe("the parser, with random input", () => {
         : ok("A:\t\xa0 ", `Content-Length: ${body.length}`) + body;
       return { text: (hasHint ? head("HTTP/1.1 103 Hints", "Link: a") : "") + text, body };
     });
-  const runs = { seed: 1, numRuns: 3_000 };
+  const runs = { numRuns: 3_000 };
 
   it("finds the body and the end, however the bytes are split", () => {
     const property = fc.property(response, sizes, ({ text, body }, split) => {

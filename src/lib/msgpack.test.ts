@@ -5,7 +5,7 @@ import { ExactDecoder, ExactEncoder, isFragile } from "./msgpack.ts";
 import { anyText, oddNumber } from "./odd-values.fixture.ts";
 
 const again = (value: unknown) => new ExactDecoder().decode(new ExactEncoder().encode(value));
-const settings = { seed: 1, numRuns: 2_000 };
+const settings = { numRuns: 2_000 };
 
 test("any UTF-16 string comes back unchanged, as a value and as a key", () => {
   const property = fc.property(anyText, anyText, (key, text) => {

@@ -72,7 +72,7 @@ describe("a duration", () => {
       const ms = (((d * 24 + h) * 60 + m) * 60 + s) * 1_000;
       expect(texts.map((text) => parseDuration(text))).toEqual(texts.map(() => ms));
     });
-    fc.assert(property, { seed: 22 });
+    fc.assert(property);
   });
 
   it.each([-1, Number.NaN, Infinity, 1e13])("%d is refused", (ms) => {
@@ -111,7 +111,7 @@ describe("a size", () => {
         expect(parseSize(isLower ? text.toLowerCase() : text)).toBe(bytes);
       },
     );
-    fc.assert(property, { seed: 22 });
+    fc.assert(property);
   });
 
   it("of memory may be a number of MiB", () => {

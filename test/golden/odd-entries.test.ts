@@ -44,7 +44,7 @@ test.each(Object.keys(shapes))("any entry %s is decoded as it was applied", (kin
   const property = fc.property(entries, (entry) => {
     expect(replayed(entry)).toStrictEqual(entry);
   });
-  fc.assert(property, { seed: 1, numRuns: 60 });
+  fc.assert(property, { numRuns: 60 });
 });
 
 test("a field that is undefined does not come back as null", () => {

@@ -51,7 +51,6 @@ test("a pattern finds the names that its wildcards describe, whatever else is in
   const names = [
     ...new Set(
       fc.sample(fc.string({ unit: letters, minLength: 1, maxLength: 4 }), {
-        seed: 22,
         numRuns: 150,
       }),
     ),
@@ -69,5 +68,5 @@ test("a pattern finds the names that its wildcards describe, whatever else is in
     const found = await glob(pieces.join(""), folder);
     expect(found).toEqual(wanted.toSorted().map((one) => join(folder, one)));
   });
-  await fc.assert(property, { seed: 22, numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });

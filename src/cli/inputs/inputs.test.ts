@@ -82,7 +82,7 @@ describe("inputs", () => {
       const range = fc
         .tuple(ends, ends, fc.constantFrom("", "..7", "..-2"))
         .map(([a, b, by]) => `${a}..${b}${by}`);
-      const words = [...fc.sample(range, { seed: 22, numRuns: 100 }), "a..e", "Z..A..5"];
+      const words = [...fc.sample(range, { numRuns: 100 }), "a..e", "Z..A..5"];
       const script = words.map((word) => `echo {${word}}`).join("\n");
       const lines = execFileSync("bash", ["-c", script], { encoding: "utf8" }).split("\n");
       for (const [i, word] of words.entries()) {
@@ -158,6 +158,6 @@ describe("inputs", () => {
         expect(list.map((one) => encodeValue(one))).toEqual([line, line]);
       },
     );
-    await fc.assert(property, { seed: 22, numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 });

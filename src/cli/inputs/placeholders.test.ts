@@ -114,5 +114,5 @@ test("each cell arrives unchanged by its name and by its number, whatever it hol
     const { all } = await ran(["x", ...words], [objectInOrder(pairs)]);
     expect(all).toEqual([["x", ...pairs.map(([, text]) => `${text}|${text}`)]]);
   });
-  await fc.assert(property, { seed: 22 });
+  await fc.assert(property);
 });

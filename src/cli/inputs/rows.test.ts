@@ -161,7 +161,7 @@ describe("rows of a table", () => {
         expect(read.map((row) => Object.values(row as object))).toEqual(lines.slice(1));
       },
     );
-    await fc.assert(property, { seed: 22, numRuns: 150 });
+    await fc.assert(property, { numRuns: 150 });
   });
 
   test("that are not clear are refused, and say what to do", async () => {

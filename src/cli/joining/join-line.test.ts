@@ -1,4 +1,6 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
+import { formatToken } from "../../protocol/access/token.ts";
 import { parseJoinLine } from "./join-line.ts";
 
 const secret = `${"Zq7".repeat(14)}A`;
@@ -33,4 +35,48 @@ test.each([
 ])("a token that is %s is refused, and not quoted", (_, line, why) => {
   expect(() => parseJoinLine(line)).toThrow(why);
   expect(() => parseJoinLine(line)).not.toThrow(/zq7/i);
+});
+
+const anyToken = fc
+  .uint8Array({ minLength: 16, maxLength: 16 })
+  .map((secret) => formatToken({ secret, pin: "ab".repeat(16) }));
+
+test("any invitation is read, whatever a chat or a terminal has put around it", () => {
+  const address = fc.constantFrom<[string, string]>(
+    ["atlas", "https://atlas:7420"],
+    ["10.0.0.5:9000", "https://10.0.0.5:9000"],
+    ["[fd00::1]:7420", "https://[fd00::1]:7420"],
+    ["skein-1", "https://skein-1:7420"],
+  );
+  const start = fc.constantFrom(
+    "",
+    "skein join ",
+    "$ npx skein join ",
+    "Run this:\n  skein  join ",
+  );
+  const quote = fc.constantFrom("", "'", '"', "`", "”", "\u200b");
+  const gap = fc.constantFrom(" ", "\t", "\u00a0", "\r\n  ", " \\\n  ");
+  const end = fc.constantFrom("", ".", "\n", ",");
+  const line = fc.tuple(start, address, quote, gap, anyToken, end);
+  const property = fc.property(line, ([before, [host, url], q, between, secret, after]) => {
+    const text = `${before}${q}${host}${q}${between}${q}${secret}${q}${after}`;
+    expect(parseJoinLine(text)).toEqual({ kind: "new", url, token: secret });
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
+test("a token that was damaged anywhere is never quoted, nor taken for an address", () => {
+  const damage = fc.tuple(fc.nat(46), fc.nat(3), fc.constantFrom("", " ", "\n", "*", "x"));
+  const before = fc.constantFrom("", "atlas ", "atlas");
+  const property = fc.property(before, anyToken, damage, (address, secret, [at, cut, put]) => {
+    let shown: string;
+    try {
+      const line = parseJoinLine(address + secret.slice(0, at) + put + secret.slice(at + cut));
+      shown = line.kind === "new" ? line.url : (line.address ?? "");
+    } catch (error) {
+      shown = String(error);
+    }
+    return [4, 12, 18].every((from) => !shown.includes(secret.slice(from, from + 8)));
+  });
+  fc.assert(property, { numRuns: 1_000 });
 });

@@ -13,9 +13,10 @@ const tokenLength = 47;
 const copyAgain = "Copy the whole line from `skein invite`: `skein join ADDRESS TOKEN`.";
 
 export function parseJoinLine(text: string): JoinLine {
-  // Chats add quotes, invisible characters and a full stop. SKEIN_JOIN may hold all that `skein invite` has printed.
+  // Chats add quotes, stars, invisible characters and a full stop, and scripts break lines with a backslash.
+  // SKEIN_JOIN may hold all that `skein invite` has printed.
   const words = text
-    .replace(/["'`‘’“”<>\p{Cf}]/gu, "")
+    .replace(/["'`‘’“”<>*\p{Cf}]|\\(?=\s)/gu, "")
     .replace(/^.*\bskein\S*\s+join\s/s, "")
     .replace(/(skn_[\w-]+)[.,;]+/, "$1")
     .split(/\s+/)
@@ -23,7 +24,7 @@ export function parseJoinLine(text: string): JoinLine {
   const token = words.find((word) => word.startsWith(tokenPrefix));
   const [address, ...more] = words.filter((word) => word !== token);
   if (token === undefined) {
-    if (more.length === 0 && !/^[\w-]{40,}$/.test(address ?? "")) return { kind: "again", address };
+    if (more.length === 0 && !mayBeToken(address ?? "")) return { kind: "again", address };
     throw usageError(
       `There is no invitation in this line: an invitation begins with ${tokenPrefix}.`,
       copyAgain,
@@ -40,6 +41,11 @@ export function parseJoinLine(text: string): JoinLine {
   if (more.length > 0)
     throw usageError("The line has more than an address and a token.", copyAgain);
   return { kind: "new", url: urlOfAddress(address), token };
+}
+
+/** A token whose beginning is damaged must not be taken for an address, and sent to a name server. */
+function mayBeToken(word: string): boolean {
+  return word.includes(tokenPrefix) || /^[\w-]{40,}$|(?=[\w-]*[A-Z])[\w-]{40}/.test(word);
 }
 
 /** Keeps the invitation out of this process's entry in `ps`, and out of the environment of its children. */

@@ -399,7 +399,6 @@ describe("the counters", () => {
   it("stay true through any history, and every call ends", () => {
     const step = fc.tuple(fc.nat(11), fc.nat(1_000));
     fc.assert(fc.property(fc.array(step, { minLength: 200, maxLength: 400 }), playHistory), {
-      seed: 1,
       numRuns: 30,
     });
   });

@@ -1,8 +1,9 @@
 import { createServer as createHttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server } from "node:net";
+import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { EngineUnavailable } from "../unavailable.ts";
-import { readMetrics } from "./metrics.ts";
+import { parseMetrics, readMetrics } from "./metrics.ts";
 
 const read = (port: number) => {
   const endpoint = `http://127.0.0.1:${port}`;
@@ -33,3 +34,27 @@ function listening(server: Server): Promise<number> {
     server.listen(0, "127.0.0.1", () => resolve((server.address() as AddressInfo).port));
   });
 }
+
+it("finds a figure among any other lines, in every form that Prometheus allows", () => {
+  const name = "etcd_mvcc_db_total_size_in_bytes";
+  const others = fc.array(
+    fc.constantFrom(`# HELP ${name} 7`, `${name}_total 7`, `old_${name} 7`, "up 1", ""),
+  );
+  const figure = fc.oneof(
+    fc.maxSafeNat().map((n) => [String(n), n] as const),
+    fc.maxSafeNat().map((n) => [n.toExponential(), n] as const),
+    fc.constantFrom("NaN", "+Inf", "much").map((text) => [text, undefined] as const),
+  );
+  const end = fc.constantFrom("", " 1700000000000", " ");
+  const property = fc.property(
+    others,
+    others,
+    figure,
+    end,
+    (before, after, [text, bytes], rest) => {
+      const page = [...before, `${name} ${text}${rest}`, ...after, ""].join("\n");
+      expect(parseMetrics(page)).toEqual({ bytes, bytesInUse: undefined, quota: undefined });
+    },
+  );
+  fc.assert(property);
+});

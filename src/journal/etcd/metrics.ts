@@ -30,10 +30,13 @@ export async function readMetrics(
     const why = asError(cause).message;
     throw new EngineUnavailable(`${endpoint}/metrics cannot be read now: ${why}`, { cause });
   });
-  if (page === undefined) return undefined;
+  return page === undefined ? undefined : parseMetrics(page);
+}
+
+export function parseMetrics(page: string): EtcdMetrics {
   const value = (name: string): number | undefined => {
-    const found = new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1];
-    return found === undefined ? undefined : Number(found);
+    const found = Number(new RegExp(`^${name} (\\S+)`, "m").exec(page)?.[1]);
+    return Number.isFinite(found) ? found : undefined;
   };
   const quota = value("etcd_server_quota_backend_bytes");
   return {

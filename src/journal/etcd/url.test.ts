@@ -1,5 +1,7 @@
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { openJournal } from "../engines.ts";
+import { JournalHalt } from "../halt.ts";
 import { etcdError, EtcdRefusal } from "./errors.ts";
 import { parseEtcdUrl } from "./url.ts";
 
@@ -70,5 +72,54 @@ describe("what etcd answers", () => {
 
   it("is a halt where its members disagree", () => {
     expect(etcdError(15, "etcdserver: corrupt cluster")).toMatchObject({ kind: "corrupt" });
+  });
+});
+
+describe("any etcd URL", () => {
+  const text = fc.string({ unit: "grapheme", minLength: 1 });
+  const host = fc.oneof(fc.domain(), fc.ipV4(), fc.constant("[::1]"));
+  const member = fc.tuple(host, fc.integer({ min: 1, max: 65_535 })).map((both) => both.join(":"));
+  const members = fc.uniqueArray(member, { minLength: 1, maxLength: 3 });
+
+  it("gives back the user, members and prefix that it was made of", () => {
+    const property = fc.property(text, text, members, text, (name, password, all, folder) => {
+      const [user, secret, path] = [name, password, `${folder}x`].map(encodeURIComponent);
+      expect(parseEtcdUrl(`${user}:${secret}@${all.join(",")}/${path}`, false)).toEqual({
+        endpoints: all.map((one) => `http://${one}`),
+        prefix: `/${folder}x/`,
+        user: { name, password },
+      });
+    });
+    fc.assert(property);
+  });
+
+  it("with a password that is not encoded is read rightly, or refused without quoting it", () => {
+    const piece = fc.constantFrom("s3cret", "12", "/", "?", "#", "@", ":", ",", "&", "=");
+    const password = fc.array(piece, { minLength: 1, maxLength: 5 }).map((all) => all.join(""));
+    const property = fc.property(password, (given) => {
+      let place;
+      try {
+        place = parseEtcdUrl(`root:${given}@a:2379/skein`, false);
+      } catch (error) {
+        return error instanceof JournalHalt && !error.message.includes("s3cret");
+      }
+      return place.user?.password === given && place.endpoints.join() === "http://a:2379";
+    });
+    fc.assert(property, { numRuns: 1_000 });
+  });
+
+  it("has only members that lead to the host and port that were written", () => {
+    const odd = fc.stringMatching(/^[a\\ \t%.:[\]]{1,5}$/);
+    const property = fc.property(odd, (name) => {
+      try {
+        const { endpoints } = parseEtcdUrl(`${name}:2379/skein`, false);
+        return endpoints.every(
+          (one) => new URL(one).host === `${name}:2379` || name.startsWith("["),
+        );
+      } catch (error) {
+        return error instanceof JournalHalt;
+      }
+    });
+    fc.assert(property, { numRuns: 500 });
   });
 });

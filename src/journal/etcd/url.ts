@@ -45,8 +45,10 @@ export function parseEtcdUrl(rest: string, secure: boolean): EtcdPlace {
 
 function endpointOf(scheme: string, host: string): string {
   const origin = `${scheme}://${host}`;
-  // The port is required, because the URL default would be 80 or 443.
-  if (!/.:\d+$/.test(host) || !URL.canParse(origin)) throw wrong(`"${host}" is not host:port`);
+  // The port is required, because the URL default would be 80 or 443. A URL would drop a tab, and end the
+  // host at a backslash.
+  if (!/^[^\s\\]+:\d+$/.test(host) || !URL.canParse(origin))
+    throw wrong(`"${host}" is not host:port`);
   return origin;
 }
 

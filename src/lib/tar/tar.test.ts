@@ -116,7 +116,7 @@ describe("a packed folder", () => {
       expect(orderOf(timesIn(second))).toEqual(orderOf(seconds));
       expect(Math.max(...timesIn(second))).toBeLessThan(Date.now());
     });
-    await fc.assert(property, { seed: 1, numRuns: 40 });
+    await fc.assert(property, { numRuns: 40 });
   });
 
   test("can be put in order with the files of another folder", () => {
@@ -131,7 +131,7 @@ describe("a packed folder", () => {
         expect(among(time - 0.5)).toBeGreaterThan(among(time));
       }
     });
-    fc.assert(property, { seed: 1 });
+    fc.assert(property);
   });
 
   test("has any mode and age in its headers", async () => {
@@ -139,7 +139,7 @@ describe("a packed folder", () => {
     const property = fc.asyncProperty(entry, async (written) => {
       expect(await new TarReader(chunksOf(archiveOf(written))).next()).toMatchObject(written);
     });
-    await fc.assert(property, { seed: 1 });
+    await fc.assert(property);
   });
 
   test("is read by the system's tar, and the other way round", async () => {
@@ -269,6 +269,6 @@ describe("an archive is refused", () => {
         await unpack(archive).catch((error: unknown) => expect(error).toBeInstanceOf(TarError));
       },
     );
-    await fc.assert(property, { seed: 1, numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 });

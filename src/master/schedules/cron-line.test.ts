@@ -92,5 +92,5 @@ test("a line runs when cron would run it, and what Croner reads already is left 
     }
     expect(timing.kind === "cron" && Cron.validate(timing.cron).valid).toBe(true);
   });
-  fc.assert(property, { seed: 22, numRuns: 150 });
+  fc.assert(property, { numRuns: 150 });
 });

@@ -43,5 +43,5 @@ test("a block of hashes is their bytes, one after the other", () => {
     expect(unpackHashes(Buffer.concat(list))).toEqual(texts);
     expect(Buffer.from(packHashes(texts))).toEqual(Buffer.concat(list));
   });
-  fc.assert(property, { seed: 1 });
+  fc.assert(property);
 });

@@ -159,6 +159,6 @@ describe("limits", () => {
       const read = decodeChunks(Readable.from([wire.subarray(0, cut), wire.subarray(cut)]));
       expect((await Readable.from(read).toArray()).flat()).toEqual(chunks);
     });
-    await fc.assert(survives, { seed: 1 });
+    await fc.assert(survives);
   });
 });

@@ -11,7 +11,7 @@ test("a token is its secret and its pin in base64url, and reads back", () => {
     expect(text).toBe(`skn_${Buffer.concat([secret, pinBytes]).toString("base64url")}`);
     expect(parseToken(text)).toEqual({ secret, pin });
   });
-  fc.assert(holds, { seed: 1 });
+  fc.assert(holds);
 });
 
 test("a token with a changed character is either refused or has exactly that spelling", () => {
@@ -21,7 +21,7 @@ test("a token with a changed character is either refused or has exactly that spe
     const parts = parseToken(text);
     return parts === undefined || formatToken(parts) === text;
   });
-  fc.assert(holds, { seed: 1, numRuns: 2_000 });
+  fc.assert(holds, { numRuns: 2_000 });
 });
 
 test("new tokens differ, and a pin of zeros means none", () => {

@@ -13,7 +13,7 @@ test("any JSON is read as JSON.parse reads it, and written back", () => {
     expect(value).toEqual(JSON.parse(json));
     expect(stringifyExact(value)).toBe(JSON.stringify(JSON.parse(json)));
   });
-  fc.assert(property, { seed: 22, numRuns: 100 });
+  fc.assert(property, { numRuns: 100 });
 });
 
 test("a double that a program has written stays that number", () => {
@@ -21,7 +21,7 @@ test("a double that a program has written stays that number", () => {
     expect([String(value), value.toExponential(18)].filter(isRounded)).toEqual([]);
     expect(decodeValue(`[${value}]`, () => {})).toEqual([value + 0]);
   });
-  fc.assert(property, { seed: 22, numRuns: 2_000 });
+  fc.assert(property, { numRuns: 2_000 });
 });
 
 test("a long id in a line of the API keeps its digits for a function, a command and a view", () => {

@@ -21,7 +21,7 @@ test("a file keeps its mode, and is the same tag as before for a reader that kno
       expect(filesIn(Buffer.from(json))).toEqual([{ ...file, name }]);
     },
   );
-  fc.assert(property, { seed: 1 });
+  fc.assert(property);
 });
 
 test("the outputs of a command have the modes of its layout, and print as before", () => {

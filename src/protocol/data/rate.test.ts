@@ -41,5 +41,5 @@ it("a rate is read as it is written, and a fraction keeps its pace", () => {
     const rate = parseRate(`${count / 100}/${perMs}ms`);
     expect(rate.count * perMs * 100).toBe(count * rate.perMs);
   });
-  fc.assert(property, { seed: 22 });
+  fc.assert(property);
 });

@@ -28,7 +28,7 @@ test("a time is the same in each program's spelling, for the API and for a filte
       expect(parseFilter("jobs", `created>"${text}"`, 0)).toMatchObject([{ at: date.getTime() }]);
     }
   });
-  fc.assert(property, { seed: 22 });
+  fc.assert(property);
 });
 
 test.each([

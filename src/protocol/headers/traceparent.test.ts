@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatTraceparent, parseTraceparent } from "./traceparent.ts";
 
@@ -28,4 +29,31 @@ test.each([
   `00-${trace}-${span}-01-more`,
 ])("%s is none", (header) => {
   expect(parseTraceparent(header)).toBe(undefined);
+});
+
+test("a header with any one change is accepted exactly if the standard allows it", () => {
+  const id = (length: number) =>
+    fc.oneof(
+      fc.stringMatching(new RegExp(`^[0-9a-f]{${length}}$`)),
+      fc.constant("0".repeat(length)),
+    );
+  const header = fc.tuple(fc.constantFrom("00", "01", "ff"), id(32), id(16), id(2));
+  const change = fc.tuple(fc.nat(55), fc.nat(1), fc.constantFrom("", "", "-", "a", "A", "-x"));
+  const property = fc.property(header, fc.option(change, { freq: 2 }), (fields, edit) => {
+    const [at, cut, put] = edit ?? [55, 0, ""];
+    const text = fields.join("-").slice(0, at) + put + fields.join("-").slice(at + cut);
+    const [version = "", traceId = "", spanId = "", flags = "", ...more] = text.split("-");
+    const lengths = [version, traceId, spanId, flags].map(
+      (one) => /^[0-9a-f]*$/.test(one) && one.length,
+    );
+    const isValid =
+      lengths.join() === "2,32,16,2" &&
+      [traceId, spanId].every((one) => /[^0]/.test(one)) &&
+      (version === "00" ? more.length === 0 : version !== "ff");
+    const parent = parseTraceparent(text);
+    expect(parent && formatTraceparent(parent)).toBe(
+      isValid ? `00-${traceId}-${spanId}-${flags}` : undefined,
+    );
+  });
+  fc.assert(property, { numRuns: 1_000 });
 });

@@ -1,4 +1,6 @@
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { SkeinError } from "../errors.ts";
 import { checkServiceName, parseRoute, routeText, serviceNameProblem } from "./names.ts";
 
 describe("the name of a service", () => {
@@ -56,5 +58,28 @@ describe("a route", () => {
     ["/a\n", "%20"],
   ])("%j is refused", (text, reason) => {
     expect(() => parseRoute(text)).toThrow(reason);
+  });
+});
+
+describe("any text", () => {
+  const piece = fc.constantFrom(
+    ..."a B - . .. / / /v1 %20 %2e %2E%2e % * : 80 ? é .skein".split(" "),
+    " ",
+  );
+  const text = fc.array(piece, { maxLength: 6 }).map((pieces) => pieces.join(""));
+
+  it("is refused as a route, or names the path that a browser would ask for, and reads back", () => {
+    const property = fc.property(text, (given) => {
+      let route;
+      try {
+        route = parseRoute(given);
+      } catch (error) {
+        return error instanceof SkeinError && error.code === "invalid";
+      }
+      expect(parseRoute(routeText(route))).toEqual(route);
+      expect(`${route.host}${route.path}/`.toLowerCase()).toContain(given.toLowerCase());
+      return new URL(`http://gateway${route.path}`).pathname === route.path;
+    });
+    fc.assert(property, { numRuns: 3_000 });
   });
 });

@@ -77,7 +77,7 @@ function pathProblem(path: string): string | undefined {
   if (segments[0] === ".skein") return "The paths below /.skein belong to the gateway.";
   if (path.includes("*")) return "A path needs no wildcard, because it covers all paths below it.";
   if (/[?#]/.test(path)) return "A path cannot have a query or a fragment.";
-  if (segments.some((one) => one === "" || one === "." || one === "..")) {
+  if (segments.some((one) => /^(?:\.|%2e){0,2}$/i.test(one))) {
     return 'A path cannot have "//", "/./" or "/../" in it.';
   }
   if (segments.every((one) => segmentPattern.test(one))) return undefined;

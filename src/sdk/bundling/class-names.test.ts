@@ -44,7 +44,7 @@ test("a class gets the name of its segment, whatever the numbers in the segments
     const bundle = withMap(code.join("\n"), names, mappings.join(";;"));
     expect(namesOf(withClassNames(bundle))).toEqual(lines.map(({ name }) => names[name]));
   });
-  fc.assert(property, { seed: 1 });
+  fc.assert(property);
 });
 
 test("classes have the names that they have in their source, however esbuild renames them", () => {
@@ -82,5 +82,5 @@ test("classes have the names that they have in their source, however esbuild ren
     expect(namesOf(named)).toEqual(namesOf(source));
     expect(withoutClassNames(named)).toBe(code);
   });
-  fc.assert(property, { seed: 1, numRuns: 150 });
+  fc.assert(property, { numRuns: 150 });
 });

@@ -82,5 +82,5 @@ test("no layout writes outside the folder, or leaves a link that leads there", a
       expect(leads).toContain(target);
     }
   });
-  await fc.assert(property, { seed: 1, numRuns: 150 });
+  await fc.assert(property, { numRuns: 150 });
 });

@@ -1,5 +1,7 @@
+import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { takesGzip } from "./compression.ts";
 
 let world: ApiWorld;
 beforeAll(async () => {
@@ -52,4 +54,19 @@ test("streams are sent as they come", async () => {
   const outcomes = await get(`/v1/jobs/${job}/outcomes`, asBrowser);
   expect(outcomes.headers["content-encoding"]).toBeUndefined();
   expect(outcomes.bytes.length).toBeGreaterThan(8_000);
+});
+
+test("gzip is used exactly if the header names it with a weight above zero", () => {
+  const coding = fc.constantFrom("gzip", "GZip", "br", "identity", "pack200-gzip", "gzip-next");
+  const weight = fc.constantFrom(undefined, "0", "0.", "0.000", "0.001", "0.5", "1.0");
+  const gap = fc.constantFrom("", " ", "\t");
+  const list = fc.uniqueArray(fc.tuple(coding, weight, gap), {
+    selector: ([one]) => one.toLowerCase(),
+  });
+  const property = fc.property(list, (all) => {
+    const items = all.map(([name, q, _]) => `${_}${name}${_}${q ? `;${_}q=${q}${_}` : ""}`);
+    const meant = all.some(([name, q = "1"]) => name.toLowerCase() === "gzip" && Number(q) > 0);
+    return takesGzip({ "accept-encoding": items.join(",") }) === meant;
+  });
+  fc.assert(property, { numRuns: 500 });
 });

@@ -15,7 +15,7 @@ const level = 1;
 const chunkSize = 64 * 1024;
 
 export function takesGzip({ "accept-encoding": accepted = "" }: IncomingHttpHeaders): boolean {
-  return /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i.test(String(accepted));
+  return /(?:^|,)\s*gzip\s*(?:$|,|;(?!\s*q=0(?:\.0*)?\s*(?:,|$)))/i.test(String(accepted));
 }
 
 /** Whether this text will be compressed, which its ETag must reflect. */

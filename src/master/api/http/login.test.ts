@@ -4,8 +4,10 @@ import { mkdtemp, mkdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Clock } from "../../../lib/clock.ts";
+import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { ApiWorld, token } from "../api-world.fixture.ts";
 import { Login } from "./login.ts";
@@ -355,3 +357,34 @@ function fakeClock(): Clock & { pass(ms: number): void } {
     pass: (ms) => void (now += ms),
   };
 }
+
+describe("a cookie header", () => {
+  const login = new Login({ token, clock: new HandClock() });
+  const { cookie = "", key } = login.open(login.newCode("abc")) ?? {};
+  const [own = ""] = cookie.split(";");
+  const sessionOf = (text: string) =>
+    login.sessionOf({ headers: { cookie: text, "skein-page": key } });
+
+  test("has the session among any other cookies of the host, even stale ones of its name", () => {
+    const stale = fc.string().map((value) => `${own.split("=")[0]}=${value}`);
+    const others = fc.array(fc.oneof(fc.string({ unit: "binary-ascii" }), stale));
+    const property = fc.property(
+      others,
+      others,
+      fc.constantFrom(";", "; "),
+      (before, after, gap) => {
+        expect(sessionOf([...before, own, ...after].join(gap))).toEqual({ hash: "abc" });
+      },
+    );
+    fc.assert(property);
+  });
+
+  test("has no session if any character of the cookie is changed", () => {
+    const char = fc.string({ maxLength: 1, unit: "binary" });
+    const property = fc.property(fc.nat(own.length - 1), char, (at, put) => {
+      fc.pre(put !== own[at]);
+      return sessionOf(own.slice(0, at) + put + own.slice(at + 1)) === undefined;
+    });
+    fc.assert(property, { numRuns: 500 });
+  });
+});

@@ -14,7 +14,7 @@ export function parseProgress(line: string): ProgressLine | undefined {
   const text = match?.[2];
   if (text === undefined || text === "") return undefined;
   if (match?.[1] === "status") return { message: text };
-  const percent = Number(text.endsWith("%") ? text.slice(0, -1) : text);
+  const percent = Number(/^([\d.e+-]+)\s*%?$/i.exec(text)?.[1]);
   return Number.isFinite(percent) ? { percent } : undefined;
 }
 
@@ -40,7 +40,8 @@ export class ProgressScanner {
     }
     const rest = bytes.subarray(start);
     if (this.#skipping || rest.length > lineBytesMax) this.#skipping = true;
-    else if (rest.length > 0) this.#rest = rest.slice();
+    // The chunk may be a Buffer, whose `slice` would not copy.
+    else if (rest.length > 0) this.#rest = new Uint8Array(rest);
   }
 
   #line(line: Uint8Array): void {
@@ -63,7 +64,7 @@ export class OutputTail {
 
   push(chunk: Uint8Array): void {
     const kept = chunk.subarray(Math.max(0, chunk.length - this.#max));
-    this.#chunks.push(kept.slice());
+    this.#chunks.push(new Uint8Array(kept));
     this.#length += kept.length;
     if (this.#length > 2 * this.#max) {
       this.#chunks = [this.#bytes()];
