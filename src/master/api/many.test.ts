@@ -139,7 +139,7 @@ describe("attempts", () => {
       "1.1 failed",
     ]);
     expect(whole.json).toMatchObject({ total: null, nextCursor: null });
-    expect(whole.json["partial"]).toContain("not counted");
+    expect(whole.json["partial"]).toContain("has no total");
     expect(items(whole)[2]).toMatchObject({
       name: `${job}/2`,
       worker: "w1",

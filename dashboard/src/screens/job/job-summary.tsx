@@ -70,7 +70,9 @@ function Groups({ job, errors }: { readonly job: string; readonly errors: ErrorG
             </span>
             <b className="num">{count(group.count)} ×</b>
             <span className="reason">{group.reason}</span>
-            <code dir="auto">{group.message}</code>
+            <code dir="auto" title={group.message}>
+              {group.message}
+            </code>
             <span className="sample">
               first{" "}
               <Link to="/jobs/$job/$task" params={{ job, task: String(group.first.task) }}>

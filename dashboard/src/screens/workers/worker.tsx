@@ -80,7 +80,7 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
         <Fault text={worker.fault ?? null} />
       </header>
       <div className="columns">
-        <Card title="In use">
+        <Card title="Reserved by its tasks">
           <dl className="meters">
             {Object.entries(amounts).map(([name, total]) => (
               <div key={name}>

@@ -85,7 +85,7 @@ async function listAttempts(context: ApiContext, of: Of, query: ListQuery): Prom
 
 function partialText({ archive }: Master): string {
   const lacking = lackingPart(archive);
-  return `The attempts are not counted, so this list has no total.${lacking === undefined ? "" : ` ${lacking}`}`;
+  return `The newest attempts come first, and the list has no total.${lacking === undefined ? "" : ` ${lacking}`}`;
 }
 
 function placeOf(place: string | undefined): AttemptsPlace | undefined {
