@@ -182,6 +182,10 @@ export class EtcdJournal implements Journal {
     return this.#files.warnings;
   }
 
+  get silentMembers(): readonly string[] {
+    return this.#files.silent;
+  }
+
   members(): number | undefined {
     const { members } = this.settings;
     return members === 0 ? undefined : members;

@@ -142,6 +142,8 @@ export interface Journal extends AsyncDisposable {
   readonly warnings?: readonly EngineWarning[];
   /** The number of members, for engines that need a majority (etcd). */
   members?(): number | undefined;
+  /** The addresses of the members that do not answer, as of the last call to `usage`. */
+  readonly silentMembers?: readonly string[];
   /** Verifies the chain starting at `from` (default: the oldest batch). Throws a halt if it is damaged. */
   verify(from?: number): Promise<void>;
   /**

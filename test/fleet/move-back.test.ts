@@ -106,9 +106,11 @@ describe.skipIf(findEtcd() === undefined)(
     test("a survivor goes on alone, and never serves beside those that were given up", async () => {
       const { a, first, second, again, job } = await twoMasters();
       await second.stop();
-      await first.stop();
       await Promise.all([etcd.kill(1), etcd.kill(2)]);
-      await a.says("journal move sqlite", 7, "gone for good");
+      const refusal = () =>
+        first.client.status({ strong: true, retryMs: 0 }).catch((error) => error.hint);
+      await expect.poll(refusal).toMatch(/gone for good, see `skein journal move/);
+      await first.stop();
       await etcd.forceAlone(0);
       const payloads = join(a.dataDir, "masters", "m1", "payloads");
       for (const name of readdirSync(payloads)) rmSync(join(payloads, name), { recursive: true });

@@ -14,7 +14,8 @@ export async function examineEtcd(dataDir: string): Promise<Finding[]> {
     const silent = await silentEtcdMembers(url);
     if (silent.length === 0) return [ok("etcd", `all members answer at ${shownUrl(url)}`)];
     const why = `The journal at ${shownUrl(url)} needs a majority of its members.`;
-    const todo = "Start the member. If it has lost its disk, replace it: see docs/etcd.md.";
+    const todo =
+      "Start the member. If it has lost its disk or has a new address, see docs/etcd.md.";
     return [warn("etcd", `no answer from ${silent.join(", ")}`, why, todo)];
   } catch (error) {
     const todo = `Check that etcd runs, and the URL in ${journalFile(dataDir)}. ${withoutMajority}`;

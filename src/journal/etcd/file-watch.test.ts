@@ -1,7 +1,10 @@
 import { expect, it } from "vitest";
 import { systemClock } from "../../lib/clock.ts";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import type { EtcdClient } from "./client.ts";
 import { clientOf, etcdLike, healthy } from "./etcd-like.fixture.ts";
 import { FileWatch } from "./file-watch.ts";
+import type { Status } from "./messages.ts";
 import { bytesField, numberField } from "./protobuf.ts";
 
 it("tells when etcd's file nears its quota, counting free pages, and how to make it smaller", async () => {
@@ -27,4 +30,21 @@ it("tells when etcd's file nears its quota, counting free pages, and how to make
   [file, alarm] = [10, ""];
   await look();
   expect(watch.warnings).toEqual([]);
+});
+
+it("names a member that has missed two polls, until it answers again", async () => {
+  const status = { errors: [], bytes: 1, leader: "1" } as unknown as Status; // It reads no more.
+  let answering = ["a"];
+  const statusOfAll = async () => answering.map((endpoint) => ({ endpoint, status }));
+  const client = { place: { endpoints: ["a", "b"] }, statusOfAll } as unknown as EtcdClient;
+  const clock = new HandClock();
+  const watch = new FileWatch(client, clock);
+  const silent = async () => {
+    clock.pass(5_000);
+    await watch.look(status, 100);
+    return watch.silent;
+  };
+  expect([await silent(), await silent()]).toEqual([[], ["b"]]);
+  answering = ["a", "b"];
+  expect(await silent()).toEqual([]);
 });

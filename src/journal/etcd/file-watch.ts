@@ -1,4 +1,4 @@
-// Warns when a member's database file approaches the quota.
+// Warns when a member's database file approaches the quota, and notes the members that do not answer.
 //
 // etcd enforces its quota on the file size, including free pages, and the file only shrinks when it is
 // defragmented. Skein refuses submits based on the bytes in use, which may be half of that, so operators need
@@ -16,6 +16,8 @@ import { readMetrics } from "./metrics.ts";
 const tellAt = 0.8;
 /** How often all members are polled. The connected member is checked on every `look`. */
 const everyMs = 60_000;
+/** How often they are polled while one has not answered. */
+const soonMs = 5_000;
 
 interface MemberFile {
   readonly endpoint: string;
@@ -28,6 +30,10 @@ export class FileWatch {
   #files: readonly MemberFile[] = [];
   #lookedAt = -Infinity;
   #isRefusing = false;
+  /** The endpoints that did not answer the last poll. */
+  #missed: readonly string[] = [];
+  /** Those that missed the poll before it too. One miss may only be a busy moment. */
+  silent: readonly string[] = [];
 
   constructor(client: EtcdClient, clock: Clock) {
     this.#client = client;
@@ -41,10 +47,15 @@ export class FileWatch {
     const known = this.#files.find((one) => one.endpoint === endpoint)?.share ?? 0;
     const hasChanged = known >= tellAt !== status.bytes / quota >= tellAt;
     const now = this.#clock.now();
-    if (now - this.#lookedAt < everyMs && !(hasChanged && status.leader !== hiddenLeader)) return;
+    const waitMs = this.#missed.length > 0 ? soonMs : everyMs;
+    if (now - this.#lookedAt < waitMs && !(hasChanged && status.leader !== hiddenLeader)) return;
     this.#lookedAt = now;
     try {
       const all = await this.#client.statusOfAll();
+      const { endpoints } = this.#client.place;
+      const missed = endpoints.filter((one) => !all.some((found) => found.endpoint === one));
+      this.silent = missed.filter((one) => this.#missed.includes(one));
+      this.#missed = missed;
       this.#files = await Promise.all(all.map((one) => this.#fileOf(one, quota)));
     } catch (error) {
       // Unreachable members are polled again in a minute.

@@ -5,8 +5,6 @@
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
-import { withoutMajority } from "../../../lib/journal-file.ts";
-import { limits } from "../../../protocol/limits.ts";
 import type { Master } from "../../parts.ts";
 import { ofFailures } from "../../troubles/of-failures.ts";
 import { ofSchedules, ofTokens } from "../../troubles/of-owners.ts";
@@ -16,7 +14,7 @@ import { ofQueues, ofStuck } from "../../troubles/of-tasks.ts";
 import { ofAiling, ofWorkers } from "../../troubles/of-workers.ts";
 import { asTrouble, bad, shortId, warn, type Problem } from "../../troubles/problem.ts";
 import { blobProblems, unreadableBlobs } from "../data/problems.ts";
-import { freshLeader } from "../http/not-leading.ts";
+import { adviceOnEtcd, freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
 import { recordedServiceProblems, serviceProblems } from "../services/problems.ts";
 import { askingProblems } from "./asking.ts";
@@ -119,9 +117,7 @@ function standsBy(master: Master): string {
   const leader = freshLeader(master);
   if (leader) return `Stands by: ${leader.id} at ${leader.addresses[0] ?? "?"} leads.`;
   const nobody = "No master is known to lead: no work is accepted or started.";
-  const isSilent = master.leadership.newsAgeMs() > limits.suspectAfterMs;
-  if (master.journal.engine !== "etcd" || !isSilent) return nobody;
-  return `${nobody} etcd does not answer. ${withoutMajority}`;
+  return `${nobody} ${adviceOnEtcd(master) ?? ""}`.trim();
 }
 
 /** The gap never closes by itself, so it would be a trouble without an end. */

@@ -43,13 +43,16 @@ test.each([
 ])("%s", (said, expected) => expect(said).toBe(expected));
 
 /** The leader runs on host "a", and the journal begins after batch 9. */
-function onMachines(hosts: string, { members = 3, snapshot = 9, blobs = {} } = {}): string {
+function onMachines(
+  hosts: string,
+  { members = 3, snapshot = 9, blobs = {}, silentMembers = [] as string[] } = {},
+): string {
   const live = hosts
     .split("")
     .map((host, n) => ({ addresses: [`https://${host}:${n}`], snapshot }));
   return survives({
     identity: { addresses: ["https://a:7420"] },
-    journal: { engine: "etcd", members: () => members },
+    journal: { engine: "etcd", members: () => members, silentMembers },
     loop: {
       leads: true,
       peek: (see: (state: object) => unknown) => see({ moved: {}, trimIndex: 10, copiesWanted: 2 }),
@@ -81,4 +84,10 @@ test.each([
   [{ isCurrent: false }, "the copies of blobs are still being counted"],
 ])("no machine can be spared while the blobs are %j", (blobs, why) => {
   expect(onMachines("bc", { blobs })).toBe(`Masters run on 3 machines, but ${why}.`);
+});
+
+test("three masters do not hide a member of etcd that is out, as after a change of its address", () => {
+  expect(onMachines("bc", { silentMembers: ["https://c:2379"] })).toBe(
+    "Masters run on 3 machines, but etcd does not answer at https://c:2379, so the next loss may stop the cluster.",
+  );
 });

@@ -55,6 +55,11 @@ function wordsForMachines(master: Master): string {
   const masters = `Masters run on ${machines} machines`;
   if (!members) return `${masters}; the number of etcd members is unknown.`;
   if (members < 3) return `${masters}, but etcd can lose no member: it has only ${members}.`;
+  // With a master on every member's machine, nothing else shows that a member is out.
+  const [silent] = machines < members ? [] : (journal.silentMembers ?? []);
+  if (silent !== undefined) {
+    return `${masters}, but etcd does not answer at ${silent}, so the next loss may stop the cluster.`;
+  }
   const risk = riskOfBlobs(master);
   if (risk !== undefined) return `${masters}, but ${risk}.`;
   // The machine of an absent master has usually taken a member of etcd with it.

@@ -3,9 +3,10 @@
 
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
-import { isFull, SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { isFull, SkeinError, toProblem, type ErrorCode } from "../../../protocol/errors.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import type { Master } from "../../parts.ts";
+import { adviceOnEtcd } from "./not-leading.ts";
 
 export const problemType = "application/problem+json";
 
@@ -40,7 +41,7 @@ export function sendRawProblem(
 
 /** Fastify's error handler. */
 export function createErrorHandler(
-  master: Pick<Master, "log" | "refusals" | "loop" | "troubles">,
+  master: Pick<Master, "log" | "refusals" | "loop" | "troubles" | "journal" | "leadership">,
   nearest: (address: string) => string,
 ) {
   const { log, refusals } = master;
@@ -57,7 +58,7 @@ export function createErrorHandler(
     // The rest of the body may still arrive, and would be misread as the next request.
     if (!request.raw.complete) reply.header("connection", "close");
     const told = known
-      ? heldIfFull(master, request, known)
+      ? withEtcdAdvice(master, heldIfFull(master, request, known))
       : new SkeinError("internal", "The master could not do this.");
     // Plain HTTP comes from this machine, so that client can reach a leader here on loopback too.
     sendProblem(reply, request.protocol === "http" ? withLeaderAt(nearest, told) : told);
@@ -72,6 +73,23 @@ export function heldIfFull(
 ): SkeinError {
   const pass = isFull(error) ? bearerOf(request.raw).pass : undefined;
   return pass ? loop.peek((state) => troubles.held.hold(state, pass, error)) : error;
+}
+
+const ofJournal: ReadonlySet<ErrorCode> = new Set(["stalled", "not_leading", "outcome_unknown"]);
+
+/** The last of three machines fails in these ways, and their usual advice leads nowhere. */
+function withEtcdAdvice(
+  master: Pick<Master, "journal" | "leadership">,
+  error: SkeinError,
+): SkeinError {
+  const { code, message, details } = error;
+  const advice = ofJournal.has(code) ? adviceOnEtcd(master) : undefined;
+  if (advice === undefined) return error;
+  // A change whose outcome is unknown must still be repeated with its key.
+  return new SkeinError(code, message, {
+    ...details,
+    hint: code === "outcome_unknown" ? `${error.hint} ${advice}` : advice,
+  });
 }
 
 function withLeaderAt(nearest: (address: string) => string, error: SkeinError): SkeinError {
