@@ -19,7 +19,13 @@ import { checkLengths, checkNames } from "./tidy/lengths.ts";
 import { checkDeadFiles, checkDefaultExports, checkPackages } from "./tidy/modules.ts";
 import { describeFinding, readRepository, type Rule } from "./tidy/source.ts";
 import { checkCertificateChecks } from "./tidy/tls.ts";
-import { checkLock, checkMachinePaths, checkNotes, checkSkippedTests } from "./tidy/words.ts";
+import {
+  checkLock,
+  checkMachinePaths,
+  checkNotes,
+  checkOwnName,
+  checkSkippedTests,
+} from "./tidy/words.ts";
 
 const sources = readRepository(fileURLToPath(new URL("..", import.meta.url)));
 
@@ -40,6 +46,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["no path of one machine is written down", checkMachinePaths],
   ["no test is focused, left open, or skipped without a reason", checkSkippedTests],
   ["only the silent first contact accepts any certificate", checkCertificateChecks],
+  ["nothing asks the registry for a package named skein", checkOwnName],
   ["the lock names no registry", checkLock],
   ["every document has one title", checkTitles],
   ["links between documents lead somewhere", checkLinks],

@@ -8,6 +8,7 @@ import { silentLog as log } from "../../src/lib/log.ts";
 import { startMaster } from "../../src/master/master.ts";
 import { moveBack, type MoveBackStep } from "../../src/master/moving/move-back.ts";
 import { moveJournal } from "../../src/master/moving/move-journal.ts";
+import type { SkeinError } from "../../src/protocol/errors.ts";
 import { connect, defineCommand } from "../../src/sdk/index.ts";
 import { EtcdCluster } from "../tools/etcd.ts";
 import { findEtcd } from "../tools/find-etcd.ts";
@@ -107,9 +108,9 @@ describe.skipIf(findEtcd() === undefined)(
       const { a, first, second, again, job } = await twoMasters();
       await second.stop();
       await Promise.all([etcd.kill(1), etcd.kill(2)]);
-      const refusal = () =>
-        first.client.status({ strong: true, retryMs: 0 }).catch((error) => error.hint);
-      await expect.poll(refusal).toMatch(/gone for good, see `skein journal move/);
+      const change = () => first.client.setQueue("q", { paused: true }, { retryMs: 0 });
+      const hint = () => change().catch((error: SkeinError) => error.hint);
+      await expect.poll(hint).toMatch(/gone for good, see `skein journal move/);
       await first.stop();
       await etcd.forceAlone(0);
       const payloads = join(a.dataDir, "masters", "m1", "payloads");

@@ -24,7 +24,13 @@ import { checkDeadFiles, checkDefaultExports, checkPackages } from "./modules.ts
 import { describeFinding, readRepository, sourceOf, type Rule } from "./source.ts";
 import { checkCertificateChecks } from "./tls.ts";
 import { tokensOf } from "./tokens.ts";
-import { checkLock, checkMachinePaths, checkNotes, checkSkippedTests } from "./words.ts";
+import {
+  checkLock,
+  checkMachinePaths,
+  checkNotes,
+  checkOwnName,
+  checkSkippedTests,
+} from "./words.ts";
 
 const manifest = {
   bin: { skein: "./dist/cli/main.js" },
@@ -251,6 +257,13 @@ describe("rules about words", () => {
 });
 
 describe("rules about documents", () => {
+  it("keep readers from asking the registry for Skein", () => {
+    const bad = "npx skein@1 join\nnpx skein up\nnpm install --global skein && cd x\n";
+    const good = "npm install -g ./skein.tgz\nnpx --no -- skein up\n";
+    expect(
+      found(checkOwnName, { "docs/a.md": bad + good, "README.md": "npx skein up" }),
+    ).toHaveLength(3);
+  });
   it("ask for exactly one title", () => {
     expect(found(checkTitles, { "a.md": "# A\n\n# B\n", "b.md": "## B\n" })).toHaveLength(2);
     expect(found(checkTitles, { "a.md": "# A\n\n```sh\n# not a title\n```\n" })).toEqual([]);

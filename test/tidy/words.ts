@@ -23,6 +23,21 @@ export const checkMachinePaths: Rule = (sources) =>
     remedy: "resolve from import.meta.url, os.tmpdir() or an option.",
   }));
 
+const byName = /\bnpx (-\S+ )*skein@|\bnpm (install|i|exec)( -\S+)* skein(?![\w./-])/g;
+const byNpx = /\bnpx (-y |--yes )?skein /g;
+
+/** Skein is not published, so the registry may have anything under its name. The README's lines run in this folder. */
+export const checkOwnName: Rule = (sources) => {
+  const shown = sources.filter(({ path }) => !isTest(path) && path !== "CHANGELOG.md");
+  const read = shown.filter(({ path }) => /^(docs|examples|deploy|dashboard)\//.test(path));
+  const say = (found: string) => ({
+    rule: "own name",
+    what: `“${found.trim()}” may run a stranger's package.`,
+    remedy: "write `skein`, or install it from a file as docs/fleet.md does.",
+  });
+  return [...textFindings(shown, byName, say), ...textFindings(read, byNpx, say)];
+};
+
 function textFindings(
   sources: readonly Source[],
   pattern: RegExp,
