@@ -18,6 +18,8 @@ export const limits = {
   payloadBytesMax: 512 * mib,
   /** A task's input plus the results it references. A slot reads it as one string, and V8's limit is 512 MiB. */
   inputBytesMax: 256 * mib,
+  /** The levels of a JSON body. More could overflow the stack of code that walks the value. */
+  nestingMax: 256,
   /** A command's stdin is stored in pieces of this size, so that no process holds all of it in memory. */
   stdinPieceBytes: 16 * mib,
   /** 2 GiB in total. */

@@ -16,6 +16,7 @@ import {
   type Cluster,
   type ClusterOptions,
 } from "../connection/connection.ts";
+import { take } from "../invocation/lists.ts";
 import type { Io } from "../process/io.ts";
 import { newestBackup } from "./backups.ts";
 import * as cluster from "./cluster-checks.ts";
@@ -26,6 +27,7 @@ import * as local from "./local-checks.ts";
 import * as ownMachine from "./machine.ts";
 import type { MachineProbe } from "./machine.ts";
 import * as network from "./network-checks.ts";
+import { checkSchedules } from "./schedule-checks.ts";
 import { carry, reach } from "./network.ts";
 import { examineReplicas } from "./replica-check.ts";
 import { httpTransport } from "../connection/http-transport.ts";
@@ -48,6 +50,7 @@ export interface DoctorIo extends Io {
 const askMs = 3_000;
 const portDefault = 7420;
 const workersMax = 1_000;
+const schedulesMax = 10_000;
 const dialledMax = 64;
 
 export async function examine(options: DoctorOptions, io: DoctorIo): Promise<Examined> {
@@ -226,7 +229,7 @@ async function ownWorker(id: string, { client, io }: Visit): Promise<WorkerView 
 }
 
 function checkSeen(
-  { status, view, workers, overview, server, replicas }: Awaited<ReturnType<typeof ask>>,
+  { status, view, workers, overview, server, replicas, schedules }: Awaited<ReturnType<typeof ask>>,
   reached: readonly Reached[],
   refused: Awaited<ReturnType<typeof refusedBy>> | undefined,
   { backup }: DoctorOptions,
@@ -238,6 +241,7 @@ function checkSeen(
     cluster.checkMasterClocks(view),
     cluster.checkOwnClock(reached),
     cluster.checkVersions({ own, cluster: server, masters: view.items, workers }),
+    ...schedules,
     cluster.checkWorkers(workers, status),
     cluster.checkWorkerReach(workers, refused),
     ...replicas,
@@ -247,7 +251,8 @@ function checkSeen(
   ];
 }
 
-async function ask(client: Client, { signal }: Io) {
+async function ask(client: Client, io: Io) {
+  const { signal } = io;
   const [status, view, workers, overview, server] = await Promise.all([
     client.status({ signal }),
     client.masters({ signal }),
@@ -255,10 +260,16 @@ async function ask(client: Client, { signal }: Io) {
     client.overview({ signal }),
     client.version({ signal }),
   ]);
+  // A master that names no time zone data may be too old to have schedules.
+  const isAsked = view.items.some(({ tzdata }) => tzdata !== undefined);
+  const page = isAsked
+    ? await take(schedulesMax, (part) => client.schedules(part, { signal }))
+    : undefined;
+  const schedules = checkSchedules(view.items, page?.items ?? [], io.now());
   // A drill must not set off an alarm that relies on this command.
   const regular = workers.items.filter(({ id }) => !isDrillWorker(id));
   const replicas = await examineReplicas(client, status, signal);
-  return { status, view, workers: regular, replicas, overview, server };
+  return { status, view, schedules, workers: regular, replicas, overview, server };
 }
 
 /** Returns the active workers whose port cannot be reached from here. */

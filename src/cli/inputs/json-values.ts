@@ -33,8 +33,9 @@ export async function* jsonValues(
     });
   };
   for await (const block of blocks) {
-    // Files that were joined with cat keep their byte order marks.
-    for (const line of block.replace(/(?:\r\n|\n|\r)$/, "").split(/(?:\r\n|\n|\r)\ufeff?/)) {
+    for (const raw of block.replace(/(?:\r\n|\n|\r)$/, "").split(/\r\n|\n|\r/)) {
+      // Files that were joined with cat keep their byte order marks.
+      const line = raw.startsWith("\ufeff") ? raw.slice(1) : raw;
       number++;
       if (open.length === 0 && line.trim() === "") continue;
       if (open.length === 0) [first, depth, size] = [number, 0, 0];

@@ -24,6 +24,8 @@ const separators: Readonly<Record<string, string>> = {
   "|": "pipe",
 };
 const headRows = 50;
+/** The head ends with a whole line, which may be too long to parse once for each separator. */
+const triedChars = 256 * 1_024;
 /** A separator that does not occur in text, so that each line is one cell. */
 const noSeparator = "\u001f";
 
@@ -145,7 +147,12 @@ async function separatorOf(head: string, name: string): Promise<string> {
     const widths: number[] = [];
     const on_record = (record: string[]) => void widths.push(record.length);
     try {
-      parse(withTextQuotes(head, delimiter), { ...lenient, delimiter, to: headRows, on_record });
+      parse(withTextQuotes(head.slice(0, triedChars), delimiter), {
+        ...lenient,
+        delimiter,
+        to: headRows,
+        on_record,
+      });
     } catch {
       // The head may end inside quotes. The rows before that still count.
     }

@@ -2,6 +2,7 @@
 
 import type { z } from "zod";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
 
 type Issue = z.core.$ZodIssue;
 
@@ -103,12 +104,12 @@ export function parseJson(bytes: Uint8Array): unknown {
     const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
     throw new SkeinError("bad_request", `The body is not JSON: ${why}`);
   }
-  if (!isDeeper(value, depthMax)) return value;
-  throw new SkeinError("bad_request", `The body is nested deeper than ${depthMax} levels.`);
+  if (!isDeeper(value, limits.nestingMax)) return value;
+  throw new SkeinError(
+    "bad_request",
+    `The body is nested deeper than ${limits.nestingMax} levels.`,
+  );
 }
-
-/** Deeper nesting could overflow the stack of code that walks the value. */
-const depthMax = 256;
 
 function isDeeper(value: unknown, levels: number): boolean {
   if (typeof value !== "object" || value === null) return false;

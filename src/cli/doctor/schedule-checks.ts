@@ -1,0 +1,39 @@
+// Checks whether schedules run when their authors think: the masters' time zone data, and doubtful lines.
+
+import type { MasterView, ScheduleView } from "../../client/index.ts";
+import { plural } from "../text/format.ts";
+import { ok, warn, type Finding } from "./finding.ts";
+
+type Masters = readonly Pick<MasterView, "id" | "tzdata">[];
+type Schedules = readonly Pick<ScheduleView, "name" | "timezone" | "warning">[];
+
+export function checkSchedules(masters: Masters, schedules: Schedules, now: number): Finding[] {
+  // Masters before 0.7.0 do not name their data.
+  const known = masters.filter(({ tzdata }) => tzdata !== undefined);
+  const doubts = schedules.flatMap(({ name, warning }) => (warning ? [`${name}: ${warning}`] : []));
+  const what = `${plural(doubts.length, "schedule")} may run at other times than were meant`;
+  const todo = "Check the next runs with `skein schedule get NAME`, and set the schedule again.";
+  return [
+    ...(known.length > 0 ? [checkTzdata(known, schedules, now)] : []),
+    ...(doubts.length > 0 ? [warn("schedules", what, doubts.slice(0, 5).join("\n"), todo)] : []),
+  ];
+}
+
+function checkTzdata(masters: Masters, schedules: Schedules, now: number): Finding {
+  const releases = [...new Set(masters.map(({ tzdata }) => tzdata ?? ""))].toSorted();
+  // Every year has had a new release by July.
+  const isOld = now > Date.UTC(Number.parseInt(releases[0] ?? "") + 1, 6);
+  const each = masters.map(({ id, tzdata }) => `${id} has ${tzdata}`).join(", ");
+  const what =
+    releases.length > 1
+      ? `the masters' tzdata differs: ${each}`
+      : `tzdata ${releases[0]}${isOld ? " is old" : ""}`;
+  if (releases.length === 1 && !isOld) return ok("time zones", what);
+  const zones = new Set(
+    schedules.map(({ timezone }) => timezone ?? "UTC").filter((zone) => zone !== "UTC"),
+  );
+  if (zones.size === 0) return ok("time zones", `${what}, but no schedule has a time zone`);
+  const used = [...zones].slice(0, 5).join(", ");
+  const why = `The leader's Node decides when schedules run. If the rules of a zone have changed, its runs are an hour off. Schedules use ${used}.`;
+  return warn("time zones", what, why, "Run every master on the same, current release of Node.");
+}
