@@ -173,7 +173,7 @@ describe("map", () => {
   it.each([
     ["a function", () => 1, /Input 1 cannot be serialised: it is a function/],
     ["undefined", undefined, /Input 1 cannot be serialised: it is undefined/],
-    ["a RegExp", { a: /x/ }, /Input 1 cannot be serialised: at \.a: it is a RegExp/],
+    ["a Blob", { a: new Blob([]) }, /Input 1 cannot be serialised: at \.a: it is a Blob/],
     ["a circle", circle(), /Input 1 cannot be serialised: .*circular/],
   ])("refuses %s, naming the input", async (_, input, message) => {
     const { master, skein } = await connected();

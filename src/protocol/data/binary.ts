@@ -15,6 +15,26 @@ declare const Buffer: {
 
 type View = (new (buffer: ArrayBuffer) => unknown) & { readonly BYTES_PER_ELEMENT?: number };
 
+/** Programs of 0.1.0 read a Buffer as its JSON. These fields are hidden from comparisons and from printing. */
+const asInJson: PropertyDescriptorMap = {
+  type: { value: "Buffer", writable: true, configurable: true },
+  data: {
+    configurable: true,
+    // A loop over `data[i]` must not copy the bytes each time.
+    get(this: NodeBuffer) {
+      return setData(this, Array.from(this));
+    },
+    set(this: NodeBuffer, data: unknown) {
+      setData(this, data);
+    },
+  },
+};
+
+function setData(bytes: NodeBuffer, value: unknown): unknown {
+  Reflect.defineProperty(bytes, "data", { value, writable: true, configurable: true });
+  return value;
+}
+
 export function isBuffer(value: unknown): boolean {
   return Buffer.isBuffer(value);
 }
@@ -36,7 +56,7 @@ export function fromBase64(type: string, text: string): unknown {
   if (!fits || bytes.write(text, "base64") !== bytes.length) {
     throw new BadValue(`the bytes of the ${type} are not valid base64`);
   }
-  if (type === "Buffer") return bytes;
+  if (type === "Buffer") return Object.defineProperties(bytes, asInJson);
   if (type === "ArrayBuffer") return buffer;
   // The other binary types are global classes with this constructor.
   const view = Reflect.get(globalThis, type) as View | undefined;

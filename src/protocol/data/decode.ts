@@ -158,12 +158,27 @@ function readList(type: string, items: unknown[], reading: Reading): unknown {
     read(items, reading);
     return reading.isPlain ? items : new Set(items);
   }
+  if (type === "Unsent" && items.every((item) => typeof item === "string")) {
+    return reading.isPlain ? {} : unsent(items);
+  }
   if (!items.every(isPair)) return noTag;
   const isObject = type === "Object" && items.every(([key]) => typeof key === "string");
   if (!isObject && type !== "Map") return noTag;
   read(items, reading);
   if (isObject) return Object.fromEntries(items);
   return reading.isPlain ? items : new Map(items);
+}
+
+/** It prints and compares as `{}`, but each member that its class had throws. */
+function unsent([name, ...members]: readonly string[]): object {
+  const get = () => {
+    throw new TypeError(
+      `This ${name} arrived empty, because it has no public fields. Send its data.`,
+    );
+  };
+  // Promises and JSON look for these in every value.
+  const own = members.filter((member) => member !== "then" && member !== "toJSON");
+  return Object.defineProperties({}, Object.fromEntries(own.map((member) => [member, { get }])));
 }
 
 function isPair(item: unknown): item is [unknown, unknown] {

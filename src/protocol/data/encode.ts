@@ -1,5 +1,8 @@
 // Writes a value as JSON with tags (values.ts), and refuses a value that JSON would silently lose.
 //
+// One loss is allowed. A field may hold an object without public data, such as an AbortSignal, which the
+// other side often never reads. The sender is warned, and the object that arrives throws when it is used.
+//
 // Most values need no tags. A quick walk finds that out, and JSON.stringify does the rest. A replacer would
 // make every value several times slower, and JSON.stringify would search base64 for characters to escape.
 
@@ -97,6 +100,8 @@ class Writer {
   readonly #options: EncodeOptions;
   /** The objects that contain the current one. */
   readonly #outer = new Set<object>();
+  /** The name of the innermost field that contains the current value. */
+  #field: string | undefined;
 
   constructor(options: EncodeOptions = {}) {
     this.#options = options;
@@ -140,7 +145,23 @@ class Writer {
     if (boxedTypes.has(type)) return this.special(value.valueOf(), "");
     const loss = lossOf(value, type);
     if (loss !== undefined) throw new BadValue(loss);
-    return this.#fields(value as Fields);
+    const isEmpty = type === "RegExp" || Object.keys(value).length === 0;
+    const members = isEmpty ? membersOf(value) : [];
+    return members.length > 0 ? this.#unsent(value, type, members) : this.#fields(value as Fields);
+  }
+
+  #unsent(value: object, type: string, members: readonly PropertyKey[]): string {
+    const name = type === "Object" ? value.constructor?.name || type : type;
+    const loss =
+      type === "RegExp"
+        ? "it is a RegExp. Send its source and flags"
+        : `it is an object of the class ${name}, which has no public fields. Send its data, or give the class a toJSON()`;
+    if (this.#field === undefined) throw new BadValue(loss);
+    warnOnce(name, `The field ${JSON.stringify(this.#field)} arrives empty: ${loss}.`);
+    return tag(
+      "Unsent",
+      JSON.stringify([name, ...members.filter((key) => typeof key === "string")]),
+    );
   }
 
   #file(file: FileRef): string {
@@ -175,13 +196,16 @@ class Writer {
 
   #fields(fields: Fields): string {
     const escapes = Object.hasOwn(fields, "$skein");
+    const outerField = this.#field;
     let json = "";
     for (const key of Object.keys(fields)) {
+      this.#field = key;
       const part = this.#part(fields[key], key);
       if (part === undefined) continue;
       if (json !== "") json += ",";
       json += escapes ? `[${JSON.stringify(key)},${part}]` : `${JSON.stringify(key)}:${part}`;
     }
+    this.#field = outerField;
     return escapes ? tag("Object", `[${json}]`) : `{${json}}`;
   }
 }
@@ -211,22 +235,29 @@ function errorFields(error: Error & { readonly errors?: unknown }): Fields {
   return { name, message, stack, cause, errors, ...Object.fromEntries(Object.entries(error)) };
 }
 
-/** Says why an object cannot be written as its fields, and what to do. */
+/** Says why the data in an object cannot be written, and what to do. */
 function lossOf(value: object, type: string): string | undefined {
   if (type === "Promise") return "it is a Promise. Await it";
-  if (type === "RegExp") return "it is a RegExp. Send its source and flags";
   if (type === "Blob" || type === "File") return `it is a ${type}. Store it with put()`;
   if (isNodeStream(value) || type === "ReadableStream")
     return "it is a stream. Store it with put()";
-  if (Object.keys(value).length > 0 || !hasMembers(value)) return undefined;
-  if ("next" in value) return "it is an iterator. Collect its items in an array";
-  const name = type === "Object" ? value.constructor?.name || type : type;
-  return `it is an object of the class ${name}, which has no public fields. Send its data, or give the class a toJSON()`;
+  const isIterator = "next" in value && Object.keys(value).length === 0;
+  return isIterator ? "it is an iterator. Collect its items in an array" : undefined;
 }
 
-/** Without methods and getters, an object that has no fields is really empty. */
-function hasMembers(value: object): boolean {
+/** The methods and getters of an object's classes. Without any, an object that has no fields is really empty. */
+function membersOf(value: object): PropertyKey[] {
   const above = Reflect.getPrototypeOf(value);
-  if (above === null || Reflect.getPrototypeOf(above) === null) return false;
-  return Reflect.ownKeys(above).some((key) => key !== "constructor") || hasMembers(above);
+  if (above === null || Reflect.getPrototypeOf(above) === null) return [];
+  return [...Reflect.ownKeys(above).filter((key) => key !== "constructor"), ...membersOf(above)];
+}
+
+/** Only Node encodes values. In a task, the warning goes to the attempt's log. */
+declare const process: { emitWarning(text: string, options: { code: string }): void };
+const warnedClasses = new Set<string>();
+
+function warnOnce(name: string, text: string): void {
+  if (warnedClasses.has(name)) return;
+  warnedClasses.add(name);
+  process.emitWarning(text, { code: "SKEIN_UNSENT" });
 }

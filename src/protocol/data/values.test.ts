@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { runInNewContext } from "node:vm";
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { filesIn } from "../lines.ts";
 import { decodeValue, shownInput, toPlain } from "./decode.ts";
 import { encodeValue } from "./encode.ts";
@@ -124,8 +124,9 @@ describe("what would be lost", () => {
 
   it.each<[string, unknown]>([
     ["at .page: it is a Promise. Await it", { page: Promise.resolve() }],
-    ['at [1]["a b"]: it is a RegExp', [0, { "a b": /x/ }]],
-    ['at .tags.get("x")[0]: it is a RegExp', { tags: new Map([["x", new Set([/x/])]]) }],
+    ['at [1]["a b"]: it is a Promise', [0, { "a b": Promise.resolve() }]],
+    ['at .get("x")[0]: it is a RegExp', new Map([["x", new Set([/x/])]])],
+    ["at [1]: it is a RegExp", [{ field: 1n }, /x/]],
     ["at .keys()[0]: it is a RegExp", new Map([[/x/, 1]])],
     ["at .body: it is a stream", { body: Readable.from([]) }],
     ["at .body: it is a stream", { body: new ReadableStream() }],
@@ -140,6 +141,25 @@ describe("what would be lost", () => {
     ["it is a function", () => 1],
   ])("is refused: %s", (message, value) => {
     expect(() => encodeValue(value)).toThrow(message);
+  });
+
+  it("may be in a field: the sender is warned once, and the empty object throws when it is used", () => {
+    class Wallet extends Secret {}
+    const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+    const { signal } = new AbortController();
+    const value = { name: "a", signal, rules: [/x/], wallet: new Wallet(), other: new Wallet() };
+    const json = encodeValue(value);
+    const warnings = warn.mock.calls.map(([text]) => String(text));
+    warn.mockRestore();
+    expect(warnings.filter((text) => text.includes("Wallet"))).toEqual([
+      expect.stringContaining('The field "wallet" arrives empty'),
+    ]);
+    const arrived = decodeValue(json, (file) => file) as typeof value;
+    expect(arrived).toEqual(JSON.parse(JSON.stringify(value)));
+    expect(toPlain(json)).toBe(JSON.stringify(value));
+    expect(() => arrived.signal.aborted).toThrow("This AbortSignal arrived empty");
+    expect(() => arrived.wallet.n).toThrow("This Wallet arrived empty");
+    expect(() => "x".replace(arrived.rules[0] ?? "", "")).toThrow("This RegExp arrived empty");
   });
 });
 

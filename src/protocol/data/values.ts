@@ -6,6 +6,7 @@
 //     {"$skein":"Float32Array","of":"…"}     base64, little-endian; the same for the other `binaryTypes`
 //     {"$skein":"Error","of":{"name":"…","message":"…","stack":"…"}}
 //     {"$skein":"File","hash":"…","size":1,"encoding":"bytes","name":"a.bam"}
+//     {"$skein":"Unsent","of":["RegExp","exec",…]}   a class and its members; its contents stayed behind
 //     {"$skein":"Object","of":[[key,value]]} an object that has a key `$skein` itself
 //     {"$skein":0}                           the output of another job, in a reference line only
 //
