@@ -9,3 +9,5 @@
  */
 export { startTestCluster } from "./cluster.ts";
 export type { TestCluster, TestClusterOptions } from "./cluster.ts";
+export { fakeCommandResult, fakeTaskContext } from "./fakes.ts";
+export type { FakeCommandResult } from "./fakes.ts";

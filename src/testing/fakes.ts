@@ -1,0 +1,135 @@
+// Values for unit tests that need no cluster. They gain whatever later versions add to their types.
+
+import { createHash } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { saveFile } from "../files/save.ts";
+import { openSource, refOf } from "../files/source.ts";
+import { StoredFile } from "../files/stored-file.ts";
+import { decodeValue } from "../protocol/data/decode.ts";
+import { encodeValue } from "../protocol/data/encode.ts";
+import type { FileRef } from "../protocol/data/values.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import type { CommandResult, Saved, TaskContext } from "../sdk/index.ts";
+import { SlotGang } from "../worker/slots/gang/gang.ts";
+
+/**
+ * Makes the context of a first attempt, with the members in `given` instead of its own. `put`, `save` and
+ * `saved` work in memory, nothing is kept under any name, and the log is dropped. `skein` must be given.
+ *
+ * @example
+ * const ctx = fakeTaskContext({ attempt: 2, setup: { model } });
+ * assert.equal(await translate("goose", ctx), "Gans");
+ */
+export function fakeTaskContext<Setup = undefined>(
+  given: Partial<TaskContext<Setup>> = {},
+): Required<TaskContext<Setup>> {
+  const ignore = () => {};
+  let last: Saved | undefined;
+  const own: Required<Omit<TaskContext, "skein">> = {
+    job: "0000000000000001",
+    task: 0,
+    attempt: 1,
+    fence: 1,
+    worker: "worker-1",
+    labels: {},
+    traceparent: undefined,
+    setup: undefined,
+    signal: new AbortController().signal,
+    log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+    progress: ignore,
+    gang: new SlotGang(),
+    kept: async () => undefined,
+    put: async (from, options) => {
+      const source = await openSource(from, options);
+      return fileInMemory(refOf(source, stored(await buffer(source.read()))));
+    },
+    save: async (step, value) => void (last = { step, value: copied(value) }),
+    // As in a task, the caller names the type.
+    saved: async <Value>() => last && { step: last.step, value: copied(last.value) as Value },
+  };
+  const context = { ...own, ...Object.fromEntries(Object.entries(given).filter(isGiven)) };
+  // The getter is not enumerable, so that the context can be spread and compared.
+  if (!given.skein) Object.defineProperty(context, "skein", { get: noCluster });
+  // `setup` is undefined only if `Setup` is.
+  return context as Required<TaskContext<Setup>>;
+}
+
+export interface FakeCommandResult {
+  readonly stdout?: string | undefined;
+  /** The contents of the files in `$SKEIN_OUT`, by name. */
+  readonly outputs?: Readonly<Record<string, string | Uint8Array>> | undefined;
+}
+
+/**
+ * Makes the result of a command. Its outputs are stored files that are read from memory.
+ *
+ * @example
+ * const result = fakeCommandResult({ stdout: "done\n", outputs: { "a.txt": "hello" } });
+ */
+export function fakeCommandResult({
+  stdout = "",
+  outputs = {},
+}: FakeCommandResult = {}): CommandResult {
+  const files = Object.entries(outputs).map(([name, content]) => {
+    return [name, fileInMemory({ ...stored(Buffer.from(content)), encoding: "bytes", name })];
+  });
+  return { exitCode: 0, stdout, outputs: Object.fromEntries(files) };
+}
+
+function isGiven([, value]: readonly [string, unknown]): boolean {
+  return value !== undefined;
+}
+
+function noCluster(): never {
+  throw new SkeinError("usage", "This context has no cluster, so it has no ctx.skein.", {
+    hint: "Give it one: fakeTaskContext({ skein: cluster.skein }), with a cluster from startTestCluster().",
+  });
+}
+
+/** The value as it would come back from the cluster. */
+function copied(value: unknown): unknown {
+  return decodeValue(encodeValue(value ?? null), fileInMemory);
+}
+
+/** The bytes of all fake files, by hash, as a cluster would store them. */
+const contents = new Map<string, Uint8Array>();
+
+function stored(bytes: Uint8Array): Pick<FileRef, "hash" | "size"> {
+  const hash = createHash("sha256").update(bytes).digest("hex");
+  contents.set(hash, bytes);
+  return { hash, size: bytes.length };
+}
+
+function fileInMemory(ref: FileRef): StoredFile {
+  const file: StoredFile = new StoredFile(ref, {
+    async *read({ hash, name }, from, to) {
+      const bytes = contents.get(hash);
+      if (!bytes)
+        throw new SkeinError(
+          "not_found",
+          `${name} is stored in a cluster, and this context has none.`,
+        );
+      yield Uint8Array.from(bytes.subarray(from, to));
+    },
+    save: saveFile,
+    async path({ name }) {
+      const path = join(mkdtempSync(join(scratchFolder(), "file-")), name);
+      await file.save(path);
+      return path;
+    },
+  });
+  return file;
+}
+
+let scratch: string | undefined;
+
+/** A folder that is removed when the process exits. */
+function scratchFolder(): string {
+  if (scratch !== undefined) return scratch;
+  const folder = mkdtempSync(join(tmpdir(), "skein-fake-"));
+  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
+  return (scratch = folder);
+}
