@@ -2,6 +2,8 @@
 // streams. Task definitions, bundles, and processes belong to the SDK.
 
 import type { z } from "zod";
+import type { Added, AddedList } from "../protocol/added.ts";
+import type { MomentRoute } from "../protocol/past/as-of.ts";
 import type { FoundRecord } from "../protocol/log-record.ts";
 import type { IncidentView, ReportView } from "../protocol/past/incident-routes.ts";
 import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
@@ -26,6 +28,7 @@ import type {
 } from "../protocol/views.ts";
 import { makeAsk, type AskRoute, type AskRequest, type RouteBody, type Query } from "./ask.ts";
 import type { Looking } from "./ask.ts";
+import type { FirstCall } from "./first-calls.ts";
 import type { MomentReads, PastReads } from "./past-types.ts";
 import type { LogsOptions, OutcomesOptions, PartOptions } from "./call-options.ts";
 import type { At, SubmitOptions, WhyOptions } from "./call-options.ts";
@@ -105,10 +108,17 @@ export interface LinesSubmit {
  * A cluster's API. Every method accepts a signal, fails over between masters, and retries for up to
  * `retryMs`. Failures are SkeinErrors with a `code`. With `{ at }`, a read answers for that moment.
  */
-export type Client = MomentReads & PresentClient;
+export interface Client
+  extends
+    Pick<WholeClient, FirstCall>,
+    Added<Omit<WholeClient, FirstCall | "names">>,
+    AddedList<Pick<WholeClient, "names">> {}
+
+/** A client that Skein has made. A mock of `Client` may lack the calls that came after 0.1.0. */
+export interface WholeClient extends MomentReads<PresentClient>, Omit<PresentClient, MomentRoute> {}
 
 /** A client that was created with `at`. */
-export type PastClient = PastReads<PresentClient> & Omit<PresentClient, keyof MomentReads>;
+export type PastClient = PastReads<PresentClient> & Omit<PresentClient, MomentRoute>;
 
 /** The calls without `at`. */
 export interface PresentClient
@@ -251,8 +261,10 @@ export interface PresentClient
  * const { items } = await client.jobs({ filter: "state:failed created>2h" });
  */
 export function createClient(options: ClientOptions & { readonly at: At }): PastClient;
+export function createClient(options: ClientOptions): WholeClient;
+/** A mock of this function follows its last signature, so it may return any `Client`. */
 export function createClient(options: ClientOptions): Client;
-export function createClient(options: ClientOptions): PresentClient | PastClient {
+export function createClient(options: ClientOptions): Client | PastClient {
   const { clientId = newClientId(), transport = fetchTransport } = options;
   const caller = new Caller({ ...options, transport });
   const keys = new IdempotencyKeys(clientId);
@@ -270,7 +282,7 @@ export function createClient(options: ClientOptions): PresentClient | PastClient
     ...dataCalls(ask, caller, keys),
     ...serviceCalls(ask, keys),
     ...scheduleCalls(ask, keys),
-  };
+  } satisfies PresentClient;
 }
 
 /** The extra time allowed for a bulk change, which may have millions of jobs. */

@@ -20,6 +20,7 @@ export type {
   SubmittedView,
   UncountedPage,
   VersionView,
+  WholeClient,
 } from "./client.ts";
 export type { CallOptions } from "./calls.ts";
 export type {

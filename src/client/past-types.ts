@@ -29,16 +29,39 @@ interface Arguments {
   schedule: [name: string];
 }
 
-type Options<Name extends MomentRoute> = Name extends "why" ? WhyOptions : CallOptions;
+/** A mock of `job` sees the options of both overloads, so both have `waitMs`. */
+type Options<Name extends MomentRoute> = Name extends "why"
+  ? WhyOptions
+  : Name extends "job"
+    ? CallOptions & { readonly waitMs?: number | undefined }
+    : CallOptions;
 
-/** Each read as it is called with `at`. */
-export type MomentReads = {
-  readonly [Name in MomentRoute]: <Moment extends At | undefined>(
-    ...all: [...Arguments[Name], options: Options<Name> & { readonly at: Moment }]
-  ) => Promise<undefined extends Moment ? AnyView<Name> : PastView<Name>>;
+type Reads = Record<MomentRoute, (...all: never[]) => unknown>;
+
+/**
+ * Each read with `at` and without it. A mock that answers only about now fits both overloads, because the
+ * compiler then takes `View` as `any`. It gives a mock's parameters their types only if both overloads have the
+ * same type parameters.
+ */
+export type MomentReads<Present extends Reads> = {
+  [Name in MomentRoute]: {
+    <Moment extends At | undefined, View = ViewAt<Name, Moment>>(
+      ...all: [...Arguments[Name], options: Options<Name> & { readonly at: Moment }]
+    ): Promise<Given<View>>;
+    <Moment extends At | undefined, _View = ViewAt<Name, Moment>>(
+      ...all: Parameters<Present[Name]>
+    ): ReturnType<Present[Name]>;
+  };
 };
 
+/** Keeps the compiler from inferring `View`. Unlike `NoInfer`, it leaves no trace in the result. */
+export type Given<View> = View extends infer Same ? Same : never;
+
+type ViewAt<Name extends MomentRoute, Moment> = undefined extends Moment
+  ? AnyView<Name>
+  : PastView<Name>;
+
 /** The reads of a client that was created with `at`. */
-export type PastReads<Reads extends Record<MomentRoute, (...all: never[]) => unknown>> = {
-  readonly [Name in MomentRoute]: (...all: Parameters<Reads[Name]>) => Promise<PastView<Name>>;
+export type PastReads<Present extends Reads> = {
+  readonly [Name in MomentRoute]: (...all: Parameters<Present[Name]>) => Promise<PastView<Name>>;
 };

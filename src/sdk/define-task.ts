@@ -6,17 +6,30 @@ import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-sch
 import type { SetupContext, TaskContext } from "./task-context.ts";
 import { taskMark, withModule, type Task, type TaskPolicy } from "./task.ts";
 import { withCodec } from "./values/task-codec.ts";
-import type { CommandResult, Json, Sendable, WhenDecided } from "./values/types.ts";
+import type { CommandResult, Json } from "./values/types.ts";
 
-export interface TaskOptions<Input, Output, Setup> extends TaskPolicy {
+export interface TaskOptions<
+  Input,
+  Output,
+  Setup,
+  Context = TaskContext<Setup>,
+> extends TaskPolicy {
   /** Letters, digits and _ . : @ # -; unique within its module. */
   readonly name: string;
   /** Runs once per slot and bundle, before the first task. Its result becomes `ctx.setup`. */
   readonly setup?: ((ctx: SetupContext) => Setup | Promise<Setup>) | undefined;
-  readonly run: (input: Input, ctx: TaskContext<Setup>) => Output | Promise<Output>;
+  readonly run: (input: Input, ctx: Context) => Output | Promise<Output>;
   /** The `import.meta.url` of the module that exports the task. Needed only if Skein cannot detect it. */
   readonly module?: string | undefined;
 }
+
+/** The context that a worker passes has every member. */
+type Definition<Input, Output, Setup> = TaskOptions<
+  Input,
+  Output,
+  Setup,
+  Required<TaskContext<Setup>>
+>;
 
 /**
  * Defines a task: a function that runs on a worker. Export the task from its module, which Skein bundles and
@@ -35,17 +48,13 @@ export interface TaskOptions<Input, Output, Setup> extends TaskPolicy {
  * @throws SkeinError `invalid` if the name is not valid.
  */
 export function defineTask<Schema extends StandardSchemaV1, Output, Setup = undefined>(
-  options: TaskOptions<SchemaOutput<Schema>, Output, Setup> & { readonly input: Schema },
+  options: Definition<SchemaOutput<Schema>, Output, Setup> & { readonly input: Schema },
 ): Task<SchemaInput<Schema>, Json<Output>>;
 export function defineTask<Input, Output, Setup = undefined>(
-  options: TaskOptions<Input, Output, Setup> & { readonly input?: undefined } & WhenDecided<Input>,
-): Task<Sendable<Input>, Json<Output>>;
-/** In generic code the compiler cannot tell which inputs survive the way. */
-export function defineTask<Input, Output, Setup = undefined>(
-  options: TaskOptions<Input, Output, Setup> & { readonly input?: undefined },
+  options: Definition<Input, Output, Setup> & { readonly input?: undefined },
 ): Task<Input, Json<Output>>;
 export function defineTask(
-  options: TaskOptions<never, unknown, never> & { readonly input?: StandardSchemaV1 | undefined },
+  options: Definition<never, unknown, never> & { readonly input?: StandardSchemaV1 | undefined },
 ): Task<never, unknown> {
   const { name, input, run, setup, module, ...policy } = options;
   const task: Task<never, unknown> = {

@@ -56,7 +56,13 @@ export type { LayoutEntry } from "../protocol/data/layout.ts";
 export { StoredFile } from "../files/stored-file.ts";
 export type { FileSlice } from "../files/stored-file.ts";
 export type { PutSource } from "../files/source.ts";
-export type { CannotBeSent, CommandResult, Json, Sendable } from "./values/types.ts";
+export type {
+  CannotBeSent,
+  CommandOutputs,
+  CommandResult,
+  Json,
+  Sendable,
+} from "./values/types.ts";
 export { loadTasks } from "./bundling/load-tasks.ts";
 export { parseDuration, parseSize } from "./units.ts";
 export type { Duration, Size } from "./units.ts";

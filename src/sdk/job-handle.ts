@@ -13,6 +13,7 @@ import type {
   WhyView,
 } from "../client/index.ts";
 import { onAbort } from "../client/wait.ts";
+import type { Given } from "../client/past-types.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { isEndState } from "../protocol/model.ts";
 import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
@@ -192,10 +193,11 @@ export class JobHandle<out Output> {
     }
   }
 
+  // The type parameters let a mock fit both overloads, as in `MomentReads`.
   /** Returns the job as it was at a moment. */
-  view(options: MomentOptions): Promise<PastView<"job">>;
+  view<View = PastView<"job">>(options: MomentOptions): Promise<Given<View>>;
   /** Returns the job's current state. */
-  view(options?: WaitOptions): Promise<JobView>;
+  view<_View = PastView<"job">>(options?: WaitOptions): Promise<JobView>;
   view(options: WaitOptions = {}): Promise<JobView> {
     return this.#job(options);
   }
@@ -249,9 +251,12 @@ export class JobHandle<out Output> {
   }
 
   /** Explains the state that a task had at a moment. */
-  why(task: number, options: WhyOptions & MomentOptions): Promise<PastView<"why">>;
+  why<View = PastView<"why">>(
+    task: number,
+    options: WhyOptions & MomentOptions,
+  ): Promise<Given<View>>;
   /** Explains a task's current state. */
-  why(task: number, options?: WhyOptions): Promise<WhyView>;
+  why<_View = PastView<"why">>(task: number, options?: WhyOptions): Promise<WhyView>;
   why(task: number, options: WhyOptions = {}): Promise<AnyView<"why">> {
     return this.#client.why(this.id, task, options);
   }
@@ -322,8 +327,8 @@ export class TaskHandle<out Output> {
     return this.job.retryTask(0, options);
   }
 
-  why(options: WhyOptions & MomentOptions): Promise<PastView<"why">>;
-  why(options?: WhyOptions): Promise<WhyView>;
+  why<View = PastView<"why">>(options: WhyOptions & MomentOptions): Promise<Given<View>>;
+  why<_View = PastView<"why">>(options?: WhyOptions): Promise<WhyView>;
   why(options: WhyOptions = {}): Promise<AnyView<"why">> {
     return this.job.why(0, options);
   }

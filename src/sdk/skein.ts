@@ -7,6 +7,7 @@ import type {
   JobSpecInput,
   SubmittedView,
   ScheduleChangedView,
+  WholeClient,
 } from "../client/index.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
@@ -70,7 +71,7 @@ const runWaitMs = 10_000;
 /** A connection to a cluster. Made by `connect`; `await using` closes it. A task has one in `ctx.skein`. */
 export class Skein implements AsyncDisposable {
   /** The low-level client, which has a method for every API route. */
-  readonly client: Client;
+  readonly client: WholeClient;
   readonly #uploads: Uploads;
   readonly #close: () => Promise<void>;
   readonly #cancels = new Cancels((job) => this.#cancel(job));
@@ -84,7 +85,8 @@ export class Skein implements AsyncDisposable {
     this.#isOwnCluster = setting.isOwnCluster ?? false;
     this.#onLater = setting.onLater;
     this.#parent = setting.parent;
-    this.client = client;
+    // Only a mock lacks calls.
+    this.client = client as WholeClient;
     this.#uploads = new Uploads(client);
     this.#close = close;
   }

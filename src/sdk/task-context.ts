@@ -3,6 +3,7 @@
 import type { PutSource, SourceOptions } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../lib/log.ts";
+import type { Added } from "../protocol/added.ts";
 import type { Saved } from "./data/saves.ts";
 import type { Skein } from "./skein.ts";
 
@@ -10,11 +11,14 @@ import type { Skein } from "./skein.ts";
 export type TaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
 
 /** Given to `setup`, once per slot and bundle. */
-export interface SetupContext {
+export interface SetupContext extends Added<SetupCalls> {
   /** Aborted when the slot stops. */
   readonly signal: AbortSignal;
   readonly log: TaskLog;
   readonly worker: string;
+}
+
+interface SetupCalls {
   /**
    * Returns the value that is kept under a name, or undefined. Each call asks the cluster, so read what all
    * tasks need in `setup`. A `path()` from `setup` is valid as long as the slot, and one from `run` as long as
@@ -23,12 +27,33 @@ export interface SetupContext {
   readonly kept: <Value = unknown>(name: string) => Promise<Value | undefined>;
 }
 
-/** Given to `run` with each input. */
-export interface TaskContext<Setup = undefined> extends SetupContext {
+/** Given to `run` with each input. For a unit test, `fakeTaskContext` of skein/testing makes one. */
+export interface TaskContext<Setup = undefined> extends SetupContext, Added<TaskCalls> {
   /** Aborted when this attempt is cancelled or runs out of time; its process is killed soon after. */
   readonly signal: AbortSignal;
   /** Reports progress from 0 to 100, with an optional status. It also resets the silence timeout. */
   progress(percent: number, message?: string): void;
+  /** The job's id. */
+  readonly job: string;
+  /** Labels of the job. */
+  readonly labels: Readonly<Record<string, string>>;
+  /** The task's number within the job, from 0. */
+  readonly task: number;
+  /** 1 for the first try. */
+  readonly attempt: number;
+  /**
+   * A fencing token that increases with every attempt of the task. Pass it to the systems you write to, so
+   * that an attempt that was presumed dead cannot overwrite its successor's work.
+   */
+  readonly fence: number;
+  /** The W3C trace context of this attempt, for outgoing calls. Undefined if the submit had none. */
+  readonly traceparent: string | undefined;
+  /** The value that `setup` returned. */
+  readonly setup: Setup;
+}
+
+/** New members of the context belong here. */
+interface TaskCalls {
   /**
    * Stores a copy of a file, a folder, text, bytes or a stream, and resolves once it is on this worker's disk.
    * The file outlasts the attempt only if the result contains it.
@@ -56,23 +81,6 @@ export interface TaskContext<Setup = undefined> extends SetupContext {
   readonly save: (step: number, value: unknown) => Promise<void>;
   /** Returns the last save of this task, or undefined. In a gang, it is of the newest step that all ranks have. */
   readonly saved: <Value = unknown>() => Promise<Saved<Value> | undefined>;
-  /** The job's id. */
-  readonly job: string;
-  /** Labels of the job. */
-  readonly labels: Readonly<Record<string, string>>;
-  /** The task's number within the job, from 0. */
-  readonly task: number;
-  /** 1 for the first try. */
-  readonly attempt: number;
-  /**
-   * A fencing token that increases with every attempt of the task. Pass it to the systems you write to, so
-   * that an attempt that was presumed dead cannot overwrite its successor's work.
-   */
-  readonly fence: number;
-  /** The W3C trace context of this attempt, for outgoing calls. Undefined if the submit had none. */
-  readonly traceparent: string | undefined;
-  /** The value that `setup` returned. */
-  readonly setup: Setup;
 }
 
 /**

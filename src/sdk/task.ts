@@ -56,13 +56,19 @@ export interface TaskConcurrency {
   readonly rate?: string | undefined;
 }
 
+/** Programs from before rates read the limit as a number. `TaskConcurrency` still checks what is written. */
+interface LimitAsNumber {
+  // oxlint-disable-next-line typescript/no-explicit-any -- No other type takes undefined and reads as a number.
+  readonly limit?: any;
+}
+
 /** The settings for running a task. A submit can override each of them. */
 export interface TaskPolicy {
   readonly needs?: TaskNeeds | undefined;
   readonly timeouts?: TaskTimeouts | undefined;
   readonly retry?: TaskRetry | undefined;
   /** Limits the attempts of all jobs that use the same key. */
-  readonly concurrency?: TaskConcurrency | undefined;
+  readonly concurrency?: (TaskConcurrency & LimitAsNumber) | undefined;
   /**
    * What happens when a task has failed for good. "continue" (the default) lets the others go on, and "stop"
    * cancels them. With "ask", the task waits up to 7 days for somebody to retry or cancel it.

@@ -8,6 +8,7 @@ import { Closer } from "../lib/closer.ts";
 import { silentLog, type Log } from "../lib/log.ts";
 import { version } from "../lib/version.ts";
 import { startMaster, type RunningMaster } from "../master/master.ts";
+import type { Added } from "../protocol/added.ts";
 import { connect, type Skein } from "../sdk/index.ts";
 import type { RunningWorker } from "../worker/lives.ts";
 import { startWorker } from "../worker/worker.ts";
@@ -24,14 +25,20 @@ export interface TestWorker {
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
-export interface TestCluster extends AsyncDisposable {
+/** The members that a master had in 0.1.0. */
+type FirstOfMaster = "url" | "token" | "closed" | "stop" | typeof Symbol.asyncDispose;
+
+interface TestGateway {
+  /** Where the routes of services answer, such as "http://127.0.0.1:40123". */
+  readonly gatewayUrl: string;
+}
+
+export interface TestCluster extends AsyncDisposable, Added<TestGateway> {
   /** A connection, closed with the cluster. */
   readonly skein: Skein;
   readonly url: string;
   readonly token: string;
-  /** Where the routes of services answer, such as "http://127.0.0.1:40123". */
-  readonly gatewayUrl: string;
-  readonly master: RunningMaster;
+  readonly master: Pick<RunningMaster, FirstOfMaster> & Added<Omit<RunningMaster, FirstOfMaster>>;
   readonly workers: readonly RunningWorker[];
 }
 

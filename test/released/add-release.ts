@@ -7,13 +7,14 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { askAll, type Recorded } from "./ask.ts";
 import {
   batchesOf,
   fileOf,
   installRelease,
+  publicTypesIn,
   releases,
   unpackData,
   type Release,
@@ -33,13 +34,8 @@ function storePackage(from: string, to: string): void {
   execFileSync("tar", ["xf", from, "--strip-components=1", "-C", folder]);
   const all = readdirSync(folder, { recursive: true, encoding: "utf8" });
   const code = all.filter((path) => /^dist\/(?!dashboard\/).*\.js$/.test(path));
-  const types = new Set(all.filter((path) => /^dist\/[^/]+\/index\.d\.ts$/.test(path)));
-  for (const path of types) {
-    const imports = readFileSync(join(folder, path), "utf8").matchAll(/"(\.[^"]+)\.[jt]s"/g);
-    const named = [...imports].map(([, name]) => join(dirname(path), `${name}.d.ts`));
-    for (const other of named) if (all.includes(other)) types.add(other);
-  }
-  const files = ["package.json", ...code.toSorted(), ...[...types].toSorted()];
+  const types = publicTypesIn(join(folder, "dist")).map((path) => join("dist", path));
+  const files = ["package.json", ...code.toSorted(), ...types.toSorted()];
   execFileSync("tar", ["cJf", to, "-C", folder, ...files], { env: { XZ_OPT: "-9e" } });
   rmSync(folder, { recursive: true });
 }

@@ -1,13 +1,30 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test } from "vitest";
+import { readdirSync, readFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
 import { programsIn, projectOf } from "../tools/document-programs.ts";
+import { fileOf, installRelease, releases } from "./releases.ts";
 
-test("programs that use all that the first version exported compile and run", async () => {
-  const document = readFileSync(join(import.meta.dirname, "0.1.0", "program.md"), "utf8");
-  await using project = await projectOf(programsIn(document));
-  expect(await project.compile()).toBe("");
-  for (const file of ["main.ts", "client.ts"]) {
-    expect(await project.run(file)).toBe("all is as it was\n");
-  }
+/** A file that prints this line is a program. The others are its modules, or only have to compile. */
+const lastLine = "all is as it was";
+
+describe.for(releases)("the programs of %s", (release) => {
+  const pages = readdirSync(fileOf(release, "")).filter((name) => name.endsWith(".md"));
+  const files = programsIn(
+    pages.map((name) => readFileSync(fileOf(release, name), "utf8")).join(""),
+  );
+  const programs = [...files].filter(([, text]) => text.includes(lastLine)).map(([name]) => name);
+
+  test("compile against that release", async () => {
+    using installed = installRelease(release);
+    await using project = await projectOf(files, installed.folder);
+    expect(await project.compile()).toBe("");
+  });
+
+  test("compile and run today", async () => {
+    await using project = await projectOf(files);
+    expect(await project.compile()).toBe("");
+    expect(programs).not.toEqual([]);
+    // The warning about a field that arrives empty has a test of its own.
+    const env = { NODE_OPTIONS: "--disable-warning=SKEIN_UNSENT" };
+    for (const file of programs) expect(await project.run(file, env), file).toBe(`${lastLine}\n`);
+  });
 });

@@ -1,13 +1,24 @@
 // The released versions, to which every later one is held. Each has a folder here, which add-release.ts makes.
 
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { openJournal, type StoredBatch } from "skein/journal";
 
 export const releases = ["0.1.0", "0.6.0"] as const;
 export type Release = (typeof releases)[number];
+
+/** The folders of `dist` that the package exports. */
+export const entries = ["sdk", "client", "testing", "journal"];
 
 export interface Installed extends Disposable {
   /** A folder in which `import "skein"` loads the release. */
@@ -55,4 +66,15 @@ export async function batchesOf(release: Release): Promise<StoredBatch[]> {
   } finally {
     rmSync(dir, { recursive: true });
   }
+}
+
+/** The paths of the declarations that the entry points reach. */
+export function publicTypesIn(dist: string): string[] {
+  const paths = new Set(entries.map((entry) => `${entry}/index.d.ts`));
+  for (const path of paths) {
+    const imports = readFileSync(join(dist, path), "utf8").matchAll(/"(\.[^"]+)\.[jt]s"/g);
+    const named = [...imports].map(([, name]) => join(dirname(path), `${name}.d.ts`));
+    for (const other of named) if (existsSync(join(dist, other))) paths.add(other);
+  }
+  return [...paths];
 }

@@ -23,11 +23,14 @@ export interface Project extends AsyncDisposable {
   run(file: string, env?: Readonly<Record<string, string>>): Promise<string>;
 }
 
-/** Creates a temporary project with these files and a link to the Skein package. */
-export async function projectOf(files: ReadonlyMap<string, string>): Promise<Project> {
+/** Creates a temporary project with these files and a link to a Skein package, by default this one. */
+export async function projectOf(
+  files: ReadonlyMap<string, string>,
+  skein = root,
+): Promise<Project> {
   const folder = await mkdtemp(join(tmpdir(), "skein-document-"));
   await mkdir(join(folder, "node_modules"));
-  await symlink(root, join(folder, "node_modules", "skein"));
+  await symlink(skein, join(folder, "node_modules", "skein"));
   await writeFile(join(folder, "package.json"), '{ "type": "module" }');
   for (const [name, text] of files) await writeFile(join(folder, name), text);
   const compilerOptions = {

@@ -1,7 +1,6 @@
 // Finds the services whose replicas can be called from other machines, past every gateway.
 
-import type { CallOptions, StatusView } from "../../client/index.ts";
-import type { ServiceView } from "../../protocol/services/service-views.ts";
+import type { Client, StatusView } from "../../client/index.ts";
 import { exposureOf } from "../../protocol/services/service-words.ts";
 import { ok, unknown, warn, type Finding } from "./finding.ts";
 
@@ -9,7 +8,7 @@ const check = "replica ports";
 
 /** A cluster without services has no such check. */
 export async function examineReplicas(
-  client: { services(options: CallOptions): Promise<{ readonly items: readonly ServiceView[] }> },
+  client: Pick<Client, "services">,
   { services = {}, leader }: Pick<StatusView, "services" | "leader">,
   signal: AbortSignal,
 ): Promise<Finding[]> {

@@ -3,6 +3,7 @@
 // - Data goes to stdout, and messages go to stderr.
 // - The progress line appears on stderr, and only on a terminal. All other output is printed above it.
 
+import type { Added } from "../../protocol/added.ts";
 import type { AnyView, Client, MomentRoute } from "../../client/index.ts";
 import type { Cluster, ClusterOptions } from "../connection/connection.ts";
 import type { Inside } from "../connection/inside-command.ts";
@@ -20,9 +21,10 @@ export interface CliFlags extends StyleFlags {
 }
 
 /** A client whose reads may be about a moment, so that they lack some fields. */
-export type Reader = Omit<Client, MomentRoute> & {
-  readonly [Name in MomentRoute]: (...all: Parameters<Client[Name]>) => Promise<AnyView<Name>>;
-};
+export type Reader = Omit<Client, MomentRoute> &
+  Added<{
+    readonly [Name in MomentRoute]: (...all: Parameters<Client[Name]>) => Promise<AnyView<Name>>;
+  }>;
 
 export interface ReadOptions extends ClusterOptions {
   readonly at?: string | undefined;

@@ -1,6 +1,7 @@
 // Turns outcome blocks into outcomes. Each value is parsed on demand.
 
 import type { CallOptions, Client } from "../../client/index.ts";
+import type { Added } from "../../protocol/added.ts";
 import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
 import { mayHaveTags } from "../../protocol/data/values.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
@@ -9,7 +10,7 @@ import { decodeOutcomes, decodeStored, storedBit } from "../../protocol/outcome-
 import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
 import { filesOf } from "../data/files.ts";
 
-interface Ended {
+interface Ended extends Added<Logged> {
   /** The task's number within its job, from 0. */
   readonly task: number;
   readonly attempt: number;
@@ -17,10 +18,13 @@ interface Ended {
   readonly reason: string;
   /** The run time of the last attempt, in fractional milliseconds. */
   readonly runMs: number;
-  /** The size of the last attempt's output. */
-  readonly logBytes: number;
   /** Set by `outcomes({ whole: true })`: the job that ran the task, and its number there. */
   readonly ranAs?: { readonly job: string; readonly task: number };
+}
+
+interface Logged {
+  /** The size of the last attempt's output. */
+  readonly logBytes: number;
 }
 
 /** How a task ended: recorded once, never changed. */

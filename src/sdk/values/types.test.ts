@@ -28,7 +28,10 @@ declare class Point {
 
 async function valuesThatSurvive(skein: Skein, rich: Rich, count: Ref<bigint>) {
   const same = defineTask({ name: "t", run: (input: Rich) => input });
-  expectTypeOf(await skein.run(same, rich)).toEqualTypeOf<Rich>();
+  const result = await skein.run(same, rich);
+  expectTypeOf<Omit<typeof result, "bytes">>().toEqualTypeOf<Omit<Rich, "bytes">>();
+  expectTypeOf(result).toExtend<Rich>();
+  expectTypeOf(rich).toExtend<typeof result>();
   await skein.map(same, (await skein.map(same, [rich, Promise.resolve(rich)])).outputs);
   await skein.run(same, { ...rich, counts: new Map([["a", count]]) });
   // @ts-expect-error a promise of something else
@@ -54,17 +57,18 @@ async function valuesThatDoNot(skein: Skein, point: Point) {
     either?: Date | string;
   }
   const task = defineTask({ name: "t", run: (input: Input, ctx) => [input.at, ctx.task] });
-  await skein.run(task, { either: new Date() });
+  await skein.run(task, { at: new Date(), point, done: () => {} });
+  await skein.run(task, { either: new Date() } satisfies Sendable<Input>);
   // @ts-expect-error the task would get text
-  await skein.run(task, { at: new Date() });
+  await skein.run(task, { at: new Date() } satisfies Sendable<Input>);
   // @ts-expect-error the task would get text
-  await skein.run(task, { days: new Map([["a", [new Date()]]]) });
+  await skein.run(task, { days: new Map([["a", [new Date()]]]) } satisfies Sendable<Input>);
   // @ts-expect-error a RegExp would be empty
-  await skein.run(task, { pair: [1, /a/] });
+  await skein.run(task, { pair: [1, /a/] } satisfies Sendable<Input>);
   // @ts-expect-error the method would be missing
-  await skein.map(task, [{ point }]);
+  await skein.map(task, [{ point } satisfies Sendable<Input>]);
   // @ts-expect-error the function would be missing
-  await skein.submit(task, { done: () => {} });
+  await skein.submit(task, { done: () => {} } satisfies Sendable<Input>);
 
   await skein.run(defineTask({ name: "t", run: ({ x }: { x: number }) => x }), point);
   const coerced = defineTask({ name: "t", input: z.coerce.date(), run: (at) => at.getTime() });
@@ -104,6 +108,6 @@ async function programsOfTheFirstVersion<Item>(skein: Skein, item: Item) {
   await skein.run(defineTask({ name: "t", run: (_input: Sum) => 1 }), ["+", 1, ["+", 2, 3]]);
 }
 
-it("the compiler accepts the values that survive the way, and only those", () => {
+it("the compiler accepts what a task declares, and Sendable only what survives the way", () => {
   expect([valuesThatSurvive, valuesThatDoNot, programsOfTheFirstVersion]).toHaveLength(3);
 });

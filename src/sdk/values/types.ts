@@ -2,19 +2,44 @@
 // protocol/data/encode.ts.
 
 import type { StoredFile } from "../../files/stored-file.ts";
+import type { Added } from "../../protocol/added.ts";
 import type { LaidOut } from "../../protocol/data/layout.ts";
 import type { CommandResult as CommandJson, StoredPayload } from "../../protocol/model.ts";
 
-/** The result of a successful command. */
-export interface CommandResult extends CommandJson, Pick<LaidOut, "layout"> {
+/** The result of a successful command. For a unit test, `fakeCommandResult` of skein/testing makes one. */
+export interface CommandResult extends Omit<CommandJson, "outputs">, Pick<LaidOut, "layout"> {
   /** The files that the command left in `$SKEIN_OUT`, by name. */
-  readonly outputs: Readonly<Record<string, StoredFile & StoredPayload>>;
+  readonly outputs: CommandOutputs;
+}
+
+/**
+ * Stored files by name. A hand-written output may be a plain `{ hash, size, encoding }`, as in 0.1.0.
+ *
+ * The compiler checks a written output against each side alone, but a read has the type of both sides at once.
+ * No plain output fits both at once, because their private members conflict. So a read gives a `StoredFile`.
+ */
+export interface CommandOutputs extends BothSides {}
+
+type BothSides = Side<Left> & Side<Right>;
+type Side<Mark> = Readonly<Record<(string | number) & Mark, StoredPayload & (StoredFile | Mark)>>;
+declare class Left {
+  private readonly side?: never;
+}
+declare class Right {
+  private readonly side?: never;
 }
 
 /** The objects that arrive as they are and contain no other values. */
 export type Opaque = ArrayBuffer | ArrayBufferView | StoredFile;
 
-type Unchanged = string | number | bigint | boolean | null | Opaque;
+type Unchanged =
+  | string
+  | number
+  | bigint
+  | boolean
+  | null
+  | Opaque
+  | Readonly<Record<string, StoredFile>>;
 type Method = (...args: never) => unknown;
 /** The objects that are refused, as far as their types tell. */
 type Refused = PromiseLike<unknown> | RegExp | { readonly [Symbol.toStringTag]: string };
@@ -26,7 +51,9 @@ type Refused = PromiseLike<unknown> | RegExp | { readonly [Symbol.toStringTag]: 
 export type Json<T> = unknown extends T
   ? T
   : T extends Unchanged
-    ? T
+    ? T extends Buffer
+      ? T & Added<BufferJson>
+      : T
     : // A function without a result gives void.
       T extends undefined | void
       ? null
@@ -43,6 +70,12 @@ export type Json<T> = unknown extends T
                 : T extends object
                   ? { [Key in keyof T]: Field<T[Key]> } & StillError<T>
                   : never;
+
+/** In 0.1.0 a Buffer arrived as its JSON, so it still has these fields. */
+interface BufferJson {
+  readonly type: "Buffer";
+  readonly data: number[];
+}
 
 /** The compiler expands `X[]` lazily, which a recursive type needs. Only a mapped type keeps a tuple. */
 type JsonItems<T extends readonly unknown[]> = "0" extends keyof T
@@ -64,14 +97,13 @@ export interface CannotBeSent<Why extends string> {
   readonly cannotBeSent: Why;
 }
 
-/** What may be sent to a function that takes `T`: the values that are still a `T` when they arrive. */
-export type Sendable<T> = [T] extends [Surviving<T>] ? T : Surviving<T>;
-
 /**
- * Accepts anything, unless `T` depends on a type parameter, so that `Sendable` cannot be decided. The compiler
- * assigns nothing to an undecided conditional type that has an `infer`.
+ * The values that are still a `T` when they arrive. Use it to let the compiler check an input.
+ *
+ * @example
+ * await skein.run(greet, row satisfies Sendable<Row>);
  */
-export type WhenDecided<T> = [T, 0] extends [Surviving<T>, infer _] ? unknown : unknown;
+export type Sendable<T> = [T] extends [Surviving<T>] ? T : Surviving<T>;
 
 /** `Depth` ends the check of a recursive type. `Whole` is the union of which `T` is a member. */
 type Surviving<T, Depth extends 0[] = [], Whole = T> = unknown extends T

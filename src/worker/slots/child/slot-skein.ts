@@ -153,7 +153,7 @@ export class SlotSkein {
     const close = async () => {};
     return standIn<Skein>(
       {
-        client: standIn<Client>(
+        client: standIn<Skein["client"]>(
           // The keys of submits belong to the slot, so this client has no id of its own.
           { clientId: "", hasPass: true },
           { outcomes: true, results: true, logs: true, events: true, payloadStream: true },

@@ -1,0 +1,123 @@
+// Compares every exported type of a release with today's, in both directions. The programs cover the classes.
+
+import { readFileSync } from "node:fs";
+import { mkdir, symlink, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { expect, test } from "vitest";
+import { projectOf } from "../tools/document-programs.ts";
+import { entries, installRelease, publicTypesIn, releases, type Release } from "./releases.ts";
+
+const root = join(import.meta.dirname, "..", "..");
+
+/** The breaks that could not be mended. docs/upgrading.md lists them. Do not add one. */
+const known: Record<Release, readonly string[]> = {
+  "0.1.0": [
+    // `concurrency.limit` may be absent, and `onFailure` may be "ask".
+    ...[
+      "use defineCommand",
+      "use defineTask",
+      "use isTask",
+      "use loadTasks",
+      "read CommandOptions",
+    ],
+    ...[
+      "read Task",
+      "read TaskOptions",
+      "read TaskPolicy",
+      "read MapOptions",
+      "read SubmitOptions",
+    ],
+    // There are more kinds of events.
+    ...["use createClient", "read Client", "read ClusterEvent", "write ClusterEventData"],
+    // An input may be a promise, and `workers` may be a list.
+    ...["read MapInputs", "read TestClusterOptions"],
+  ],
+  // A `run` of that release may insist on the members that `TaskContext` gained after 0.1.0.
+  "0.6.0": ["write TaskOptions"],
+};
+
+/** The arguments of the generic types, unless they are one object. */
+const typeArguments: Readonly<Record<string, string>> = {
+  Task: "number, string",
+  TaskOptions: "number, string, boolean",
+  PastView: '"job"',
+  AnyView: '"job"',
+  AnyItem: '"jobs"',
+  CannotBeSent: '"why"',
+};
+
+test.for(releases)("a type of %s can be read and written as it was", async (release) => {
+  using installed = installRelease(release);
+  const then = declarationsIn(join(installed.folder, "dist"));
+  const checks = entries.flatMap((entry) => checksOf(entry, then));
+  const imports = entries.flatMap((entry) =>
+    ["then", "now", "full"].map(
+      (age) => `import type * as ${age}_${entry} from "./${age}/${entry}/index.js";`,
+    ),
+  );
+  const text = [...checks.map(({ line }) => line), ...imports].join("\n");
+  await using project = await projectOf(new Map([["checks.ts", text]]));
+  await symlink(join(root, "node_modules", "zod"), join(project.folder, "node_modules", "zod"));
+  await write(join(project.folder, "then"), then);
+  const now = declarationsIn(join(root, "dist"));
+  await write(join(project.folder, "now"), now);
+  // A program reads added members as if they were required, which the programs show.
+  const required = "export type Added<T> = T; export type AddedList<T> = T;";
+  await write(join(project.folder, "full"), new Map(now).set("protocol/added.d.ts", required));
+
+  const said = await project.compile();
+  expect(said.match(/^(?!checks\.ts| |$).*/gm)).toBeNull();
+  const lines = [...said.matchAll(/^checks\.ts\((\d+),/gm)].map(([, line]) => Number(line));
+  expect(checks.length).toBeGreaterThan(200);
+  expect(new Set(lines.map((line) => checks[line - 1]?.name)), said).toEqual(
+    new Set(known[release]),
+  );
+});
+
+/** The declarations that the entry points reach, by path. */
+function declarationsIn(dist: string): ReadonlyMap<string, string> {
+  const paths = publicTypesIn(dist);
+  return new Map(paths.map((path) => [path, comparable(readFileSync(join(dist, path), "utf8"))]));
+}
+
+/** Removes what makes two copies of a package differ, and the lists of names that every version may extend. */
+function comparable(text: string): string {
+  return text
+    .replaceAll(/const (\w+): unique symbol/g, 'const $1: "$1"')
+    .replaceAll("#private;", "")
+    .replaceAll(
+      /export declare class (?!StoredFile|FileSlice|SkeinError)(\w+)/g,
+      "export type $1<T = 0> = any; export declare const $1: any; declare class $1_",
+    )
+    .replaceAll(/z\.ZodEnum<\{[^}]*\}>/g, "z.ZodString")
+    .replace(/type ErrorCode = .*;/, "type ErrorCode = string;");
+}
+
+function checksOf(entry: string, files: ReadonlyMap<string, string>) {
+  const everything = [...files.values()].join("");
+  const lists = files.get(`${entry}/index.d.ts`)?.matchAll(/^export (type )?\{(.*?)\}/gms) ?? [];
+  return [...lists].flatMap(([, isType, names = ""]) =>
+    (names.match(/\w+/g) ?? []).flatMap((name) => {
+      const check = (how: string, from: string, to: string) => ({
+        name: `${how} ${name}`,
+        line: `{ const _: ${to} = null! as ${from}; }`,
+      });
+      const [then, now, full] = [
+        `then_${entry}.${name}`,
+        `now_${entry}.${name}`,
+        `full_${entry}.${name}`,
+      ];
+      if (!isType) return [check("use", `typeof ${full}`, `typeof ${then}`)];
+      const isGeneric = new RegExp(`export (interface|type) ${name}<`).test(everything);
+      const given = isGeneric ? `<${typeArguments[name] ?? "{ a: number[] }"}>` : "";
+      return [check("read", full + given, then + given), check("write", then + given, now + given)];
+    }),
+  );
+}
+
+async function write(folder: string, files: ReadonlyMap<string, string>): Promise<void> {
+  for (const [path, text] of files) {
+    await mkdir(dirname(join(folder, path)), { recursive: true });
+    await writeFile(join(folder, path), text);
+  }
+}
