@@ -248,6 +248,7 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
     return exitCodeOf(said);
   } finally {
     cli.progress("");
+    cli.endColours();
   }
 }
 

@@ -269,7 +269,8 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     await follow(page, "Incidents");
     await page.getByLabel("Since").fill(night.at.slice(0, 19).replace(/:00$/, ""));
     await page.getByRole("button", { name: "Report on this span" }).click();
-    await page.getByRole("link", { name: "worker w2", exact: true }).waitFor();
+    // The span begins before the loss, so the link names the later time to which it leads.
+    await page.getByRole("link", { name: /^worker w2 at \d\d:\d\d:\d\d$/ }).waitFor();
     const [lost] = (await dashboard.client.incidents()).items;
     const items = [
       { ...lost, id: "1", until: night.at },

@@ -2,6 +2,8 @@
 //
 // - Data goes to stdout, and messages go to stderr.
 // - The progress line appears on stderr, and only on a terminal. All other output is printed above it.
+// - Text from the cluster is made safe as it arrives (../text/visible-view.ts). For all other text, such as
+//   the name of a file, messages and terminals get no control character but line ends and Skein's own colors.
 
 import type { Added } from "../../protocol/added.ts";
 import type { AnyView, Client, MomentRoute } from "../../client/index.ts";
@@ -9,9 +11,16 @@ import type { Cluster, ClusterOptions } from "../connection/connection.ts";
 import type { Inside } from "../connection/inside-command.ts";
 import type { LookBack } from "../past/look-back.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import type { Io, Sink } from "../process/io.ts";
-import { plainText, styleFor, widthOf, type Style, type StyleFlags } from "../text/style.ts";
-import { terminalText, TerminalText } from "../text/terminal-text.ts";
+import type { Io } from "../process/io.ts";
+import {
+  ownText,
+  plainText,
+  styleFor,
+  widthOf,
+  type Style,
+  type StyleFlags,
+} from "../text/style.ts";
+import { TerminalText } from "../text/terminal-text.ts";
 import { stepLines, stepsText, wrapped, type Step } from "../text/wrap.ts";
 
 export interface CliFlags extends StyleFlags {
@@ -57,7 +66,7 @@ export class Cli {
 
   /** Writes data to stdout. */
   print(data: string | Uint8Array): boolean {
-    return this.#above(() => this.io.stdout.write(safe(this.io.stdout, data)));
+    return this.#write("stdout", data);
   }
 
   /** Writes a message and a newline to stderr. */
@@ -91,13 +100,23 @@ export class Cli {
 
   /** Writes to stderr without adding a newline. */
   raw(data: string | Uint8Array): boolean {
-    return this.#above(() => this.io.stderr.write(safe(this.io.stderr, data)));
+    return this.#write("stderr", data);
   }
 
   /** Writes a task's output. On a terminal, control sequences other than colors are removed. */
-  output(stream: "stdout" | "stderr", bytes: Uint8Array): boolean {
-    const safe = this.io[stream].isTTY ? this.#filters[stream].push(bytes) : bytes;
-    return stream === "stdout" ? this.print(safe) : this.raw(safe);
+  output(stream: "stdout" | "stderr", bytes: Uint8Array, { byLine = false } = {}): boolean {
+    return this.#write(
+      stream,
+      this.io[stream].isTTY ? this.#filters[stream].push(bytes, byLine) : bytes,
+    );
+  }
+
+  /** Ends the colors that a task's output has left on, which Skein's own text or the prompt would get. */
+  endColours(): void {
+    for (const stream of ["stdout", "stderr"] as const) {
+      const bytes = this.#filters[stream].endColours();
+      if (bytes.length > 0) this.io[stream].write(bytes);
+    }
   }
 
   /** Prints the document for --json. */
@@ -122,8 +141,10 @@ export class Cli {
     const back = this.#line === "" ? "" : "\r\u001b[K";
     // A wrapped line could not be erased, so a long line is truncated and loses its colors.
     const room = (this.io.stderr.columns ?? 80) - 1;
-    this.#line = widthOf(text) <= room ? text : plainText(text).slice(0, room);
-    this.io.stderr.write(back + terminalText(this.#line));
+    const safe = ownText(text, this.err);
+    this.#line = widthOf(safe) <= room ? safe : plainText(safe).slice(0, room);
+    if (text !== "") this.endColours();
+    this.io.stderr.write(back + this.#line);
   }
 
   /** Connects to the cluster selected by the options, the environment or the data directory. */
@@ -151,16 +172,15 @@ export class Cli {
     return findClusterInside(options, env, this.#inside);
   }
 
-  #above(write: () => boolean): boolean {
+  /** Bytes are task output, which `output` has filtered. Data that goes to a pipe stays exact. */
+  #write(stream: "stdout" | "stderr", data: string | Uint8Array): boolean {
     const line = this.#line;
     this.progress("");
-    const room = write();
+    const isText = typeof data === "string" && (stream === "stderr" || this.io.stdout.isTTY);
+    if (isText) this.endColours();
+    const style = stream === "stdout" ? this.out : this.err;
+    const room = this.io[stream].write(isText ? ownText(data, style, "\n\t") : data);
     this.progress(line);
     return room;
   }
-}
-
-/** Filters strings for a terminal. Bytes are task output, which `output` has already filtered. */
-function safe({ isTTY }: Sink, data: string | Uint8Array): string | Uint8Array {
-  return isTTY && typeof data === "string" ? terminalText(data) : data;
 }

@@ -62,10 +62,10 @@ async function followMember(
     stderr: new RankLines(member.task, size),
   };
   await followAttempt(client, member, round, cli, signal, ({ stream, bytes }) =>
-    writeRecord({ stream, bytes: lines[stream].push(bytes) }, cli),
+    writeRecord({ stream, bytes: lines[stream].push(bytes) }, cli, { byLine: true }),
   );
   for (const stream of ["stdout", "stderr"] as const) {
-    await writeRecord({ stream, bytes: lines[stream].end() }, cli);
+    await writeRecord({ stream, bytes: lines[stream].end() }, cli, { byLine: true });
   }
 }
 

@@ -130,8 +130,12 @@ function hasNoLog({ state, ended, log }: AttemptView): boolean {
   return state === "given_back" || (ended !== null && log === null);
 }
 
-export async function writeRecord({ stream, bytes }: OutputRecord, cli: Cli): Promise<void> {
-  if (!cli.output(stream, bytes))
+export async function writeRecord(
+  { stream, bytes }: OutputRecord,
+  cli: Cli,
+  options?: { readonly byLine: boolean },
+): Promise<void> {
+  if (!cli.output(stream, bytes, options))
     await (stream === "stdout" ? cli.io.stdout : cli.io.stderr).drained();
 }
 

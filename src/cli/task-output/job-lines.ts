@@ -134,7 +134,9 @@ export class JobLines {
     const to = this.#o.stream === "both" ? stream : "stdout";
     const name =
       this.#o.replicas?.label(task) ?? (attempt > 1 ? `${task}.${attempt}` : String(task));
-    const bytes = Buffer.from(`${name.padStart(4)} | ${text}\n`);
-    if (!this.#cli.output(to, bytes)) await this.#cli.io[to].drained();
+    // A terminal shows only the last state of a progress bar, and would write it over the task's number.
+    const shown = this.#cli.io[to].isTTY ? (text.split("\r").findLast(Boolean) ?? "") : text;
+    const bytes = Buffer.from(`${name.padStart(4)} | ${shown}\n`);
+    if (!this.#cli.output(to, bytes, { byLine: true })) await this.#cli.io[to].drained();
   }
 }

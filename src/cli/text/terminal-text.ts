@@ -140,8 +140,3 @@ function wantedCodes(params: string): string[] {
   const codes = `${params};`.match(/(?:0*[345]8;0*(?:5;\d*|2;\d*;\d*;\d*)|[\d:]*);/g) ?? [];
   return codes.map((code) => code.slice(0, -1)).filter((code) => !unwanted.test(code));
 }
-
-/** Filters a string. */
-export function terminalText(text: string): string {
-  return decoder.decode(new TerminalText().push(encoder.encode(text)));
-}
