@@ -173,6 +173,12 @@ export const limits = {
   catchUpMs: 15_000,
   /** A larger difference between the masters' wall clocks raises an alarm. */
   clockSkewMs: 1_000,
+  /** After a start or a jump, the wall clock must run this long before it ends delays and backoffs. */
+  clockSteadyMs: 30_000,
+  /** Waits that begin this soon after the wall clock was set back go by cluster time alone. */
+  clockDoubtedMs: 10 * 60_000,
+  /** A shorter backoff goes by cluster time alone. */
+  backoffByWallMs: 10_000,
   /** Callers get `outcome_unknown` when an append has been unresolved for this long. */
   outcomeUnknownMs: 5_000,
   /** Captured output of one attempt. */
