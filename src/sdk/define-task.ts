@@ -7,13 +7,15 @@ import type { SetupContext, TaskContext } from "./task-context.ts";
 import { taskMark, withModule, type Task, type TaskPolicy } from "./task.ts";
 import { withCodec } from "./values/task-codec.ts";
 import type { CommandResult, Json } from "./values/types.ts";
+import { parseCores, type Cores } from "./units.ts";
 
 export interface TaskOptions<
   Input,
   Output,
   Setup,
   Context = TaskContext<Setup>,
-> extends TaskPolicy {
+  Cpu = number,
+> extends TaskPolicy<Cpu> {
   /** Letters, digits and _ . : @ # -; unique within its module. */
   readonly name: string;
   /** Runs once per slot and bundle, before the first task. Its result becomes `ctx.setup`. */
@@ -28,7 +30,8 @@ type Definition<Input, Output, Setup> = TaskOptions<
   Input,
   Output,
   Setup,
-  Required<TaskContext<Setup>>
+  Required<TaskContext<Setup>>,
+  Cores
 >;
 
 /**
@@ -61,7 +64,7 @@ export function defineTask(
     [taskMark]: true,
     kind: "function",
     name: checkName(name),
-    policy,
+    policy: withCoresAsNumber(policy),
     input,
     run,
     setup,
@@ -77,7 +80,7 @@ interface SlotRegistry {
   readonly note?: (task: Task<never, unknown>) => void;
 }
 
-export interface CommandOptions<Input> extends TaskPolicy {
+export interface CommandOptions<Input, Cpu = number> extends TaskPolicy<Cpu> {
   readonly name: string;
   /** The program and its arguments; "{}" in one is replaced by the input. No shell is involved. */
   readonly argv: readonly [string, ...string[]];
@@ -103,11 +106,25 @@ export interface CommandOptions<Input> extends TaskPolicy {
  * });
  */
 export function defineCommand<Input = unknown>(
-  options: CommandOptions<Input>,
+  options: CommandOptions<Input, Cores>,
 ): Task<Input, CommandResult> {
   const { name, argv, env = {}, stdin = "none", fill, cwd, input, ...policy } = options;
   const command = { argv, env, stdin, fill, cwd };
-  return { [taskMark]: true, kind: "command", name: checkName(name), policy, input, command };
+  return {
+    [taskMark]: true,
+    kind: "command",
+    name: checkName(name),
+    policy: withCoresAsNumber(policy),
+    input,
+    command,
+  };
+}
+
+/** Programs read `task.policy.needs.cpu` as a number. */
+function withCoresAsNumber(policy: TaskPolicy<Cores>): TaskPolicy {
+  const { needs } = policy;
+  if (typeof needs?.cpu !== "string") return policy as TaskPolicy; // only `cpu` differs
+  return { ...policy, needs: { ...needs, cpu: parseCores(needs.cpu) } };
 }
 
 function checkName(name: string): string {

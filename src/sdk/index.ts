@@ -65,7 +65,7 @@ export type {
 } from "./values/types.ts";
 export { loadTasks } from "./bundling/load-tasks.ts";
 export { parseDuration, parseSize } from "./units.ts";
-export type { Duration, Size } from "./units.ts";
+export type { Cores, Duration, Size } from "./units.ts";
 export type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "./standard-schema.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export type { ErrorCode, ErrorDetails } from "../protocol/errors.ts";

@@ -7,7 +7,7 @@ import type { Overlap } from "../protocol/model.ts";
 import { checkNames, checkObject, ms, type SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
-import type { Duration } from "./units.ts";
+import type { Cores, Duration } from "./units.ts";
 
 export type ScheduleTiming = (
   | {
@@ -31,7 +31,10 @@ export type ScheduleTiming = (
 };
 
 /** The options of each run. Aborting `signal` ends only the request. */
-export type ScheduleOptions = Omit<SubmitOptions, (typeof notRepeated)[number] | "overlap"> & {
+export type ScheduleOptions<Cpu = number> = Omit<
+  SubmitOptions<Cpu>,
+  (typeof notRepeated)[number] | "overlap"
+> & {
   /** Each run is a gang of this many tasks, which all get the same input. */
   readonly gangSize?: number | undefined;
 };
@@ -41,7 +44,7 @@ const notRepeated = ["key", "after"] as const;
 
 interface Submit {
   readonly spec: JobSpecInput;
-  readonly options: SubmitOptions;
+  readonly options: SubmitOptions<Cores>;
   readonly bundle: Payloads;
   readonly part: InputPart;
   readonly gangSize: number | undefined;

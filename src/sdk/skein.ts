@@ -37,6 +37,7 @@ import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-
 import { traced } from "./submit/trace-submit.ts";
 import { Uploads, type Payloads } from "./submit/uploads.ts";
 import { wholeIds } from "./submit/whole-ids.ts";
+import type { Cores } from "./units.ts";
 
 /**
  * The inputs of a map, one per task. They may be promises: the first tasks then run while later inputs are
@@ -47,7 +48,7 @@ export type MapInputs<Input> =
   | AsyncIterable<WithRefs<Input>>
   | OutputsRef<Input>;
 
-export interface MapOptions<Output> extends SubmitOptions {
+export interface MapOptions<Output, Cpu = number> extends SubmitOptions<Cpu> {
   /** Called as soon as the job exists, while inputs are still being sent. Use it to watch a long map. */
   readonly onJob?: ((job: JobHandle<Output>) => void) | undefined;
 }
@@ -102,7 +103,7 @@ export class Skein implements AsyncDisposable {
   async submit<Input, Output>(
     task: Task<Input, Output>,
     input: NoInfer<WithRefs<Input>>,
-    options: SubmitOptions = {},
+    options: SubmitOptions<Cores> = {},
   ): Promise<TaskHandle<Output>> {
     const job = await this.#one(task, input, options);
     return new TaskHandle(this.client, job.id, this.#submitted(job, options));
@@ -116,7 +117,7 @@ export class Skein implements AsyncDisposable {
   async run<Input, Output>(
     task: Task<Input, Output>,
     input: NoInfer<WithRefs<Input>>,
-    options: SubmitOptions = {},
+    options: SubmitOptions<Cores> = {},
   ): Promise<Output> {
     const { signal } = options;
     const job = await this.#one(task, input, options, runWaitMs);
@@ -147,7 +148,7 @@ export class Skein implements AsyncDisposable {
   async map<Input, Output>(
     task: Task<Input, Output>,
     inputs: NoInfer<MapInputs<Input>>,
-    options: MapOptions<Output> = {},
+    options: MapOptions<Output, Cores> = {},
   ): Promise<JobHandle<Output>> {
     const rejected = watchPromises(inputs);
     options.signal?.throwIfAborted();
@@ -160,7 +161,7 @@ export class Skein implements AsyncDisposable {
   async #map<Input, Output>(
     task: Task<Input, Output>,
     inputs: MapInputs<Input>,
-    options: MapOptions<Output>,
+    options: MapOptions<Output, Cores>,
     { traceparent, rejected }: Pick<JobPlan, "traceparent"> & Pick<Feeding, "rejected">,
   ): Promise<JobHandle<Output>> {
     const { signal, onJob } = options;
@@ -219,7 +220,7 @@ export class Skein implements AsyncDisposable {
     timing: ScheduleTiming,
     task: Task<Input, unknown>,
     input: NoInfer<Input>,
-    options: ScheduleOptions = {},
+    options: ScheduleOptions<Cores> = {},
   ): Promise<ScheduleChangedView> {
     this.#onLater?.("A schedule was set");
     const { gangSize, ...ofJob } = options;
@@ -244,7 +245,7 @@ export class Skein implements AsyncDisposable {
    * await skein.serve(["node", "server.js"], { name: "api", dir: ".", routes: ["/"] });
    * @throws SkeinError `start_failed`, `bundle_failed`, `conflict`, `invalid`
    */
-  async serve(what: Servable, options: ServeOptions = {}): Promise<Served> {
+  async serve(what: Servable, options: ServeOptions<Cores> = {}): Promise<Served> {
     return (await import("./services/serve.ts")).serve(this.client, what, options);
   }
 
@@ -371,7 +372,7 @@ export class Skein implements AsyncDisposable {
     return this.#calling;
   }
 
-  #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions, waitMs?: number) {
+  #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions<Cores>, waitMs?: number) {
     const submitting = traced(task.name, options.queue, async (traceparent) => {
       const plan = await this.#plan(task, options, { traceparent });
       const builder = this.#builder(task, options);
@@ -391,25 +392,25 @@ export class Skein implements AsyncDisposable {
     return this.#parent?.track(change) ?? change;
   }
 
-  #mayBeClaimed({ outlive }: SubmitOptions): boolean {
+  #mayBeClaimed({ outlive }: SubmitOptions<Cores>): boolean {
     return !outlive && submitsChildren(this.client);
   }
 
   /** A job that was skipped to belongs to an earlier submit, so this one's signal does not cancel it. */
-  #submitted(job: SubmittedView, options: SubmitOptions): Submitted {
+  #submitted(job: SubmittedView, options: SubmitOptions<Cores>): Submitted {
     const onEnd = job.skipped ? undefined : this.#cancels.add(options.signal, job.id);
     return { isNew: this.#isNew(job, options), onEnd };
   }
 
   /** An existing job that no key and no claim explains is our own: the response to the first try was lost. */
-  #isNew(job: SubmittedView, options: SubmitOptions): boolean {
+  #isNew(job: SubmittedView, options: SubmitOptions<Cores>): boolean {
     const mayExist = options.key !== undefined || this.#mayBeClaimed(options);
     return !job.skipped && (job.isNew !== false || !mayExist);
   }
 
   async #plan(
     task: Task<never, unknown>,
-    options: SubmitOptions,
+    options: SubmitOptions<Cores>,
     more: Partial<Pick<JobPlan, "dependencies" | "onJob" | "traceparent">>,
   ): Promise<JobPlan> {
     const { code, bundle } = await codeOf(task, this.#parent);

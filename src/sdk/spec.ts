@@ -5,10 +5,10 @@ import { SkeinError } from "../protocol/errors.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
 import type { Concurrency, Dependency, Overlap } from "../protocol/model.ts";
 import type { Task, TaskConcurrency, TaskNeeds, TaskPolicy } from "./task.ts";
-import { parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
+import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
-export interface SubmitOptions extends TaskPolicy {
+export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
   /** Defaults to "default". */
   readonly queue?: string | undefined;
   /** Higher goes first inside a queue; -1000 to 1000. */
@@ -49,7 +49,7 @@ type Code = JobSpecInput["code"];
 export function toSpec(
   task: Task<never, unknown>,
   code: Code,
-  options: SubmitOptions,
+  options: SubmitOptions<Cores>,
 ): JobSpecInput {
   const { policy } = task;
   checkNames("", policy, policyNames);
@@ -102,7 +102,7 @@ export function toSpec(
 
 /** Merges `options.after` with the jobs that the inputs reference, without duplicates. */
 export function allDependencies(
-  options: SubmitOptions,
+  options: SubmitOptions<Cores>,
   dependencies: readonly Dependency[],
 ): Dependency[] {
   const all = new Map<string, Dependency>();
@@ -174,18 +174,18 @@ function toConcurrency(concurrency: TaskConcurrency | null): Concurrency | null 
   });
 }
 
-function toNeeds(needs: TaskNeeds): NonNullable<JobSpecInput["needs"]> {
+function toNeeds(needs: TaskNeeds<Cores>): NonNullable<JobSpecInput["needs"]> {
   const amounts = amountsOf({ ...needs, cpu: needs.cpu ?? 1 });
   const { required, preferred } = needs.labels ?? {};
   return { amounts, ...(required && { required }), ...(preferred && { preferred }) };
 }
 
 /** Returns only the amounts that are given. */
-export function amountsOf(needs: TaskNeeds): Record<string, number> {
+export function amountsOf(needs: TaskNeeds<Cores>): Record<string, number> {
   checkNames("needs.", needs, needNames);
   checkNames("needs.labels.", needs.labels ?? {}, ["required", "preferred"]);
   const amounts: Record<string, number> = {};
-  if (needs.cpu !== undefined) amounts["cpu"] = thousandths(needs.cpu, "needs.cpu");
+  if (needs.cpu !== undefined) amounts["cpu"] = thousandths(parseCores(needs.cpu), "needs.cpu");
   if (needs.memory !== undefined) {
     const mib = parseMemoryMiB(needs.memory, "needs.memory");
     amounts["memory"] = thousandths(mib, "needs.memory");

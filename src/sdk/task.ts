@@ -9,10 +9,10 @@ import type { Duration, Size } from "./units.ts";
 export const taskMark: unique symbol = Symbol.for("skein.task");
 const moduleMark: unique symbol = Symbol.for("skein.task.module");
 
-/** The resources that one attempt uses, and the workers that may run it. */
-export interface TaskNeeds {
-  /** Cores, which may be a fraction such as 0.5. Defaults to 1. */
-  readonly cpu?: number | undefined;
+/** The resources that one attempt uses, and the workers that may run it. Skein takes `TaskNeeds<Cores>`. */
+export interface TaskNeeds<Cpu = number> {
+  /** Cores, which may be a fraction such as 0.5 or "500m". Defaults to 1. */
+  readonly cpu?: Cpu | undefined;
   /** "512MiB", "2GiB", or a number of MiB. A function always gets at least 100 MiB, since Node needs some. */
   readonly memory?: Size | number | undefined;
   readonly gpu?: number | undefined;
@@ -63,8 +63,8 @@ interface LimitAsNumber {
 }
 
 /** The settings for running a task. A submit can override each of them. */
-export interface TaskPolicy {
-  readonly needs?: TaskNeeds | undefined;
+export interface TaskPolicy<Cpu = number> {
+  readonly needs?: TaskNeeds<Cpu> | undefined;
   readonly timeouts?: TaskTimeouts | undefined;
   readonly retry?: TaskRetry | undefined;
   /** Limits the attempts of all jobs that use the same key. */

@@ -147,6 +147,12 @@ describe("a spec", () => {
     });
   });
 
+  it("takes thousandths of a core, and a definition shows them as a number", () => {
+    const task = defineCommand({ name: "t", argv: ["true"], needs: { cpu: "500m" } });
+    expect(task.policy.needs?.cpu satisfies number | undefined).toBe(0.5);
+    expect(toSpec(task, code, { needs: { cpu: "250m" } }).needs).toEqual({ amounts: { cpu: 250 } });
+  });
+
   it("names the field that is wrong", () => {
     const task = defineCommand({ name: "t", argv: ["true"], needs: { cpu: -1 } });
     expect(() => toSpec(task, code, {})).toThrow("needs.cpu: -1 is not a valid amount.");

@@ -31,7 +31,8 @@ interface Reading {
  * @throws SyntaxError, or BadValue with the place
  */
 export function decodeValue(text: string, makeFile: MakeFile): unknown {
-  const json = /(?:^|[^\d."])\d{16}/.test(text) ? replaceNumbers(text, bigIntTag) : text;
+  // 2 ** 53 has 16 digits, and begins with 9.
+  const json = /(?:^|[^\d."])(?:9|\d\d)\d{15}/.test(text) ? replaceNumbers(text, bigIntTag) : text;
   return mayHaveTags(json) ? decodeParsed(parseTags(json), makeFile) : JSON.parse(json);
 }
 

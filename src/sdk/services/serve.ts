@@ -10,11 +10,12 @@ import { checkNames } from "../spec.ts";
 import { commandCode, moduleCode, nameOfModule, type CommandFolder } from "./code.ts";
 import { informGateways, routeUrls, sendChange, untilDone } from "./deploy.ts";
 import { settingNames, toChange, type ServiceSettings } from "./settings.ts";
+import type { Cores } from "../units.ts";
 
 /** The path or URL of a module, or a program with its arguments. */
 export type Servable = string | URL | readonly [program: string, ...args: string[]];
 
-export interface ServeOptions extends ServiceSettings, CommandFolder {
+export interface ServeOptions<Cpu = number> extends ServiceSettings<Cpu>, CommandFolder {
   /** A command needs a name. A module's default is the name of its file, without the extension. */
   readonly name?: string | undefined;
   /** Aborting it ends the wait. A deploy that the cluster has stored goes on. */
@@ -37,7 +38,7 @@ export interface Served {
 export async function serve(
   client: Client,
   what: Servable,
-  options: ServeOptions,
+  options: ServeOptions<Cores>,
 ): Promise<Served> {
   checkNames("", options, [...settingNames, "name", "dir", "exclude", "signal"]);
   const { signal } = options;
@@ -57,7 +58,7 @@ export async function serve(
   return { name, version, changed, urls, functions, ...(warnings.length > 0 && { warnings }) };
 }
 
-function nameOf(given: string | readonly string[], options: ServeOptions): string {
+function nameOf(given: string | readonly string[], options: ServeOptions<Cores>): string {
   const isModule = typeof given === "string";
   if (isModule && (options.dir !== undefined || options.exclude !== undefined)) {
     throw new SkeinError("invalid", "A module is bundled with its imports, so it has no folder.", {

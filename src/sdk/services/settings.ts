@@ -7,10 +7,10 @@ import { parseRoute } from "../../protocol/services/names.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
 import type { TaskNeeds } from "../task.ts";
 import { amountsOf, defined, ms } from "../spec.ts";
-import type { Duration } from "../units.ts";
+import type { Cores, Duration } from "../units.ts";
 
 /** The settings of a service. What is left out stays as it was. */
-export interface ServiceSettings {
+export interface ServiceSettings<Cpu = number> {
   /** A number, or a range such as "1..10" that follows the load. A new service has 1. */
   readonly replicas?: number | `${number}..${number}` | undefined;
   /** Where browsers reach it: "/", "api.example.com", "example.com/v1". The list is replaced as a whole. */
@@ -30,7 +30,7 @@ export interface ServiceSettings {
   /** Stops the old version before the new one starts. */
   readonly stopFirst?: boolean | undefined;
   /** What each replica needs. Unlike a task, a replica takes no `cpu` unless it asks for some. */
-  readonly needs?: TaskNeeds | undefined;
+  readonly needs?: TaskNeeds<Cpu> | undefined;
 }
 
 export const settingNames: readonly string[] = [
@@ -47,7 +47,7 @@ export const settingNames: readonly string[] = [
 ] satisfies (keyof ServiceSettings)[];
 
 /** `prefix` comes before the name of a setting in messages. @throws SkeinError `invalid` */
-export function toChange(settings: ServiceSettings, prefix = ""): ServiceChangeInput {
+export function toChange(settings: ServiceSettings<Cores>, prefix = ""): ServiceChangeInput {
   const { replicas, routes, concurrency, health, env, stopFirst, needs } = settings;
   routes?.forEach(parseRoute);
   if (health && !health.startsWith("/")) {
@@ -78,7 +78,7 @@ function rangeOf(text: string, what: string): { min: number; max: number } {
   });
 }
 
-function needsOf(needs: TaskNeeds): ServiceChangeInput["needs"] {
+function needsOf(needs: TaskNeeds<Cores>): ServiceChangeInput["needs"] {
   const amounts = amountsOf(needs);
   const { required, preferred } = needs.labels ?? {};
   return defined({

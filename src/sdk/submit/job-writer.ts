@@ -22,10 +22,11 @@ import { packedBefore } from "../bundling/same-code.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
 import type { InputPart } from "./inputs.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
+import type { Cores } from "../units.ts";
 
 export interface JobPlan {
   readonly spec: JobSpecInput;
-  readonly options: SubmitOptions;
+  readonly options: SubmitOptions<Cores>;
   /** The bundle, if the job has one. */
   readonly bundle: Payloads;
   /** The dependencies known in advance. Jobs that the inputs reference are added to them. */
