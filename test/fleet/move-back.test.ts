@@ -60,6 +60,7 @@ describe.skipIf(findEtcd() === undefined)(
       await using cutOff = await openJournal(url);
       await b.says("journal move sqlite", 0, "b is the only master");
       await b.says("journal move sqlite", 0, "already in SQLite");
+      expect(b.files().filter((name) => /journal($|\.next)/.test(name))).toEqual([]);
 
       const closed = "it has moved to SQLite on the machine of master b";
       await expect(cutOff.head()).rejects.toThrow(closed);

@@ -8,7 +8,7 @@
 // - An etcd of one member may have been forced to go on alone, and its close then does not reach the others.
 //   Their masters' addresses are kept, and duplicate-check.ts watches them.
 
-import { existsSync, readFileSync, rmSync, statSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { State } from "../../core/state.ts";
 import { openJournal } from "../../journal/engines.ts";
@@ -16,11 +16,10 @@ import { withEtcd } from "../../journal/etcd.ts";
 import type { EtcdClient } from "../../journal/etcd/client.ts";
 import { endEtcdJournal, endOfEtcdJournal, movedToSqlite } from "../../journal/etcd/end.ts";
 import type { EtcdEnd } from "../../journal/etcd/end.ts";
-import { JournalHalt } from "../../journal/halt.ts";
 import { beginSqliteJournal } from "../../journal/sqlite/begin.ts";
 import { endOfSqliteJournal } from "../../journal/sqlite/end.ts";
 import { Closer } from "../../lib/closer.ts";
-import { renameDurably, syncFolderSync } from "../../lib/files/whole-file.ts";
+import { renameDurably, syncFileSync, syncFolderSync } from "../../lib/files/whole-file.ts";
 import { journalFile, readJournalUrl, shownUrl } from "../../lib/journal-file.ts";
 import type { Log } from "../../lib/log.ts";
 import { mastersDir } from "../../lib/master-addresses.ts";
@@ -64,13 +63,16 @@ export async function moveBack(options: MoveBackOptions): Promise<MovedBack> {
     if (found !== "open") return found;
     return closeEtcd(etcd, { ...options, url, ids, draft, isFenced: members > 1 });
   });
-  if (await begins(draft, end)) {
-    removeDatabase(path);
-    await renameDurably(draft, path);
-  } else if (!(await begins(path, end))) throw movedToSqlite(end);
+  if (!(await begins(draft, end))) throw movedToSqlite(end);
+  // SQLite may still hold a file that this process has closed, so the journal gets a copy.
+  copyFileSync(draft, `${path}.new`);
+  syncFileSync(`${path}.new`);
+  removeDatabase(path);
+  await renameDurably(`${path}.new`, path);
   onStep?.("begun");
   rmSync(journalFile(dataDir));
   syncFolderSync(dataDir);
+  removeDatabase(draft);
   onStep?.("noted");
   return { master: end.master, watched: knownMasters(join(mastersDir(dataDir), end.master)) };
 }
@@ -137,13 +139,8 @@ async function checkPayloads(state: State, dir: string, { force, log }: Closing)
 /** Whether the file is a journal that has the batch that etcd names. */
 async function begins(path: string, { index, hash }: EtcdEnd): Promise<boolean> {
   if (!existsSync(path)) return false;
-  try {
-    await using journal = await openJournal(`sqlite:${path}`);
-    return (await journal.read(index))?.hash === hash;
-  } catch (error) {
-    if (error instanceof JournalHalt && error.kind === "preflight") return false; // The move to etcd closed it.
-    throw error;
-  }
+  await using journal = await openJournal(`sqlite:${path}`);
+  return (await journal.read(index))?.hash === hash;
 }
 
 function removeDatabase(path: string): void {
