@@ -49,7 +49,6 @@ export interface DoctorIo extends Io {
 
 const askMs = 3_000;
 const portDefault = 7420;
-const workersMax = 1_000;
 const schedulesMax = 10_000;
 const dialledMax = 64;
 
@@ -256,7 +255,7 @@ async function ask(client: Client, io: Io) {
   const [status, view, workers, overview, server] = await Promise.all([
     client.status({ signal }),
     client.masters({ signal }),
-    client.workers({ limit: workersMax }, { signal }),
+    take(Infinity, (page) => client.workers(page, { signal })),
     client.overview({ signal }),
     client.version({ signal }),
   ]);
