@@ -119,6 +119,7 @@ export class Checker {
       if (shadow.index !== batch.index) openBatch(shadow, batch);
       this.#before(entry);
       this.#world.tokens.before(entry);
+      this.#world.data?.places?.before(entry);
       this.#world.services?.checker.before(entry, entries);
       this.#world.work?.checker.before(entry, entries);
       const wrong = this.#world.troubles?.before(shadow, entry);

@@ -20,6 +20,7 @@ import type { LoadedState } from "../../src/master/replica/replica.ts";
 import { Planner } from "../../src/master/schedules/planner.ts";
 import { WorkerSessions } from "../../src/master/workers/sessions.ts";
 import { masterBlobs } from "./data/master-blobs.ts";
+import { MasterCopies } from "./data/master-copies.ts";
 import type { MasterLife } from "./master-life.ts";
 import type { Parts } from "./master-parts.ts";
 import { dialPeer } from "./peer-links.ts";
@@ -56,7 +57,9 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     survivesStopped: () => true,
   });
   const headTerm = headTermFor(life);
-  const withBlobs = world.data && { blobs: masterBlobs(world.data, life, loop) };
+  const machine = world.data?.places?.machineOf(master.id);
+  const copies = world.data && machine && new MasterCopies(world.data, life, machine);
+  const withBlobs = world.data && { blobs: masterBlobs(world.data, life, loop, copies) };
   const sessions: WorkerSessions = new WorkerSessions({
     clock,
     log,
@@ -71,7 +74,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     onWorkerGone: () => {},
     ...withBlobs,
   });
-  const peers = createPeers(world, life, () => parts);
+  const peers = createPeers(world, life, () => parts, copies);
   void new Absences({ clock, loop, own: identity.id, live: () => peers.live() });
   if (world.troubles) watchIn(clock, loop, identity.id);
   const gate = new ReadGate({ clock, loop, headTerm });
@@ -83,7 +86,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
   };
   const newJobId = () => world.random.ids.hex(16);
   const parts: Parts = {
-    ...simulatedStores(world, life),
+    ...simulatedStores(world, life, copies),
     ...withBlobs,
     ...(world.services && masterServices(world.services, { clock, log, loop, headTerm })),
     ...(world.work && { planner: new Planner({ clock, loop, newJobId, isFull: () => false }) }),
@@ -123,17 +126,18 @@ function createTail(life: MasterLife, loop: Loop, log: Log): JournalTail {
   });
 }
 
-/** Copies between masters and history are not simulated; snapshots are made by the world (disk.ts). */
-function simulatedStores(world: World, { journal, master }: MasterLife) {
-  const freed = async (_index: number, hashes: readonly string[]) => {
-    if (world.leader === master) for (const hash of hashes) world.data?.withMasters.delete(hash);
+/** The history is not simulated, and snapshots are made by the world (disk.ts). */
+function simulatedStores(world: World, { journal, master }: MasterLife, copies?: MasterCopies) {
+  const freed = async (index: number, hashes: readonly string[], unneeded = hashes) => {
+    if (world.leader === master) for (const hash of unneeded) world.data?.withMasters.delete(hash);
+    copies?.freed(index, hashes, unneeded);
   };
   return {
     journal: { trim: async (below: number) => journal.trim(below) },
     archive: master.disk.archive,
     history: { add: () => {} },
     snapshots: { appended: () => {} },
-    copies: { elected: () => {}, freed },
+    copies: { elected: () => copies?.spread.reset(), freed },
     hub: new Hub(),
   };
 }
@@ -146,7 +150,9 @@ function createLoop(
 ): Loop {
   const { process, identity, master, journal } = life;
   const halt = (why: Error) => master.halt(why);
+  const retentionClock = world.data?.places?.machineOf(master.id).boot(process, grounded.state);
   const loop: Loop = new Loop(grounded, identity, {
+    ...(retentionClock && { retentionClock }),
     clock: process.clock,
     log: world.log(process.name),
     append: (expected, batch, done) =>
@@ -179,7 +185,7 @@ function createLoop(
     admit(request, turn) {
       const { data } = world;
       if (!data) return request;
-      const isStored = (hash: string) => hash === bundle || data.withMasters.has(hash);
+      const isStored = (hash: string) => hash === bundle || data.isWithMaster(master.id, hash);
       return admit(request, turn, isStored, (hash) => parts().blobs?.has(hash) === true);
     },
     get blobs() {
@@ -192,7 +198,12 @@ function createLoop(
   return loop;
 }
 
-function createPeers(world: World, life: MasterLife, parts: () => Parts): Peers {
+function createPeers(
+  world: World,
+  life: MasterLife,
+  parts: () => Parts,
+  copies?: MasterCopies,
+): Peers {
   const { process, identity, master } = life;
   const caller = { node: master.id, process };
   const disputes = new Disputes({
@@ -241,8 +252,8 @@ function createPeers(world: World, life: MasterLife, parts: () => Parts): Peers 
       parts().loop.request(request, 256, () => {});
     },
     onStanding: () => disputes.heard(),
-    onHave: () => {},
-    fetch: (_hash, _from, done) => done(true),
+    onHave: (standby, hashes, applied) => copies?.spread.had(standby, hashes, applied),
+    fetch: (hash, _from, done) => copies?.fetch(hash, done),
     onRefused: (_code, message) => world.fail(`${process.name} was refused: ${message}`),
   });
 }

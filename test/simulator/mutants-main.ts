@@ -1,6 +1,6 @@
 // tsx test/simulator/mutants-main.ts [seeds] [part of a name]: which bugs are caught, and how soon.
 
-import { dataMutants } from "./data/mutants.ts";
+import { dataMutants, placeMutants } from "./data/mutants.ts";
 import { masterMutants } from "./master-mutants.ts";
 import { mutants } from "./mutants.ts";
 import { huntMutant } from "./mutate.ts";
@@ -9,7 +9,14 @@ import { workMutants } from "./work/mutants.ts";
 
 const seeds = Number(process.argv[2] ?? 200);
 const part = process.argv[3] ?? "";
-const all = [...mutants, ...masterMutants, ...dataMutants, ...serviceMutants, ...workMutants];
+const all = [
+  ...mutants,
+  ...masterMutants,
+  ...dataMutants,
+  ...placeMutants,
+  ...serviceMutants,
+  ...workMutants,
+];
 for (const mutant of all) {
   if (!mutant.name.includes(part)) continue;
   const began = performance.now();

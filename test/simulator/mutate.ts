@@ -5,7 +5,7 @@ import { build as bundleWith, type Plugin } from "esbuild";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import { firstDataSeed } from "./data/knobs.ts";
+import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
 import { firstWorkSeed } from "./work/knobs.ts";
@@ -29,7 +29,9 @@ const lookMs = 500;
 export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number): Promise<Verdict> {
   const code = await bundle(mutant);
   const first =
-    [firstWorkSeed, firstServiceSeed, firstDataSeed].find((one) => one <= (mutant.seed ?? 1)) ?? 1;
+    [firstWorkSeed, firstServiceSeed, firstPlaceSeed, firstDataSeed].find(
+      (one) => one <= (mutant.seed ?? 1),
+    ) ?? 1;
   // The code is evaluated, because a data: URL would appear as the file name in every stack frame.
   const numbers = Array.from({ length: seeds }, (_, i) => first + i);
   if (mutant.seed !== undefined) numbers.unshift(mutant.seed);

@@ -23,6 +23,8 @@ export interface RunResult {
   readonly staleOrders: number;
   /** How often each situation with blobs arose. */
   readonly blobs: Readonly<Record<string, number>>;
+  /** The same for machines that are destroyed, and clocks that jump. */
+  readonly places: Readonly<Record<string, number>>;
   /** The same for services. */
   readonly services: Readonly<Record<string, number>>;
   /** The same for flows, rates, gangs and schedules. */
@@ -65,6 +67,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
     reads: world.replicas.reads,
     staleOrders: world.obedience.refused,
     blobs: world.data?.counts ?? {},
+    places: world.data?.places?.counts ?? {},
     services: world.services?.counts ?? {},
     work: world.work?.counts ?? {},
     troubles: world.troubles?.counts ?? {},

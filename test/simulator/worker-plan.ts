@@ -11,14 +11,18 @@ export interface WorkerPlan {
   readonly slotsMax?: number;
 }
 
-export function drawWorkers(random: Random, count: number): WorkerPlan[] {
+export function drawWorkers(random: Random, count: number, prefix: string): WorkerPlan[] {
   return Array.from({ length: count }, (_, i) => {
     // The first one can run everything, so that nothing waits for ever.
     const cpu = i === 0 ? 4_000 : random.between(1, 4) * 1_000;
     const amounts = i === 0 || random.chance(0.3) ? { gpu: 1_000 } : {};
     const memory = i === 0 ? 4_000 : random.between(1, 4) * 1_000;
     const zone = i === 0 ? "a" : random.pick(["a", "b", "c"]);
-    const plan = { id: `w${i + 1}`, amounts: { cpu, memory, ...amounts }, labels: { zone } };
+    const plan = {
+      id: `${prefix}${i + 1}`,
+      amounts: { cpu, memory, ...amounts },
+      labels: { zone },
+    };
     // In zone c, the slots run out before the amounts do.
     return zone === "c" ? { ...plan, slotsMax: Math.ceil(cpu / 2_000) } : plan;
   });

@@ -106,7 +106,8 @@ export class WorkerLife {
     const predecessor = worker.spool.map((report, i) => ({ ...report, n: i + 1 }));
     worker.spool = [...predecessor];
     this.#seen = new Seen(predecessor.length > 0 ? worker.reached : null);
-    const info = infoOf(worker, life, this.incarnation);
+    const pool = world.data?.places?.poolOf(worker) ?? "default";
+    const info = { ...infoOf(worker, life, this.incarnation), pool };
     world.timeline.trace(`${name} starts, ${predecessor.length} reports in its spool`);
     this.spool = {
       problem: undefined,

@@ -10,7 +10,8 @@ import type { SimInput } from "./executor.ts";
 import { planCorruption, type Corruption } from "./corruption.ts";
 import { planDamage, type Damage } from "./damage.ts";
 import { SimData } from "./data/data.ts";
-import { firstDataSeed, withData } from "./data/knobs.ts";
+import { firstDataSeed, firstPlaceSeed, withData, withPlaces } from "./data/knobs.ts";
+import { poolName } from "./data/places.ts";
 import { beginFaults } from "./faults.ts";
 import { finalChecks, isSettled, stuckText, unsettledText } from "./finish.ts";
 import { drawKnobs, type Knobs } from "./knobs.ts";
@@ -112,8 +113,10 @@ export class World {
         ? undefined
         : drawServiceKnobs(services, knobs);
     const hasData = seed >= firstDataSeed && seed < firstServiceSeed;
+    const hasPlaces = hasData && seed >= firstPlaceSeed;
     if (serving) this.knobs = withServices(knobs, serving, services);
     else if (working) this.knobs = withWork(knobs, working, work);
+    else if (hasPlaces) this.knobs = withPlaces(withData(knobs, data), data);
     else this.knobs = hasData ? withData(knobs, data) : knobs;
     this.timeline = new Timeline(this.random.timeline);
     this.store = new SimStore(this);
@@ -123,12 +126,13 @@ export class World {
     this.checker = new Checker(this);
     for (let i = 1; i <= this.knobs.masters; i++) this.masters.push(new SimMaster(this, `m${i}`));
     if (this.random.knobs.chance(0.2)) this.dispatchMax = this.random.knobs.between(1, 5);
-    for (const plan of drawWorkers(this.random.knobs, this.knobs.workers)) {
+    const prefix = hasPlaces ? `${poolName}-` : "w";
+    for (const plan of drawWorkers(this.random.knobs, this.knobs.workers, prefix)) {
       const own = working ? withLicenses(plan, working, work) : plan;
       this.workers.push(new SimWorker(this, serving ? withCards(plan, services) : own));
     }
     this.operator = new Operator(this);
-    this.data = hasData ? new SimData(this) : undefined;
+    this.data = hasData ? new SimData(this, hasPlaces) : undefined;
     this.services = serving && new SimServices(this, serving);
     this.work = working && new SimWork(this, working);
   }

@@ -79,8 +79,12 @@ export class BlobChecker {
 
   /** The blobs in use that have one copy and need a second. */
   unrepaired(): string[] {
-    const { world, withMasters } = this.#data;
+    const { world, withMasters, places } = this.#data;
     return [...world.checker.shadow.payloads.keys()].filter((hash) => {
+      if (places) {
+        const isAlone = places.hostsOf(hash).size === 1 && !withMasters.has(hash);
+        return isAlone && this.#used(hash) === 2 && places.hasSecondPlace(hash);
+      }
       const copies = this.holders(hash).length + Number(withMasters.has(hash));
       return copies === 1 && this.#used(hash) === 2;
     });
@@ -104,8 +108,8 @@ export class BlobChecker {
 
   /** What the masters store is as safe as any payload of theirs (A1). */
   #demand(hash: string, least: number, when: string): void {
-    const { world, withMasters } = this.#data;
-    if (withMasters.has(hash)) return;
+    const { world, withMasters, places } = this.#data;
+    if (withMasters.has(hash) || places?.wasWithMasters(hash)) return;
     const destroyed = world.workers.filter(({ disk }) => disk.destroyed.has(hash));
     const copies = this.holders(hash).length + destroyed.length;
     world.check(

@@ -10,6 +10,7 @@ import type { World } from "../world.ts";
 import { BlobChecker } from "./checker.ts";
 import { injectDataFault } from "./faults.ts";
 import { drawDataKnobs, type DataKnobs } from "./knobs.ts";
+import { SimPlaces } from "./places.ts";
 import { DataUser } from "./user.ts";
 
 export class SimData {
@@ -17,7 +18,9 @@ export class SimData {
   readonly random: Random;
   readonly knobs: DataKnobs;
   readonly checker = new BlobChecker(this);
-  /** The masters' payloads. They share one store here, which loses nothing. */
+  /** Set in the seeds that destroy machines. */
+  readonly places: SimPlaces | undefined;
+  /** The masters' payloads, in one store that loses nothing. With `places`, their copies of blobs are not here. */
   readonly withMasters = new Set<string>();
   /** How often each situation arose. A test fails if one never does. */
   readonly counts = {
@@ -44,21 +47,26 @@ export class SimData {
   readonly #user: DataUser;
   #isRepaired = false;
 
-  constructor(world: World) {
+  constructor(world: World, hasPlaces: boolean) {
     this.world = world;
     this.random = world.random.data;
-    this.knobs = drawDataKnobs(this.random, world.knobs);
+    const knobs = drawDataKnobs(this.random, world.knobs);
+    const mastersHaveRoom = knobs.mastersHaveRoom || world.workers.length === 1;
+    // A disk that fails by itself would be a second machine that is away.
+    this.knobs = hasPlaces ? { ...knobs, mastersHaveRoom, losesData: false } : knobs;
     this.#user = new DataUser(this);
     for (const { disk } of world.workers) disk.size = this.knobs.diskBytes;
-    this.#repeat(this.knobs.userMs, () => this.#user.act());
-    this.#repeat(4_000, () => injectDataFault(this));
+    this.repeat(this.knobs.userMs, () => this.#user.act());
+    this.repeat(4_000, () => injectDataFault(this));
+    this.places = hasPlaces ? new SimPlaces(this) : undefined;
   }
 
-  #repeat(meanMs: number, act: () => void): void {
+  /** Acts at random times, until the faults are over. */
+  repeat(meanMs: number, act: () => void): void {
     this.world.timeline.after(2 * meanMs * this.random.float(), "data", () => {
       if (this.world.calm) return;
       act();
-      this.#repeat(meanMs, act);
+      this.repeat(meanMs, act);
     });
   }
 
@@ -93,10 +101,17 @@ export class SimData {
 
   /** Whether this peer can send the blob now. A master also passes on what workers have. */
   sends({ id, master }: Peer, hash: string): boolean {
-    if (master && this.withMasters.has(hash)) return true;
+    if (master && this.isWithMaster(id, hash)) return true;
     const readers = master ? this.world.leader?.life?.parts?.blobs?.readers(hash) : [{ id }];
     const holders = this.checker.holders(hash).filter((worker) => this.isUp(worker));
     return holders.some(({ node }) => readers?.some((reader) => reader.id === node));
+  }
+
+  /** A worker that knows no master's id asks the leader. */
+  isWithMaster(id: string, hash: string): boolean {
+    const master = id === "leader" ? this.world.leader?.id : id;
+    const disk = master === undefined ? undefined : this.places?.machineOf(master).disk;
+    return this.withMasters.has(hash) || disk?.files.has(hash) === true;
   }
 
   trace(what: string, hash: string): void {

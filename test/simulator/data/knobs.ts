@@ -7,6 +7,9 @@ import type { Random } from "../random.ts";
 
 export const firstDataSeed = 1_000_001;
 
+/** From here on, each master has a disk of its own for blobs, and places.ts destroys machines. */
+export const firstPlaceSeed = 1_500_001;
+
 export interface DataKnobs {
   /** The masters take copies, so a new result always has a second place. */
   readonly mastersHaveRoom: boolean;
@@ -47,6 +50,18 @@ export function withData(knobs: Knobs, random: Random): Knobs {
   const workers = random.between(2, 5);
   const limits = { ...knobs.limits, ...waits };
   return { ...knobs, workers, limits, readMs: 0, damage: false, corruption: false };
+}
+
+/** Machines go away in these seeds, so tasks may be lost. A lost worker is soon forgotten. */
+export function withPlaces(knobs: Knobs, random: Random): Knobs {
+  const limits = { ...knobs.limits, lostWorkerMs: 15_000, repairAfterMs: 5_000, brakeMs: 5_000 };
+  const size = { workers: random.between(1, 4), masters: random.pick([1, 2, 3, 3]) };
+  // The operator replaces machines only while the cluster is well, so half of the seeds leave it time for that.
+  const rarer = random.pick([1, 5]);
+  const rates = Object.entries(knobs.rates).map(([kind, ms]) => [kind, ms * rarer]);
+  // The entries have the keys of the rates.
+  const slowed = Object.fromEntries(rates) as Knobs["rates"];
+  return { ...knobs, ...size, profile: "everything", faultsMs: 120_000, limits, rates: slowed };
 }
 
 /** A simulated blob has no bytes. Its size follows from its hash. */

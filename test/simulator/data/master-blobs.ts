@@ -5,8 +5,17 @@ import type { Loop } from "../../../src/master/loop/loop.ts";
 import type { MasterLife } from "../master-life.ts";
 import type { SimData } from "../world.ts";
 import { blobOf } from "./knobs.ts";
+import type { MasterCopies } from "./master-copies.ts";
 
-export function masterBlobs(data: SimData, { process, master }: MasterLife, loop: Loop): Blobs {
+/** Without `copies`, all masters are one machine with one store. */
+export function masterBlobs(
+  data: SimData,
+  life: MasterLife,
+  loop: Loop,
+  copies?: MasterCopies,
+): Blobs {
+  const { process, master } = life;
+  const live = () => (copies ? (life.parts?.peers.live() ?? []) : []);
   const { world, knobs, random, withMasters } = data;
   const blobs: Blobs = new Blobs({
     clock: process.clock,
@@ -21,24 +30,29 @@ export function masterBlobs(data: SimData, { process, master }: MasterLife, loop
     },
     master: {
       id: master.id,
-      host: "masters",
-      farStandbys: () => [],
-      isOnFarStandby: () => false,
+      host: copies?.machine.host ?? "masters",
+      farStandbys: () => live().map(({ incarnation }) => incarnation),
+      isOnFarStandby: (hash) =>
+        live().length > 0 &&
+        (withMasters.has(hash) || copies?.spread.standbysWith(hash).length !== 0),
       address: () => master.address,
-      size: (hash) => (withMasters.has(hash) ? blobOf(hash).size : undefined),
+      size: (hash) => (data.isWithMaster(master.id, hash) ? blobOf(hash).size : undefined),
       finds: () => false,
       hasRoom: () => knobs.mastersHaveRoom,
       take(hash, _size, done) {
         const peers = blobs.readers(hash);
         process.later(2 * random.float() * knobs.stepMs, "takes a copy", () => {
-          if (!peers.some((peer) => data.sends(peer, hash))) return done(false);
+          const isHere = copies?.machine.disk.files.has(hash) ?? false;
+          if (!isHere && !peers.some((peer) => data.sends(peer, hash))) return done(false);
           data.trace(`${process.name} gets`, hash);
           data.counts.mastersCopies++;
-          withMasters.add(hash);
-          done(true);
+          (copies?.machine.disk.files ?? withMasters).add(hash);
+          if (copies) copies.offer(hash, () => done(true));
+          else done(true);
         });
       },
     },
   });
+  copies?.askForMissing(blobs);
   return blobs;
 }

@@ -46,3 +46,84 @@ export const dataMutants: readonly Mutant[] = [
     1_000_002,
   ),
 ];
+
+/** The bugs that lose data when machines go away, or when a clock jumps. */
+export const placeMutants: readonly Mutant[] = [
+  one(
+    "a pool removes a machine with a last copy",
+    "src/master/scaling/pool-members.ts",
+    "isDue && lastCopies === 0",
+    "isDue",
+    1_500_003,
+  ),
+  one(
+    "a pool does not wait for the count of last copies",
+    "src/master/scaling/pool-members.ts",
+    "isDue && lastCopies === 0",
+    "isDue && !lastCopies",
+    1_500_003,
+  ),
+  one(
+    "the journal does not remember who holds data",
+    "src/core/timeouts.ts",
+    "noteHolders(turn);",
+    "",
+    1_500_003,
+  ),
+  one(
+    "a worker with a last copy is forgotten after a day",
+    "src/core/commands/forget-worker.ts",
+    " || turn.blobs.holdsLast?.(number)",
+    "",
+    1_500_003,
+  ),
+  one(
+    "a worker with a last copy is called drained",
+    "src/core/commands/worker.ts",
+    "return blobs.holdsLast?.(worker.number) === true;",
+    "return false;",
+    1_500_003,
+  ),
+  one(
+    "a standby's copy counts without its word",
+    "src/master/blobs/ledger.ts",
+    "master.isOnFarStandby(hash)",
+    "master.farStandbys().length > 0",
+    1_500_086,
+  ),
+  one(
+    "repair never copies to the masters",
+    "src/master/blobs/repair.ts",
+    "if (to === undefined) return true;",
+    'if (to === undefined || (to === "master" && !wish.isDrain)) return true;',
+    1_500_086,
+  ),
+  one(
+    "the status does not count the blobs on one machine",
+    "src/master/blobs/census.ts",
+    "counts.exposed++;",
+    ";",
+    1_500_036,
+  ),
+  one(
+    "names expire by a clock that has just jumped",
+    "src/core/commands/names.ts",
+    "takeTimer(nameTimers, turn.believedWall)",
+    "takeTimer(nameTimers, turn.wall)",
+    1_500_001,
+  ),
+  one(
+    "results expire by a clock that has just jumped",
+    "src/core/timeouts.ts",
+    "turn.believedWall",
+    "turn.wall",
+    1_500_007,
+  ),
+  one(
+    "a master believes the clock with which it boots",
+    "src/lib/conservative-clock.ts",
+    "this.#isNew = earlier === undefined;",
+    "this.#isNew = true;",
+    1_500_001,
+  ),
+];

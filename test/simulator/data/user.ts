@@ -4,6 +4,7 @@ import type { Request } from "../../../src/core/machine.ts";
 import { SimApi } from "../api.ts";
 import type { SimData } from "../world.ts";
 import { blobOf } from "./knobs.ts";
+import { longMs } from "./places.ts";
 
 const names = ["genome", "model", "index"];
 const owner = { by: "sim", anyOwner: true, key: null };
@@ -45,7 +46,11 @@ export class DataUser {
   #keep(hash: string | undefined): void {
     if (hash === undefined) return;
     const { random } = this.#data;
-    const kept = { name: random.pick(names), value: `"${hash}"`, forMs: random.pick([0, 5_000]) };
+    const kept = {
+      name: random.pick(names),
+      value: `"${hash}"`,
+      forMs: random.pick([this.#data.places ? longMs : 0, 5_000]),
+    };
     this.#ask({ kind: "keep", namespace: "default", payloads: [hash], ...kept, ...owner });
   }
 
