@@ -231,7 +231,8 @@ export interface PresentClient
     options?: CallOptions,
   ): Promise<WorkerView>;
   /** Removes a lost or gone worker. */
-  forgetWorker(worker: string, options?: CallOptions): Promise<void>;
+  /** Without `force`, a worker that may have the last copy of needed data is refused. */
+  forgetWorker(worker: string, options?: CallOptions & { readonly force?: boolean }): Promise<void>;
   drainWorker(
     worker: string,
     body?: RouteBody<"drainWorker">,
@@ -397,7 +398,8 @@ function changeCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups
     cordonWorker: (worker, body = {}, options) =>
       ask("cordonWorker", { params: { worker }, json: body }, options),
     forgetWorker: async (worker, options) => {
-      await ask("forgetWorker", { params: { worker } }, options);
+      const query = options?.force ? { force: true } : {};
+      await ask("forgetWorker", { params: { worker }, query }, options);
     },
     cancelTask: (job, task, body = {}, options) =>
       ask("cancelTask", { params: { job, task }, json: body }, options),

@@ -367,6 +367,8 @@ export const routes = {
     may: may.operate,
     summary: "Forget a worker that is lost or gone",
     params: workerPath,
+    /** Without `force`, a worker that may have the last copy of a needed blob is refused. */
+    query: z.object({ force: flag }),
     answer: z.object({ id: z.string(), done: z.literal(true) }),
   },
   drainWorker: {

@@ -214,6 +214,11 @@ export const workerSchema = z.object({
   fault: z.string().nullable(),
   /** The blobs of a draining worker that still need a copy elsewhere. Only the leader knows them. */
   copying: z.object({ blobs: z.int(), bytes: z.number() }).optional(),
+  /**
+   * For a worker that drains or is away: the needed blobs of which it may have the last copy. It is absent if there are
+   * none, and null while the responding master does not know.
+   */
+  lastCopies: z.int().nullable().optional(),
 });
 export type WorkerView = z.infer<typeof workerSchema>;
 

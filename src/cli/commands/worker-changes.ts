@@ -11,6 +11,7 @@ import { clusterOptions, described, dryRunOption, jsonOption } from "../invocati
 interface ChangeOptions extends ClusterOptions {
   readonly dryRun?: boolean;
   readonly reason?: string;
+  readonly force?: boolean;
 }
 
 interface Change {
@@ -42,11 +43,15 @@ export function defineUncordon(command: Command, cli: Cli): void {
 
 export function defineRemove(command: Command, cli: Cli): void {
   described(command, "Remove a worker that is lost or gone.", ["skein worker remove w4"]);
+  command.option(
+    "--force",
+    "also if it has the last copy of data; a pool then deletes its machine",
+  );
   define(command, cli, {
     would: "Would remove it",
     done: "was removed",
-    change: async (client, id) => {
-      await client.forgetWorker(id, { signal: cli.io.signal });
+    change: async (client, id, { force = false }) => {
+      await client.forgetWorker(id, { signal: cli.io.signal, force });
       return { id, done: true };
     },
   });
@@ -61,7 +66,10 @@ function define(command: Command, cli: Cli, { would, done, change }: Change): vo
         if (options.dryRun) {
           const worker = await client.worker(id, { signal });
           const has = `worker ${id} is ${worker.state}, ${plural(worker.running, "task")} running`;
-          if (!options.json) cli.say(`${would}: ${has}.`);
+          const data = worker.lastCopies
+            ? ` It may have the last copy of ${plural(worker.lastCopies, "blob")}.`
+            : "";
+          if (!options.json) cli.say(`${would}: ${has}.${data}`);
           return worker;
         }
         const changed = await change(client, id, options);

@@ -48,7 +48,7 @@ async function showThen(client: Reader, id: string, options: GetOptions, cli: Cl
 
 function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
   const style = cli.out;
-  const { amounts, used, lastHour, fault, changed, reason } = worker;
+  const { amounts, used, lastHour, fault, changed, reason, lastCopies } = worker;
   const since = changed === null ? "" : ` (${ago(changed, cli.now())})`;
   const offers = Object.entries(amounts).map(
     ([name, all]) => `${name} ${amount(name, used[name] ?? 0)}/${amount(name, all)}`,
@@ -64,6 +64,12 @@ function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
       ["tasks", tasks],
       ["failed", lastHour?.ended ? `${failed} in the last hour` : undefined],
       ["fault", fault ? style.red(`it ${fault}`) : undefined],
+      [
+        "data",
+        lastCopies
+          ? style.red(`it may have the last copy of ${plural(lastCopies, "blob")}`)
+          : undefined,
+      ],
       ["host", `${worker.hostname}, process ${worker.pid}${address}`],
       ["pool", worker.pool],
       ["labels", labelText(worker.labels)],
@@ -99,7 +105,8 @@ function attemptTable(attempts: readonly ListedAttemptView[], cli: Cli): string 
 }
 
 /** Suggests the commands that apply to the worker's state. */
-function stepsOf({ id, state: word }: AnyView<"worker">): readonly Step[] {
+function stepsOf({ id, state: word, lastCopies }: AnyView<"worker">): readonly Step[] {
+  if (lastCopies && word !== "draining") return [["see what needs it", "skein status"]];
   if (word === "lost" || word === "gone") return [["remove", `skein worker remove ${id}`]];
   if (word === "cordoned" || word === "draining" || word === "drained") {
     return [["uncordon", `skein worker uncordon ${id}`]];

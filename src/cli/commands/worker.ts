@@ -181,7 +181,10 @@ function defineDrain(drain: Command, cli: Cli): void {
       ...(options.reason !== undefined && { reason: options.reason }),
     };
     const find = async (id: string) => {
-      const { items } = await take(Infinity, (part) => client.workers(part, { signal }));
+      // Only the leader knows which blobs the worker must still hand over.
+      const { items } = await take(Infinity, (part) =>
+        client.workers(part, { signal, strong: true }),
+      );
       return items.find((one) => one.id === id);
     };
     const workers = await forEach(ids, cli, async (id) => {
@@ -235,23 +238,27 @@ async function waitDrained(
 ): Promise<Listed> {
   let now = worker;
   let uncopied = 0;
-  while (now.state === "draining" || now.copying) {
+  // A worker that stays up goes on copying after its deadline.
+  while (now.state === "draining" || now.copying || now.lastCopies === null) {
     uncopied = now.copying?.blobs ?? 0;
     const blobs = now.copying ? ` and ${plural(now.copying.blobs, "blob")}` : "";
     cli.progress(`draining ${now.id}: ${plural(now.assigned, "task")}${blobs} left`);
     await delay(lookMs, cli.io.signal);
-    now = (await find(now.id)) ?? { ...now, state: "gone", copying: undefined };
+    now = (await find(now.id)) ?? { ...now, state: "gone", copying: undefined, lastCopies: 0 };
   }
   cli.progress("");
-  // A worker that stays up goes on copying after its deadline.
   const wasCutShort =
     now.state === "lost" || (now.state === "gone" && performance.now() >= overdueAt);
-  if (uncopied > 0 && wasCutShort) {
-    const message = `Worker ${now.id} is ${now.state}, but it still had ${plural(uncopied, "blob")} to copy.`;
+  const left = now.lastCopies || (wasCutShort ? uncopied : 0);
+  if (left > 0) {
+    const message = `Worker ${now.id} is ${now.state}, but it still had ${plural(left, "blob")} to copy.`;
     throw new SkeinError("wait_expired", message, {
       hint: "Keep its disk until `skein status` shows no blob without a copy.",
     });
   }
-  cli.say(`${cli.err.symbols.ok} Worker ${now.id} is ${now.state}: safe to remove.`);
+  // Somebody may have undone the drain. A cordon causes no copying.
+  const isOut = ["drained", "gone", "lost"].includes(now.state);
+  const verdict = isOut ? "safe to remove" : "its data has not been copied";
+  cli.say(`${cli.err.symbols.ok} Worker ${now.id} is ${now.state}: ${verdict}.`);
   return now;
 }

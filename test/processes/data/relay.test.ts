@@ -237,7 +237,7 @@ describe("on several machines", () => {
     expect(await text(await send("GET", "/v1/data/talk.mp4").response)).toContain(where);
     await expect
       .poll(async () => (await client.status()).verdict, patient)
-      .toContain("no copy that can be read. Start w1, w2 again.");
+      .toContain("no copy that can be read. Start w1 or w2 again.");
     cluster.startWorker("w1");
     await expect.poll(why, patient).toMatch(/It fetches film\.mp4: \d+ of 39 MiB/);
   });

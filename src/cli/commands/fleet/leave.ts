@@ -54,7 +54,10 @@ export function defineLeave(leave: Command, cli: Cli): void {
       "after this time, kill remaining tasks and restart them elsewhere",
       "1h",
     )
-    .option("--force", "delete the token here even if it cannot be ended")
+    .option(
+      "--force",
+      "delete the token here even if it cannot be ended, or the worker has the last copy of data",
+    )
     .option("--data <dir>", "data directory of the worker that leaves (SKEIN_DATA)");
   showOptions(leave).action((named: string | undefined, options: LeaveOptions) =>
     runLeave(named, options, cli),
@@ -65,7 +68,8 @@ async function runLeave(named: string | undefined, options: LeaveOptions, cli: C
   const deadlineMs = parseDuration(options.deadline, "--deadline");
   const file = chooseFile(named, options, cli);
   const joined = options.force ? readIntact([file])[0] : readJoined(file);
-  const failure = joined && (await endToken(joined, deadlineMs, cli));
+  const failure =
+    joined && (await endToken(joined, { deadlineMs, force: options.force ?? false }, cli));
   if (failure && !options.force) {
     const hint = `${failure.hint} To delete the token here without ending it, add --force.`;
     throw new SkeinError(failure.code, failure.message, { hint, cause: failure });
@@ -124,18 +128,40 @@ function filesNamed(named: string, all: readonly string[]): string[] {
 /** Returns the reason if the token may still work. */
 async function endToken(
   joined: Joined,
-  deadlineMs: number,
+  { deadlineMs, force }: { readonly deadlineMs: number; readonly force: boolean },
   cli: Cli,
 ): Promise<SkeinError | undefined> {
   try {
     const client = await clientAt(urlsOf(joined), joined.token, cli);
     if (joined.role === "worker") await drain(joined, client, deadlineMs, cli);
-    await client.leave();
-    return undefined;
+    if (joined.role !== "worker" || force || !(await hasLastCopies(client, joined.name))) {
+      await client.leave();
+      return undefined;
+    }
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
     return error.code === "unauthorized" ? undefined : error;
   }
+  throw new SkeinError(
+    "conflict",
+    `Worker ${joined.name} may have the last copy of data that is needed.`,
+    {
+      hint: "Start it with `skein join`, and leave while it runs. To give that data up instead, add --force.",
+    },
+  );
+}
+
+async function hasLastCopies(client: Client, name: string): Promise<boolean> {
+  const count = async () => (await lookAt(client, name))?.lastCopies;
+  await soon(async () => (await count()) !== null);
+  return (await count()) !== undefined;
+}
+
+function lookAt(client: Client, name: string): Promise<WorkerView | undefined> {
+  return client.worker(name, { strong: true }).catch((error: unknown) => {
+    if (error instanceof SkeinError && error.code === "not_found") return undefined;
+    throw error;
+  });
 }
 
 async function drain(
@@ -145,11 +171,7 @@ async function drain(
   cli: Cli,
 ): Promise<void> {
   const runsHere = () => workerRuns(dirname(file), name);
-  const look = (): Promise<WorkerView | undefined> =>
-    client.worker(name, { strong: true }).catch((error: unknown) => {
-      if (error instanceof SkeinError && error.code === "not_found") return undefined;
-      throw error;
-    });
+  const look = () => lookAt(client, name);
   if (!(await runsHere())) {
     if (await soon(async () => !(await look())?.connected)) return;
     throw new SkeinError(

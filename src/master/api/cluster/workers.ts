@@ -1,12 +1,14 @@
 // The routes under /v1/workers: list workers, and show, drain, cordon or remove one.
 
-import { isAway, shownState } from "../../../core/commands/worker.ts";
+import { isAway, isDraining, shownState } from "../../../core/commands/worker.ts";
+import { mayHoldData } from "../../../core/commands/holders.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { delay } from "../../../lib/abort.ts";
 import { iso } from "../../../lib/clock.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { AnyItem } from "../../../protocol/past/moment-views.ts";
 import type { WorkerDetailView, WorkerView } from "../../../protocol/views.ts";
 import { requireAccess, type Bearer } from "../../access/bearer.ts";
@@ -43,7 +45,8 @@ export function workersPage<View>(
 }
 
 /** Adds what only a running master knows. */
-function viewOf({ sessions, workerEnds, blobs }: Master, state: State, worker: Worker): WorkerView {
+function viewOf(master: Master, state: State, worker: Worker): WorkerView {
+  const { sessions, workerEnds, blobs, loop } = master;
   const { number } = worker;
   const connected = sessions.isConnected(state, number);
   const hour = workerEnds.of(number);
@@ -54,7 +57,14 @@ function viewOf({ sessions, workerEnds, blobs }: Master, state: State, worker: W
   const address = remote && !/^(127\.|\[::1\])/.test(remote) ? remote : worker.info.address;
   const view = { ...recordedWorker(worker), address, connected, lastHour: hour.lastHour, fault };
   const owed = blobs.worker(number)?.owed;
-  return owed && owed.blobs > 0 ? { ...view, copying: { ...owed } } : view;
+  const isOut = isAway(worker) || (isDraining(worker) && view.state !== "cordoned");
+  const hasBlobs = loop.leads || mayHoldData(state, worker);
+  const lastCopies = isOut && hasBlobs ? (blobs.lastCopiesOn(number) ?? null) : 0;
+  return {
+    ...view,
+    ...(owed && owed.blobs > 0 && { copying: { ...owed } }),
+    ...(lastCopies !== 0 && { lastCopies }),
+  };
 }
 
 function valueOf(worker: Worker, field: string): string | undefined {
@@ -139,11 +149,22 @@ async function blobsCounted({ blobs }: Master, number: number): Promise<void> {
 
 export async function handleForgetWorker(
   { master }: ApiContext,
-  { bearer, params }: Call<"forgetWorker">,
+  { bearer, params, query: { force } }: Call<"forgetWorker">,
 ): Promise<RouteResponse<"forgetWorker">> {
   const id = params.worker;
-  await ask(master, { kind: "forgetWorker", worker: await numberOf(master, id), asker: bearer });
+  const worker = await numberOf(master, id);
+  if (!force) await lastCopiesCounted(master, worker);
+  await ask(master, { kind: "forgetWorker", worker, force, asker: bearer });
   return { id, done: true };
+}
+
+/** A worker that has just gone would be refused only because the leader is still counting. */
+async function lastCopiesCounted({ blobs, loop }: Master, number: number): Promise<void> {
+  const isCounting = () => {
+    const isHere = !loop.peek(({ away }) => away.has(number));
+    return loop.leads && !isHere && blobs.lastCopiesOn(number) === undefined;
+  };
+  for (let ms = 0; ms < limits.heldMs && isCounting(); ms += 20) await delay(20);
 }
 
 async function numberOf(master: Master, id: string): Promise<number> {
