@@ -21,7 +21,14 @@
 import { MasterList } from "./master-list.ts";
 import { addresses } from "./paths.ts";
 import { parseToken } from "../protocol/access/token.ts";
-import { errorKinds, fromProblem, SkeinError, waitsRetryMs } from "../protocol/errors.ts";
+import {
+  asWaiting,
+  errorKinds,
+  fromProblem,
+  isFull,
+  SkeinError,
+  waitsRetryMs,
+} from "../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../protocol/errors.ts";
 import { positionHeader, seenHeader } from "../protocol/headers/position-text.ts";
 import {
@@ -62,12 +69,20 @@ export interface CallRequest {
 }
 
 export interface CallerOptions {
+  /** Addresses of masters: "http://127.0.0.1:7420". They are tried in turn. */
   readonly masters: readonly string[];
+  /** Omit it if the transport authenticates, as a browser page does with its session. */
   readonly token?: string | undefined;
+  /** Decides whether to use a further address that a master names. By default, all are used. */
   readonly accepts?: ((origin: string) => boolean) | undefined;
   readonly transport: Transport;
+  /** How long each call keeps retrying, in milliseconds. Defaults to 30,000. */
   readonly retryMs?: number | undefined;
+  /** While it lasts, calls wait for a leader without a limit. Once it is aborted, they fail with its reason. */
   readonly lifetime?: AbortSignal | undefined;
+  /** Calls wait without a limit while a disk is full, as those with the pass of a task always do. */
+  readonly waitsForRoom?: boolean | undefined;
+  /** Called with each error that a master answers with, whether or not the call is then retried. */
   readonly onRefused?: ((error: SkeinError) => void) | undefined;
 }
 
@@ -87,6 +102,7 @@ const foreign: ReadonlySet<ErrorCode> = new Set(["unauthorized", "wrong_host"]);
 export class Caller {
   readonly hasPass: boolean;
   readonly #lifetime: AbortSignal | undefined;
+  readonly #waitsForRoom: boolean;
   readonly #onRefused: CallerOptions["onRefused"];
   readonly #masters: MasterList;
   readonly #transport: Transport;
@@ -100,7 +116,9 @@ export class Caller {
   #isOlderCopy = false;
   #silent = { master: "", at: -Infinity };
 
-  constructor({ masters, token, accepts, transport, retryMs, lifetime, onRefused }: CallerOptions) {
+  constructor(options: CallerOptions) {
+    const { masters, token, accepts, transport, retryMs, lifetime, onRefused } = options;
+    this.#waitsForRoom = options.waitsForRoom === true;
     this.hasPass = parseToken(token ?? "")?.pass !== undefined;
     this.#lifetime = lifetime;
     this.#onRefused = onRefused;
@@ -300,7 +318,8 @@ export class Caller {
     return `${path}${path.includes("?") ? "&" : "?"}${wanted.join("&")}`;
   }
 
-  #refused(master: string, error: SkeinError): Tried<never> {
+  #refused(master: string, refusal: SkeinError): Tried<never> {
+    const error = this.#waitsForRoom && isFull(refusal) ? asWaiting(refusal) : refusal;
     this.#onRefused?.(error);
     if (foreign.has(error.code) && !error.details.waits && this.#masters.isWrong(master)) {
       const message = `${master} is not a master of this cluster: ${error.message}`;

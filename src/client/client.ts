@@ -50,13 +50,7 @@ import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
 import { abortReason } from "./wait.ts";
 
-export interface ClientOptions extends Looking {
-  /** Addresses of masters: "http://127.0.0.1:7420". They are tried in turn. */
-  readonly masters: readonly string[];
-  /** Omit it if the transport authenticates, as a browser page does with its session. */
-  readonly token?: string | undefined;
-  /** Decides whether to use a further address that a master names. By default, all are used. */
-  readonly accepts?: ((origin: string) => boolean) | undefined;
+export interface ClientOptions extends Looking, Omit<CallerOptions, "transport"> {
   /** Defaults to the platform's fetch. */
   readonly transport?: Transport | undefined;
   /**
@@ -64,12 +58,6 @@ export interface ClientOptions extends Looking {
    * default. Two clients must never use the same id at the same time.
    */
   readonly clientId?: string | undefined;
-  /** How long each call keeps retrying, in milliseconds. Defaults to 30,000. */
-  readonly retryMs?: number | undefined;
-  /** While it lasts, calls wait for a leader without a limit. Once it is aborted, they fail with its reason. */
-  readonly lifetime?: AbortSignal | undefined;
-  /** Called with each error that a master answers with, whether or not the call is then retried. */
-  readonly onRefused?: CallerOptions["onRefused"];
   /** Lets small submits share requests. The SDK passes the class, so that short commands do not load it. */
   readonly SubmitGroups?: typeof SubmitGroups | undefined;
 }

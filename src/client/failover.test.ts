@@ -44,6 +44,14 @@ describe("a client of several masters", () => {
     expect(leader.seen).toHaveLength(3);
   });
 
+  it("waits for room without being told to, if it was made so", async () => {
+    const leader = await start();
+    leader.refuse(/POST/, new Failure("no_room", "The disks are full."), 1);
+    const client = createClient({ masters: [leader.url], token, waitsForRoom: true });
+    await client.submit({ head: { spec }, lines: "1\n" });
+    expect(leader.seen).toHaveLength(2);
+  });
+
   it("waits when two masters name each other", async () => {
     const [one, other] = [await start(), await start()];
     one.refuse(/POST/, standsBy(other.url), 1_000);

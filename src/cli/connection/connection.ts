@@ -36,6 +36,8 @@ export interface Cluster extends Located {
   readonly dataDir?: string;
   /** The cluster has a key, so its masters may be on other machines. */
   readonly listens?: boolean;
+  /** The command runs as a task of this cluster, though not with its pass. */
+  readonly isOfTask?: boolean;
   /** Its responses are printed as text, so they must be made safe. */
   readonly isForPeople?: boolean;
 }
@@ -76,6 +78,7 @@ export async function clientOf(
     token: cluster.token,
     retryMs,
     onRefused: onceWaiting(say),
+    waitsForRoom: cluster.isOfTask,
     at,
     onAsOf,
     // Another machine can vanish without closing its connections, and only a probe notices that.

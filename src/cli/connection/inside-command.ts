@@ -49,7 +49,9 @@ export async function findClusterInside(
   if (!known) return byPass;
   const [user, task] = await Promise.all([whoami(known, env), whoami(byPass, env)]);
   if (!user || user.journalId !== task?.journalId) return mayMeanAnother ? known : byPass;
-  return submitsOrWaits.test(command) || user.role === "worker" ? byPass : known;
+  return submitsOrWaits.test(command) || user.role === "worker"
+    ? byPass
+    : { ...known, isOfTask: true };
 }
 
 async function whoami(cluster: Cluster, env: Io["env"]) {
