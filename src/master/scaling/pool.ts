@@ -59,9 +59,12 @@ export class Pool {
   members(state: State, time: number): PoolMember[] {
     const lostMs = this.#times.poolLostMs;
     const lastCopiesOn = (worker: Worker) => {
+      const keptAt = this.#keptAt.get(worker.number);
       const count = this.#lastCopiesOn(worker.number);
+      // The warning about a kept machine must not come and go while the leader counts again.
+      if (count === undefined && keptAt !== undefined) return 1;
       // After an outage one holder returns first. The other gets time to follow, unless its copies are replaced.
-      const isEarly = time - (this.#keptAt.get(worker.number) ?? this.#since) < lostMs;
+      const isEarly = time - (keptAt ?? this.#since) < lostMs;
       return count === 0 && isEarly && mayHoldData(state, worker) ? undefined : count;
     };
     return membersOf(state, this.name, time, { lostMs, lastCopiesOn });

@@ -111,6 +111,6 @@ async function* resuming(client: Client, file: FileRef, { from, to }: Range, sig
 function gone({ name }: FileRef, cause: SkeinError): SkeinError {
   return new SkeinError("not_found", `${name} is no longer stored.`, {
     cause,
-    hint: "Put it again, or run its job again. A file that is kept under a name stays.",
+    hint: "It was freed, or its last copy was lost. Put it again, or run its job again.",
   });
 }

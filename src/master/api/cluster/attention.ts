@@ -88,7 +88,7 @@ function findWatched(master: Master, state: State, time: number) {
     schedules: ofSchedules(state, systemClock.wall()),
     tokens: ofTokens(state, systemClock.wall()),
     results: ofResults(master, state),
-    data: unreadableBlobs(master, state),
+    data: unreadableBlobs(master),
     held: master.troubles.held.problems(state),
     stuck: ofStuck(state, time, ailing, isScaled),
     failures: ofFailures(state, evidence.attempts.failing(state), systemClock.now()),

@@ -58,9 +58,7 @@ export async function handleBlobs({ master }: ApiContext): Promise<BlobsView> {
       oneCopy: summary.single,
       noCopy: summary.missing,
       atRisk: atRisk.map((hash) => copiesView(master, hash)),
-      notes: [...unreadableBlobs(master, state), ...blobProblems(master, state)].map(
-        ({ text }) => text,
-      ),
+      notes: [...unreadableBlobs(master), ...blobProblems(master, state)].map(({ text }) => text),
       workers: summary.workers
         .filter(({ serves }) => serves)
         .toSorted((a, b) => a.number - b.number)

@@ -13,7 +13,7 @@ type Known = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
 /** The problems that are no troubles. */
 export function blobProblems({ blobs }: { readonly blobs: Known }, state: State): Problem[] {
   const summary = blobs.summary();
-  const problems: Problem[] = [];
+  const problems = summary.missing > 0 && summary.isCurrent ? ofLost(blobs, summary, state) : [];
   if (summary.isFull) problems.push(ofFull(blobs, state));
   if (summary.single > 0) problems.push(ofSingle(blobs, summary));
   // A closed port matters only in a cluster that has blobs.
@@ -32,8 +32,8 @@ function share(count: number, { blobs }: BlobSummary): string {
   return `${numberText(count)} of ${all} ${count === 1 ? "has" : "have"}`;
 }
 
-/** Skein advises `data rm` only when it knows of no worker that could bring a copy back (B14). */
-export function unreadableBlobs({ blobs }: { readonly blobs: Known }, state: State): Problem[] {
+/** The watch for troubles calls this each second, so it visits no jobs. */
+export function unreadableBlobs({ blobs }: { readonly blobs: Known }): Problem[] {
   const summary = blobs.summary();
   const { missing, missingHashes } = summary;
   if (missing === 0) return [];
@@ -41,24 +41,28 @@ export function unreadableBlobs({ blobs }: { readonly blobs: Known }, state: Sta
   const away = [...new Set(holders.flat())].toSorted();
   const isAnyEnough = holders.every(({ length }) => length === 0 || length === away.length);
   const what = `${share(missing, summary)} no copy that can be read`;
-  const ofJob = (): string => {
-    const job = jobsUsing(state, missingHashes).find(({ endedWall }) => endedWall > 0)?.id;
-    return job ? `skein data rm ${shortId(job)}` : "skein data rm NAME";
-  };
+  const who = isAnyEnough ? anyOf(away) : listed(away);
   const problem =
     away.length > 0
-      ? bad(
-          `${what}. Start ${isAnyEnough ? anyOf(away) : listed(away)} again.`,
-          "skein worker list",
-          "/data",
-        )
-      : bad(
-          `${what}, and no worker is known to have one. If no machine or backup brings one back: ${ofJob()}.`,
-          "skein data list",
-          "/data",
-        );
+      ? bad(`${what}. Start ${who} again.`, `skein worker get ${away[0]}`, "/data")
+      : bad(`${what}, and no worker is known to have one.`, "skein data list", "/data");
   const patienceMs = pastLimits.troubleReturnMs;
   return [asTrouble(problem, { name: "DataUnreadable", about: "", patienceMs, size: missing })];
+}
+
+/** Skein speaks of `data rm` only if it knows of no worker that could bring any of the blobs back (B14). */
+function ofLost(blobs: Known, { missingHashes }: BlobSummary, state: State): Problem[] {
+  if (missingHashes.some((hash) => blobs.whereabouts(hash).workers.length > 0)) return [];
+  const lost = new Set(missingHashes);
+  const name = [...state.names.values()].find((one) =>
+    one.payloads.some((hash) => lost.has(hash)),
+  )?.name;
+  const job = jobsUsing(state, missingHashes).find(({ endedWall }) => endedWall > 0)?.id;
+  const user =
+    name === undefined ? job && `job ${shortId(job)}` : `the name ${JSON.stringify(name)}`;
+  if (!user) return [];
+  const text = `Data of ${user} is missing. If no machine or backup can bring it back, remove it with \`skein data rm\`.`;
+  return [warn(text, null, "/data")];
 }
 
 function ofFull(blobs: Known, state: State): Problem {
@@ -73,7 +77,9 @@ function ofFull(blobs: Known, state: State): Problem {
 function ofSingle(blobs: Known, summary: BlobSummary): Problem {
   const isRepaired =
     summary.copying > 0 || summary.singleHashes.some((one) => blobs.canImprove(one));
-  const why = isRepaired ? "second copies are being made" : "no second machine has room";
+  const hasTaker = summary.workers.some(({ standing }) => standing === "active");
+  const lack = hasTaker ? "no second machine has room" : "no worker takes copies now";
+  const why = isRepaired ? "second copies are being made" : lack;
   const text = `${share(summary.single, summary)} only one copy: ${why}.`;
   return warn(text, null, "/data");
 }

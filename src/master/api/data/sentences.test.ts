@@ -34,18 +34,20 @@ function said(more: Partial<BlobSummary>, hasPlace = false): string[] {
     canImprove: () => hasPlace,
     facts: { ...noBlobs, size: () => 2.1e9 },
   };
-  const problems = [...unreadableBlobs({ blobs }, state), ...blobProblems({ blobs }, state)];
+  const problems = [...unreadableBlobs({ blobs }), ...blobProblems({ blobs }, state)];
   return problems.map(({ text }) => text);
 }
 
 test("the status tells a repair that is coming from one that has no place", () => {
-  const withRoom = (hasRoom: boolean) => said({ single: 12, singleHashes: ["h"] }, hasRoom);
+  const withRoom = (hasRoom: boolean) =>
+    said({ single: 12, singleHashes: ["h"], workers: [worker("w1", 9e9)] }, hasRoom);
   expect(withRoom(false)).toEqual([
     "12 of 812 blobs have only one copy: no second machine has room.",
   ]);
   expect(withRoom(true)).toEqual([
     "12 of 812 blobs have only one copy: second copies are being made.",
   ]);
+  expect(said({ single: 1 }).join()).toContain("only one copy: no worker takes copies now.");
   expect(said({})).toEqual([]);
 });
 
@@ -56,7 +58,7 @@ test("the status says which workers bring missing blobs back, and advises a remo
   );
   expect(without("x", "z")).toMatch(/ Start b, c, d again\.$/);
   expect(without("h", "z")).toMatch(/ Start d again\.$/);
-  expect(without("h")).toMatch(/no worker is known to have one\. If .*: skein data rm 4f2a91c0\.$/);
+  expect(without("h")).toMatch(/no worker is known to have one\..*job 4f2a91c0 .* `skein data rm`/);
 });
 
 test("on full disks the status names the jobs that take the most room", () => {
