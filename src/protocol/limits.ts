@@ -144,10 +144,7 @@ export const limits = {
   silentConnectionMs: 10_000,
   /** A payload must reach a second master within this time, or its sender has to retry. */
   payloadSpreadMs: 5_000,
-  /**
-   * A task fails if a reachable master cannot store its result for this long. That is enough for a briefly
-   * full disk to clear, and short enough for a user who is waiting.
-   */
+  /** A result or a copy is given up after failing for this long. A result waits longer for a full disk. */
   storePatienceMs: 120_000,
   /** Results that masters cannot store may use this much of a worker's disk before they hold up other work. */
   unstoredBytesMax: 2_048 * mib,
@@ -301,8 +298,6 @@ export const limits = {
   filterCharsMax: 2_000,
   filterTermsMax: 32,
   filterValuesMax: 64,
-  /** Jobs that one bulk request changes. */
-  bulkJobsMax: 10_000,
 
   // Services: the rules of the core.
   servicesMax: 1_000,
