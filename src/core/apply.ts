@@ -23,7 +23,7 @@ import {
   applyUnassigned,
 } from "./commands/report.ts";
 import { applyReplicaChanged, applyServiceSet } from "./commands/service-record.ts";
-import { applyJobStopping, applySwept, applyWoken } from "./commands/stop.ts";
+import { applyDelayEnded, applyJobStopping, applySwept, applyWoken } from "./commands/stop.ts";
 import { applyJobClosed, applyJobCreated, applyPartAdded } from "./commands/submit.ts";
 import { applyTokenEnded, applyTokenMade } from "./commands/token-table.ts";
 import { applyWorkerChanged } from "./commands/worker.ts";
@@ -56,6 +56,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applySwept(state, entry, effects);
     case "woken":
       return applyWoken(state, entry);
+    case "delayEnded":
+      return applyDelayEnded(state, entry);
     case "retired":
       return applyRetired(state, entry, effects);
     case "forgotten":

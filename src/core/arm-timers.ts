@@ -6,6 +6,7 @@ import { isAsking } from "./marks/asks.ts";
 import { armRates } from "./marks/rates.ts";
 import type { Job, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
+import { armWallWaits } from "./wall-waits.ts";
 
 /** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
@@ -24,12 +25,14 @@ export function dropStaleTimers(state: State, kept: number): number {
 export function armTimers(state: State): void {
   const { timers } = state;
   timers.heap.length = 0;
+  state.wallTimers.heap.length = 0;
   for (const job of state.jobs.values()) {
     if (job.ended !== "") continue;
     // The timer is needed even after the delay has passed, because the tasks may not have been woken yet.
     if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)
       addTimer(timers, { at: job.wakeTime, kind: "wake", job: job.number });
     armTasks(state, job);
+    armWallWaits(state, job);
     if (job.flow?.asking)
       addTimer(timers, { at: job.flow.askUntil, kind: "asks", job: job.number, first: 0 });
     const { queuedMs } = job.spec.timeouts;

@@ -157,3 +157,8 @@ export function unended(job: Job): number {
     (counts[taskState.assigned] ?? 0)
   );
 }
+
+/** The end of the task's backoff, in cluster time. */
+export function dueOf(job: Job, task: number): number {
+  return job.createdTime + (job.tasks.run?.since[task] ?? 0);
+}

@@ -136,6 +136,12 @@ export interface Woken {
   readonly first: number;
   readonly count: number;
 }
+/** The job's delay is over by the wall clock, although not by cluster time (feature level 7). */
+export interface DelayEnded {
+  readonly kind: "delayEnded";
+  readonly v: 1;
+  readonly job: JobNumber;
+}
 /** A finished job leaves the state and remains only in the archive. */
 export interface Retired {
   readonly kind: "retired";
@@ -446,6 +452,7 @@ export type Entry =
   | JobStopping
   | Swept
   | Woken
+  | DelayEnded
   | Retired
   | Forgotten
   | Assigned

@@ -20,13 +20,14 @@ import { restoreSchedules } from "./schedules/records.ts";
 import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
 import type { Election, Job, State, Worker } from "./state.ts";
+import { isWallDoubted } from "./wall-waits.ts";
 import type { StoredPace } from "./work/pace.ts";
 import type { Schedule } from "./work/schedule.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
  * services. Version 5 adds flows, schedules, rates, gangs and saves. Version 6 adds troubles.
- * Version 7 adds the workers that hold data.
+ * Version 7 adds the workers that hold data, and the wall-clock times of waits.
  * A state is written in the lowest version that can hold it (L11).
  */
 const snapshotVersion = 7;
@@ -45,6 +46,8 @@ export type Plain =
 export function encodeState(state: State): Plain {
   const {
     timers: _timers,
+    wallTimers: _wallTimers,
+    wallDoubtedUntil,
     nameTimers: _nameTimers,
     copiesWanted: _copiesWanted,
     unsettled: _unsettled,
@@ -90,6 +93,7 @@ export function encodeState(state: State): Plain {
     ...(version >= 4 && { services }),
     ...(schedules.size > 0 && { schedules }),
     ...(troubles.size > 0 && { troubles }),
+    ...(isWallDoubted(state) && { wallDoubtedUntil }),
     ...(paces.length > 0 && { paces }),
     jobs,
     jobNumbers: [],
@@ -107,7 +111,14 @@ function usesWork(state: State): boolean {
   return storedPaces(state).length > 0;
 }
 
+/** Whether the state says which waits go by the wall clock. */
+function usesWallWaits(state: State): boolean {
+  for (const job of state.jobs.values()) if (job.ignoresWall ?? job.backoffWalls) return true;
+  return isWallDoubted(state);
+}
+
 function versionFor(state: State): number {
+  if (usesWallWaits(state)) return 7;
   for (const { holdsData } of state.workers.values()) if (holdsData) return 7;
   if (state.troubles.size > 0) return 6;
   if (usesWork(state)) return 5;
@@ -182,6 +193,7 @@ export function decodeState(data: Plain): State {
   }
   const state = createState(String(loose["journalId"]));
   copyScalars(state, loose);
+  state.wallDoubtedUntil = Number(loose["wallDoubtedUntil"] ?? 0);
   fill(state.tokens, loose["tokens"] ?? []);
   Object.assign(state, { pin: loose["pin"] ?? null, moved: loose["moved"] ?? null });
   state.elections.push(...((loose["elections"] ?? []) as Election[])); // absent in older snapshots
@@ -323,6 +335,7 @@ function decodeJob(item: Loose): Job {
     data: data ? { ...data, lacks: new Map(pairs(data["lacks"])) } : null,
     flow: item["flow"] ? decodeFlow(item["flow"]) : null,
     ...(saves && { saves: { ...saves, byTask: new Map(pairs(saves["byTask"])) } }),
+    ...("backoffWalls" in item && { backoffWalls: new Map(pairs(item["backoffWalls"])) }),
     deaths: new Map(pairs(item["deaths"])),
     parts: (item["parts"] as Loose[]).map((part) => ({
       ...part,

@@ -21,6 +21,8 @@ export interface State {
   /** Cluster time in ms (T1). `wall` is the matching wall-clock time. */
   time: number;
   wall: number;
+  /** Waits that begin before this cluster time do not go by the wall clock, because it was set back. */
+  wallDoubtedUntil: number;
   featureLevel: number;
   leader: Leader | null;
   /** The latest elections, in order. They tell forks of a journal apart (see elections.ts). */
@@ -69,6 +71,8 @@ export interface State {
 
   /** Derived: the pending deadlines. Derived fields are never stored in a snapshot. */
   readonly timers: Timers;
+  /** Derived: when delays and long backoffs end, in wall-clock time. */
+  readonly wallTimers: Timers;
   /** Derived: when names expire, in wall-clock time. */
   readonly nameTimers: Timers;
   /** Derived: the sum of `copies` over all payloads. */
@@ -173,7 +177,12 @@ export interface Job {
   readonly dependents: Set<JobNumber>;
   /** Derived: the dependents that wait in mode `each`. */
   readonly paired: Set<JobNumber>;
+  /** The cluster time at which its delay ends. */
   wakeTime: number;
+  /** Its delay does not end by the wall clock (see wall-waits.ts). */
+  ignoresWall?: true;
+  /** Task → the wall-clock time at which its long backoff ends. Absent without any. */
+  backoffWalls?: Map<number, number>;
   tasks: Columns;
   readonly parts: Part[];
   /** Reference counts of the stored payloads that this job uses: its bundle, inputs, and results. */
@@ -433,6 +442,7 @@ export function createState(journalId: string): State {
     term: 0,
     time: 0,
     wall: 0,
+    wallDoubtedUntil: 0,
     featureLevel: 1,
     leader: null,
     elections: [],
@@ -466,6 +476,7 @@ export function createState(journalId: string): State {
     totals: { submitted: 0, attempts: 0, attemptsLost: 0, succeeded: 0, failed: 0, cancelled: 0 },
     bytes: 0,
     timers: createTimers(),
+    wallTimers: createTimers(),
     nameTimers: createTimers(),
     copiesWanted: 0,
     unsettled: new Map(),

@@ -28,8 +28,8 @@ import { countStarts } from "./marks/rates.ts";
 import { addTasksOn } from "./on-worker.ts";
 import { keyChanged } from "./open-jobs.ts";
 import { sumPart } from "./sums.ts";
-import { addTimer } from "./timers.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
+import { beginBackoff, endBackoff } from "./wall-waits.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -151,7 +151,7 @@ export function unassign(state: State, job: Job, task: number, until: number): v
     return;
   }
   takeBack(state, job, { first: task, count: 1, to: taskState.backoff, since: until });
-  addTimer(state.timers, { at: until, kind: "backoff", job: job.number, task });
+  beginBackoff(state, job, task, until);
 }
 
 /** Makes a range of assigned tasks ready again. The range can be very large when a worker is lost. */
@@ -171,7 +171,7 @@ export function backOffAll(state: State, job: Job, until: number): void {
   for (let task = 0; task < job.tasks.count; task++) {
     move(job, task, taskState.waiting, taskState.backoff);
     runOf(state, job).since[task] = until - job.createdTime;
-    addTimer(state.timers, { at: until, kind: "backoff", job: job.number, task });
+    beginBackoff(state, job, task, until);
   }
 }
 
@@ -219,6 +219,7 @@ export function endTask(
   const before = stateOf(job.tasks, task);
   if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has ended before`);
   if (job.flow !== null) leaveFlow(state, job, task);
+  endBackoff(job, task);
   if (job.saves) setSaves(state, job, task, []);
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const held = before === taskState.assigned && !end.attemptOver;
@@ -314,6 +315,7 @@ function becameReady(state: State, job: Job, first: number, added: number): void
 }
 
 function move(job: Job, task: number, from: number, to: number): void {
+  endBackoff(job, task);
   sumTask(job, task, -1);
   job.tasks.state[task] = to;
   sumTask(job, task, 1);

@@ -10,7 +10,7 @@ import { forgetWorkers } from "./commands/forget-worker.ts";
 import { finishDrains } from "./commands/worker.ts";
 import { expireNames } from "./commands/names.ts";
 import { freePayloads } from "./commands/payloads.ts";
-import { stateOf } from "./columns.ts";
+import { dueOf, stateOf } from "./columns.ts";
 import { noteHolders } from "./commands/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
 import { isAsking } from "./marks/asks.ts";
@@ -21,6 +21,7 @@ import type { Job, Part } from "./state.ts";
 import { partOf } from "./tasks.ts";
 import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "./timers.ts";
 import { emit, type Turn } from "./turn.ts";
+import { hasWallWaits } from "./wall-waits.ts";
 import { wholeIfGang } from "./work/gang.ts";
 
 const timersPerTurn = 5_000;
@@ -34,6 +35,7 @@ export function expire(turn: Turn): boolean {
     if (!timer) break;
     fire(turn, timer, slice);
   }
+  const hasMoreWaits = endWaitsByWall(turn);
   for (const number of turn.state.sweeping) {
     if (turn.swept >= limits.sliceTasksMax) break;
     const job = turn.state.jobs.get(number);
@@ -49,6 +51,7 @@ export function expire(turn: Turn): boolean {
   forgetSome(turn);
   retireSome(turn);
   const { timers, sweeping, unsettled, orphans } = turn.state;
+  if (hasMoreWaits) return true;
   return nextTimerAt(timers) <= turn.time || sweeping.size + unsettled.size + orphans.size > 0;
 }
 
@@ -64,8 +67,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
     const job = state.jobs.get(timer.job);
     if (!job || stateOf(job.tasks, timer.task) !== taskState.backoff) return;
     if (isAsking(job, timer.task)) return;
-    const due = job.createdTime + (job.tasks.run?.since[timer.task] ?? 0);
-    if (due <= turn.time) {
+    if (dueOf(job, timer.task) <= turn.time) {
       emit(turn, { kind: "woken", v: 1, job: timer.job, ...wholeIfGang(job, timer.task, 1) });
     }
   } else if (timer.kind === "wake") {
@@ -78,6 +80,35 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "keys") forgetClient(turn, timer.client);
   else if (timer.kind === "rate") fireRate(turn, timer);
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
+}
+
+/** Ends the waits that are over by the wall clock but not by cluster time. Returns true if more are left. */
+function endWaitsByWall(turn: Turn): boolean {
+  const { jobs, wallTimers } = turn.state;
+  if (!hasWallWaits(turn.state)) return false;
+  for (let left = timersPerTurn; left > 0; left--) {
+    const [timer] = wallTimers.heap;
+    if ((timer?.kind !== "wake" && timer?.kind !== "backoff") || timer.at > turn.wall) return false;
+    const job = jobs.get(timer.job);
+    const task = timer.kind === "backoff" ? timer.task : undefined;
+    const early = job ? endTimeOf(job, task, timer.at) - turn.time : 0;
+    // Usually both clocks agree, and the timer in cluster time does the work.
+    if (job && early > limits.clockSkewMs) {
+      if (turn.wall - timer.at + early > turn.wallGainMax) return false;
+      if (task === undefined) emit(turn, { kind: "delayEnded", v: 1, job: job.number });
+      else emit(turn, { kind: "woken", v: 1, job: job.number, ...wholeIfGang(job, task, 1) });
+    }
+    takeTimer(wallTimers, turn.wall);
+  }
+  return true;
+}
+
+/** The cluster time at which the job's delay or the task's backoff ends, or 0 if its timer is stale. */
+function endTimeOf(job: Job, task: number | undefined, wall: number): number {
+  if (job.ended !== "" || job.stopping !== null) return 0;
+  if (task === undefined) return job.wakeTime;
+  if (job.backoffWalls?.get(task) !== wall) return 0;
+  return dueOf(job, task);
 }
 
 /**

@@ -5,6 +5,7 @@ import type { BlobFacts } from "./data/blob-facts.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry } from "./entry.ts";
 import type { State } from "./state.ts";
+import { noteWall } from "./wall-waits.ts";
 
 export interface Turn {
   readonly state: State;
@@ -15,6 +16,8 @@ export interface Turn {
   readonly wall: number;
   /** The wall-clock time without the jumps ahead that have not lasted. What is deleted by age goes by it (T4). */
   readonly believedWall: number;
+  /** A wait may end by the wall clock if that clock has gained at most this much on cluster time meanwhile (T1). */
+  readonly wallGainMax: number;
   readonly blobs: BlobFacts;
   readonly entries: Entry[];
   readonly effects: Effect[];
@@ -33,6 +36,7 @@ export interface BatchPosition {
 
 /** Advances the state to a batch, before the batch's entries are applied. */
 export function openBatch(state: State, at: BatchPosition): void {
+  noteWall(state, at);
   state.index = at.index;
   state.term = at.term;
   state.time = Math.max(state.time, at.time);

@@ -64,6 +64,9 @@ export const jobSchema = z.object({
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
   /** The tasks that wait for children. `counts` has them under `assigned`. Absent without any. */
   asleep: z.int().optional(),
+  /** The delay that it was submitted with, and the time at which that ends. Both are absent without one. */
+  delayMs: z.int().optional(),
+  due: z.string().optional(),
   unique: z.string().optional(),
   /** The schedule that made this job. */
   schedule: z.string().optional(),

@@ -35,6 +35,7 @@ const kinds: Readonly<Record<EntryKind, true>> = {
   jobStopping: true,
   swept: true,
   woken: true,
+  delayEnded: true,
   retired: true,
   forgotten: true,
   assigned: true,

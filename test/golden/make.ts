@@ -64,6 +64,8 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
   add(term, { kind: "masterLeft", v: 1, id: "m3" });
   add(term, { kind: "renewed", v: 1 });
+  const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
+  add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
   const words = { text: "Master m3 is away.", hint: null };
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: null });

@@ -12,10 +12,16 @@ import { HandClock } from "../../src/lib/hand-clock.fixture.ts";
 const wallStart = 1_767_268_800_000;
 
 export class ScriptClock extends HandClock {
+  /** The sum of the wall clock's jumps. */
+  jumped = 0;
   #deferred: (() => void)[] = [];
 
   constructor() {
     super(wallStart);
+  }
+
+  override wall(): number {
+    return super.wall() + this.jumped;
   }
 
   override after(delayMs: number, fire: () => void): CancelTimer {

@@ -46,6 +46,7 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
     case "jobStopping":
     case "swept":
     case "woken":
+    case "delayEnded":
     case "retired":
     case "forgotten":
       return jobWords(names, entry);
@@ -124,6 +125,7 @@ type JobEntry = Extract<
       | "jobStopping"
       | "swept"
       | "woken"
+      | "delayEnded"
       | "retired"
       | "forgotten";
   }
@@ -149,6 +151,7 @@ function jobWords(names: Names, entry: JobEntry): string {
     case "woken":
       return showRange(names, entry);
     case "jobClosed":
+    case "delayEnded":
     case "retired":
       return name;
     default:

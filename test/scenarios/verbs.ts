@@ -61,7 +61,13 @@ export const requests: ReadonlyMap<string, Verb> = new Map(
 export const controls: ReadonlyMap<string, Verb> = new Map(
   Object.entries({
     advance: (world, { words }) => world.clock.pass(parseDuration(words[0] ?? "")),
-    restart: (world, { words }) => world.restart(words[0] === "journal" ? "journal" : "snapshot"),
+    clock: (world, { words: [way, by = ""] }) =>
+      void (world.clock.jumped += (way === "back" ? -1 : 1) * parseDuration(by)),
+    restart: (world, { words, options }) =>
+      world.restart(
+        words[0] === "journal" ? "journal" : "snapshot",
+        parseDuration(options.get("off") ?? "0s"),
+      ),
     explain: explainTask,
     as: (world, { words: [name = "", hash] }) => void (world.asker = { name, hash }),
     copies: setCopies,

@@ -144,10 +144,11 @@ export class World {
 
   // ── the master ─────────────────────────────────────────────────────────────────────────
 
-  /** Restarts the master, from a snapshot or from the journal alone. */
-  restart(from: "snapshot" | "journal"): void {
+  /** Restarts the master, from a snapshot or from the journal alone, after it was off for `offMs`. */
+  restart(from: "snapshot" | "journal", offMs = 0): void {
     const before = structuredClone(this.#loop.peek(encodeState));
     this.#loop.stop();
+    this.clock.pass(offMs);
     this.hearing.clear();
     this.recalls.clear();
     const state = from === "snapshot" ? decodeState(before) : this.#replay();

@@ -60,6 +60,7 @@ export class Checker {
   readonly #world: World;
   readonly #dispatched = new Map<string, Dispatched>();
   readonly #lastAttempt = new Map<string, { attempt: number; fence: number }>();
+  readonly #endedDelays = new Set<number>();
   readonly #sent = new Map<string, number>();
   readonly #failures = new Map<string, number>();
   readonly #begun = new Map<string, string>();
@@ -155,6 +156,18 @@ export class Checker {
       this.#term = entry.term;
     } else if (entry.kind === "attemptFailed") this.#beforeFailed(entry);
     else if (entry.kind === "roundEnded") this.#beforeRoundEnded(entry);
+    else if (entry.kind === "delayEnded") this.#beforeDelayEnded(entry.job);
+  }
+
+  #beforeDelayEnded(number: number): void {
+    const { jobs, wall, leader } = this.shadow;
+    const job = jobs.get(number);
+    const isDue = job !== undefined && wall >= job.createdWall + job.spec.delayMs;
+    this.#check(isDue, `T1: the delay of job ${number} ends before it is due`);
+    const process = this.#world.masters.find(({ id }) => id === leader?.id)?.life?.process;
+    const hasJumped = process?.wasJustSetAt(wall) === true;
+    this.#check(!hasJumped, `T1: the delay of job ${number} ends by a clock that has just jumped`);
+    this.#endedDelays.add(number);
   }
 
   #beforeAssigned(entry: Assigned): void {
@@ -175,7 +188,8 @@ export class Checker {
     for (const [name, value] of Object.entries(job.spec.needs.required)) {
       this.#check(worker.info.labels[name] === value, `${where} is assigned in spite of ${name}`);
     }
-    const early = shadow.time < job.createdTime + job.spec.delayMs;
+    const isOver = this.#endedDelays.has(job.number);
+    const early = !isOver && shadow.time < job.createdTime + job.spec.delayMs;
     this.#check(!early, `${where} is assigned before its delay is over`);
     for (let task = entry.first; task < entry.first + entry.count; task++) {
       this.#dispatch(job, task, entry.attempt, worker.info);

@@ -102,7 +102,7 @@ function clockStep(world: World): void {
   if (!life) return;
   const ms = world.random.faults.between(-3_600_000, 3_600_000);
   world.timeline.trace(`the wall clock of ${life.process.name} is set by ${ms} ms`);
-  life.process.wallOffset += ms;
+  life.process.stepWall(ms);
 }
 
 // ── the journal's engine ─────────────────────────────────────────────────────────────────

@@ -124,7 +124,7 @@ export class WorkerFaults {
     if (!life) return;
     const ms = random.faults.between(-3_600_000, 3_600_000);
     timeline.trace(`the wall clock of ${life.process.name} is set by ${ms} ms`);
-    life.process.wallOffset += ms;
+    life.process.stepWall(ms);
   }
 
   #spoolTrouble(): void {

@@ -121,6 +121,13 @@ export const masterMutants: readonly Mutant[] = [
     30,
   ),
   one(
+    "a jump of the wall clock ends delays at once",
+    "src/master/loop/wall-watch.ts",
+    "return this.#hasJumped ? 0 : steadyMs * gainPerMsRun;",
+    "return Infinity;",
+    1,
+  ),
+  one(
     "cluster time follows the wall clock",
     "src/master/replica/replica.ts",
     "const passed = Math.floor(this.#clock.now() - this.#timeBase.at);",

@@ -2,6 +2,7 @@
 // `enter`, so that it can be stopped (SIGSTOP), continued and killed at any moment.
 
 import type { CancelTimer, Clock } from "../../src/lib/clock.ts";
+import { limits } from "../../src/protocol/limits.ts";
 import type { Timeline } from "./timeline.ts";
 
 interface Held {
@@ -23,6 +24,8 @@ export class Process {
   readonly clock: Clock;
   /** The sum of all steps of the wall clock. */
   wallOffset = 0;
+  /** The wall clock's reading right after its last large step. */
+  #steppedTo = -Infinity;
   #alive = true;
   #stopped = false;
   #stops = 0;
@@ -47,6 +50,17 @@ export class Process {
 
   get stopped(): boolean {
     return this.#stopped;
+  }
+
+  stepWall(ms: number): void {
+    this.wallOffset += ms;
+    this.#steppedTo = Math.abs(ms) > 60_000 ? this.clock.wall() : -Infinity;
+  }
+
+  /** Whether this reading of the wall clock was taken too soon after a step to be believed. */
+  wasJustSetAt(wall: number): boolean {
+    const since = wall - this.#steppedTo;
+    return since >= 0 && since < 0.95 * limits.clockSteadyMs && wall <= this.clock.wall();
   }
 
   /** Delivers an external event after `delayMs`. */

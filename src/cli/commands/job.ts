@@ -13,6 +13,7 @@ import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import {
+  fromNow,
   ago,
   between,
   bytes,
@@ -223,6 +224,8 @@ function jobPage(job: JobView, cli: Cli): string {
       ["attempts", `${count(job.attempts)} assigned${lost}`],
       ["run time", `${duration(job.runMs)} across all attempts`],
       ["created", `${job.created} (${ago(job.created, now)})`],
+      ["delay", job.delayMs === undefined ? undefined : duration(job.delayMs)],
+      ["due", job.due && `${job.due} (${fromNow(job.due, now)})`],
       ["started", job.started === null ? undefined : `${job.started} (${ago(job.started, now)})`],
       ["ended", job.ended === null ? undefined : `${job.ended} (${ago(job.ended, now)})`],
       ["took", between(job.started, job.ended, now)],

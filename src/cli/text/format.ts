@@ -27,6 +27,12 @@ export function ago(iso: string | null, now: number): string {
   return `${large} ago`;
 }
 
+/** Like `ago`, for a time that may be still to come: "in 6d 23h". */
+export function fromNow(iso: string, now: number): string {
+  const ms = Date.parse(iso) - now;
+  return ms > 0 ? `in ${duration(ms)}` : ago(iso, now);
+}
+
 /** Formats the time between two timestamps. A null `to` means now. */
 export function between(from: string | null, to: string | null, now: number): string {
   if (from === null) return "";

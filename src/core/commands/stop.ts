@@ -9,7 +9,7 @@ import { endReason, endReasons, taskState, type Dependency } from "../../protoco
 import { attemptOf, isEnded, stateOf, workerOf } from "../columns.ts";
 import { inheritData } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
-import type { JobStopping, Swept, Woken } from "../entry.ts";
+import type { DelayEnded, JobStopping, Swept, Woken } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
@@ -255,4 +255,9 @@ export function applyWoken(state: State, entry: Woken): void {
   inheritData(state, job);
   wake(state, job, entry.first, entry.count);
   if (job.spec.timeouts.queuedMs > 0) noteReady(state, job, entry.first, entry.count);
+}
+
+export function applyDelayEnded(state: State, entry: DelayEnded): void {
+  present(state.jobs.get(entry.job), `job ${entry.job}`).wakeTime = state.time;
+  state.unsettled.set(entry.job, 0);
 }

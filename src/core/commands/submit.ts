@@ -29,6 +29,7 @@ import { sumDependent, sumPart } from "../sums.ts";
 import { addTasks } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
+import { beginDelay } from "../wall-waits.ts";
 import type { AttemptName, Parent } from "../work/flow.ts";
 import { createGang } from "../work/gang.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
@@ -274,9 +275,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
   }
   if (spec.code.kind === "function") useStored(state, job, spec.code.bundle, true);
   if (entry.key !== null) rememberKey(state, entry.key, job.number);
-  if (job.wakeTime > state.time) {
-    addTimer(state.timers, { at: job.wakeTime, kind: "wake", job: job.number });
-  }
+  if (job.wakeTime > state.time) beginDelay(state, job);
   state.touched.jobs.add(job.number);
   effects.push({ kind: "jobCreated", job: job.number });
 }

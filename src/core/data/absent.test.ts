@@ -3,7 +3,8 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { workerOf } from "../columns.ts";
-import { dueOf, explain } from "../explain/explain.ts";
+import { dueOf } from "../columns.ts";
+import { explain } from "../explain/explain.ts";
 import { dataCluster, filesJson, hashOf, send } from "./data-cluster.fixture.ts";
 
 describe("an input that is away", () => {

@@ -22,6 +22,7 @@ import { pauseText, roomText } from "./gangs.ts";
 import { rateSentences } from "./rates.ts";
 import { brakeText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
+import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -38,8 +39,10 @@ export interface Reason {
   readonly workers: readonly string[];
 }
 
-/** Facts that workers report and the journal does not hold. The caller omits those it does not know. */
+/** Facts that the journal does not hold, mostly from workers. The caller omits those it does not know. */
 export interface WorkerFacts {
+  /** The wall-clock time. It may have moved on since the last batch by more than cluster time has. */
+  readonly wall?: number;
   /** Whether the attempt is running. */
   readonly started?: boolean;
   /** Workers that cannot start anything: worker number → reason. */
@@ -73,7 +76,7 @@ function reasonsFor(
   job: Job,
   task: number,
   time: number,
-  { ailing, absent }: WorkerFacts,
+  { ailing, absent, wall }: WorkerFacts,
 ): Reason[] {
   const byte = stateOf(job.tasks, task);
   if (byte >= taskState.succeeded) return [ended(job, task)];
@@ -81,9 +84,11 @@ function reasonsFor(
     return [reason("stopping", `The job is being stopped: ${stoppedText(job.stopping)}.`)];
   }
   if (isAsking(job, task)) return [reason("asks", askText(job, task, time))];
-  if (byte === taskState.backoff) return [backoff(job, task, time, absent)];
-  if (byte === taskState.waiting) return waiting(state, job, task, time);
-  return ready(state, job, time, ailing);
+  if (byte === taskState.ready) return ready(state, job, time, ailing);
+  const left = waitLeft(state, job, task, { time, wall });
+  return byte === taskState.backoff
+    ? [backoff(job, task, left, absent)]
+    : waiting(state, job, task, left);
 }
 
 function reason(rule: string, text: string, workers: readonly string[] = []): Reason {
@@ -163,15 +168,10 @@ function preferredOf(job: Job, worker: Worker): string[] {
     .map((name) => `${name}=${preferred[name]}`);
 }
 
-/** The end of the task's backoff, in cluster time. */
-export function dueOf(job: Job, task: number): number {
-  return job.createdTime + (job.tasks.run?.since[task] ?? 0);
-}
-
-function backoff(job: Job, task: number, time: number, absent: WorkerFacts["absent"]): Reason {
-  const due = dueOf(job, task);
+function backoff(job: Job, task: number, left: WaitLeft, absent: WorkerFacts["absent"]): Reason {
+  if (left === "unconfirmed") return reason("backoff", unconfirmedText("backoff"));
   const failures = job.tasks.run?.failures[task] ?? 0;
-  const seconds = Math.max(0, Math.ceil((due - time) / 1000));
+  const seconds = Math.ceil(left / 1000);
   const hash = lackedBy(job, task);
   if (hash !== undefined) {
     const what =
@@ -186,7 +186,7 @@ function backoff(job: Job, task: number, time: number, absent: WorkerFacts["abse
   );
 }
 
-function waiting(state: State, job: Job, task: number, time: number): Reason[] {
+function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[] {
   const { serves } = job.spec;
   if (serves) {
     const text = `It waits for nothing: the service ${serves.service} has no replica with this number now.`;
@@ -210,8 +210,9 @@ function waiting(state: State, job: Job, task: number, time: number): Reason[] {
       );
     }
   }
-  if (job.wakeTime > time) {
-    const seconds = Math.ceil((job.wakeTime - time) / 1000);
+  if (left === "unconfirmed") reasons.push(reason("delay", unconfirmedText("delay")));
+  else if (left > 0) {
+    const seconds = Math.ceil(left / 1000);
     reasons.push(reason("delay", `It was submitted with a delay, ${seconds} s of which are left.`));
   }
   if (job.gang && (job.open || reasons.length === 0))

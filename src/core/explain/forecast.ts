@@ -66,9 +66,8 @@ export function forecast(
   };
 }
 
-/** The forecast for a task that becomes ready at a known cluster time. */
-export function forecastAt(due: number, time: number): Forecast {
-  const ms = Math.max(0, due - time);
+/** The forecast for a task that becomes ready at a known time. */
+export function forecastIn(ms: number): Forecast {
   return { ms, text: `It will be ready in ${lasting(ms)}.` };
 }
 

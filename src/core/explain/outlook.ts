@@ -8,11 +8,12 @@ import { isAsking } from "../marks/asks.ts";
 import { isSuitable } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
 import { smallestChange, type Change } from "./change.ts";
-import { dueOf, type WorkerFacts } from "./explain.ts";
-import { forecast, forecastAt, type Forecast } from "./forecast.ts";
+import type { WorkerFacts } from "./explain.ts";
+import { forecast, forecastIn, type Forecast } from "./forecast.ts";
 import { gangChange } from "./gangs.ts";
 import { inLine, type InLine } from "./in-line.ts";
 import { rateForecast } from "./rates.ts";
+import { waitLeft } from "./wait-left.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
@@ -30,15 +31,14 @@ export function outlook(
   job: Job,
   task: number,
   time: number,
-  { ailing = new Map() }: WorkerFacts = {},
+  { ailing = new Map(), wall }: WorkerFacts = {},
 ): Outlook {
   const byte = stateOf(job.tasks, task);
   if (job.stopping !== null || isAsking(job, task)) return nothing;
-  if (byte === taskState.backoff) {
-    return { ...nothing, forecast: forecastAt(dueOf(job, task), time) };
-  }
-  if (byte === taskState.waiting && job.wakeTime > time && job.waitsFor.size === 0) {
-    return { ...nothing, forecast: forecastAt(job.wakeTime, time) };
+  if (byte === taskState.backoff || (byte === taskState.waiting && job.waitsFor.size === 0)) {
+    const left = waitLeft(state, job, task, { time, wall });
+    if (left === "unconfirmed" || (left === 0 && byte === taskState.waiting)) return nothing;
+    return { ...nothing, forecast: forecastIn(left) };
   }
   if (byte !== taskState.ready) return nothing;
   // A gang starts when enough has ended at the same moment, which no count of tasks foretells.

@@ -25,6 +25,7 @@ const versions: Readonly<Record<EntryKind, number>> = {
   jobStopping: 1,
   swept: 1,
   woken: 1,
+  delayEnded: 1,
   retired: 1,
   forgotten: 1,
   assigned: 1,

@@ -24,6 +24,7 @@ import { Appender } from "./appender.ts";
 import { redirect, type Inbox, type Waiting } from "./inbox.ts";
 import { noBatch, type LoopPorts } from "./loop-ports.ts";
 import { TurnTimer } from "./turn-timer.ts";
+import { wallLookMs, WallWatch } from "./wall-watch.ts";
 
 /** The loop, which decides what happens after a failure. */
 interface Owner {
@@ -67,6 +68,7 @@ export class LeaderTurns {
   readonly #owner: Owner;
   readonly #appender: Appender;
   readonly #timer: TurnTimer;
+  readonly #wallWatch: WallWatch;
   #leads = false;
   #flight: Flight | null = null;
   /** A requested hand-over whose batch has not been made yet. */
@@ -83,6 +85,7 @@ export class LeaderTurns {
     this.#ports = ports;
     this.#owner = owner;
     this.#appender = new Appender(ports);
+    this.#wallWatch = new WallWatch(ports.clock);
     this.#timer = new TurnTimer(
       ports.clock,
       (fire) => ports.defer(fire),
@@ -140,15 +143,7 @@ export class LeaderTurns {
 
   #turn(): void {
     if (this.#flight !== null || !this.#leads || this.#owner.paused()) return;
-    const wall = Math.floor(this.#ports.clock.wall());
-    const turn = openTurn(
-      this.#state,
-      this.#state.term,
-      this.#replica.time(),
-      wall,
-      this.#ports.blobs,
-      this.#ports.retentionClock?.wall(),
-    );
+    const turn = this.#openTurn();
     if (this.#resigning !== null) return this.#resign(turn, this.#resigning);
     const taken = this.#inbox.take();
     const answers: Settle[] = [];
@@ -184,8 +179,19 @@ export class LeaderTurns {
     if (more || this.#inbox.length > 0) this.#timer.soon();
     else {
       const timerIn = Math.min(nextTimerAt(this.#state.timers), lookAt) - this.#replica.time();
-      this.#timer.sleep(Math.min(timerIn, this.#renewsIn()));
+      this.#timer.sleep(Math.min(timerIn, this.#renewsIn(), this.#looksAtWallIn(turn)));
     }
+  }
+
+  #openTurn(): Turn {
+    const { clock, blobs, retentionClock } = this.#ports;
+    const [state, time, wall] = [this.#state, this.#replica.time(), Math.floor(clock.wall())];
+    const turn = openTurn(state, state.term, time, wall, blobs, retentionClock?.wall());
+    return { ...turn, wallGainMax: this.#wallWatch.gainMax(wall) };
+  }
+
+  #looksAtWallIn({ state: { wallTimers }, wall }: Turn): number {
+    return wallTimers.heap.length === 0 ? Infinity : wallLookMs(nextTimerAt(wallTimers) - wall);
   }
 
   #nothingToAppend(answers: readonly Settle[], recalls: readonly Recall[]): void {

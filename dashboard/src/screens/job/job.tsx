@@ -16,7 +16,7 @@ import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
-import { count, duration, percent, plural, rate, shortId } from "../../ui/format.ts";
+import { count, duration, exactTime, percent, plural, rate, shortId } from "../../ui/format.ts";
 import {
   Ago,
   Command,
@@ -216,6 +216,12 @@ function JobHead({ job }: { readonly job: JobView }) {
         <Fact name="Submitted">
           <Ago at={job.created} /> by <Name text={whom(job.by)} />
         </Fact>
+        {job.due === undefined ? null : (
+          <Fact name="Due">
+            <time dateTime={job.due}>{exactTime(job.due)}</time>, after a delay of{" "}
+            {duration(job.delayMs ?? 0)}
+          </Fact>
+        )}
         <Fact name="Started">
           <Ago at={job.started} />
         </Fact>

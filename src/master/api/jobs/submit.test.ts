@@ -32,6 +32,13 @@ describe("a submit", () => {
     expect(json["id"]).toMatch(/^[0-9a-f]{16}$/);
   });
 
+  test("with a delay says when the job is due", async () => {
+    const spec = { ...commandSpec, delayMs: 3_600_000 };
+    const { json } = await world.post("/v1/jobs", { spec, inputs: [1] });
+    const due = new Date(Date.parse(json["created"] as string) + spec.delayMs).toISOString();
+    expect(json).toMatchObject({ delayMs: spec.delayMs, due });
+  });
+
   test("keeps the lines of NDJSON as the bytes they are", async () => {
     const worker = await world.register();
     const body = `${JSON.stringify({ spec: commandSpec })}\n{"a" : 1.0}\n"ü"`;

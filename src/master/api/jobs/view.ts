@@ -14,6 +14,7 @@ export function jobView(job: Job): JobView {
     jobRecord(job),
     commandOf(job.spec.code),
     originOf(job.spec),
+    delayOf(job.spec, job.createdWall),
     waitingOf(job),
   );
 }
@@ -36,7 +37,13 @@ export function wholeJobView(job: Job): JobView {
 /** Like `jobView`, for a job in the archive. */
 export function viewOfRow(row: JobRow): JobView {
   const { spec, ...record } = decodeJob(row.json);
-  return { ...record, ...commandOf(spec.code), ...originOf(spec), retired: row.retired };
+  return {
+    ...record,
+    ...commandOf(spec.code),
+    ...originOf(spec),
+    ...delayOf(spec, row.created),
+    retired: row.retired,
+  };
 }
 
 export function wholeViewOfRow(row: JobRow): JobView {
@@ -53,6 +60,10 @@ function originOf({ childOf, unique, scheduled }: JobSpec): Partial<JobView> {
   if (unique !== undefined) view.unique = unique;
   if (scheduled) view.schedule = scheduled.name;
   return view;
+}
+
+function delayOf({ delayMs }: JobSpec, created: number): Pick<JobView, "delayMs" | "due"> {
+  return delayMs > 0 ? { delayMs, due: new Date(created + delayMs).toISOString() } : {};
 }
 
 /** The shortened command line that lists show. */

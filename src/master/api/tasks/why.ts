@@ -61,10 +61,11 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const waits = conditions
         .unstored(state)
         .find((one) => one.job === found.number && one.task === task);
-      const ailing = conditions.ailing(state);
+      const [ailing, wall] = [conditions.ailing(state), context.clock.wall()];
       const known = explain(state, found, task, time, {
         started: running,
         ailing,
+        wall,
         unstored: waits?.why,
         absent: (hash) => absentText(master, { state, job: found, task }, hash),
       });
@@ -75,7 +76,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       ];
       const pools = known.state === "ready" ? master.pools.newsFor(state, found) : [];
       const said = withPools(known, fetches, pools);
-      const ahead = outlook(state, found, task, time, { ailing });
+      const ahead = outlook(state, found, task, time, { ailing, wall });
       const waitsInVain = said.state === "ready" && !pools.some(({ helps }) => helps);
       const stuck = waitsInVain && isStuck(state, found, ailing);
       const tries = found.spec.serves ? undefined : found.spec.retry.attempts;

@@ -45,6 +45,7 @@ const consequenceKinds = [
   "reported",
   "reserved",
   "woken",
+  "delayEnded",
   "asking",
   "claimed",
   "startedOver",

@@ -1,0 +1,31 @@
+// Says how much is left of a delay or a backoff, by the clock that comes first (T1).
+
+import { limits } from "../../protocol/limits.ts";
+import { taskState } from "../../protocol/model.ts";
+import { dueOf, stateOf } from "../columns.ts";
+import type { Job, State } from "../state.ts";
+import { delayEndWall, hasWallWaits } from "../wall-waits.ts";
+
+/** Milliseconds, or "unconfirmed" if the wait is over by a wall clock that the leader does not believe yet. */
+export type WaitLeft = number | "unconfirmed";
+
+export function waitLeft(
+  state: State,
+  job: Job,
+  task: number,
+  { time, wall = state.wall + time - state.time }: { time: number; wall?: number | undefined },
+): WaitLeft {
+  const [endTime, endWall] =
+    stateOf(job.tasks, task) === taskState.backoff
+      ? [dueOf(job, task), job.backoffWalls?.get(task)]
+      : [job.wakeTime, delayEndWall(job)];
+  const left = Math.max(0, endTime - time);
+  if (endWall === undefined || !hasWallWaits(state)) return left;
+  if (left - Math.max(0, endWall - wall) <= limits.clockSkewMs) return left;
+  return endWall > wall ? endWall - wall : "unconfirmed";
+}
+
+export function unconfirmedText(wait: "delay" | "backoff"): string {
+  const seconds = limits.clockSteadyMs / 1_000;
+  return `Its ${wait} is over by the leader's clock. After a start or a jump of that clock, the leader waits up to ${seconds} s before it believes this.`;
+}

@@ -1,0 +1,62 @@
+// Delays and long backoffs end by cluster time or by the wall clock, whichever comes first (T1). Cluster time
+// leaves out outages and suspends, so the wall clock may come first. This file says when a wait ends by the wall
+// clock. The leader decides in timeouts.ts whether it believes that clock.
+
+import { limits } from "../protocol/limits.ts";
+import type { Job, State } from "./state.ts";
+import { addTimer } from "./timers.ts";
+
+/** Waits go by the wall clock from feature level 7 on (L11). */
+export function hasWallWaits({ featureLevel }: State): boolean {
+  return featureLevel >= 7;
+}
+
+/**
+ * Called before the state advances to a batch. A clock that has been set back may be set forward again, and the
+ * waits that began in between would seem to have lasted that much longer. So they go by cluster time alone.
+ */
+export function noteWall(state: State, { time, wall }: { time: number; wall: number }): void {
+  const passed = Math.max(0, time - state.time);
+  const behind = state.wall + passed - wall;
+  // The two clocks may drift apart by a little.
+  if (behind <= limits.clockSkewMs + passed / 1_000 || !hasWallWaits(state)) return;
+  state.wallDoubtedUntil = time + limits.clockDoubtedMs;
+}
+
+export function isWallDoubted(state: State): boolean {
+  return state.wallDoubtedUntil > state.time;
+}
+
+/** The wall-clock time at which the job's delay ends, if it goes by that clock too. */
+export function delayEndWall({ spec, createdWall, ignoresWall }: Job): number | undefined {
+  return spec.delayMs === 0 || ignoresWall ? undefined : createdWall + spec.delayMs;
+}
+
+/** Called for a job that is created with a delay. */
+export function beginDelay(state: State, job: Job): void {
+  addTimer(state.timers, { at: job.wakeTime, kind: "wake", job: job.number });
+  if (isWallDoubted(state)) job.ignoresWall = true;
+  armWallWaits(state, job);
+}
+
+/** Called when a task goes into backoff until the cluster time `until`. */
+export function beginBackoff(state: State, job: Job, task: number, until: number): void {
+  addTimer(state.timers, { at: until, kind: "backoff", job: job.number, task });
+  const ms = until - state.time;
+  if (ms < limits.backoffByWallMs || isWallDoubted(state) || !hasWallWaits(state)) return;
+  (job.backoffWalls ??= new Map()).set(task, state.wall + ms);
+  addTimer(state.wallTimers, { at: state.wall + ms, kind: "backoff", job: job.number, task });
+}
+
+/** Called when a task leaves its backoff. */
+export function endBackoff(job: Job, task: number): void {
+  if (job.backoffWalls?.delete(task) && job.backoffWalls.size === 0) delete job.backoffWalls;
+}
+
+export function armWallWaits({ wallTimers, time }: State, job: Job): void {
+  const end = job.wakeTime > time ? delayEndWall(job) : undefined;
+  if (end !== undefined) addTimer(wallTimers, { at: end, kind: "wake", job: job.number });
+  for (const [task, at] of job.backoffWalls ?? []) {
+    addTimer(wallTimers, { at, kind: "backoff", job: job.number, task });
+  }
+}
