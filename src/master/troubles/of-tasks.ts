@@ -11,7 +11,7 @@ import { troubleKey } from "../../core/work/trouble.ts";
 import { whom } from "../../protocol/access/whom.ts";
 import { servicesQueue, taskState } from "../../protocol/model.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
-import { asTrouble, bad, shortId, tasksWait, warn, type Problem } from "./problem.ts";
+import { asTrouble, shortId, tasksWait, warn, type Problem } from "./problem.ts";
 
 /** Reports tasks that no worker will take, however long they wait. `isScaled` is as for `ofWorkers`. */
 export function ofStuck(
@@ -34,12 +34,18 @@ export function ofStuck(
       const first = Math.max(0, states.indexOf(taskState.ready, readyFrom));
       const { verdict } = explain(state, job, first, time, { ailing: said });
       const hint = `skein why ${shortId(job.id)}`;
-      const problem = bad(`${waitsText(stuck)}: ${verdict}`, hint, `/jobs/${job.id}`);
+      // One job with wrong needs must not fail a health check of the whole cluster.
+      const problem = warn(`${waitsText(stuck)}: ${verdict}`, hint, `/jobs/${job.id}`);
       // If an ailing worker would fit, that worker is the trouble.
       if (ailing.size > 0 && !isStuck(state, job, new Map())) return problem;
       const isPlanned = isScaled || resting.some((worker) => couldEverRun(state, job, worker));
       const patienceMs = isPlanned ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
-      return asTrouble(problem, { name: "NothingFits", about: job.spec.task, patienceMs });
+      return asTrouble(problem, {
+        name: "NothingFits",
+        about: job.spec.task,
+        level: "bad",
+        patienceMs,
+      });
     });
 }
 

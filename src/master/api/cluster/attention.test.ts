@@ -43,9 +43,10 @@ test("tasks that no worker can ever run are named, with the words of why and a l
   const text = `3 tasks of job ${one.slice(0, 8)} (echo) and 1 more cannot start: ${said}`;
   expect(await verdict()).toBe(text);
   const { level, attention } = await overview();
-  expect(level).toBe("bad");
+  // `skein doctor` of every release fails for "bad".
+  expect(level).toBe("warn");
   const hint = `skein why ${one.slice(0, 8)}`;
-  expect(attention).toEqual([{ level: "bad", text, hint, link: `/jobs/${one}` }]);
+  expect(attention).toEqual([{ level: "warn", text, hint, link: `/jobs/${one}` }]);
   expect(await why(two)).toMatchObject({ stuck: true, verdict: said });
   expect(await why(fits)).toMatchObject({ stuck: false });
 });
