@@ -65,14 +65,39 @@ test("a loop that reads a file keeps its lines", async () => {
   expect(stderr.match(/stdin is not sent/g)).toHaveLength(1);
 });
 
-test("a loop that reads a pipe is told where its lines went", async () => {
-  const { stdout, stderr } = await shell(
-    "printf 'a\\nb\\n' | while read -r name; do skein run -- cat; done",
-  );
-  expect([stdout, stderr]).toEqual([
-    "b\n",
-    expect.stringContaining("In a loop that reads stdin, add -n"),
-  ]);
+/** Runs the CLI under a process that is no shell, and that has the same stdin. */
+const wrapped = `timeout 300 "${process.execPath}" "${main}"`;
+
+test("a loop that reads a pipe keeps its lines, and only its first command gets the rest", async () => {
+  const loop = `cd /; while read -r name; do ${wrapped} run -- sh -c "echo $name; cat"; done`;
+  const { stdout, stderr } = await shell(`printf 'a\\nb\\nc\\n' | sh -c '${loop}'`);
+  expect(stdout).toBe("a\nb\nc\nb\nc\n");
+  expect(stderr.match(/stdin is not sent/g)).toHaveLength(2);
+});
+
+test("what follows a command finds all of a file, and of a pipe that holds less than was sent", async () => {
+  const { stdout, stderr } = await shell(`
+    seq 100000 > numbers
+    { skein run -- wc -l; cmp - numbers; } < numbers
+    seq 100000 | { ${wrapped} run -- wc -l; cmp - numbers; }
+    seq 100000 | { skein run --stdin -- wc -l; wc -l; }`);
+  expect(stdout).toBe("100000\n100000\n100000\n0\n");
+  // The writer of the second pipe still ran, so a loop in the background could have missed lines.
+  expect(stderr).toMatch(/^The command takes all of stdin.*\n$/);
+});
+
+test("a short pipe into a command needs no message, also under another program", async () => {
+  const said = await shell(`${wrapped} run -- cat <<< a; echo b | skein run -- cat`);
+  expect(said).toEqual({ stdout: "a\nb\n", stderr: "" });
+});
+
+test("a loop is told when its lines cannot go back", async () => {
+  const loop = "while read -r name; do skein run -- echo $name; done";
+  const { stdout, stderr } = await shell(`
+    mkfifo named; printf 'a\\nb\\n' > named & ${loop} < named
+    { echo c; head -c 17000000 /dev/zero; } | ${loop}`);
+  expect(stdout).toBe("a\nc\n");
+  expect(stderr.match(/In a loop that reads stdin, add -n/g)).toHaveLength(2);
 });
 
 test("a pipe that nobody closes does not keep a command waiting", async () => {

@@ -3,60 +3,60 @@
 // Parent programs, test runners and ssh without -n often leave an unused pipe open. In a shell pipeline, by
 // contrast, the pipe is another process's stdout. Only Linux exposes that. Elsewhere the pipe's type decides.
 
-import { fstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { resolve } from "node:path";
+import {
+  createReadStream,
+  fstatSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  type Stats,
+} from "node:fs";
+import { borrowPipe, isMarked } from "./borrow-pipe.ts";
 
 export type StdinSource =
   | { readonly kind: "none" }
-  /**
-   * `begun` means that part of the file was already read, as in a shell loop. `left` counts the remaining
-   * bytes.
-   */
-  | { readonly kind: "file"; readonly begun: boolean; readonly left: number }
+  /** An enclosing loop or script is in the middle of stdin, and may want the rest. */
+  | { readonly kind: "begun" }
   | {
-      readonly kind: "pipe";
-      /** A process in a pipeline may still write to the pipe. */
-      readonly fed: boolean;
-      /** The pipe appears to feed a loop in the parent shell. */
-      readonly loop: boolean;
+      readonly kind: "data";
+      /** This is a pipe into which no process of this machine seems to write. */
+      readonly idle: boolean;
       /** The parent is sshd, so the writer is on another machine. */
       readonly remote: boolean;
+      /** Another process may read stdin after this one. */
+      readonly shared: boolean;
+      /** Reads stdin and leaves it to that process too, or else calls `onTaken`. Only Linux allows it. */
+      readonly borrow?: ((onTaken: () => void) => AsyncIterable<Uint8Array>) | undefined;
     };
-
-const shells = /^-?(?:(?:ba|da|z|k|mk|a|fi|pwr)?sh|busybox)$/;
 
 export function stdinSource(): StdinSource {
   const stats = fstatSync(0);
-  if (stats.isFile()) {
-    const position = filePosition();
-    return { kind: "file", begun: position > 0, left: stats.size - position };
-  }
+  if (stats.isFile()) return fileSource(stats);
   if (!stats.isFIFO() && !stats.isSocket()) return { kind: "none" };
   const pipe = linkOf("self", 0);
+  const isNameless = pipe?.startsWith("pipe:") === true;
+  if (isNameless && isMarked(stats)) return { kind: "begun" };
   const parent = String(process.ppid);
+  const remote = nameOf(parent).startsWith("sshd");
+  // A loop passes its stdin on through every process between it and this one. In doubt it is shared.
+  const shared = !remote && (linkOf(parent, 0) ?? pipe) === pipe;
+  const isFed = stats.isFIFO() && (pipe === undefined || hasWriter(pipe));
   return {
-    kind: "pipe",
-    fed: stats.isFIFO() && (pipe === undefined || hasWriter(pipe)),
-    loop: pipe !== undefined && linkOf(parent, 0) === pipe && mayLoop(parent),
-    remote: nameOf(parent).startsWith("sshd"),
+    kind: "data",
+    idle: !isFed,
+    remote,
+    shared,
+    borrow: isNameless && shared ? (onTaken) => borrowPipe(isFed, onTaken) : undefined,
   };
 }
 
-/** Whether the process is a shell that has read something, and whose script, if any, uses `read`. */
-function mayLoop(shell: string): boolean {
-  if (!shells.test(nameOf(shell)) || /^rchar: 0$/m.test(read(`/proc/${shell}/io`))) return false;
-  const [, ...words] = read(`/proc/${shell}/cmdline`)
-    .split("\0")
-    .filter((word) => word !== "");
-  const script = words.find((word) => !word.startsWith("-"));
-  if (script === undefined) return true;
-  const text = script + read(resolve(linkOf(shell, "cwd") ?? "", script));
-  return /\b(read|mapfile|readarray)\b/.test(text);
-}
-
-function filePosition(): number {
-  const text = read("/proc/self/fdinfo/0");
-  return Number(/^pos:\s*(\d+)/m.exec(text)?.[1] ?? 0);
+function fileSource({ size }: Stats): StdinSource {
+  const file = { kind: "data", idle: false, remote: false, shared: true } as const;
+  const [, position] = /^pos:\s*(\d+)/m.exec(read("/proc/self/fdinfo/0")) ?? [];
+  if (position === undefined) return file;
+  if (position !== "0") return { kind: Number(position) < size ? "begun" : "none" };
+  // Reads at given positions do not move the position that the processes share.
+  return { ...file, borrow: () => createReadStream("", { fd: 0, start: 0, autoClose: false }) };
 }
 
 /** Whether the pipe is some process's stdout or stderr. */
@@ -66,9 +66,9 @@ function hasWriter(pipe: string): boolean {
 }
 
 /** Reads a /proc link, such as "pipe:[4711]". Returns undefined if it is unavailable. */
-function linkOf(id: string, what: number | "cwd"): string | undefined {
+function linkOf(id: string, fd: number): string | undefined {
   try {
-    return readlinkSync(`/proc/${id}/${what === "cwd" ? what : `fd/${what}`}`);
+    return readlinkSync(`/proc/${id}/fd/${fd}`);
   } catch {
     // This is not Linux, or the process has exited or belongs to another user.
     return undefined;

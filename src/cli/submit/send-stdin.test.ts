@@ -7,7 +7,7 @@ import { fakeIo, type FakeOptions } from "../fakes.fixture.ts";
 import { sendStdin } from "./send-stdin.ts";
 import type { StdinSource } from "../process/stdin-source.ts";
 
-const pipe = { kind: "pipe", fed: true, loop: false, remote: false } as const;
+const pipe = { kind: "data", idle: false, remote: false, shared: false } as const;
 const never = new AbortController().signal;
 
 async function sent(
@@ -61,20 +61,20 @@ test("a terminal, an empty pipe, and what is not meant give nothing", async () =
 });
 
 test("a pipe into which nobody seems to write is left alone", async () => {
-  const { pieces, said } = await sent(silence(), { ...pipe, fed: false });
+  const { pieces, said } = await sent(silence(), { ...pipe, idle: true });
   expect([pieces, said]).toEqual([undefined, ""]);
 });
 
-test("a file that somebody has begun to read stays theirs, unless it is asked for", async () => {
-  const file = { kind: "file", begun: true, left: 2 } as const;
+test("stdin that somebody has begun to read stays theirs, unless it is asked for", async () => {
+  const file = { kind: "begun" } as const;
   const { pieces, said } = await sent("b\n", file);
   expect([pieces, said]).toEqual([undefined, expect.stringContaining("stdin is not sent")]);
-  expect((await sent("b\n", { ...file, left: 0 })).said).toBe("");
   expect(await sent("b\n", file, { stdin: true })).toMatchObject({ text: "b\n", said: "" });
 });
 
-test("whoever feeds a loop with the pipe is told that it is read to its end", async () => {
-  const loop = { ...pipe, loop: true };
+test("a user is told when stdin cannot be left to another reader", async () => {
+  const loop = { ...pipe, shared: true };
   expect((await sent("a", loop)).said).toContain("In a loop that reads stdin, add -n");
+  expect((await sent("", loop)).said).toBe("");
   expect((await sent("a", loop, { stdin: true })).said).toBe("");
 });

@@ -2,7 +2,8 @@
 // the beginning, and memory use does not grow with its size.
 //
 // Like ssh, `skein run` reads stdin by default. It skips a pipe that appears idle, which would block the
-// command forever. --stdin and -n override the guess.
+// command forever. Unlike ssh, it leaves stdin to an enclosing loop as well, or says that it could not.
+// --stdin and -n override all of this.
 
 import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
@@ -11,7 +12,6 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { StdinPiece } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
-
 import type { StdinSource } from "../process/stdin-source.ts";
 
 export interface StdinOptions {
@@ -27,7 +27,14 @@ const idleRemoteMs = 10_000;
 /** After this long, a message explains the wait. */
 const tellMs = 3_000;
 
-const unknownPipe: StdinSource = { kind: "pipe", fed: true, loop: false, remote: false };
+const unknownPipe: StdinSource = { kind: "data", idle: false, remote: false, shared: false };
+
+const begunText =
+  "stdin is not sent: the enclosing loop or script has already read from it. Use --stdin to send the rest, or -n to hide this message.";
+const lateText =
+  "Data arrived on stdin after the command had started without it. Use --stdin to wait for it, or -n to leave it to a loop.";
+const takenText =
+  "The command takes all of stdin, as with ssh. In a loop that reads stdin, add -n. If this is intended, add --stdin.";
 
 /** Returns undefined if the command gets no stdin. */
 export async function sendStdin(
@@ -37,39 +44,26 @@ export async function sendStdin(
 ): Promise<readonly StdinPiece[] | undefined> {
   const { stdin } = cli.io;
   if (wanted === false || stdin.isTTY) return undefined;
-  const source = (await stdin.source?.()) ?? unknownPipe;
-  if (source.kind === "none") return undefined;
-  if (source.kind === "file" && source.begun && !wanted) {
-    if (source.left > 0) {
-      cli.say(
-        "stdin is not sent: the enclosing loop or script has already read from it. Use --stdin to send the rest, or -n to hide this message.",
-      );
-    }
-    return undefined;
-  }
-  const chunks = stdin[Symbol.asyncIterator]();
+  const found = (await stdin.source?.()) ?? unknownPipe;
+  const source = wanted && found.kind !== "none" ? unknownPipe : found;
+  if (source.kind === "begun") cli.say(begunText);
+  if (source.kind !== "data") return undefined;
+  const chunks = (source.borrow?.(() => cli.say(takenText)) ?? stdin)[Symbol.asyncIterator]();
   const first = chunks.next();
-  const isIdle = source.kind === "pipe" && !source.fed && !wanted;
-  const silentMs = isIdle && source.remote ? idleRemoteMs : idleMs;
-  if (isIdle && (await told(cli, signal, isSilent(first, silentMs, signal)))) {
-    sayLate(cli, first);
+  const silentMs = source.remote ? idleRemoteMs : idleMs;
+  if (source.idle && (await told(cli, signal, isSilent(first, silentMs, signal)))) {
+    sayIfData(cli, first, lateText);
     return undefined;
   }
+  if (source.shared && !source.borrow) sayIfData(cli, first, takenText);
   const pieces = await told(cli, signal, store(client, again(first, chunks), signal));
-  if (pieces.length > 0 && source.kind === "pipe" && source.loop && !wanted) {
-    cli.say(
-      "The command took all of stdin, as with ssh. In a loop that reads stdin, add -n. If this is intended, add --stdin.",
-    );
-  }
   return pieces.length > 0 ? pieces : undefined;
 }
 
-/** Warns if data arrives after stdin was skipped, so that it is not lost silently. */
-function sayLate(cli: Cli, first: Promise<IteratorResult<unknown>>): void {
-  const late =
-    "Data arrived on stdin after the command had started without it. Use --stdin to wait for it.";
+/** Says the text as soon as stdin turns out to have data. A read that fails is reported elsewhere. */
+function sayIfData(cli: Cli, first: Promise<IteratorResult<unknown>>, text: string): void {
   first.then(
-    ({ done }) => void (done || cli.say(late)),
+    ({ done }) => void (done || cli.say(text)),
     () => {},
   );
 }
