@@ -11,7 +11,7 @@ test("the programs in the guide compile and run as they stand there", async () =
   expect(await project.compile()).toBe("");
   await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2 });
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
-  expect(await project.run("duplicates.ts", env)).toBe("13 files, 13 different ones\n");
+  expect(await project.run("duplicates.ts", env)).toBe("14 files, 14 different ones\n");
   expect(await project.run("follow.ts", env)).toBe("0 Gans\n1 swan\n");
   expect(await project.run("go-on.ts", env)).toBe("failed 1\n3 true\n");
   expect(await project.run("flow.ts", env)).toBe("dear Gans\n");
@@ -21,4 +21,5 @@ test("the programs in the guide compile and run as they stand there", async () =
   expect(await project.run("together.ts", env)).toBe("[ 'pong', 'ping' ]\n");
   expect(await project.run("files.ts", env)).toMatch(/^0 \d+\n$/);
   expect(await project.run("tasks.test.ts", {})).toContain("# pass 1");
+  expect(await project.run("count.test.ts", {})).toBe("");
 });

@@ -5,6 +5,8 @@ import { fileOf, installRelease, releases } from "./releases.ts";
 
 /** A file that prints this line is a program. The others are its modules, or only have to compile. */
 const lastLine = "all is as it was";
+/** A library writes declarations, so every type that it infers needs a name that the package exports. */
+const asLibrary = ["--declaration", "--preserveSymlinks"];
 
 describe.for(releases)("the programs of %s", (release) => {
   const pages = readdirSync(fileOf(release, "")).filter((name) => name.endsWith(".md"));
@@ -16,12 +18,12 @@ describe.for(releases)("the programs of %s", (release) => {
   test("compile against that release", async () => {
     using installed = installRelease(release);
     await using project = await projectOf(files, installed.folder);
-    expect(await project.compile()).toBe("");
+    expect(await project.compile(...asLibrary)).toBe("");
   });
 
   test("compile and run today", async () => {
     await using project = await projectOf(files);
-    expect(await project.compile()).toBe("");
+    expect(await project.compile(...asLibrary)).toBe("");
     expect(programs).not.toEqual([]);
     // The warning about a field that arrives empty has a test of its own.
     const env = { NODE_OPTIONS: "--disable-warning=SKEIN_UNSENT" };

@@ -18,7 +18,7 @@ export function programsIn(document: string): ReadonlyMap<string, string> {
 export interface Project extends AsyncDisposable {
   readonly folder: string;
   /** Returns the compiler's output, which is empty on success. */
-  compile(): Promise<string>;
+  compile(...flags: readonly string[]): Promise<string>;
   /** Runs one file and returns its output. */
   run(file: string, env?: Readonly<Record<string, string>>): Promise<string>;
 }
@@ -59,7 +59,7 @@ export async function projectOf(
     });
   return {
     folder,
-    compile: () => said("tsc", ["-p", folder]),
+    compile: (...flags) => said("tsc", ["-p", folder, ...flags]),
     run: (file, env) => said("tsx", [file], env),
     [Symbol.asyncDispose]: () => rm(folder, { recursive: true, force: true }),
   };

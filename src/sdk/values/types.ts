@@ -52,7 +52,7 @@ export type Json<T> = unknown extends T
   ? T
   : T extends Unchanged
     ? T extends Buffer
-      ? T & Added<BufferJson>
+      ? T & BufferJson
       : T
     : // A function without a result gives void.
       T extends undefined | void
@@ -72,10 +72,7 @@ export type Json<T> = unknown extends T
                   : never;
 
 /** In 0.1.0 a Buffer arrived as its JSON, so it still has these fields. */
-interface BufferJson {
-  readonly type: "Buffer";
-  readonly data: number[];
-}
+export interface BufferJson extends Added<{ readonly type: "Buffer"; readonly data: number[] }> {}
 
 /** The compiler expands `X[]` lazily, which a recursive type needs. Only a mapped type keeps a tuple. */
 type JsonItems<T extends readonly unknown[]> = "0" extends keyof T
