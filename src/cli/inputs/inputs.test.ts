@@ -86,9 +86,9 @@ describe("inputs", () => {
       const script = words.map((word) => `echo {${word}}`).join("\n");
       const lines = execFileSync("bash", ["-c", script], { encoding: "utf8" }).split("\n");
       for (const [i, word] of words.entries()) {
-        expect((await all([word], { isCommand: true })).list.join(" "), word).toBe(lines[i]);
+        expect((await all([`{${word}}`], { isCommand: true })).list.join(" "), word).toBe(lines[i]);
       }
-      expect((await all(["{008..010}"])).list).toEqual([8, 9, 10]);
+      expect((await all(["008..010"])).list).toEqual([8, 9, 10]);
     },
   );
 

@@ -82,7 +82,9 @@ export function allOf(parts: readonly MapInputs[]): MapInputs {
 async function readOne(word: string, options: InputOptions): Promise<MapInputs> {
   const { isCommand, text } = options;
   const found = await find(word, "--input", options);
-  const range = found ? undefined : parseRange(word.replace(/^\{(.*)\}$/, "$1"), isCommand);
+  // Without braces, "a..b" is more likely a mistyped name than a range of letters.
+  const [, inBraces, bare] = /^\{(.*)\}$|^([-\d.]+)$/.exec(word) ?? [];
+  const range = found ? undefined : parseRange(inBraces ?? bare ?? "", isCommand);
   if (!found) return range ?? (await matching(word, options.cwd));
   if (/\.(ndjson|jsonl)$/i.test(word)) return linesOf(found.source, { ...options, null: false });
   // The path of a pipe would be of no use to a task.
