@@ -15,7 +15,7 @@ const ref: FileRef = { hash: "a".repeat(64), size: 3, encoding: "bytes", name: "
 const decode = (json: string) => decodeValue(json, makeFile);
 const sent = (value: unknown) => decode(encodeValue(value));
 const found = (text: string) => filesIn(Buffer.from(text));
-const seeded = { seed: 13, numRuns: 500 };
+const settings = { numRuns: 500 };
 
 const words = fc.constantFrom("$skein", "of", "Map", "File", "__proto__", "constructor", '"$}\\');
 const files = fc
@@ -59,7 +59,7 @@ describe("a value", () => {
       expect(found(json).map(({ hash }) => hash)).toEqual([...hashes]);
       expect(json).not.toContain('{"$skein":0}');
     });
-    fc.assert(holds, seeded);
+    fc.assert(holds, settings);
   });
 
   it("is written as JSON.stringify writes it wherever JSON is right, also beside a tag", () => {
@@ -81,7 +81,7 @@ describe("a value", () => {
       expect(encodeValue(value)).toBe(json);
       expect(toPlain(encodeValue([value, 1n]))).toBe(`[${json},"1"]`);
     });
-    fc.assert(holds, { ...seeded, examples: odd.map((value) => [value]) });
+    fc.assert(holds, { ...settings, examples: odd.map((value) => [value]) });
   });
 
   it("that is a view sends only its own bytes, and owns them when it arrives", () => {
@@ -220,6 +220,6 @@ describe("JSON that no encoder wrote", () => {
       }
       expect(searched).toEqual(expect.arrayContaining(decoded));
     });
-    fc.assert(holds, seeded);
+    fc.assert(holds, settings);
   });
 });
