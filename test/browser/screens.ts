@@ -43,7 +43,7 @@ const screensOf = ({ rendered, failed, running, waiting, dead }: Studio): readon
   ["queues", "/queues", "tape robot"],
   ["data", "/data", "textures"],
   ["masters", "/masters", "Journal"],
-  ["events", "/events", "render-frame"],
+  ["events", "/events", "What happened"],
 ];
 
 const ofServices: readonly Screen[] = [
