@@ -9,7 +9,7 @@ import type { JobView, StreamView } from "../../../../src/client/index.ts";
 import { client } from "../../api/client.ts";
 import { useTaskStream } from "../../api/queries.ts";
 import { useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
-import { duration, plural } from "../../ui/format.ts";
+import { count, duration, plural } from "../../ui/format.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { lookOf, wordOf } from "../../ui/states.tsx";
 import {
