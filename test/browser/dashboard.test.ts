@@ -148,6 +148,14 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     }
   });
 
+  test("a job says why it has more attempts than its chart", async () => {
+    const page = await dashboard.page();
+    const job = { ...(await dashboard.client.job(printed)), attempts: 6 };
+    await page.route(`**/v1/jobs/${printed}`, (route) => route.fulfill({ json: job }));
+    await page.goto(at(`/jobs/${printed}`));
+    await page.getByText(/5 attempts ran .* 1 more was assigned, but did not start/).waitFor();
+  });
+
   test("every screen is reached and read by the keyboard alone", async () => {
     const page = await dashboard.page();
     const press = async (...keys: string[]) => {

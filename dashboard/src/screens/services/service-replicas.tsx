@@ -96,7 +96,7 @@ const columns: readonly Column<ReplicaView>[] = [
     id: "since",
     from: 520,
     head: "Since",
-    width: "76px",
+    width: "88px",
     end: true,
     cell: ({ since }) => <Ago at={since} />,
   },
