@@ -8,7 +8,7 @@ const nameRule = "letters, digits and _ . : @ # -, at most 128";
 export const name = z.string().regex(namePattern, nameRule);
 export const workerId = z.string().regex(workerIdPattern, nameRule);
 export const labels = z
-  .record(name, z.string().max(limits.labelBytesMax))
+  .record(name, z.string().max(limits.labelCharsMax))
   .refine(
     (all) => Object.keys(all).length <= limits.labelsMax,
     `at most ${limits.labelsMax} labels`,

@@ -29,7 +29,6 @@ function timeText(ms: number): string {
 
 function valueText(name: string, value: number): string {
   if (name.endsWith("Ms")) return timeText(value);
-  if (name === "labelBytesMax") return `${value} bytes`;
   if (/Bytes(Max|Min|Above)?$/.test(name)) return sizeText(value);
   return value < 1 ? `${Math.round(value * 100)} %` : grouped(value);
 }

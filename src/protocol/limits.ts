@@ -291,7 +291,7 @@ export const limits = {
   invitationMs: 3_600_000,
   /** Labels of a job or worker. */
   labelsMax: 32,
-  labelBytesMax: 256,
+  labelCharsMax: 256,
   /** Jobs that one job may wait for. */
   dependenciesMax: 64,
   /** A list filter, which must fit in a URL and is evaluated for every row. */

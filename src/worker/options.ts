@@ -85,9 +85,9 @@ export function checkOffer(offer: Offer): void {
     const message = `A worker has at most ${limits.labelsMax} labels, not ${names}.`;
     throw new SkeinError("usage", message, { hint: "Remove some. Skein's own labels count too." });
   }
-  const long = Object.entries(labels).find(([, value]) => value.length > limits.labelBytesMax);
+  const long = Object.entries(labels).find(([, value]) => value.length > limits.labelCharsMax);
   if (!long) return;
-  const message = `Label ${long[0]} has more than ${limits.labelBytesMax} characters.`;
+  const message = `Label ${long[0]} has more than ${limits.labelCharsMax} characters.`;
   throw new SkeinError("usage", message, { hint: "Shorten it." });
 }
 

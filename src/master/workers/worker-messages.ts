@@ -150,7 +150,7 @@ function checkInfo(info: Fields): void {
   const labels = Object.entries(asFields(info["labels"], "labels"));
   if (labels.length > limits.labelsMax) throw new MessageError("too many labels");
   for (const [name, value] of labels) {
-    const fits = typeof value === "string" && value.length <= limits.labelBytesMax;
+    const fits = typeof value === "string" && value.length <= limits.labelCharsMax;
     if (!namePattern.test(name) || !fits) throw wrong(`labels.${name}`, value, "a short text");
   }
 }
