@@ -33,7 +33,7 @@ export interface ConnectOptions {
   readonly workers?: number | undefined;
   /** The number of masters in a laptop cluster. Defaults to 1. */
   readonly masters?: number | undefined;
-  /** How long each call keeps retrying, in milliseconds. Defaults to 30,000. */
+  /** How long each call keeps retrying, in milliseconds. Defaults to 30,000, and to 5,000 for `connect`. */
   readonly retryMs?: number | undefined;
   /** Aborts connecting. */
   readonly signal?: AbortSignal | undefined;
@@ -60,7 +60,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     masters.length === 0
       ? await startLaptop({ dataDir, signal, workers: options.workers, masters: options.masters })
       : undefined;
-  const firstMs = Math.min(retryMs ?? connectMs, connectMs);
+  const firstMs = retryMs ?? connectMs;
   const cluster: Located = laptop
     ? {
         masters: laptop.urls,
