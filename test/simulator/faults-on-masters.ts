@@ -98,9 +98,14 @@ function lostDisk(world: World): void {
 }
 
 function clockStep(world: World): void {
-  const { life } = someone(world);
+  // A step matters most if it takes the leader past the end of a delay.
+  const { jobs, time } = world.checker.shadow;
+  const isAimed = [...jobs.values()].some(({ wakeTime }) => wakeTime > time + 1_000);
+  const anyone = someone(world);
+  const { life } = (isAimed && world.leader) || anyone;
   if (!life) return;
-  const ms = world.random.faults.between(-3_600_000, 3_600_000);
+  const drawn = world.random.faults.between(-3_600_000, 3_600_000);
+  const ms = isAimed ? Math.abs(drawn) : drawn;
   world.timeline.trace(`the wall clock of ${life.process.name} is set by ${ms} ms`);
   life.process.stepWall(ms);
 }

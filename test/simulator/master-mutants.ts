@@ -125,7 +125,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/loop/wall-watch.ts",
     "return this.#hasJumped ? 0 : steadyMs * gainPerMsRun;",
     "return Infinity;",
-    1,
+    48,
   ),
   one(
     "cluster time follows the wall clock",

@@ -139,6 +139,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job get 9b03 --wait"),
     line("job get b01d"),
     line("job get a5c5"),
+    line("job get de1a"),
     line("job get beef"),
   ],
   "job cancel": [

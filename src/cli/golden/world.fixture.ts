@@ -370,6 +370,11 @@ const jobsRoutes: FakeRoutes = {
     }
     return page(jobs, 2_000);
   },
+  "GET /v1/jobs/de1a": () => {
+    const delayMs = 7 * 86_400_000;
+    const due = new Date(Date.parse(train.created) + delayMs).toISOString();
+    return { ...train, id: "de1a00aa55667788", counts: counts({ waiting: 1 }), delayMs, due };
+  },
   "GET /v1/jobs/beef": () => problem("not_found", "There is no job beef."),
   ...Object.assign({}, ...[...jobs, mapped, ran].map(jobRoutes)),
   "POST /v1/jobs": ({ body }) => submitted(body),

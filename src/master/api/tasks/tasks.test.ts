@@ -143,6 +143,19 @@ describe("tasks", () => {
     });
   });
 
+  test("wait for the whole backoff, and do not say that they were tried again before", async () => {
+    const worker = await world.register();
+    const job = await world.submit([1], {}, { retry: { attempts: 2, backoffMs: 3_600_000 } });
+    await expect.poll(() => world.assigned(worker, job).length).toBe(1);
+    await world.report(worker, job, [
+      { task: 0, code: failing.code, value: Buffer.from(failing.text) },
+    ]);
+    expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).json).toMatchObject({
+      forecast: { text: "It will be ready in 60 min." },
+      attempts: [{ text: "Its code threw an error: no. Failure 1 of 2; it will be tried again." }],
+    });
+  });
+
   test("say what became of their attempts, and why the worker was declared lost", async () => {
     const worker = await world.register("w1");
     const retry = { attempts: 3, backoffMs: 1, backoffMaxMs: 1 };

@@ -123,17 +123,13 @@ function withPools(
 
 function alive(master: Master, live: Live, task: number, record: TaskRecord): WhyView {
   if (record.outcome)
-    return ended(
-      taskName(live.id, task),
-      record.outcome,
-      attemptsOf(record, live.tries, live.isGang),
-    );
+    return ended(taskName(live.id, task), record.outcome, attemptsOf(record, live));
   const stopped = live.state === "ready" ? dispatchStopped(master) : undefined;
   return {
     ...whyView(live.id, task, stopped ? whileStopped(live, stopped) : live),
     state: live.running ? "running" : live.state,
     stuck: live.stuck || stopped !== undefined,
-    attempts: attemptsOf(record, live.tries, live.isGang),
+    attempts: attemptsOf(record, live),
   };
 }
 
@@ -164,7 +160,7 @@ export function whyView(
 
 function retired(id: string, task: number, record: TaskRecord): WhyView {
   if (!record.outcome) throw noSuchTask(id, task);
-  return ended(taskName(id, task), record.outcome, attemptsOf(record, undefined));
+  return ended(taskName(id, task), record.outcome, attemptsOf(record, {}));
 }
 
 function ended(task: string, outcome: Outcome, attempts: WhyView["attempts"]): WhyView {
@@ -265,17 +261,19 @@ function labelOptions(labels: Labels): string {
 // ── what became of its attempts ──────────────────────────────────────────────────────────
 
 /** Describes each ended attempt, in order: why it ended and why the task was retried. */
-function attemptsOf({ attempts, outcome }: TaskRecord, tries: number | undefined, isGang = false) {
+function attemptsOf({ attempts, outcome }: TaskRecord, { tries, isGang, state }: Partial<Live>) {
+  const waits = state === "backoff" || state === "ready";
   let failures = 0;
   const told = attempts
     .toSorted((a, b) => a.attempt - b.attempt)
-    .map((record) => {
+    .map((record, i) => {
+      const isLast = waits && i === attempts.length - 1;
       if (record.charged && record.code !== endReasons.workerLost.code) failures++;
       const { attempt, worker } = record;
       return {
         attempt,
         worker,
-        text: isGang ? memberText(record) : attemptText(record, failures, tries),
+        text: isGang ? memberText(record) : attemptText(record, { failures, tries, isLast }),
       };
     });
   if (outcome && outcome.attempt > 0) {
@@ -294,7 +292,14 @@ function endText({ code, value }: Outcome): string {
   return message === undefined ? text : `${text}: ${firstLine(message).replace(/\.$/, "")}`;
 }
 
-function attemptText(record: AttemptRecord, failures: number, tries: number | undefined): string {
+interface Tally {
+  readonly failures: number;
+  readonly tries: number | undefined;
+  /** The next attempt has not begun. */
+  readonly isLast: boolean;
+}
+
+function attemptText(record: AttemptRecord, { failures, tries, isLast }: Tally): string {
   const { code, charged } = record;
   const message = errorMessage(record.error);
   const reason = sentence(outcomeReason(code).text);
@@ -310,7 +315,7 @@ function attemptText(record: AttemptRecord, failures: number, tries: number | un
   const of = tries === undefined || failures > tries ? "" : ` of ${tries}`;
   // A failure for good is an outcome, unless the job has `ask`.
   const asked = failures >= (tries ?? Infinity) || !outcomeReason(code).retry;
-  const then = asked ? "it asked what to do" : "it was tried again";
+  const then = asked ? "it asked what to do" : `it ${isLast ? "will be" : "was"} tried again`;
   return `${reason}${why}. Failure ${failures}${of}; ${then}.`;
 }
 
