@@ -50,6 +50,8 @@ describe("CLI and SDK", () => {
 const talkers = new Set([
   // It connects to gateways, which are not masters and have no routes in the table.
   "sdk/services/gateway-list.ts",
+  // It reads a named pipe through a socket, which Ctrl-C can interrupt.
+  "cli/inputs/inputs.ts",
   "client/transport.ts",
   "sdk/node-transport.ts",
   "sdk/exchange.ts",

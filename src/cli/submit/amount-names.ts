@@ -25,7 +25,10 @@ export async function checkAmountNames(
   { needs = {} }: { readonly needs?: Readonly<Record<string, string>> | undefined },
   client: Pick<Client, "workers">,
 ): Promise<void> {
-  const doubtful = Object.entries(needs).filter(([name]) => meantAmount(name) !== undefined);
+  // A value with a unit is no custom amount, and `needsOf` refuses it without asking the cluster.
+  const doubtful = Object.entries(needs).filter(
+    ([name, text]) => meantAmount(name) !== undefined && !Number.isNaN(Number(text)),
+  );
   if (doubtful.length === 0) return;
   const workers = await take(10_000, (part) => client.workers(part)).catch((error: unknown) => {
     if (error instanceof SkeinError && error.code === "forbidden") return undefined;
@@ -33,12 +36,9 @@ export async function checkAmountNames(
   });
   for (const [name, text] of doubtful) {
     if (workers?.items.some(({ amounts }) => name in amounts) ?? true) continue;
-    const own = Number.isNaN(Number(text))
-      ? ""
-      : ` For an amount of your own, write ${ownPrefix}${name}=${text}.`;
     throw usageError(
       `--needs: no worker offers an amount named "${name}".`,
-      `Write ${meantAmount(name)}=${text}.${own}`,
+      `Write ${meantAmount(name)}=${text}. For an amount of your own, write ${ownPrefix}${name}=${text}.`,
     );
   }
 }
