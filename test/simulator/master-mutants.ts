@@ -70,7 +70,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/loop/leader-turns.ts",
     "      unknown: () => this.#giveUpWaiting(flight),",
     '      unknown: () => this.#refused(flight, "no_space", "nobody answered"),',
-    11,
+    26,
   ),
   one(
     "deadlines of workers are not reset by an election",
@@ -167,7 +167,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/workers/sessions.ts",
     "      this.#strangers.lead(session, term);\n",
     "",
-    115,
+    12,
   ),
   one(
     "a leader sends no signs of life",

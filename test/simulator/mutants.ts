@@ -87,7 +87,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/commands/report.ts",
     "return (job.tasks.run?.failures[task] ?? 0) + 1 < job.spec.retry.attempts;",
     "return attemptOf(job.tasks, task) < job.spec.retry.attempts;",
-    4,
+    25,
   ),
   one(
     "back-off timers are not armed again after a snapshot",
@@ -173,7 +173,7 @@ export const mutants: readonly Mutant[] = [
     "src/worker/reports/reports.ts",
     "if (kept.report.n > n) break;",
     "if (kept.report.n > n + 1) break;",
-    4,
+    24,
   ),
   one(
     "cancel orders are not told to the worker",
@@ -194,7 +194,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/commands/reconcile.ts",
     "else kill.push({ job: range.job, first: task, count: 1, attempt: range.attempt });",
     "",
-    30,
+    25,
   ),
   {
     name: "what comes behind a registration is dropped",

@@ -8,14 +8,14 @@ export const dataMutants: readonly Mutant[] = [
     "src/master/blobs/blob-term.ts",
     "if (keeper.isStale(hash, seen)) return;",
     "",
-    1_000_021,
+    1_000_019,
   ),
   one(
     "a worker deletes a blob that an unrecorded result names",
     "src/worker/data/blobs.ts",
     "return this.#claims.has(hash) || this.#readers.has(hash);",
     "return this.#readers.has(hash);",
-    1_000_001,
+    1_000_002,
   ),
   one(
     "the leader frees the other copy of an unrecorded result",
@@ -36,7 +36,7 @@ export const dataMutants: readonly Mutant[] = [
     "src/worker/data/blobs.ts",
     "if (session !== this.#session || order.term !== this.#term) return;",
     "",
-    1_000_012,
+    1_000_020,
   ),
   one(
     "a result is secured with one copy",
@@ -110,7 +110,7 @@ export const placeMutants: readonly Mutant[] = [
     "src/core/commands/names.ts",
     "takeTimer(nameTimers, turn.believedWall)",
     "takeTimer(nameTimers, turn.wall)",
-    1_500_001,
+    1_500_002,
   ),
   one(
     "results expire by a clock that has just jumped",
@@ -124,6 +124,6 @@ export const placeMutants: readonly Mutant[] = [
     "src/lib/conservative-clock.ts",
     "this.#isNew = earlier === undefined;",
     "this.#isNew = true;",
-    1_500_001,
+    1_500_015,
   ),
 ];

@@ -15,7 +15,7 @@ export const serviceMutants: readonly Mutant[] = [
     "src/master/services/service-term.ts",
     "confirmed >= index && !beat.calls[id]",
     "confirmed >= index",
-    2_000_001,
+    2_000_002,
   ),
   one(
     "an old replica leaves before the new one is ready",
@@ -29,7 +29,7 @@ export const serviceMutants: readonly Mutant[] = [
     "src/core/services/numbers.ts",
     "const most = wanted + Math.max(1, Math.floor(wanted / 4));",
     "const most = 2 * wanted + 1;",
-    2_000_001,
+    2_000_002,
   ),
   one(
     "a version becomes current without 30 s of proof",
@@ -50,7 +50,7 @@ export const serviceMutants: readonly Mutant[] = [
     "src/core/services/change.ts",
     `checkServicesLevel(state, "services") ?? repeated(state, key);`,
     `checkServicesLevel(state, "services");`,
-    2_000_002,
+    2_000_003,
   ),
   one(
     "the replicas of a lost worker leave the table at once",

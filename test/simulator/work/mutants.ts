@@ -36,14 +36,14 @@ export const workMutants: readonly Mutant[] = [
     "src/core/flows/submit.ts",
     "createJob(turn, request, follows)",
     "createJob(turn, request)",
-    3_000_020,
+    3_000_001,
   ),
   one(
     "a key forgets its rate with its last job",
     "src/core/marks/rates.ts",
     "if (--pace.jobs === 0) watchKey(state, key, state.time);",
     "if (--pace.jobs === 0) forgetKeyRate(state, key);",
-    3_000_007,
+    3_000_055,
   ),
   one(
     "a gang is charged when a neighbour of its lost member fails",
