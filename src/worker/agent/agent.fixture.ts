@@ -30,6 +30,7 @@ export class FakeSlot implements Slot {
   job: JobDescriptor;
   readonly queue: Queued[] = [];
   running: Queued | undefined;
+  ownBytes: number | undefined;
   alive = true;
   isReady = false;
   #sleeper: Queued | undefined;

@@ -289,6 +289,21 @@ describe("order and amounts", () => {
     world.turn();
     expect(world.alive.map((slot) => slot.job.number)).toEqual([2]);
   });
+
+  test.each([
+    { slotMiB: 20, workerMiB: 1_024, alive: [1, 2] },
+    { slotMiB: 200, workerMiB: 1_024, alive: [2] },
+    { slotMiB: 20, workerMiB: 256, alive: [2] },
+  ])("only a small idle slot stays beside another bundle, in spare memory: %j", (given) => {
+    const world = led({ amounts: { cpu: 1_000, memory: given.workerMiB * 1_000 } });
+    const other = { ...jobOf(2), code: { kind: "function" as const, bundle: "b".repeat(64) } };
+    world.tell(1, startOf(1, [jobOf(1), other], rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
+    world.turn();
+    for (const slot of world.slots) slot.ownBytes = given.slotMiB * 2 ** 20;
+    world.slots[0]?.finish();
+    world.turn();
+    expect(world.alive.map((slot) => slot.job.number)).toEqual(given.alive);
+  });
 });
 
 describe("recall", () => {

@@ -3,8 +3,8 @@
 // `used` counts slots that have attempts, without the cpu and memory that sleeping attempts lend (F5). It
 // exceeds the capacity only when an attempt wakes, and then nothing fits until it is within the capacity again.
 //
-// `warm` counts idle slots and reserves nothing. An idle process still holds memory, so idle slots are stopped
-// before a new slot makes used + warm exceed the capacity.
+// `warm` counts idle slots and reserves nothing. An idle process still holds memory, so the pool stops idle
+// slots before a new slot makes used + warm exceed the capacity.
 
 import type { Amounts } from "../../protocol/model.ts";
 

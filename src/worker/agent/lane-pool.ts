@@ -4,7 +4,8 @@
 //   if they are free. Attempts queued on a busy lane hold nothing extra.
 // - A lane whose attempt sleeps lends its cpu and memory, and does not count for `slotsMax`. It takes them
 //   back before it releases them, so nothing is freed twice.
-// - An idle slot stays warm until it times out or a new slot needs its place.
+// - An idle slot stays warm until it times out or a new slot needs its place. Small ones keep no cpu from it,
+//   so tasks of several files can alternate without a new process for each job.
 // - After a slot exits without running anything, further starts are delayed with exponential backoff.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
@@ -28,6 +29,9 @@ const idleStopMs = 300_000;
 /** After this many consecutive slots exit without running anything, attempts return to the leader. */
 const failuresMax = 5;
 const startRetryMs = 100;
+/** An idle slot with less memory of its own is small. Small ones may take an eighth of the worker's memory. */
+const smallMiB = 64;
+const smallShare = 1 / 8;
 
 export class LanePool {
   readonly #o: LanePoolOptions;
@@ -92,15 +96,13 @@ export class LanePool {
 
   /** Starts a slot, stopping idle ones to make room. Returns undefined if none can start now. */
   startLane(job: WorkerJob, { isMember = false } = {}): Lane | undefined {
-    const { room, clock, executor, slotsMax } = this.#o;
+    const { clock, executor, slotsMax } = this.#o;
     if (clock.now() < this.#startAfter) {
       this.#tryLater();
       return undefined;
     }
-    while (this.#idle.size > 0) {
-      if (room.fitsBesideWarm(job.needs) && this.#awakeCount < slotsMax) break;
-      this.#stopLongestIdle();
-    }
+    this.makeRoom(job.needs);
+    while (this.#idle.size > 0 && this.#awakeCount >= slotsMax) this.#stopLongestIdle();
     if (this.#awakeCount >= slotsMax && !isMember) return undefined;
     const lane = new Lane(this.newSlotId(), job);
     this.#lanes.set(lane.id, lane);
@@ -114,7 +116,19 @@ export class LanePool {
 
   /** Stops idle slots until these needs fit beside the rest. An idle process may still hold a GPU. */
   makeRoom(needs: NeedList): void {
-    while (this.#idle.size > 0 && !this.#o.room.fitsBesideWarm(needs)) this.#stopLongestIdle();
+    const { room } = this.#o;
+    const held = needs.filter(([name]) => name !== "cpu");
+    while (this.#idle.size > 0 && !room.fitsBesideWarm(held)) this.#stopLongestIdle();
+    if (room.fitsBesideWarm(needs)) return;
+    // Most tasks declare only cpu, which then stands for their memory too.
+    const smallMax = Math.floor(((room.capacityOf("memory") / 1_000) * smallShare) / smallMiB);
+    const small = [...this.#idle].filter(
+      ({ slot }) => (slot?.ownBytes ?? Infinity) < smallMiB * 2 ** 20,
+    );
+    const kept = new Set(small.toReversed().slice(0, smallMax));
+    for (const lane of this.#idle) {
+      if (!kept.has(lane) && !room.fitsBesideWarm(needs)) this.#stop(lane);
+    }
   }
 
   /** A timer may fire slightly early. In that case this is simply called again. */
@@ -186,13 +200,15 @@ export class LanePool {
   }
 
   #stopLongestIdle(): void {
-    for (const lane of this.#idle) {
-      // The lane gets no more attempts, so it stops counting before its process exits.
-      this.remove(lane);
-      lane.state = "stopping";
-      lane.slot?.stop(false);
-      return;
-    }
+    const [lane] = this.#idle;
+    if (lane) this.#stop(lane);
+  }
+
+  #stop(lane: Lane): void {
+    // The lane gets no more attempts, so it stops counting before its process exits.
+    this.remove(lane);
+    lane.state = "stopping";
+    lane.slot?.stop(false);
   }
 
   // ── exits and failures ─────────────────────────────────────────────────────────────────

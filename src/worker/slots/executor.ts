@@ -48,6 +48,8 @@ export type Serving = Omit<ServingReplica, "job" | "task" | "attempt">;
 export interface Slot {
   readonly id: number;
   readonly pid: number | undefined;
+  /** The memory that the process shares with no other. Undefined where that cannot be read. */
+  readonly ownBytes?: number | undefined;
   /** Switches an idle slot to another job with the same code. Without this, a slot serves one job. */
   serve?(job: JobDescriptor): void;
   /** Queues attempts behind those already given. */

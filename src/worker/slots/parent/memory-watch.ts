@@ -65,19 +65,25 @@ export async function groupUsage(): Promise<Map<number, number>> {
   const pids = listPids();
   for (const [i, pid] of pids.entries()) {
     if (i % sliceSize === sliceSize - 1) await new Promise((resolve) => setImmediate(resolve));
-    try {
-      const group = Number(statFields(pid)?.[2]);
-      // This process entered the container from outside and is not in a slot's group.
-      if (group === 0) continue;
-      const [, resident = 0, sharedPages = 0] = readFileSync(`/proc/${pid}/statm`, "latin1")
-        .split(" ")
-        .map(Number);
-      own.set(group, (own.get(group) ?? 0) + (resident - sharedPages) * page);
-      shared.set(group, Math.max(shared.get(group) ?? 0, sharedPages * page));
-    } catch {
-      // The process has exited.
-    }
+    const group = Number(statFields(pid)?.[2]);
+    // This process entered the container from outside and is not in a slot's group.
+    if (group === 0) continue;
+    const usage = usageOf(pid);
+    if (!usage) continue;
+    own.set(group, (own.get(group) ?? 0) + usage.own);
+    shared.set(group, Math.max(shared.get(group) ?? 0, usage.shared));
   }
   for (const [group, bytes] of shared) own.set(group, (own.get(group) ?? 0) + bytes);
   return own;
+}
+
+/** The resident bytes of one process. Undefined if it has exited, or if there is no /proc. */
+export function usageOf(pid: number | string): { own: number; shared: number } | undefined {
+  try {
+    const pages = readFileSync(`/proc/${pid}/statm`, "latin1").split(" ");
+    const [, resident = 0, shared = 0] = pages.map(Number);
+    return { own: (resident - shared) * page, shared: shared * page };
+  } catch {
+    return undefined;
+  }
 }

@@ -21,6 +21,7 @@ import type { FromSlot, SlotCode } from "../shared/wire.ts";
 import { AttemptQueue, cancelVerdict, type SentAttempt, interrupted } from "./attempt-queue.ts";
 import { AttemptTimers, StartedNotices } from "./attempt-timers.ts";
 import { exitItem, exitText } from "./exit-cause.ts";
+import { usageOf } from "./memory-watch.ts";
 import { FileAnswers } from "./file-answers.ts";
 import { removeResult, rowItem, verdictItem } from "./outcome-items.ts";
 import { ResultUploads } from "./result-uploads.ts";
@@ -131,6 +132,10 @@ export class ProcessSlot implements Slot {
   /** Undefined once the process has exited, because its pid may be reused. */
   get livePid(): number | undefined {
     return this.#gone ? undefined : this.pid;
+  }
+
+  get ownBytes(): number | undefined {
+    return this.livePid === undefined ? undefined : usageOf(this.livePid)?.own;
   }
 
   /** A slot that the next worker could not find must not run. */
