@@ -118,7 +118,7 @@ export function openTurn(
   believedWall = wall,
 ): Turn {
   const index = state.index + 1;
-  const times = { time, wall, believedWall, wallGainMax: 0 };
+  const times = { time, wall, believedWall, latestWall: wall, wallGainMax: 0 };
   return { state, index, term, ...times, blobs, entries: [], effects: [], swept: 0, fold: apply };
 }
 

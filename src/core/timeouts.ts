@@ -219,7 +219,10 @@ function retireSome(turn: Turn): void {
 /** Releases the payloads of retired jobs once the archive may forget them. Retention uses the wall clock. */
 function forgetSome(turn: Turn): void {
   const jobs: number[] = [];
+  let passed = 0;
   for (const [number, { endedWall }] of turn.state.kept) {
+    // A job that ended while the clock was ahead must not hold up all later ones.
+    if (endedWall > turn.wall && passed++ < 256) continue;
     if (endedWall > turn.believedWall - limits.archiveMs || jobs.length >= 256) break;
     jobs.push(number);
   }

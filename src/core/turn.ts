@@ -16,6 +16,8 @@ export interface Turn {
   readonly wall: number;
   /** The wall-clock time without the jumps ahead that have not lasted. What is deleted by age goes by it (T4). */
   readonly believedWall: number;
+  /** The wall-clock time without the jumps back that have not lasted. The end date of a name counts from it. */
+  readonly latestWall: number;
   /** A wait may end by the wall clock if that clock has gained at most this much on cluster time meanwhile (T1). */
   readonly wallGainMax: number;
   readonly blobs: BlobFacts;

@@ -61,6 +61,25 @@ test("a jump back counts at once, and holds deletions up for a day at most", () 
   expect(errorAfter(26, 0)).toBe(0);
 });
 
+test("an end date counts from before a jump back, until that jump has lasted for a day", () => {
+  const system = new HandClock(today);
+  let errorMs = 0;
+  const wrong = { now: () => system.now(), wall: () => system.wall() + errorMs };
+  const clock = new ConservativeClock(wrong);
+  clock.beginAt(today);
+  const errorAfter = (hours: number, aheadMs: number) => {
+    errorMs = aheadMs;
+    for (let n = 0; n < hours; n++) {
+      clock.wall();
+      system.pass(hour);
+    }
+    return clock.latest() - system.wall();
+  };
+  expect([errorAfter(2, day), errorAfter(1, 0)]).toEqual([day, 0]);
+  expect([errorAfter(23, -day), errorAfter(2, 0), errorAfter(23, -day)]).toEqual([0, 0, 0]);
+  expect(errorAfter(2, -day)).toBe(-day);
+});
+
 test("a boot with a wrong clock is a jump, however often the process restarts", async () => {
   const file = newFile();
   expect(await boot(file, today, hour)).toBe(today + hour);

@@ -5,6 +5,8 @@
 // - Only the time in which a process runs counts. A restart continues with the readings in a file, so the time
 //   between two runs is a jump like any other.
 // - A clock without readings begins in 1970. It expires nothing on its first day, unless `beginAt` is called.
+// - The system's clock may also be behind, and an end date that counts from it would come early. So `latest`
+//   follows a jump back only when it has lasted a day.
 
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { systemClock, type Clock } from "./clock.ts";
@@ -12,6 +14,8 @@ import { systemClock, type Clock } from "./clock.ts";
 const believedAfterMs = 24 * 3_600_000;
 /** The readings of this period are merged into the earliest one. */
 const periodMs = 3_600_000;
+/** A clock that loses no more than this between two readings has not jumped. */
+const driftMs = 1_000;
 const saveMs = 10 * 60_000;
 
 /** From the run time `at` on, the wall clock was at least `ahead` of the run time. */
@@ -20,6 +24,7 @@ type Reading = [at: number, ahead: number];
 export interface Readings {
   readonly ranMs: number;
   readonly readings: readonly Readonly<Reading>[];
+  readonly peak?: Readonly<Reading>;
 }
 
 const noReadings: Readings = { ranMs: 0, readings: [[0, 0]] };
@@ -29,20 +34,25 @@ export class ConservativeClock {
   /** The run time is the monotonic time minus this. */
   readonly #origin: number;
   #readings: Reading[];
+  /** The most that the clock was believed to be ahead of the run time, and when it last showed that much. */
+  #peak: Readonly<Reading>;
   #isNew: boolean;
 
   constructor(clock: Pick<Clock, "now" | "wall">, earlier?: Readings) {
-    const { ranMs, readings } = earlier ?? noReadings;
+    const { ranMs, readings, peak = [0, 0] } = earlier ?? noReadings;
     this.#clock = clock;
     this.#origin = clock.now() - ranMs;
     this.#readings = readings.map(([at, ahead]) => [at, ahead]);
+    this.#peak = peak;
     this.#isNew = earlier === undefined;
   }
 
   /** Tells a clock without earlier readings of a time that has certainly come. */
   beginAt(wall: number): void {
-    if (this.#isNew) this.#readings = [[this.#ranMs, wall - this.#ranMs]];
+    if (!this.#isNew) return;
     this.#isNew = false;
+    this.#peak = [this.#ranMs, wall - this.#ranMs];
+    this.#readings = [[...this.#peak]];
   }
 
   /** Takes a reading, and returns the time that has certainly come. It is never later than the system's. */
@@ -55,13 +65,24 @@ export class ConservativeClock {
     else readings.push([at, ahead]);
     // One reading that is at least a day old stays, so that the readings span a full day.
     while ((readings[1]?.[0] ?? Infinity) <= at - believedAfterMs) readings.shift();
-    return at + readings.reduce((least, reading) => Math.min(least, reading[1]), ahead);
+    const believed = readings.reduce((least, reading) => Math.min(least, reading[1]), ahead);
+    const [shownAt, most] = this.#peak;
+    if (ahead >= most - driftMs) this.#peak = [at, Math.min(Math.max(most, believed), ahead)];
+    else if (at - shownAt >= believedAfterMs) this.#peak = [at, ahead];
+    return at + believed;
+  }
+
+  /** Takes a reading, and returns the time that may have come. It is never earlier than the system's. */
+  latest(): number {
+    this.wall();
+    return Math.max(this.#clock.wall(), this.#ranMs + this.#peak[1]);
   }
 
   /** What the next process continues with. */
   saved(): Readings {
     this.wall();
-    return { ranMs: this.#ranMs, readings: this.#readings.map(([at, ahead]) => [at, ahead]) };
+    const readings = this.#readings.map(([at, ahead]) => [at, ahead] as const);
+    return { ranMs: this.#ranMs, readings, peak: this.#peak };
   }
 
   get #ranMs(): number {
@@ -69,7 +90,7 @@ export class ConservativeClock {
   }
 }
 
-export type SavedClock = Pick<ConservativeClock, "wall" | "beginAt"> & AsyncDisposable;
+export type SavedClock = Pick<ConservativeClock, "wall" | "latest" | "beginAt"> & AsyncDisposable;
 
 /** Opens a clock whose readings are saved in a file. Several processes of one machine may share the file. */
 export async function openConservativeClock(
@@ -92,6 +113,7 @@ export async function openConservativeClock(
   let cancel = clock.after(saveMs, saveOften);
   return {
     wall: () => conservative.wall(),
+    latest: () => conservative.latest(),
     beginAt(wall) {
       conservative.beginAt(wall);
       void save();
@@ -108,8 +130,9 @@ async function readingsIn(file: string): Promise<Readings | undefined> {
   try {
     // The numbers are checked below, and any other shape throws.
     const saved = JSON.parse(await readFile(file, "utf8")) as Readings;
-    const numbers = [saved.ranMs, ...saved.readings.flatMap(([at, ahead]) => [at, ahead])];
-    return numbers.length > 1 && numbers.every(Number.isFinite) ? saved : noReadings;
+    const pairs = [...saved.readings, saved.peak ?? [0, 0]];
+    const numbers = [saved.ranMs, ...pairs.flatMap(([at, ahead]) => [at, ahead])];
+    return saved.readings.length > 0 && numbers.every(Number.isFinite) ? saved : noReadings;
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === "ENOENT" ? undefined : noReadings;
   }

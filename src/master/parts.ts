@@ -62,7 +62,7 @@ export interface Master {
   readonly snapshots: SnapshotKeeper;
   readonly logStore: LogStore;
   /** The time by which old data is deleted (T4). */
-  readonly retentionClock: Pick<SavedClock, "wall" | "beginAt">;
+  readonly retentionClock: Pick<SavedClock, "wall" | "latest" | "beginAt">;
   /** How full the journal and disk are, measured at most a second ago. */
   readonly usage: () => Usage;
   /** The condition of this master's folder. Set once the master serves. */

@@ -79,6 +79,15 @@ it("a clock that is ahead removes no name and no result until it is believed", (
   expect([state.names.size, state.kept.size]).toEqual([0, 0]);
 });
 
+it("a job that ended while the clock was ahead does not keep the results of later jobs", () => {
+  const { state, time } = dataCluster();
+  const later = state.wall + 2 * limits.archiveMs;
+  state.kept.set(7, { endedWall: later + 1, uses: [] });
+  state.kept.set(8, { endedWall: state.wall, uses: [] });
+  expire(openTurn(state, state.term, time, later));
+  expect([...state.kept.keys()]).toEqual([7]);
+});
+
 it("a name that is replaced often does not pile up timers", () => {
   const cluster = dataCluster(0);
   for (let n = 0; n < 3_000; n++) cluster.keep("model", [], { forMs: 1_000 + n });

@@ -58,7 +58,7 @@ export function keep(turn: Turn, request: KeepRequest): Answer {
     checkLimits(state, { name, value, payloads });
   if (early) return early;
   const blobs = blobsAmong(state, payloads, new Set(request.blobs));
-  const untilWall = forMs === 0 ? 0 : turn.wall + forMs;
+  const untilWall = forMs === 0 ? 0 : turn.latestWall + forMs;
   emit(turn, {
     kind: "nameSet",
     v: 1,

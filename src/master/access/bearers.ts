@@ -19,12 +19,16 @@ export interface BearersPorts {
   readonly journalEnd: JournalEnd;
 }
 
+interface Ports extends BearersPorts {
+  readonly retentionClock: Pick<Clock, "wall">;
+}
+
 export class Bearers {
-  readonly #ports: BearersPorts;
+  readonly #ports: Ports;
   /** The records that are known to be durable. The core replaces a record whenever it changes. */
   readonly #durable = new WeakMap<Token, Bearer>();
 
-  constructor(ports: BearersPorts) {
+  constructor(ports: Ports) {
     this.#ports = ports;
   }
 
@@ -41,12 +45,13 @@ export class Bearers {
    * core decides that. @throws SkeinError `unauthorized`, `stalled`
    */
   async find(hash: string, isJoin = false): Promise<Bearer> {
-    const { clock } = this.#ports;
+    const { clock, retentionClock } = this.#ports;
     const token = await inTime(this.#record(hash), clock);
     const party = token?.invitation ? "invitation" : token?.role;
     // The record of a master's join is only a receipt. It must not pass as the cluster's own token.
     if (!token || party === undefined || party === "master") throw unknownToken();
-    const refusal = isJoin && token.invitation ? undefined : tokenRefusal(token, clock.wall());
+    const isAdmitted = isJoin && token.invitation;
+    const refusal = !isAdmitted && tokenRefusal(token, clock.wall(), retentionClock.wall());
     if (refusal) throw refusal;
     const bearer = { hash, name: token.name, party } as const;
     this.#durable.set(token, bearer);

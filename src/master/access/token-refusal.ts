@@ -10,15 +10,24 @@ export function unknownToken(): SkeinError {
   return new SkeinError("unauthorized", "The request's token is not this cluster's.");
 }
 
-/** Returns undefined if the token is valid. */
-export function tokenRefusal(token: Token, wall: number): SkeinError | undefined {
+/**
+ * Returns undefined if the token is valid. Workers and gateways exit for good when they read `ended`, so they get
+ * it for an end date only when the clock is believed (T4). Until then they keep asking.
+ */
+export function tokenRefusal(
+  token: Token,
+  wall: number,
+  believedWall = wall,
+): SkeinError | undefined {
   const status = tokenStatus(token, wall);
   if (status === "valid") return undefined;
   const what = token.invitation ? "invitation" : "token";
   const spent = status === "expired" ? `ended ${at(token.untilWall, wall)}` : "is used up";
   const message = token.ended ? endWords(token.ended, what, wall) : `This ${what} ${spent}.`;
   const hint = `For a new one: \`${renewal(token)}\` on a machine of the cluster.`;
-  return new SkeinError("unauthorized", message, { hint, ended: true });
+  const isDaemon = !token.invitation && (token.role === "worker" || token.role === "gateway");
+  const mayReturn = isDaemon && tokenStatus(token, believedWall) === "valid";
+  return new SkeinError("unauthorized", message, { hint, ...(!mayReturn && { ended: true }) });
 }
 
 function endWords({ by, why, wall }: TokenEnd, what: string, now: number): string {

@@ -123,6 +123,7 @@ export class ApiWorld {
     const history = keepsHistory ? await historyIn(folder, journal) : { add() {}, begins() {} };
     const snapshots = { serve() {}, appended() {} };
     const stores = { journal, archive, payloads, logStore: logs, history, snapshots };
+    const wall = () => systemClock.wall();
     const wired = await wire({
       identity,
       token,
@@ -131,7 +132,7 @@ export class ApiWorld {
       version: "0.0.0",
       settings: { strictQueues: false, allowedHosts: ["127.0.0.1", "localhost"] },
       dir: folder,
-      stores: { ...stores, retentionClock: systemClock } as never,
+      stores: { ...stores, retentionClock: { wall, latest: wall } } as never,
       usage: { usage, dispatchMax: () => 20_000 },
       log,
       others: () => [],
@@ -160,7 +161,7 @@ export class ApiWorld {
       wired.metrics.stop();
       wired.planner.stop();
       wired.past.stop();
-      wired.troubles.watch.stop();
+      wired.troubles.stop();
     };
     await (store.head.index === 0 ? lead(wired) : follow(wired));
     return world;

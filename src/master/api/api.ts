@@ -64,14 +64,14 @@ export interface ApiOptions {
 export function createApi(master: Master, options: ApiOptions = {}): Api {
   const { clock = systemClock, answerMs = answerMsDefault } = options;
   const newId = requestIds(master.identity.incarnation);
-  const { token, settings, loop, refusals } = master;
+  const { token, settings, loop, refusals, retentionClock } = master;
   const overview = new Overview(master, clock);
   const streams = new EventStreams(master, () => overview.brief());
   const watch = new ClientWatch({ master, clock });
   const login = new Login({ token, clock, addresses: () => master.identity.addresses });
   const others = () => otherOrigins(master);
   const journalEnd = new JournalEnd(master, clock);
-  const bearers = new Bearers({ loop, clock, journalEnd });
+  const bearers = new Bearers({ loop, clock, journalEnd, retentionClock });
   const passes = new Passes(token, { loop, clock, journalEnd, held: master.troubles.held });
   const { allowedHosts } = settings;
   const door = { token, allowedHosts, newId, login, bearers, passes, refusals, others };

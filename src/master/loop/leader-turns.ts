@@ -187,7 +187,8 @@ export class LeaderTurns {
     const { clock, blobs, retentionClock } = this.#ports;
     const [state, time, wall] = [this.#state, this.#replica.time(), Math.floor(clock.wall())];
     const turn = openTurn(state, state.term, time, wall, blobs, retentionClock?.wall());
-    return { ...turn, wallGainMax: this.#wallWatch.gainMax(wall) };
+    const latestWall = Math.floor(retentionClock?.latest() ?? wall);
+    return { ...turn, latestWall, wallGainMax: this.#wallWatch.gainMax(wall) };
   }
 
   #looksAtWallIn({ state: { wallTimers }, wall }: Turn): number {

@@ -9,6 +9,7 @@ import type { Refusal } from "../../core/refusal.ts";
 import type { Turn } from "../../core/turn.ts";
 import type { EncodedBatch, AppendResult, StoredBatch } from "../../journal/journal.ts";
 import type { Clock } from "../../lib/clock.ts";
+import type { ConservativeClock } from "../../lib/conservative-clock.ts";
 import type { Log } from "../../lib/log.ts";
 
 /** A durable batch and its effects, in order. The effects are the same on every master. */
@@ -48,7 +49,7 @@ export interface LoopPorts {
   /** Where blobs are. Without it, decisions assume that no worker has any. */
   readonly blobs?: BlobFacts;
   /** The time by which old data is deleted (T4). Without it, the wall clock is believed at once. */
-  readonly retentionClock?: Pick<Clock, "wall">;
+  readonly retentionClock?: Pick<ConservativeClock, "wall" | "latest">;
   /** How many tasks the next turn may assign. */
   dispatchMax(): number;
   recalling(): ReadonlySet<number>;

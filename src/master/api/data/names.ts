@@ -4,6 +4,7 @@ import { findName, noSuchName } from "../../../core/commands/names.ts";
 import { jobsUsing } from "../../../core/data/users.ts";
 import type { KeptValue } from "../../../core/state.ts";
 import type { NameDetailView } from "../../../protocol/data/data-views.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { look, toError } from "../../loop/ask.ts";
 import { afterCursor, cursorOf, firstByName } from "./by-name.ts";
 import { answered, JsonText } from "../http/handler.ts";
@@ -84,7 +85,12 @@ export async function handleNameInfo(
 }
 
 async function keptAs({ master, clock }: ApiContext, name: string): Promise<KeptValue> {
-  const kept = await look(master, (state) => findName(state, name, clock.wall()));
-  if (!kept) throw toError(noSuchName(name));
-  return kept;
+  const [kept, hidden] = await look(master, (state) => [
+    findName(state, name, clock.wall()),
+    state.names.get(name),
+  ]);
+  if (kept) return kept;
+  if (!hidden) throw toError(noSuchName(name));
+  const hint = `It expired at ${sentenceTime(hidden.untilWall)}. If the master's clock is wrong, set it right, and the name returns.`;
+  throw toError({ ...noSuchName(name), hint });
 }
