@@ -24,13 +24,13 @@ import { journalFile, readJournalUrl, shownUrl } from "../../lib/journal-file.ts
 import type { Log } from "../../lib/log.ts";
 import { mastersDir } from "../../lib/master-addresses.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
-import { openPayloadStore } from "../../payloads/payload-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { certificateFile } from "../disk/key-files.ts";
 import { knownMasters, writeKnownMasters } from "../disk/known-masters.ts";
 import { whoAnswers } from "../peers/who-answers.ts";
 import { checkAppended, prepareLastBatch } from "./last-batch.ts";
 import { lockMasters } from "./move-journal.ts";
+import { checkStored } from "./stored-elsewhere.ts";
 
 export type MoveBackStep = "prepared" | "closed" | "begun" | "noted";
 
@@ -48,6 +48,8 @@ export interface MovedBack {
   readonly master: string | null;
   /** The addresses of former masters that etcd may not keep out. */
   readonly watched: readonly string[];
+  /** The needed blobs that are not on this machine. Only the run that closes etcd counts them. */
+  readonly blobsElsewhere?: number;
 }
 
 export async function moveBack(options: MoveBackOptions): Promise<MovedBack> {
@@ -57,7 +59,7 @@ export async function moveBack(options: MoveBackOptions): Promise<MovedBack> {
   const ids = existsSync(journalFile(dataDir)) ? await lockMasters(dataDir, locks) : [];
   const url = readJournalUrl(dataDir);
   if (url === undefined) return inSqliteAlready(dataDir, path);
-  const end = await withEtcd(url, async (etcd, { members }) => {
+  const end = await withEtcd(url, async (etcd, { members }): Promise<Closed> => {
     const found = await endOfEtcdJournal(etcd);
     if (found === undefined) throw noJournal(dataDir, url);
     if (found !== "open") return found;
@@ -74,8 +76,12 @@ export async function moveBack(options: MoveBackOptions): Promise<MovedBack> {
   syncFolderSync(dataDir);
   removeDatabase(draft);
   onStep?.("noted");
-  return { master: end.master, watched: knownMasters(join(mastersDir(dataDir), end.master)) };
+  const { master, blobsElsewhere = 0 } = end;
+  const watched = knownMasters(join(mastersDir(dataDir), master));
+  return { master, watched, ...(blobsElsewhere > 0 && { blobsElsewhere }) };
 }
+
+type Closed = EtcdEnd & Pick<MovedBack, "blobsElsewhere">;
 
 interface Closing extends MoveBackOptions {
   readonly url: string;
@@ -85,17 +91,18 @@ interface Closing extends MoveBackOptions {
   readonly isFenced: boolean;
 }
 
-async function closeEtcd(etcd: EtcdClient, closing: Closing): Promise<EtcdEnd> {
+async function closeEtcd(etcd: EtcdClient, closing: Closing): Promise<Closed> {
   const { dataDir, url, ids, draft, log, onStep } = closing;
   const dirs = ids.map((id) => join(mastersDir(dataDir), id));
   let master = "";
   let others: string[] = [];
+  let blobsElsewhere = 0;
   const check = async (state: State, id: string) => {
     const elsewhere = [...state.masters.values()].filter((one) => !ids.includes(one.id));
     const addresses = [...elsewhere.flatMap((one) => one.addresses), ...dirs.flatMap(knownMasters)];
     [master, others] = [id, [...new Set(addresses)]];
     await checkOthersStopped(dataDir, state.journalId, others);
-    await checkPayloads(state, join(mastersDir(dataDir), id), closing);
+    blobsElsewhere = await checkStored(state, { ...closing, master });
   };
   const first = await prepareLastBatch({ dataDir, url, ids, log, check });
   // The election has fenced the close of an earlier try, so that try's file is no longer needed.
@@ -106,7 +113,7 @@ async function closeEtcd(etcd: EtcdClient, closing: Closing): Promise<EtcdEnd> {
   onStep?.("prepared");
   if (!(await endEtcdJournal(etcd, first, master))) checkAppended({ kind: "conflict" }, "etcd");
   onStep?.("closed");
-  return { master, index: first.index, hash: first.hash };
+  return { master, index: first.index, hash: first.hash, blobsElsewhere };
 }
 
 async function checkOthersStopped(dataDir: string, journalId: string, addresses: string[]) {
@@ -118,21 +125,6 @@ async function checkOthersStopped(dataDir: string, journalId: string, addresses:
   const names = running.map(({ master, address }) => `${master.id} at ${address}`).join(", ");
   throw new SkeinError("conflict", `Other masters still run: ${names}.`, {
     hint: "Stop them, and leave etcd running. Then run this command again.",
-  });
-}
-
-/** A new payload is on two masters, and this one may not have been among them. */
-async function checkPayloads(state: State, dir: string, { force, log }: Closing): Promise<void> {
-  const store = await openPayloadStore({ dir: join(dir, "payloads"), log });
-  let lacking = 0;
-  for (const [hash, { copies }] of state.payloads) {
-    if (copies === undefined && !store.has(hash)) lacking++;
-  }
-  if (lacking === 0) return;
-  if (force) return log.warn("stored values stay behind on the other masters", { count: lacking });
-  const message = `This machine lacks ${lacking} of the stored inputs, results and bundles.`;
-  throw new SkeinError("conflict", message, {
-    hint: "Run it beside the other masters for a minute, so that it copies them. If those are gone for good, add --force.",
   });
 }
 

@@ -12,7 +12,7 @@ import { shellWord } from "../../connection/invitation.ts";
 import { makeLog } from "../../daemon/daemon.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
-import { homePath } from "../../text/format.ts";
+import { homePath, plural } from "../../text/format.ts";
 
 interface MoveFlags {
   readonly data?: string;
@@ -77,7 +77,7 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
   const moved = await moveBack({ dataDir, force, log, onStep }).catch((error: unknown) => {
     throw explained(error, ` ${withoutMajority}`);
   });
-  const { master, watched } = moved;
+  const { master, watched, blobsElsewhere } = moved;
   if (json) return cli.json({ data: dataDir, url: "sqlite", ...moved, wasDone: master === null });
   const { ok, warn } = cli.err.symbols;
   const place = homePath(dataDir, cli.io.env["HOME"]);
@@ -88,6 +88,11 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
     const todo =
       "Wipe their machines before they start again, or they could go on as a second cluster.";
     cli.say(`${warn} ${why} ${todo}`);
+  }
+  if (blobsElsewhere) {
+    const todo =
+      "Before you wipe a machine, run this master for a minute. If `skein status` then names data that cannot be read, see docs/etcd.md.";
+    cli.say(`${warn} This machine has no copy of ${plural(blobsElsewhere, "blob")}. ${todo}`);
   }
   const start = readJoinedMaster(dataDir)
     ? "join"
