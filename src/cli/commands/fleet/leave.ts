@@ -4,7 +4,7 @@
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Command } from "commander";
-import type { Client, WorkerView } from "../../../client/index.ts";
+import type { Client } from "../../../client/index.ts";
 import { delay } from "../../../lib/abort.ts";
 import { readJournalUrl } from "../../../lib/journal-file.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -23,6 +23,7 @@ import { parseDuration } from "../../../sdk/units.ts";
 import { shellWord } from "../../connection/invitation.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
+import { hasLastCopies, lookAt, lookMs, soon } from "../../joining/last-copies.ts";
 import { workerRuns } from "../../joining/place.ts";
 import { clientAt } from "../../joining/redeem.ts";
 import { usageError } from "../../text/errors.ts";
@@ -35,9 +36,6 @@ interface LeaveOptions {
   readonly json?: boolean;
 }
 
-const lookMs = 200;
-/** How long a master may take to notice that a worker has stopped. */
-const noticeMs = 3_000;
 /** How long a drained worker may take to exit. */
 const exitMs = 30_000;
 
@@ -151,19 +149,6 @@ async function endToken(
   );
 }
 
-async function hasLastCopies(client: Client, name: string): Promise<boolean> {
-  const count = async () => (await lookAt(client, name))?.lastCopies;
-  await soon(async () => (await count()) !== null);
-  return (await count()) !== undefined;
-}
-
-function lookAt(client: Client, name: string): Promise<WorkerView | undefined> {
-  return client.worker(name, { strong: true }).catch((error: unknown) => {
-    if (error instanceof SkeinError && error.code === "not_found") return undefined;
-    throw error;
-  });
-}
-
 async function drain(
   { name, file }: Joined,
   client: Client,
@@ -193,11 +178,4 @@ async function drain(
   cli.progress("");
   // The worker still needs its token to push its last logs.
   await soon(async () => !(await runsHere()), exitMs);
-}
-
-async function soon(holds: () => Promise<boolean>, boundMs = noticeMs): Promise<boolean> {
-  for (const endAt = performance.now() + boundMs; !(await holds()); await delay(lookMs)) {
-    if (performance.now() > endAt) return false;
-  }
-  return true;
 }

@@ -14,6 +14,7 @@ import {
   oneOf,
   showOptions,
 } from "../../invocation/options.ts";
+import { hasLastCopies } from "../../joining/last-copies.ts";
 import { lifetime, tokenName, tokenRoles, warnOfExposedSecrets } from "../../joining/terms.ts";
 import { usageError } from "../../text/errors.ts";
 import { ago, between, duration, plural, shortId } from "../../text/format.ts";
@@ -163,6 +164,14 @@ function defineEnd(end: Command, cli: Cli): void {
     const ended = await client.endTokens(name, { signal: cli.io.signal });
     if (options.json) cli.json(ended);
     else sayEnded(ended, cli);
+    // A token may have been stolen, so it ends even then. The check fails if it was the caller's own.
+    const isWorker = ended.ended.some(({ role, invitation }) => role === "worker" && !invitation);
+    if (isWorker && (await hasLastCopies(client, name).catch(() => false))) {
+      const what = `Worker ${name} may have the last copy of data that is needed. Keep its disk.`;
+      const todo =
+        "The data returns when that machine joins again with a line from `skein invite`.";
+      cli.say(`${cli.err.symbols.warn} ${what} ${todo}`);
+    }
   });
 }
 
