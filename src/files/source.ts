@@ -1,9 +1,10 @@
 // Turns whatever `put` is given into a name and a stream of bytes.
 
 import type { BigIntStats } from "node:fs";
-import { createReadStream, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import { readOnce } from "../lib/files/read-once.ts";
 import { keptMode, quoted, TarError } from "../lib/tar/format.ts";
 import { packFolder, type PackOptions } from "../lib/tar/pack.ts";
 import { type FileRef, usualFileMode } from "../protocol/data/values.ts";
@@ -129,7 +130,7 @@ async function findAt(given: string, options: SourceOptions): Promise<Found> {
   }
   // A pipe, as from the shell's <(…), can be read only once.
   if (!stats.isFile())
-    return { name, encoding: "bytes", isRepeatable: false, read: () => createReadStream(path) };
+    return { name, encoding: "bytes", isRepeatable: false, read: () => readOnce(path, stats) };
   const read = () => readUnchanged(path, stats, given);
   const mode = keptMode(Number(stats.mode));
   return {

@@ -1,5 +1,7 @@
 // Every error that crosses a boundary, with its HTTP status, CLI exit code, retryability, title, and hint.
 
+import type { CommandFile } from "./model.ts";
+
 export interface ErrorKind {
   readonly status: number;
   readonly exit: number;
@@ -372,9 +374,10 @@ export interface ErrorDetails {
   readonly instance?: string;
   /** With `not_leading`: the leader's address. */
   readonly leader?: string;
-  /** With `key_reused`: the id of the job created with the key, and the hash of its bundle, if any. */
+  /** With `key_reused`: the id of the job created with the key, and the hash of its bundle or the files of its command. */
   readonly job?: string;
   readonly bundle?: string;
+  readonly files?: readonly CommandFile[];
   /** With `unauthorized`: the token has ended or expired, so asking again is pointless. */
   readonly ended?: true;
   /** The request came from a running task, and an operator can mend the cause. So the call waits and asks again. */
@@ -448,6 +451,7 @@ export interface Problem {
   readonly leader?: string;
   readonly job?: string;
   readonly bundle?: string;
+  readonly files?: readonly CommandFile[];
   readonly ended?: true;
   readonly waits?: true;
   readonly thrown?: Thrown;
@@ -467,6 +471,7 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.leader === undefined ? {} : { leader: error.details.leader }),
     ...(error.details.job === undefined ? {} : { job: error.details.job }),
     ...(error.details.bundle === undefined ? {} : { bundle: error.details.bundle }),
+    ...(error.details.files && { files: error.details.files }),
     ...(error.details.thrown && { thrown: error.details.thrown }),
     ...(error.details.ended ? { ended: true } : {}),
     ...(error.details.waits && { waits: true }),
@@ -483,6 +488,7 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(typeof problem.leader === "string" ? { leader: problem.leader } : {}),
     ...(typeof problem.job === "string" ? { job: problem.job } : {}),
     ...(typeof problem.bundle === "string" ? { bundle: problem.bundle } : {}),
+    ...(Array.isArray(problem.files) && { files: problem.files }),
     ...(problem.thrown && { cause: errorOf(problem.thrown) }),
     ...(problem.ended === true ? { ended: true } : {}),
     ...(problem.waits === true && { waits: true }),

@@ -150,6 +150,8 @@ export const taskDetailSchema = taskSchema.extend({
   attempts: z.array(attemptSchema),
   /** For a command: the shell-quoted command line, with the input filled in. */
   command: z.string().optional(),
+  /** For a command that starts in an empty folder: the names of the files that are put there. */
+  sent: z.array(z.string()).optional(),
   input: z.unknown().optional(),
   result: z.unknown().optional(),
   error: z.unknown().optional(),

@@ -1,5 +1,6 @@
 // skein data put|get|list|rm.
 
+import { stat } from "node:fs/promises";
 import { basename, resolve } from "node:path";
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
@@ -65,10 +66,11 @@ function definePut(put: Command, cli: Cli): void {
         ? transfer.put(cli.io.stdin, { name })
         : transfer.put({ path }, { without: options.exclude }));
       // A failed program at the head of a pipe must not replace a good value with nothing.
-      if (path === "-" && file.size === 0) {
+      if (file.size === 0 && (path === "-" || (await stat(path)).isFIFO())) {
         const hint =
           "Check the program that writes to the pipe. To keep an empty file, put /dev/null.";
-        throw usageError(`Stdin was empty, so ${name} was not changed.`, hint);
+        const pipe = path === "-" ? "Stdin" : `The pipe ${path}`;
+        throw usageError(`${pipe} was empty, so ${name} was not changed.`, hint);
       }
       const forMs = options.for;
       const kept = await client.keep(name, fileJson(file), {

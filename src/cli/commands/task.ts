@@ -22,8 +22,9 @@ import {
 } from "../invocation/options.ts";
 import { plainParsed } from "../../protocol/data/decode.ts";
 import { oneTask } from "../invocation/pick-task.ts";
+import { failureAdvice } from "../submit/unsent-files.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
-import { describeTaskError, taskError } from "../text/task-error.ts";
+import { describeTaskError, failureOf } from "../text/task-error.ts";
 import { answerSteps, hasEnded, shownState } from "../text/job-text.ts";
 import type { Step } from "../text/wrap.ts";
 
@@ -176,9 +177,8 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
   const style = cli.out;
   const name = `${shortId(task.job)}/${task.task}`;
   const { attempts = [] } = task;
-  // A task that asks has no outcome yet, so its last attempt tells what went wrong.
-  const failure = (task.asks && attempts.at(-1)) ?? task;
-  const error = taskError(failure.error);
+  const failure = failureOf(task);
+  const { error } = failure;
   const at = task.progress ?? null;
   const reason = task.reason === null ? "" : ` (${task.reason})`;
   const typed = task.command && placeholderText(JSON.stringify(task.input ?? null));
@@ -204,7 +204,8 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
     ["logs", `skein logs ${name}${follow}`],
     ...(task.asks ? answerSteps(task) : []),
   ];
-  return `${head}${tried}\n${cli.steps(steps)}`;
+  const advice = failureAdvice(task, cli);
+  return `${head}${tried}\n${advice && `${advice}\n`}${cli.steps(steps)}`;
 }
 
 function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {

@@ -5,6 +5,7 @@ import type { AnyView, WhyView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { parseServiceName } from "../services/service-name.ts";
+import { failureAdvice } from "../submit/unsent-files.ts";
 import { usageError } from "../text/errors.ts";
 import { count, duration, shortId } from "../text/format.ts";
 import { readOptions, described, jsonOption, taskArgument } from "../invocation/options.ts";
@@ -73,7 +74,13 @@ export function defineWhy(why: Command, cli: Cli): void {
     }
     const said = await client.why(name.job, number, { signal, waited: options.waited });
     if (options.json) return cli.json(said);
-    cli.print(head + (said.waited ? waitedPage(said, said.waited, cli) : whyPage(said, cli)));
+    if (said.waited) return void cli.print(head + waitedPage(said, said.waited, cli));
+    // The explanation stands without the advice, so a task that cannot be read is no error.
+    const hasFailed = said.state === "failed" || said.reasons.some(({ rule }) => rule === "asks");
+    const failed = hasFailed
+      ? await client.task(name.job, number, { signal }).catch(() => undefined)
+      : undefined;
+    cli.print(head + whyPage(said, failed ? failureAdvice(failed, cli) : "", cli));
   });
 }
 
@@ -95,7 +102,7 @@ async function scheduleInstead(
   });
 }
 
-function whyPage(why: AnyView<"why">, cli: Cli): string {
+function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   const style = cli.out;
   const [job = "", task = ""] = why.task.split("/");
   const name = style.bold(`${shortId(job)}/${task}`);
@@ -113,6 +120,7 @@ function whyPage(why: AnyView<"why">, cli: Cli): string {
     alone ? "" : reasons(why, cli),
     attempts(why, cli),
     ahead(why, cli),
+    advice,
     next,
   ]
     .filter((part) => part !== "")

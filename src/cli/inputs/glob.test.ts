@@ -28,6 +28,8 @@ afterAll(() => rm(cwd, { recursive: true }));
 
 test.each([
   ["matches visible files and links to files, sorted", "*.jpg", ["B.jpg", "a.jpg", "link.jpg"]],
+  ["skips hidden files with brackets too", "[!a]*.jpg", ["B.jpg", "link.jpg"]],
+  ["skips hidden folders with brackets too", "[!a]git/*", []],
   ["matches an explicit leading dot", ".*/*", [".git/e.png"]],
   ["follows a linked folder with *", "*/*.png", ["linked/d.png", "sub/d.png"]],
   ["skips linked and hidden folders with **", "**/*.png", ["sub/d.png"]],

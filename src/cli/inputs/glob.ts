@@ -72,7 +72,8 @@ async function matches(folder: string, pattern: string, wantsFolders: boolean) {
     /\\.|\[[!^]?\]?[^\]]*\]|([()|{}"+]|^!)/gs,
     (text, mark?: string) => (mark === undefined ? text : `[${mark === "!" ? "\\!" : mark}]`),
   );
-  const names = await tinyglobby(escaped, {
+  // For tinyglobby, brackets match the dot of a hidden name.
+  const names = await tinyglobby(escaped.replace(/(?<=^|\/)(?=\[)/g, "(?![.])"), {
     cwd: root,
     braceExpansion: false,
     extglob: false,

@@ -1,11 +1,10 @@
 // Reads the inputs of `skein map`. --input takes a range, a file, a pipe, stdin or a path pattern. --rows takes a
 // table.
 
-import { constants, createReadStream, openSync, type Stats } from "node:fs";
 import { stat } from "node:fs/promises";
-import { Socket } from "node:net";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
+import { readOnce } from "../../lib/files/read-once.ts";
 import type { Io } from "../process/io.ts";
 import { usageError } from "../text/errors.ts";
 import { decoded, type TextSource } from "./decoded.ts";
@@ -114,14 +113,7 @@ async function find(word: string, flag: string, options: ReadOptions): Promise<F
   if (!stats) return undefined;
   const isPipe = stats.isFIFO() || /^\/(dev|proc\/self)\/fd\/\d+$/.test(path);
   const kind = stats.isDirectory() ? "folder" : isPipe ? "pipe" : "file";
-  return { kind, source: { name: word, bytes: bytesOf(path, stats), encoding, say } };
-}
-
-async function* bytesOf(path: string, stats: Stats): AsyncGenerator<Uint8Array> {
-  if (!stats.isFIFO() || process.platform !== "linux") return yield* createReadStream(path);
-  // A file stream waits for the writer in a thread, and Node cannot exit on Ctrl-C until that returns.
-  const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  yield* new Socket({ fd, writable: false });
+  return { kind, source: { name: word, bytes: readOnce(path, stats), encoding, say } };
 }
 
 async function matching(word: string, cwd: string): Promise<MapInputs> {

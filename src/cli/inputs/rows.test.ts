@@ -73,6 +73,12 @@ describe("rows of a table", () => {
     expect(await rows("-", { piped: csv })).toEqual(people);
   });
 
+  test("are left out if all their cells are empty, which is told unless they come last", async () => {
+    expect([await saved("last.csv", "a,b\n1,2\n,\n"), told]).toEqual([[{ a: "1", b: "2" }], []]);
+    expect(await saved("gap.csv", "a,b\n1,2\n,\n3,4\n,\n5,6\n")).toHaveLength(3);
+    expect(told).toEqual([expect.stringContaining("Line 3 of gap.csv")]);
+  });
+
   test("may have one column, or no names", async () => {
     expect(await saved("one.csv", "url\nhttp://a/?x=1,2\nhttp://b/\n")).toEqual([
       { url: "http://a/?x=1,2" },

@@ -64,14 +64,16 @@ export async function* tableRows(
     yield hasQuoting ? withTextQuotes(text, delimiter) : text;
     for await (const block of rest) yield hasQuoting ? withTextQuotes(block, delimiter) : block;
   }
-  const parser = parse({ ...lenient, delimiter, info: true, quote: hasQuoting ? '"' : false });
+  const quote = hasQuoting ? '"' : false;
+  const keepingEmpty = { ...lenient, skip_records_with_empty_values: false };
+  const parser = parse({ ...keepingEmpty, delimiter, info: true, quote });
   // Errors surface in the loop that reads the rows.
   pipeline(Readable.from(blocks(), { highWaterMark: 1 }), parser, () => {});
   let names: readonly string[] | undefined;
   // R's write.table quotes the names of the rows, and leaves their column out of the header.
   let mayLackName = /^"[^\r\n]*"\r?\n"/.test(text);
   try {
-    for await (const { record, info } of parser as AsyncIterable<Line>) {
+    for await (const { record, info } of withoutEmpty(parser, options)) {
       if (!options.header) yield record;
       else if (!names) names = checkNames(record, name);
       else {
@@ -89,6 +91,22 @@ export async function* tableRows(
     if (cause.code === "CSV_MAX_RECORD_SIZE")
       throw tooLarge(`A row of ${name}`, "Check its quotes.");
     throw usageError(`${name}: ${cause.message}.`, hint);
+  }
+}
+
+/** Spreadsheets put empty rows around a table. One in its middle may be a record whose values are missing. */
+async function* withoutEmpty(lines: AsyncIterable<Line>, { name, say }: TableOptions) {
+  let [hasBegun, isTold] = [false, false];
+  let firstEmpty: number | undefined;
+  for await (const line of lines) {
+    if (line.record.every((cell) => cell.trim() === "")) {
+      if (hasBegun) firstEmpty ??= line.info.lines;
+      continue;
+    }
+    if (firstEmpty !== undefined && !isTold)
+      say(`Line ${firstEmpty} of ${name} has only empty cells. Such rows are left out.`);
+    [hasBegun, isTold] = [true, firstEmpty !== undefined];
+    yield line;
   }
 }
 

@@ -3,31 +3,49 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, normalize, resolve } from "node:path";
+import type { AnyView } from "../../client/index.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { failureOf, isOwnExit } from "../text/task-error.ts";
+import { linesOf, type Step } from "../text/wrap.ts";
 import type { CommandFlags } from "./command-options.ts";
 
 const shownMax = 3;
 
 /** `argv` has its placeholders filled in. */
 export function sayUnsent(argv: readonly string[], flags: CommandFlags, cli: Cli): void {
+  const advice = unsentAdvice(argv, flags);
+  if (advice) cli.sayNext(advice.text, ...advice.steps);
+}
+
+/** The advice for a task that has failed: that of its error, or the local files that its command lacked. */
+export function failureAdvice(task: AnyView<"task">, cli: Cli): string {
+  const { error, reason } = failureOf(task);
+  if (error?.hint) return linesOf(error.hint, cli.out);
+  const { command, sent } = task;
+  if (!isOwnExit(reason) || command === undefined || sent === undefined) return "";
+  // The rest of the line is read like a script.
+  const [program = "", ...rest] = command.split(" ");
+  const advice = unsentAdvice([program, rest.join(" ")], { in: sent });
+  return advice ? linesOf(advice.text, cli.out) + cli.steps(advice.steps) : "";
+}
+
+function unsentAdvice(argv: readonly string[], flags: CommandFlags) {
   const paths = unsentIn(argv, flags, process.cwd());
-  if (paths.length === 0) return;
+  if (paths.length === 0) return undefined;
   const shown = paths.slice(0, shownMax).map(shellWord);
   const what = shown.join(", ") + (paths.length > shownMax ? " and more" : "");
-  if (flags.dir !== undefined)
-    return cli.say(
-      `The command ran in a copy of ${shellWord(flags.dir)} on a worker, without your ${what}.`,
-    );
-  cli.sayNext(
-    `The command ran in an empty folder on a worker, without your ${what}.`,
-    // --in puts a path under its last part, which fits only the entries of this folder.
-    ...(paths.some((path) => path.includes(".."))
-      ? []
-      : [["send", shown.map((one) => `--in ${one}`).join(" ")] as const]),
+  const place = flags.dir === undefined ? "an empty folder" : `a copy of ${shellWord(flags.dir)}`;
+  const text = `The command ran in ${place} on a worker, without your ${what}.`;
+  if (flags.dir !== undefined) return { text, steps: [] };
+  const steps: Step[] = [
     ["send this folder", "--dir ."],
     ["use a shared disk", "--cwd ."],
-  );
+  ];
+  // --in puts a path under its last part, which fits only the entries of this folder.
+  if (!paths.some((path) => path.includes("..")))
+    steps.unshift(["send", shown.map((one) => `--in ${one}`).join(" ")]);
+  return { text, steps };
 }
 
 /** Returns the entries of `here` that the arguments name, and that the command did not get. */

@@ -1,5 +1,6 @@
 // Formats a task's error for display.
 
+import type { AnyView } from "../../client/index.ts";
 import type { TaskError } from "../../protocol/model.ts";
 import { visibleView } from "./visible-view.ts";
 
@@ -8,6 +9,12 @@ export function taskError(value: unknown): TaskError | undefined {
   if (typeof value !== "object" || value === null || !("message" in value)) return undefined;
   // Skein's own slot or master wrote the value.
   return value as TaskError;
+}
+
+/** A task that asks has no outcome yet, so its last attempt tells what went wrong. */
+export function failureOf(task: AnyView<"task">) {
+  const { error, reason } = (task.asks && task.attempts?.at(-1)) ?? task;
+  return { error: taskError(error), reason };
 }
 
 /** Reasons that add nothing to the error's message. */

@@ -68,7 +68,7 @@ function isFields(value: unknown): value is Readonly<Record<string, unknown>> {
  * would not fit the journal, and a folder's hash must not depend on what is sent beside it. A worker before
  * version 0.7.0 leaves this file in the working folder.
  */
-export const sentLayout = { name: ".skein-layout", encoding: "json" } as const;
+export const sentLayout = { encoding: "json", name: ".skein-layout" } as const;
 
 export interface SentFile {
   readonly mode?: number | undefined;

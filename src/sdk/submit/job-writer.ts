@@ -82,8 +82,8 @@ export class JobWriter {
   /** Aborted with the first failure. */
   readonly #failed = new AbortController();
   #stopLooking = () => {};
-  /** The bundle hash of the key's existing job, if it is the same code bundled by another version of Skein. */
-  #packedBefore: string | undefined;
+  /** The code of the key's existing job, if it differs from ours only in how it was packed. */
+  #packedBefore: JobSpecInput["code"] | undefined;
 
   constructor(client: Client, uploads: Uploads, plan: JobPlan) {
     this.#client = client;
@@ -199,17 +199,30 @@ export class JobWriter {
     return job;
   }
 
-  /** If the key's job has the same code, bundled by another version of Skein, resubmits with that bundle. */
+  /** If the key's job has the same code in another bundle or archive, resubmits with that one. */
   async #submitted(send: () => Promise<SubmittedView>): Promise<SubmittedView> {
     try {
       return await send();
     } catch (error) {
-      const [bytes] = this.#plan.bundle.values();
-      if (!bytes) throw error;
-      this.#packedBefore = await packedBefore(this.#client, error, bytes, this.#call());
+      this.#packedBefore = await this.#sameCodeIn(error);
       if (this.#packedBefore === undefined) throw error;
       return send();
     }
+  }
+
+  async #sameCodeIn(refusal: unknown): Promise<JobSpecInput["code"] | undefined> {
+    const { code } = this.#plan.spec;
+    if (code.kind === "function") {
+      const [bytes] = this.#plan.bundle.values();
+      const bundle = bytes && (await packedBefore(this.#client, refusal, bytes, this.#call()));
+      return bundle === undefined ? undefined : { kind: "function", bundle };
+    }
+    const files = refusal instanceof SkeinError ? refusal.details.files : undefined;
+    if (!files || !code.files) return undefined;
+    const own = code.files.map((file) => ({ ...file, encoding: file.encoding ?? "bytes" }));
+    const { areSameFiles } = await import("./same-files.ts");
+    const areSame = await areSameFiles(this.#client, [files, own], this.#call());
+    return areSame ? { ...code, files: [...files] } : undefined;
   }
 
   /** Schedules the next poll of the open job. */
@@ -297,8 +310,7 @@ export class JobWriter {
 
   #head(jobs: ReadonlySet<string>, more: { open?: boolean; payloads?: string[] }) {
     let { spec } = this.#plan;
-    const bundle = this.#packedBefore;
-    if (bundle !== undefined) spec = { ...spec, code: { kind: "function", bundle } };
+    if (this.#packedBefore) spec = { ...spec, code: this.#packedBefore };
     const after = this.#dependencies(jobs);
     // JSON omits the fields that are undefined.
     return {

@@ -1,7 +1,7 @@
 // skein data, --in, --out, --dir and --scratch against a real cluster.
 
 import { execFileSync } from "node:child_process";
-import { chmod, readdir, readFile, stat, symlink, utimes } from "node:fs/promises";
+import { chmod, readdir, readFile, stat, symlink, utimes, writeFile } from "node:fs/promises";
 import { defineCommand } from "skein";
 import { startTestCluster, type TestCluster } from "skein/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -175,6 +175,32 @@ test("the order of times holds among all the files of --dir and --in", async () 
   );
 });
 
+test.each(["run", "map --input 1..2"])(
+  "a key of skein %s finds its job after a touch, and not after an edit",
+  async (verb) => {
+    const at = await folderWith({ "dir/a": "a", "dir/b": long, loose: "" });
+    const sent = `--dir ${at("dir")} --in ${at("loose")}`;
+    const line = `${verb} --detach --key '${verb}' ${sent} -- true`;
+    const job = await skein(line);
+    for (const [n, name] of ["dir/a", "dir/b", "loose"].entries()) {
+      await utimes(at(name), 0, 1e9 - n);
+      expect(await skein(line)).toBe(job);
+    }
+    expect((await attempt(`${line} more`)).stderr).toContain("other code");
+    await writeFile(at("dir/a"), "A");
+    expect((await attempt(line)).stderr).toContain("other files");
+  },
+);
+
+test("a pipe that brings nothing replaces no value", async () => {
+  const at = await folderWith();
+  execFileSync("mkfifo", [at("pipe")]);
+  const put = async (text: string) =>
+    (await Promise.all([attempt(`data put ${at("pipe")}`), writeFile(at("pipe"), text)]))[0].code;
+  expect([await put(long), await put("")]).toEqual([0, 2]);
+  expect(await skein("data get pipe -")).toBe(long);
+});
+
 test("a Python virtual environment is refused with a way that works", async () => {
   const at = await folderWith({ ".venv/pyvenv.cfg": "", ".venv/bin/activate": "" });
   await symlink("/usr/bin/python3", at(".venv/bin/python"));
@@ -189,6 +215,24 @@ test.each([
 ])("a command that fails for want of a local file is told so once: %s", async (line) => {
   const { stderr } = await attempt(line, "package.a\npackage.b\n");
   expect(stderr.match(/empty folder.*package\.json/g)).toHaveLength(1);
+});
+
+test.each(["why", "task get"])("skein %s names the local file that was not sent", async (verb) => {
+  const explain = async (flags: string) => {
+    const job = (await skein(`run --detach ${flags} -- sh -c 'cat package.json; false'`)).trim();
+    await attempt(`job get ${job} --wait`);
+    return skein(`${verb} ${job}`);
+  };
+  expect(await explain("")).toMatch(/empty folder.*package\.json/);
+  for (const flags of ["--in package.json", "--cwd ."])
+    expect(await explain(flags)).not.toContain("empty folder");
+});
+
+test("an output that its owner may not read still comes home", async () => {
+  const at = await folderWith();
+  const script = "cd $SKEIN_OUT; mkdir d; echo x > d/f; chmod 0 d/f d";
+  await skein(`run --out ${at()} -- sh -c '${script}'`);
+  expect([await textOf(at("d/f")), (await stat(at("d/f"))).mode & 0o777]).toEqual(["x\n", 0o400]);
 });
 
 test("skein map --out names the way that works", async () => {

@@ -234,6 +234,7 @@ interface SaidError {
   readonly name?: string;
   readonly message?: string;
   readonly stack?: string;
+  readonly hint?: string;
   readonly exitCode?: number;
   readonly signal?: string;
   readonly tail?: string;
@@ -241,7 +242,7 @@ interface SaidError {
 }
 
 function ErrorCard({ error, task }: { readonly error: unknown; readonly task: AnyView<"task"> }) {
-  const { name, message, stack, exitCode, signal, tail, cut } = error as SaidError;
+  const { name, message, stack, hint, exitCode, signal, tail, cut } = error as SaidError;
   const title = [name, message].filter((part) => part !== undefined && part !== "").join(": ");
   // Drop the stack's first line if it repeats the title.
   const calls = stack?.startsWith(`${title}\n`) ? stack.slice(title.length + 1) : stack;
@@ -257,6 +258,7 @@ function ErrorCard({ error, task }: { readonly error: unknown; readonly task: An
         <h2 dir="auto">{title === "" ? how : title}</h2>
         <span className="note">{how}</span>
       </header>
+      {hint ? <p dir="auto">{hint}</p> : null}
       {calls === undefined ? null : (
         <pre tabIndex={0} aria-label="Stack">
           {calls}

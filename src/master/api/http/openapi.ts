@@ -230,6 +230,11 @@ const problemSchema: Json = {
     leader: { type: "string", description: "For not_leading: the leader's address" },
     job: { type: "string", description: "For key_reused: the job that the key stands for" },
     bundle: { type: "string", description: "For key_reused: the hash of that job's bundle" },
+    files: {
+      type: "array",
+      items: { type: "object" },
+      description: "For key_reused: the files of that job's command",
+    },
     ended: { type: "boolean", description: "For unauthorized: the token has ended or expired" },
     waits: { type: "boolean", description: "For the pass of a task: ask again until it works" },
     errors: {

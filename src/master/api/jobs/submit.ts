@@ -225,13 +225,15 @@ async function submitError(
   return new SkeinError(refusal.code, message, {
     hint: "Use another key.",
     job: known.id,
-    ...(code.kind === "function" ? { bundle: code.bundle } : {}),
+    ...(code.kind === "function" ? { bundle: code.bundle } : code.files && { files: code.files }),
   });
 }
 
 function difference(known: JobSpec, spec: JobSpec): string {
   if (known.task !== spec.task) return "another task";
-  if (JSON.stringify(known.code) !== JSON.stringify(spec.code)) return "other code";
+  const program = ({ code }: JobSpec) => JSON.stringify({ ...code, files: undefined });
+  if (program(known) !== program(spec)) return "other code";
+  if (JSON.stringify(known.code) !== JSON.stringify(spec.code)) return "other files";
   const options = (one: JobSpec) =>
     JSON.stringify({ ...one, traceparent: undefined, by: undefined });
   return options(known) === options(spec) ? "other inputs" : "other options";

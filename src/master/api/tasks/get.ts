@@ -3,6 +3,7 @@
 import { assignedWall, attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
+import { isSentLayout } from "../../../protocol/data/layout.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import { taskState, type Code } from "../../../protocol/model.ts";
 import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";
@@ -56,9 +57,16 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
     ...(outcome && outcome.worker !== "" && ranOf(outcome)),
     attempts: all.toSorted((a, b) => a.attempt - b.attempt),
     ...taskCommandOf(code, lines.bytes),
+    ...sentOf(code),
     ...(lines.count > 0 && { input: inputOf(lines.bytes) }),
     ...(outcome && endOf(outcome)),
   };
+}
+
+function sentOf(code: Code): Pick<TaskDetailView, "sent"> {
+  if (code.kind !== "command" || code.cwd !== undefined) return {};
+  const sent = (code.files ?? []).filter((file) => !isSentLayout(file)).map(({ name }) => name);
+  return sent.includes(".") ? {} : { sent };
 }
 
 function seeLive({ master }: ApiContext, state: State, job: Job, task: number): Live {

@@ -1,7 +1,7 @@
 // Finds what a command left in $SKEIN_OUT, and moves its files to where the worker takes files.
 
 import { isUtf8 } from "node:buffer";
-import { constants, copyFileSync, existsSync, lstatSync, readdirSync } from "node:fs";
+import { chmodSync, constants, copyFileSync, existsSync, lstatSync, readdirSync } from "node:fs";
 import { readlinkSync, realpathSync, renameSync, rmSync, type Stats } from "node:fs";
 import { join } from "node:path";
 import { ageOn, timeline } from "../../../lib/tar/ages.ts";
@@ -34,6 +34,7 @@ export function findOutputs(folder: string): Outputs {
   for (const name of names) {
     const file = join(root, name);
     const found = lstatSync(file);
+    makeReadable(file, found);
     if (found.isFile()) {
       files.push({ name, file, size: found.size, found });
       if (found.mode & 0o6000) note(name, "lost its setuid or setgid bit");
@@ -66,6 +67,15 @@ export function findOutputs(folder: string): Outputs {
       layout.push({ kind: "file", name, ...(mode !== usualFileMode && { mode }), ...age });
   }
   return { files: files.map(({ name, file, size }) => ({ name, file, size })), layout };
+}
+
+/** A worker that is not root could not read an entry with a mode such as 000, although it owns it. */
+function makeReadable(path: string, found: Stats): void {
+  const needed = found.isDirectory() ? 0o500 : 0o400;
+  // A file with a second name is not the command's alone.
+  const isOwn = found.isDirectory() || (found.isFile() && found.nlink === 1);
+  if (isOwn && found.uid === process.getuid?.() && (found.mode & needed) !== needed)
+    chmodSync(path, found.mode | needed);
 }
 
 const outside = "which is outside $SKEIN_OUT. Let the command copy it (cp -L)";
