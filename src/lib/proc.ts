@@ -25,6 +25,11 @@ export function statFields(pid: number | string): string[] | undefined {
   return text?.slice(text.lastIndexOf(")") + 2).split(" ");
 }
 
+/** False only if the process is known to have started none that still runs. Linux only. */
+export function mayHaveChildren(pid: number): boolean {
+  return read(`/proc/${pid}/task/${pid}/children`) !== "";
+}
+
 /** The program name, as `ps` shows it. Linux only. */
 export function programOf(pid: number): string | undefined {
   return read(`/proc/${pid}/comm`)?.trim();

@@ -3,7 +3,6 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createClient } from "../client/index.ts";
 import { silentLog } from "../lib/log.ts";
 import { skipAhead, stranger } from "./api/tokens/holders.fixture.ts";
 import { newFolder } from "./listening.fixture.ts";
@@ -56,10 +55,10 @@ test("a jump ahead tells no worker or gateway to exit, and says why a name is hi
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
     return (await fetch(`${master.url}/v1/${path}`, { headers, ...more })).json();
   };
-  const client = createClient({ masters: [master.url], token: master.token });
   const holders = (["worker", "gateway"] as const).map((role) => ({ role, ...stranger() }));
   for (const { role, hash } of holders) {
-    await client.makeToken({ name: role, role, hash, forMs: yearMs / 4 });
+    const body = JSON.stringify({ name: role, role, hash, forMs: yearMs / 4 });
+    expect(await ask("tokens", master.token, { method: "POST", body })).toMatchObject({ role });
   }
   await ask("data/model?for=90d", master.token, { method: "PUT", body: "1" });
   skipAhead(yearMs);

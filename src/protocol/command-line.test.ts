@@ -1,13 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
-import {
-  commandArguments,
-  commandLine,
-  jobTitle,
-  placeholderText,
-  programName,
-  shortCommandLine,
-} from "./command-line.ts";
+import { commandLine, jobTitle, programName, shortCommandLine } from "./command-line.ts";
+import { commandArguments, placeholderText } from "./data/command-input.ts";
 
 describe("a command line", () => {
   test("is plain where it can be", () => {

@@ -1,6 +1,8 @@
-// The fields that each list in the API can be filtered by, and the values they accept.
+// The fields that each list in the API can be filtered by, the values they accept, and how a term names them.
 
 import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
+
+export const labelPrefix = "label.";
 
 export type FieldKind =
   /** One of a fixed set of words. */
@@ -45,3 +47,13 @@ export const filterFields = {
 } as const satisfies Record<string, Readonly<Record<string, FieldKind>>>;
 
 export type FilterResource = keyof typeof filterFields;
+
+/** Formats an equality term for a field, or for a label if the field begins with "label.". */
+export function isTerm(field: string, ...values: readonly string[]): string {
+  const sign = field.startsWith(labelPrefix) ? "=" : ":";
+  return `${field}${sign}${values.map(valueText).join(",")}`;
+}
+
+function valueText(value: string): string {
+  return value !== "" && !/[\s,"]/.test(value) ? value : JSON.stringify(value);
+}

@@ -2,7 +2,8 @@ import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SkeinError } from "./errors.ts";
 import { filterFields, type FieldKind, type FilterResource } from "./filter-fields.ts";
-import { filterText, holds, isTerm, nearest, parseFilter, type Term } from "./filter.ts";
+import { filterText, holds, nearest, parseFilter, type Term } from "./filter.ts";
+import { isTerm } from "./filter-fields.ts";
 import { limits } from "./limits.ts";
 
 const now = Date.parse("2026-11-21T12:00:00Z");

@@ -15,7 +15,13 @@
 
 import { exactTime, midnightOf, timeAgo } from "./data/time.ts";
 import { SkeinError } from "./errors.ts";
-import { filterFields, type FieldKind, type FilterResource } from "./filter-fields.ts";
+import {
+  filterFields,
+  isTerm,
+  labelPrefix,
+  type FieldKind,
+  type FilterResource,
+} from "./filter-fields.ts";
 import { limits } from "./limits.ts";
 
 export type Term = IsTerm | MomentTerm;
@@ -33,8 +39,6 @@ export interface MomentTerm {
   /** Wall clock, ms. */
   readonly at: number;
 }
-
-export const labelPrefix = "label.";
 
 /** @throws SkeinError `bad_request` with the problem and how to fix it */
 export function parseFilter(
@@ -254,16 +258,6 @@ function distance(a: string, b: string): number {
 }
 
 // ── writing and matching ─────────────────────────────────────────────────────────────────
-
-/** Formats an equality term for a field, or for a label if the field begins with "label.". */
-export function isTerm(field: string, ...values: readonly string[]): string {
-  const sign = field.startsWith(labelPrefix) ? "=" : ":";
-  return `${field}${sign}${values.map(valueText).join(",")}`;
-}
-
-function valueText(value: string): string {
-  return value !== "" && !/[\s,"]/.test(value) ? value : JSON.stringify(value);
-}
 
 export function filterText(terms: readonly Term[]): string {
   return terms

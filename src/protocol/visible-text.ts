@@ -26,3 +26,8 @@ export function withoutColours(text: string): string {
 export function visibleLines(text: string): string {
   return visibleText(withoutColours(text).replace(/\r\n?/g, "\n"), "\n\t");
 }
+
+/** The later lines of a message are indented, so that none can pass for a line of Skein's. */
+export function visibleMessage(text: string): string {
+  return visibleLines(text).replace(/\n(?=[^\n\t ])/g, "\n  ");
+}

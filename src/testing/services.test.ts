@@ -27,7 +27,7 @@ afterAll(async () => {
 const served = await skein.serve(file, { routes: ["/tools"], env: { WORD: "goose" } });
 
 test("serve returns what answers, and changes nothing the second time", async () => {
-  const urls = [`${cluster.gatewayUrl}/tools`];
+  const urls = [`${String(cluster.gatewayUrl)}/tools`];
   expect(served).toMatchObject({ name: "tools", version: 1, changed: true, urls });
   expect(served.functions.toSorted()).toEqual(["fails", "half", "length"]);
   expect(await (await fetch(urls[0] ?? "")).text()).toBe("goose");

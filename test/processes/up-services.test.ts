@@ -101,7 +101,7 @@ test("the programs of docs/services.md compile, and run on the cluster that conn
   const manual = await readFile(new URL("../../docs/services.md", import.meta.url), "utf8");
   await using project = await projectOf(programsIn(manual));
   expect(await project.compile()).toBe("");
-  const alone = { SKEIN_URL: "" };
+  const alone = { SKEIN_URL: undefined };
   expect(await project.run("main.ts", alone)).toBe("144\n169\n200 hi from /users\n");
   expect(await project.run("square.test.ts", alone)).toContain("pass 1");
 });

@@ -20,7 +20,7 @@ export interface Project extends AsyncDisposable {
   /** Returns the compiler's output, which is empty on success. */
   compile(...flags: readonly string[]): Promise<string>;
   /** Runs one file and returns its output. */
-  run(file: string, env?: Readonly<Record<string, string>>): Promise<string>;
+  run(file: string, env?: NodeJS.ProcessEnv): Promise<string>;
 }
 
 /** Creates a temporary project with these files and a link to a Skein package, by default this one. */
@@ -45,11 +45,7 @@ export async function projectOf(
     typeRoots: [join(root, "node_modules", "@types")],
   };
   await writeFile(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions }));
-  const said = (
-    tool: string,
-    args: readonly string[],
-    env: Readonly<Record<string, string>> = {},
-  ) =>
+  const said = (tool: string, args: readonly string[], env: NodeJS.ProcessEnv = {}) =>
     new Promise<string>((resolve) => {
       const file = join(root, "node_modules", ".bin", tool);
       const options = { cwd: folder, env: { ...process.env, ...env } };

@@ -5,7 +5,7 @@ import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import type { QueueView } from "../../../src/client/index.ts";
 import { rateText } from "../../../src/protocol/data/rate.ts";
-import { isTerm } from "../../../src/protocol/filter.ts";
+import { isTerm } from "../../../src/protocol/filter-fields.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "../api/client.ts";
 import { useIsPast } from "../api/moment.ts";

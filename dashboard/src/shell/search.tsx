@@ -3,7 +3,7 @@
 import { useRouter } from "@tanstack/react-router";
 import { useState } from "react";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
-import { isTerm } from "../../../src/protocol/filter.ts";
+import { isTerm } from "../../../src/protocol/filter-fields.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "../api/client.ts";
 import { useMoment } from "../api/moment.ts";

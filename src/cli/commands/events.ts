@@ -2,17 +2,13 @@
 
 import type { Command } from "commander";
 import type { Client, EventView } from "../../client/index.ts";
-import { holds, isTerm, parseFilter, type Term } from "../../protocol/filter.ts";
+import { holds, parseFilter, type Term } from "../../protocol/filter.ts";
+import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { filterOption, printPage, sayPart, take } from "../invocation/lists.ts";
-import {
-  clusterOptions,
-  described,
-  jobArgument,
-  jsonOption,
-  wholeNumber,
-} from "../invocation/options.ts";
+import { clusterOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
+import { jobArgument } from "../invocation/id-arguments.ts";
 import type { Style } from "../text/style.ts";
 import { visibleView } from "../text/visible-view.ts";
 import { wrapped } from "../text/wrap.ts";

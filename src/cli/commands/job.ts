@@ -6,7 +6,6 @@ import type { Command } from "commander";
 import type { JobView, Page } from "../../client/index.ts";
 import { commandLine, jobTitle } from "../../protocol/command-line.ts";
 import { jobStates } from "../../protocol/model.ts";
-import { parseDuration } from "../../protocol/data/duration.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { forEach, idsFrom } from "../invocation/bulk.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
@@ -39,11 +38,11 @@ import {
   readOptions,
   described,
   dryRunOption,
-  jobArgument,
   jsonOption,
   someOf,
   wholeNumber,
 } from "../invocation/options.ts";
+import { jobArgument } from "../invocation/id-arguments.ts";
 import { fieldList, state, table } from "../text/render.ts";
 import {
   askingSteps,
@@ -187,6 +186,7 @@ async function getJob(id: string, options: GetOptions, cli: Cli): Promise<JobVie
   if (wait === undefined) return (await cli.reader(options)).job(id, { signal });
   if (options.at !== undefined) throw cannotWaitInPast();
   const client = await cli.client(options);
+  const { parseDuration } = await import("../../protocol/data/duration.ts");
   const end = performance.now() + (wait === true ? Infinity : parseDuration(wait, "--wait"));
   let job = await client.job(id, { signal });
   const { askingIn, askingNotice } = await import("../task-output/say-asking.ts");

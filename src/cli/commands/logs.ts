@@ -11,7 +11,8 @@ import { followTask, isMissing, printedNothing, writeRecord } from "../task-outp
 import type { TaskAddress } from "../task-output/follow-task.ts";
 import { shortId } from "../text/format.ts";
 import { showJobLines } from "../task-output/job-lines.ts";
-import { clusterOptions, described, taskArgument, wholeNumber } from "../invocation/options.ts";
+import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
+import { taskArgument } from "../invocation/id-arguments.ts";
 
 interface LogsOptions extends ClusterOptions {
   readonly follow?: boolean;

@@ -7,7 +7,8 @@ import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { plural, shortId } from "../text/format.ts";
-import { clusterOptions, described, jobArgument, wholeNumber } from "../invocation/options.ts";
+import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
+import { jobArgument } from "../invocation/id-arguments.ts";
 import { failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
 import { wholeLines } from "../task-output/whole-lines.ts";
 

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
 import { shownTaskStates } from "../../protocol/model.ts";
-import { placeholderText } from "../../protocol/command-line.ts";
+import { placeholderText } from "../../protocol/data/command-input.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -15,11 +15,11 @@ import {
   readOptions,
   described,
   dryRunOption,
-  jobArgument,
   jsonOption,
   someOf,
   wholeNumber,
 } from "../invocation/options.ts";
+import { jobArgument } from "../invocation/id-arguments.ts";
 import { plainParsed } from "../../protocol/data/decode.ts";
 import { oneTask } from "../invocation/pick-task.ts";
 import { failureAdvice } from "../submit/unsent-files.ts";

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { AnyView, ListedAttemptView } from "../../client/index.ts";
-import { isTerm } from "../../protocol/filter.ts";
+import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { ago, amount, count, duration, labelText, plural, shortId } from "../text/format.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";

@@ -20,6 +20,7 @@ import { shortId } from "../text/format.ts";
 import { hasEnded } from "../text/job-text.ts";
 import { isFolder, makeFolder, saySaved } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
+import { writeOutput } from "../invocation/write-output.ts";
 
 interface Found {
   /** The value, with tags. */
@@ -117,7 +118,7 @@ function withOutputsAsFiles(json: string): string {
 async function printFile(file: FileRef, transfer: Transfer, cli: Cli): Promise<void> {
   // The output may reach the terminal, also through a pipe. A progress line would erase parts of it.
   for await (const chunk of transfer.file(file, { isQuiet: true }).slice()) {
-    if (!cli.output("stdout", chunk)) await cli.io.stdout.drained();
+    if (!writeOutput(cli, "stdout", chunk)) await cli.io.stdout.drained();
   }
 }
 

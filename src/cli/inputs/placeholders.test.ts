@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { commandArguments } from "../../protocol/command-line.ts";
+import { commandArguments } from "../../protocol/data/command-input.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
 import { objectInOrder } from "../../protocol/data/exact-json.ts";
 import { fillCommand } from "./placeholders.ts";

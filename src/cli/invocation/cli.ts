@@ -20,7 +20,7 @@ import {
   type Style,
   type StyleFlags,
 } from "../text/style.ts";
-import { TerminalText } from "../text/terminal-text.ts";
+import type { TerminalText } from "../text/terminal-text.ts";
 import { stepLines, stepsText, wrapped, type Step } from "../text/wrap.ts";
 
 export interface CliFlags extends StyleFlags {
@@ -52,9 +52,10 @@ export class Cli {
   exitCode: number = exitCodes.ok;
   /** Set by `reader` if the command has `--at`. */
   past: LookBack | undefined;
+  /** The filters of the terminals that a task's output has been written to. */
+  readonly filters: { stdout?: TerminalText; stderr?: TerminalText } = {};
   readonly #inside: Inside | undefined;
   #line = "";
-  readonly #filters = { stdout: new TerminalText(), stderr: new TerminalText() };
 
   constructor(io: Io, flags: CliFlags, inside?: Inside) {
     this.#inside = inside;
@@ -66,7 +67,7 @@ export class Cli {
 
   /** Writes data to stdout. */
   print(data: string | Uint8Array): boolean {
-    return this.#write("stdout", data);
+    return this.writeTo("stdout", data);
   }
 
   /** Writes a message and a newline to stderr. */
@@ -100,22 +101,14 @@ export class Cli {
 
   /** Writes to stderr without adding a newline. */
   raw(data: string | Uint8Array): boolean {
-    return this.#write("stderr", data);
-  }
-
-  /** Writes a task's output. On a terminal, control sequences other than colors are removed. */
-  output(stream: "stdout" | "stderr", bytes: Uint8Array, { byLine = false } = {}): boolean {
-    return this.#write(
-      stream,
-      this.io[stream].isTTY ? this.#filters[stream].push(bytes, byLine) : bytes,
-    );
+    return this.writeTo("stderr", data);
   }
 
   /** Ends the colors that a task's output has left on, which Skein's own text or the prompt would get. */
   endColours(): void {
     for (const stream of ["stdout", "stderr"] as const) {
-      const bytes = this.#filters[stream].endColours();
-      if (bytes.length > 0) this.io[stream].write(bytes);
+      const bytes = this.filters[stream]?.endColours();
+      if (bytes?.length) this.io[stream].write(bytes);
     }
   }
 
@@ -173,7 +166,7 @@ export class Cli {
   }
 
   /** Bytes are task output, which `output` has filtered. Data that goes to a pipe stays exact. */
-  #write(stream: "stdout" | "stderr", data: string | Uint8Array): boolean {
+  writeTo(stream: "stdout" | "stderr", data: string | Uint8Array): boolean {
     const line = this.#line;
     this.progress("");
     const isText = typeof data === "string" && (stream === "stderr" || this.io.stdout.isTTY);

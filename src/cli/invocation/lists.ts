@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { Page } from "../../client/index.ts";
-import { isTerm } from "../../protocol/filter.ts";
+import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli } from "./cli.ts";
 import { count } from "../text/format.ts";
 import { pairs } from "./options.ts";

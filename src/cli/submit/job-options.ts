@@ -8,7 +8,8 @@ import type { SubmitOptions } from "../../sdk/spec.ts";
 import { amountOf } from "../../sdk/units.ts";
 import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { usageError } from "../text/errors.ts";
-import { collected, jobArgument, oneOf, pairs, wholeNumber } from "../invocation/options.ts";
+import { collected, oneOf, pairs, wholeNumber } from "../invocation/options.ts";
+import { jobArgument } from "../invocation/id-arguments.ts";
 
 export interface JobOptions {
   readonly queue?: string;

@@ -1,7 +1,7 @@
 // Runs a map: submits the inputs, follows the outcomes, handles Ctrl-C and prints the summary.
 
 import { delay } from "../../lib/abort.ts";
-import { commandArguments } from "../../protocol/command-line.ts";
+import { commandArguments } from "../../protocol/data/command-input.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Task } from "../../sdk/task.ts";

@@ -7,6 +7,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { truncate } from "../text/render.ts";
 import { hasEnded } from "../text/job-text.ts";
 import { sayTaskAsks } from "./say-asking.ts";
+import { writeOutput } from "../invocation/write-output.ts";
 
 export interface TaskAddress {
   readonly job: string;
@@ -135,7 +136,7 @@ export async function writeRecord(
   cli: Cli,
   options?: { readonly byLine: boolean },
 ): Promise<void> {
-  if (!cli.output(stream, bytes, options))
+  if (!writeOutput(cli, stream, bytes, options))
     await (stream === "stdout" ? cli.io.stdout : cli.io.stderr).drained();
 }
 

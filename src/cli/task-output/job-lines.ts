@@ -4,6 +4,7 @@ import type { Client, LogLineView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { plural, shortId } from "../text/format.ts";
+import { writeOutput } from "../invocation/write-output.ts";
 
 export interface JobLinesOptions {
   readonly follow: boolean;
@@ -137,6 +138,6 @@ export class JobLines {
     // A terminal shows only the last state of a progress bar, and would write it over the task's number.
     const shown = this.#cli.io[to].isTTY ? (text.split("\r").findLast(Boolean) ?? "") : text;
     const bytes = Buffer.from(`${name.padStart(4)} | ${shown}\n`);
-    if (!this.#cli.output(to, bytes, { byLine: true })) await this.#cli.io[to].drained();
+    if (!writeOutput(this.#cli, to, bytes, { byLine: true })) await this.#cli.io[to].drained();
   }
 }

@@ -2,7 +2,7 @@
 
 import type { Client, JobView, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
-import { isTerm } from "../../protocol/filter.ts";
+import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { answerSteps, askingSteps, askingText } from "../text/job-text.ts";
 import { shortId } from "../text/format.ts";

@@ -2,11 +2,10 @@
 
 import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
 import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
-import { visibleLines } from "../../protocol/visible-text.ts";
+import { visibleLines, visibleMessage } from "../../protocol/visible-text.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { PipeClosed } from "../process/io.ts";
 import type { Style } from "./style.ts";
-import { visibleMessage } from "./visible-view.ts";
 import { wrapped } from "./wrap.ts";
 
 /** Ends a command with an exit code and no further message. */

@@ -5,6 +5,7 @@ import { fakeCluster, fakeIo, fakeJob } from "../fakes.fixture.ts";
 import { Cli } from "../invocation/cli.ts";
 import { describeTaskError } from "./task-error.ts";
 import { visibleView } from "./visible-view.ts";
+import { writeOutput } from "../invocation/write-output.ts";
 
 const flags = { noColor: false, ascii: false, debug: false };
 
@@ -41,7 +42,7 @@ test("text from this machine cannot steer a message or the progress line", () =>
 test("a color that a task's output leaves on ends before Skein's next words", () => {
   const io = fakeIo({ columns: 80 });
   const cli = new Cli(io, flags);
-  cli.output("stderr", Buffer.from("\u001b[30;40mlog\n"));
+  writeOutput(cli, "stderr", Buffer.from("\u001b[30;40mlog\n"));
   cli.say("failed");
   expect(io.text.stderr).toBe("\u001b[30;40mlog\n\u001b[0mfailed\n");
 });

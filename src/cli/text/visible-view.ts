@@ -2,7 +2,12 @@
 // in a label could not be told from Skein's own. With --json, and in a task's input and result, text stays exact.
 
 import type { Transport } from "../../client/index.ts";
-import { visibleLines, visibleText, withoutColours } from "../../protocol/visible-text.ts";
+import {
+  visibleLines,
+  visibleMessage,
+  visibleText,
+  withoutColours,
+} from "../../protocol/visible-text.ts";
 
 /** Stored values are saved and not shown. Logs keep their colors, and have a filter of their own. */
 const exactPaths = /^\/v1\/(?:data\/[^/]+$|payloads|attempt\/)|\/logs$/;
@@ -49,9 +54,4 @@ function visibleField(text: string, field: string): string {
   if (field === "stack" || field === "tail") return visibleLines(text);
   // A master's sentences quote errors.
   return visibleText(field === "label" ? text : withoutColours(text));
-}
-
-/** The later lines of a message are indented, so that none can pass for a line of Skein's. */
-export function visibleMessage(text: string): string {
-  return visibleLines(text).replace(/\n(?=[^\n\t ])/g, "\n  ");
 }

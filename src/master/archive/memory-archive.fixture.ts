@@ -2,7 +2,8 @@
 // batches stay in a `MemoryArchiveDisk`, and opening a new archive on that disk simulates a restart after a
 // crash.
 
-import { holds, labelOf, labelPrefix } from "../../protocol/filter.ts";
+import { holds, labelOf } from "../../protocol/filter.ts";
+import { labelPrefix } from "../../protocol/filter-fields.ts";
 import { splitLines } from "../../protocol/lines.ts";
 import { endReason } from "../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../protocol/outcome-block.ts";

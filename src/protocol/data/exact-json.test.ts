@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { commandArguments } from "../command-line.ts";
+import { commandArguments } from "./command-input.ts";
 import { decodeValue, parseForView, toPlain } from "./decode.ts";
 import { encodeValue } from "./encode.ts";
 import { isRounded, parseWith, stringifyExact } from "./exact-json.ts";

@@ -9,7 +9,7 @@ test("the manual's program compiles, compresses its files, and prints their size
   const files = programsIn(readFileSync(new URL("../../../docs/data.md", import.meta.url), "utf8"));
   await using project = await projectOf(files);
   expect(await project.compile()).toBe("");
-  const printed = await project.run("main.ts", { SKEIN_URL: "", NO_COLOR: "1" });
+  const printed = await project.run("main.ts", { SKEIN_URL: undefined, NO_COLOR: "1" });
   const packed = [...files.keys()].map((name) => readFileSync(`${project.folder}/out/${name}.gz`));
   expect(packed.map((bytes) => gunzipSync(bytes).toString())).toEqual([...files.values()]);
   expect(printed).toContain(String(Buffer.concat(packed).length));

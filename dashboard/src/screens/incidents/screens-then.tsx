@@ -2,7 +2,7 @@
 // then, so its link leads to that later time.
 
 import { Link, linkOptions } from "@tanstack/react-router";
-import { isTerm } from "../../../../src/protocol/filter.ts";
+import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import type { ReportView } from "../../../../src/protocol/past/incident-routes.ts";
 import { subjectOf } from "../../../../src/protocol/past/troubles.ts";
 import { clockTime, count, dayAndTime, shortId } from "../../ui/format.ts";

@@ -1,7 +1,7 @@
 // The Children tab: the jobs that this job's tasks have submitted, as on the Jobs screen.
 
 import type { JobView } from "../../../../src/client/index.ts";
-import { isTerm } from "../../../../src/protocol/filter.ts";
+import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";

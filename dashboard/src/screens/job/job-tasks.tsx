@@ -2,7 +2,7 @@
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
-import { placeholderText } from "../../../../src/protocol/command-line.ts";
+import { placeholderText } from "../../../../src/protocol/data/command-input.ts";
 import type { AnyItem, JobView } from "../../../../src/client/index.ts";
 import { taskStates } from "../../../../src/protocol/model.ts";
 import { useAccess } from "../../api/access.ts";

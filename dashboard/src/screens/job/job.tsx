@@ -6,7 +6,7 @@ import { useState } from "react";
 import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
-import { isTerm } from "../../../../src/protocol/filter.ts";
+import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useLiveJob } from "../../api/live.ts";

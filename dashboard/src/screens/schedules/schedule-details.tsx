@@ -4,7 +4,7 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { ScheduleView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
-import { isTerm } from "../../../../src/protocol/filter.ts";
+import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { localTime, missedWords } from "../../../../src/protocol/schedules/schedule-words.ts";
 import { overlapWords, timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
 import { useAccess } from "../../api/access.ts";

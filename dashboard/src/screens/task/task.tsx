@@ -2,7 +2,7 @@
 
 import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
-import { placeholderText } from "../../../../src/protocol/command-line.ts";
+import { placeholderText } from "../../../../src/protocol/data/command-input.ts";
 import type { AnyView, TaskDetailView } from "../../../../src/client/index.ts";
 import { plainParsed } from "../../../../src/protocol/data/decode.ts";
 import { masterNow } from "../../api/clock.ts";

@@ -1,6 +1,7 @@
 // skein token create|list|end.
 
 import type { Command } from "commander";
+import { addresses } from "../../../client/paths.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
 import { newToken } from "../../../protocol/access/token.ts";
@@ -101,8 +102,9 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
 
 function curlParts(url: string, fingerprint: string | null): string[] {
   const header = '-H "Authorization: Bearer $SKEIN_TOKEN"';
-  if (fingerprint === null) return [`curl ${header}`, shellWord(`${url}/v1/whoami`)];
-  const [connectTo, whoami] = byFixedName(url, "/v1/whoami");
+  const [, path] = addresses.whoami;
+  if (fingerprint === null) return [`curl ${header}`, shellWord(url + path)];
+  const [connectTo, whoami] = byFixedName(url, path);
   return [`curl -k --pinnedpubkey sha256//${fingerprint}`, `${connectTo} ${header}`, whoami];
 }
 

@@ -5,7 +5,7 @@ import { lasting } from "../../../core/explain/forecast.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import type { Job, Queue, State } from "../../../core/state.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
-import { isTerm } from "../../../protocol/filter.ts";
+import { isTerm } from "../../../protocol/filter-fields.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { warn, type Problem } from "../../troubles/problem.ts";
 

@@ -4,7 +4,8 @@
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/marks/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { holds, labelOf, labelPrefix, type IsTerm, type Term } from "../../../protocol/filter.ts";
+import { holds, labelOf, type IsTerm, type Term } from "../../../protocol/filter.ts";
+import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
 import type { EndState, JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";

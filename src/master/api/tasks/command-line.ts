@@ -1,6 +1,7 @@
 // Builds the command line of a task from its job's command and its own input.
 
-import { commandArguments, commandLine } from "../../../protocol/command-line.ts";
+import { commandLine } from "../../../protocol/command-line.ts";
+import { commandArguments } from "../../../protocol/data/command-input.ts";
 import { shownInput } from "../../../protocol/data/decode.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import type { Code } from "../../../protocol/model.ts";

@@ -4,7 +4,8 @@
 // and the total is a sum of the tag's counts. Other filters scan a covering index, plus the tags of any
 // labels that they name. Full rows are read only for the page itself.
 
-import { labelPrefix, type IsTerm, type Term } from "../../../protocol/filter.ts";
+import { type IsTerm, type Term } from "../../../protocol/filter.ts";
+import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import type { EndState } from "../../../protocol/model.ts";
 import { endStates } from "../../../protocol/model.ts";
 import type { JobsQuery } from "../archive.ts";

@@ -7,7 +7,7 @@
 import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
-import { commandArguments } from "../../../protocol/command-line.ts";
+import { commandArguments } from "../../../protocol/data/command-input.ts";
 import { mayHaveLayout } from "../../../protocol/data/layout.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { type CommandResult, type EndReason, endReasons } from "../../../protocol/model.ts";

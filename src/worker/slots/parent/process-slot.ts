@@ -8,6 +8,7 @@
 // - `onExit` comes after all outcomes and drops, including those whose results were still being stored.
 
 import { randomBytes } from "node:crypto";
+import { mayHaveChildren } from "../../../lib/proc.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
@@ -135,7 +136,9 @@ export class ProcessSlot implements Slot {
   }
 
   get ownBytes(): number | undefined {
-    return this.livePid === undefined ? undefined : usageOf(this.livePid)?.own;
+    const pid = this.livePid;
+    // The memory may be in a child: a browser that `setup` started, or the slot itself inside a sandbox.
+    return pid === undefined || mayHaveChildren(pid) ? undefined : usageOf(pid)?.own;
   }
 
   /** A slot that the next worker could not find must not run. */

@@ -1,0 +1,61 @@
+// Fills a task's input into the placeholders of its command.
+
+import { shellWord } from "../command-line.ts";
+import type { CommandCode } from "../model.ts";
+import { parseExact, stringifyExact } from "./exact-json.ts";
+
+/**
+ * Substitutes a task's input, which is a line of JSON, into the command's arguments.
+ *
+ * `{}` is the whole input: a string as plain text, anything else as JSON. With `fill: "fields"`, `{name}` is
+ * the field of that name, and unknown names are left unchanged. Substituted values are not scanned again.
+ */
+export function commandArguments(
+  { argv, fill }: Pick<CommandCode, "argv" | "fill">,
+  input: string,
+): string[] {
+  const value = fill === "fields" ? parsed(input) : undefined;
+  if (typeof value !== "object" || value === null) {
+    const text = plainText(input);
+    return argv.map((argument) => argument.replaceAll("{}", () => text));
+  }
+  const fields = new Map(Object.entries(value));
+  if (!fields.has("")) fields.set("", value);
+  return argv.map((argument) =>
+    argument.replace(/\{([^{}]*)\}/g, (mark, name: string) =>
+      fields.has(name) ? fieldText(fields.get(name)) : mark,
+    ),
+  );
+}
+
+/** Some table formats represent an empty cell as null. */
+function fieldText(value: unknown): string {
+  if (value === null) return "";
+  return typeof value === "string" ? value : stringifyExact(value);
+}
+
+function plainText(input: string): string {
+  const value = input.startsWith('"') ? parsed(input) : undefined;
+  return typeof value === "string" ? value : input;
+}
+
+function parsed(input: string): unknown {
+  try {
+    return parseExact(input);
+  } catch {
+    // The input has not been validated. If it is not JSON, it is passed on unchanged.
+    return undefined;
+  }
+}
+
+/**
+ * `skein map` sends the values of placeholders such as `{/}` as a command's input. Returns them as they were
+ * typed, as in `{/} = a.mp4`, or undefined for any other input.
+ */
+export function placeholderText(json: string): string | undefined {
+  const value = parsed(json);
+  const fields = typeof value === "object" && value !== null ? Object.entries(value) : [];
+  const isMark = ([name]: [string, unknown]) => /^(?:#|\d*(?:\/\.|\/\/|\/|\.)?)$/.test(name);
+  if (Array.isArray(value) || fields.length === 0 || !fields.every(isMark)) return undefined;
+  return fields.map(([name, one]) => `{${name}} = ${shellWord(fieldText(one))}`).join(", ");
+}
