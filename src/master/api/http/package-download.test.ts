@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -63,7 +63,7 @@ async function serving(root: string, version = "1.0.0") {
   const get = (path = "/skein.tgz", method = "GET") =>
     fetch(`http://127.0.0.1:${port}${path}`, { method });
   const bytes = async () => Buffer.from(await (await get()).arrayBuffer());
-  return { get, bytes, clock, warnings };
+  return { get, bytes, clock, warnings, server };
 }
 
 const tar = (input: Buffer, ...words: string[]) =>
@@ -130,6 +130,14 @@ test("a master does not serve a version that was installed over its own", async 
   const { get, warnings } = await serving(checkout().root, "0.9.0");
   expect((await get()).status).toBe(503);
   expect(warnings[0]).toContain("version 1.0.0 is installed, but this master runs 0.9.0");
+});
+
+test("a reader that leaves while the package is packed gets nothing, and the next one gets it", async () => {
+  const { get, server } = await serving(checkout().root);
+  let left: ServerResponse | undefined;
+  server.once("request", (_, response) => (left = response.destroy()));
+  await expect(get()).rejects.toThrow("fetch failed");
+  expect([(await get()).status, left?.headersSent]).toEqual([200, false]);
 });
 
 test("only GET and HEAD of the exact path need no token", async () => {
