@@ -39,6 +39,8 @@ describe("a duration", () => {
     "1h,",
     "P",
     "0:61:00",
+    "1:30.5",
+    "1-2:30.5",
     "100us",
     "Infinity",
   ])("%j is refused", (text) => {

@@ -61,7 +61,7 @@ export function msOfWords(given: string): number | undefined {
 /** Slurm's H:MM:SS, D-H, D-H:MM and D-H:MM:SS. */
 function msOfClock(text: string): number | undefined {
   const [whole, days, hours = 0, minutes = 0, seconds] =
-    /^(?:(\d+)-)?(\d+)(?::([0-5]?\d))?(?::([0-5]?\d(?:\.\d+)?))?$/.exec(text) ?? [];
+    /^(?:(\d+)-)?(\d+)(?::([0-5]?\d)(?::([0-5]?\d(?:\.\d+)?))?)?$/.exec(text) ?? [];
   if (!whole || (days === undefined ? seconds === undefined : +hours > 23)) return undefined;
   return Number(days ?? 0) * d + +hours * h + +minutes * m + Number(seconds ?? 0) * s;
 }
