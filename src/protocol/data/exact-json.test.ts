@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { commandArguments } from "./command-input.ts";
 import { decodeValue, parseForView, toPlain } from "./decode.ts";
 import { encodeValue } from "./encode.ts";
-import { isRounded, parseWith, stringifyExact } from "./exact-json.ts";
+import { isRounded, parseExact, parseWith, stringifyExact } from "./exact-json.ts";
 
 const id = "1234567890123456789";
 
@@ -30,6 +30,10 @@ test("a long id in a line of the API keeps its digits for a function, a command 
   expect(toPlain(line)).toBe(`{"id":${id},"text":" ${id}","set":[1e400]}`);
   expect(commandArguments({ argv: ["x", "{id}"], fill: "fields" }, line)).toEqual(["x", id]);
   expect(parseForView(`[${id},1e400,1.5]`)).toEqual([{ $skein: "BigInt", of: id }, "1e400", 1.5]);
+});
+
+test.each(["1e1000", "-1E+0400", "2.5e-1000"])("%s becomes neither null nor 0", (digits) => {
+  expect(stringifyExact(parseExact(`[${digits}]`))).toBe(`[${digits}]`);
 });
 
 test("a value that is nested too deeply is called that", () => {

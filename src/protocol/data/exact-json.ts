@@ -44,7 +44,7 @@ function digitsOf(text: string): string {
 
 /** A quick search that finds every number that `isRounded`, and some harmless text. */
 export function mayRound(json: string): boolean {
-  return /\d[\d.]{15}|\d[eE][-+]?\d{3}(?!\w)/.test(json);
+  return /\d[\d.]{15}|\d[eE][-+]?\d{3,}(?!\w)/.test(json);
 }
 
 /** Like JSON.parse, but a number that would be rounded becomes a `JsonNumber`. */
