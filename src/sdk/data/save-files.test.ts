@@ -54,6 +54,18 @@ test("where the disk ignores case, the second name is changed and named, and its
   expect(fs.readFileSync(at("d/l"), "utf8")).toBe("2");
 });
 
+test("thousands of files with one name are numbered in linear time", () => {
+  const files = new FilesToSave("out");
+  const add = (n: number, name: string) =>
+    files.add({ hash: hash("sha256", `${n}`), size: 1, encoding: "bytes", name });
+  add(0, "a-3.txt");
+  const began = performance.now();
+  const paths = Array.from({ length: 10_000 }, (_, n) => add(n, "a.txt"));
+  expect(performance.now() - began).toBeLessThan(3_000);
+  expect(paths.slice(0, 3)).toEqual(["out/a.txt", "out/a-2.txt", "out/a-4.txt"]);
+  expect(paths.at(-1)).toBe("out/a-10001.txt");
+});
+
 test("no layout writes outside the folder, or leaves a link that leads there", async () => {
   const at = await folderWith();
   const part = fc.constantFrom("a", "b", "own", "..", ".", "");

@@ -45,6 +45,8 @@ export class FilesToSave {
   readonly #isOneName: (a: string, b: string) => boolean;
   /** The names that are taken, by a spelling without case and with composed accents. */
   readonly #taken = new Map<string, string[]>();
+  /** The last number given to a name, so that thousands of equal names take linear time. */
+  readonly #numbers = new Map<string, number>();
   /** Each file under the name that it gets, by the hash and the name that it came with. */
   readonly #files = new Map<string, FileRef>();
   readonly #results: LaidOut[] = [];
@@ -115,12 +117,13 @@ export class FilesToSave {
   #take(wanted: string, note = (text: string): void => void this.#notes.push(text)): string {
     const extension = extname(wanted);
     const stem = wanted.slice(0, wanted.length - extension.length);
-    for (let n = 1; ; n++) {
+    for (let n = (this.#numbers.get(wanted) ?? 0) + 1; ; n++) {
       const name = n === 1 ? wanted : `${stem}-${n}${extension}`;
       const key = name.normalize().toLowerCase();
       const alike = this.#taken.get(key) ?? [];
       if (alike.some((other) => other === name || this.#isOneName(other, name))) continue;
       this.#taken.set(key, [...alike, name]);
+      this.#numbers.set(wanted, n);
       if (n > 1) note(renamedText(wanted, name));
       return name;
     }
