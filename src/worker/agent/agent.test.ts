@@ -304,6 +304,24 @@ describe("order and amounts", () => {
     world.turn();
     expect(world.alive.map((slot) => slot.job.number)).toEqual(given.alive);
   });
+
+  test("a small idle slot does not cost a large one its place", () => {
+    const world = led({ amounts: { cpu: 2_000, memory: 1_024_000 } });
+    const jobs = [1, 2, 3].map((number) => ({
+      ...jobOf(number),
+      code: { kind: "function" as const, bundle: String(number).repeat(64) },
+    }));
+    world.tell(1, startOf(1, jobs, rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
+    world.turn();
+    for (const slot of world.slots) {
+      slot.ownBytes = (slot.job.number === 1 ? 20 : 200) * 2 ** 20;
+      slot.finish();
+    }
+    world.turn();
+    world.tell(1, startOf(1, jobs, rangeOf(3, 0, 1)));
+    world.turn();
+    expect(world.alive.map((slot) => slot.job.number)).toEqual([1, 2, 3]);
+  });
 });
 
 describe("recall", () => {

@@ -126,8 +126,10 @@ export class LanePool {
       ({ slot }) => (slot?.ownBytes ?? Infinity) < smallMiB * 2 ** 20,
     );
     const kept = new Set(small.toReversed().slice(0, smallMax));
+    // The cpu of those that are kept counts as free, or they would push out every larger one.
+    const cpu = [...kept].reduce((left, { job }) => left - cpuOf(job.needs), cpuOf(needs));
     for (const lane of this.#idle) {
-      if (!kept.has(lane) && !room.fitsBesideWarm(needs)) this.#stop(lane);
+      if (!kept.has(lane) && !room.fitsBesideWarm([["cpu", cpu]])) this.#stop(lane);
     }
   }
 
@@ -240,4 +242,8 @@ export class LanePool {
     this.#startTimer?.();
     for (const lane of this.#lanes.values()) lane.slot?.stop(true);
   }
+}
+
+function cpuOf(needs: NeedList): number {
+  return needs.find(([name]) => name === "cpu")?.[1] ?? 0;
 }
