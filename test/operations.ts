@@ -2,7 +2,7 @@
 
 import { createClient } from "../src/client/client.ts";
 import type { Client } from "../src/client/index.ts";
-import { firstBeat } from "../src/master/services/services.fixture.ts";
+import { firstBeat } from "../src/master/controllers/services/services.fixture.ts";
 import { routes, type RouteName } from "../src/protocol/routes.ts";
 
 const patterns = Object.entries(routes).map(([name, { method, path }]) => {

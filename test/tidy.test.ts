@@ -1,4 +1,4 @@
-// The style guide as a test (docs/style.md). Every failure names the file and line, the rule, and what to do.
+// The style guide as a test (docs/internals/style.md). Every failure names the file and line, the rule, and what to do.
 
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";

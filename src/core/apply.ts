@@ -1,33 +1,33 @@
 // Applies one entry to the state. `apply` is the only writer of the state: a pure, synchronous fold that
 // never refuses an entry, never makes a decision, and never reads a clock.
 
-import { applyBraked } from "./commands/brake.ts";
-import { applyAsked } from "./commands/audit.ts";
-import { applyKeyed } from "./fleet/cluster-key.ts";
-import { applyRetired } from "./commands/end-job.ts";
-import { applyWorkerForgotten } from "./commands/forget-worker.ts";
-import { applyResultsFreed } from "./commands/free-results.ts";
-import { applyKeysForgotten } from "./commands/keys.ts";
-import { applyLeading } from "./commands/lead.ts";
-import { applyWorkerLost } from "./commands/lose-worker.ts";
-import { applyMoved } from "./fleet/move-journal.ts";
-import { applyNameSet } from "./commands/names.ts";
-import { applyForgotten, applyPayloadsFreed } from "./commands/payloads.ts";
-import { applyQueueSet } from "./commands/queue.ts";
-import { applyWorkerRegistered } from "./commands/register.ts";
+import { applyBraked } from "./workers/brake.ts";
+import { applyAsked } from "./audit.ts";
+import { applyKeyed } from "./masters/cluster-key.ts";
+import { applyRetired } from "./jobs/end-job.ts";
+import { applyWorkerForgotten } from "./workers/forget-worker.ts";
+import { applyResultsFreed } from "./data/free-results.ts";
+import { applyKeysForgotten } from "./jobs/keys.ts";
+import { applyLeading } from "./masters/lead.ts";
+import { applyWorkerLost } from "./workers/lose-worker.ts";
+import { applyMoved } from "./masters/move-journal.ts";
+import { applyNameSet } from "./data/names.ts";
+import { applyForgotten, applyPayloadsFreed } from "./data/payloads.ts";
+import { applyQueueSet } from "./jobs/queue.ts";
+import { applyWorkerRegistered } from "./workers/register.ts";
 import {
   applyAttemptFailed,
   applyOutcomes,
   applyReleased,
   applyReported,
   applyUnassigned,
-} from "./commands/report.ts";
-import { applyReplicaChanged, applyServiceSet } from "./commands/service-record.ts";
-import { applyDelayEnded, applyJobStopping, applySwept, applyWoken } from "./commands/stop.ts";
-import { applyJobClosed, applyJobCreated, applyPartAdded } from "./commands/submit.ts";
-import { applyTokenEnded, applyTokenMade } from "./commands/token-table.ts";
-import { applyWorkerChanged } from "./commands/worker.ts";
-import { applyWorkerHolds } from "./commands/holders.ts";
+} from "./jobs/report.ts";
+import { applyReplicaChanged, applyServiceSet } from "./services/service-record.ts";
+import { applyDelayEnded, applyJobStopping, applySwept, applyWoken } from "./jobs/stop.ts";
+import { applyJobClosed, applyJobCreated, applyPartAdded } from "./jobs/create.ts";
+import { applyTokenEnded, applyTokenMade } from "./tokens/token-table.ts";
+import { applyWorkerChanged } from "./workers/worker.ts";
+import { applyWorkerHolds } from "./data/holders.ts";
 import type { Effect } from "./effect.ts";
 import type { DigestTaken, Entry, Renewed, ReplicaChanged, ServiceSet } from "./entry.ts";
 import { applyAssigned, applyReserved } from "./placement/place.ts";
@@ -37,10 +37,10 @@ import { applyScheduleChanged, applyScheduleFired } from "./schedules/records.ts
 import { applyStepSaved } from "./saves/save.ts";
 import type { State } from "./state.ts";
 import { applyTroubleSet } from "./troubles/set-trouble.ts";
-import type { FlowEntry } from "./work/flow-entries.ts";
-import type { GangEntry } from "./work/gang.ts";
-import type { StepSaved } from "./work/saves.ts";
-import type { TroubleSet } from "./work/trouble.ts";
+import type { FlowEntry } from "./flows/entries.ts";
+import type { GangEntry } from "./gangs/gang.ts";
+import type { StepSaved } from "./saves/entry.ts";
+import type { TroubleSet } from "./troubles/trouble.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {

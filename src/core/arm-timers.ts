@@ -1,9 +1,9 @@
 // Rebuilds the timers from the state, after a snapshot is loaded or when stale timers pile up.
 
 import { taskState } from "../protocol/model.ts";
-import { freeAt } from "./marks/payload-uses.ts";
-import { isAsking } from "./marks/asks.ts";
-import { armRates } from "./marks/rates.ts";
+import { freeAt } from "./data/payload-uses.ts";
+import { isAsking } from "./flows/asks.ts";
+import { armRates } from "./rates/rates.ts";
 import type { Job, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
 import { armWallWaits } from "./wall-waits.ts";

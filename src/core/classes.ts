@@ -8,7 +8,7 @@ import type { WorkerNumber } from "../protocol/ids.ts";
 import { drillQueue, taskState, type JobSpec, type Needs } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { insertJob, makeLine, removeJob } from "./job-line.ts";
-import { isCrowded, parentKeyOf } from "./crowds.ts";
+import { isCrowded, parentKeyOf } from "./flows/crowds.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
 import type { Amount, Job, State, TaskClass } from "./state.ts";
 

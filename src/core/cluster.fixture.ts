@@ -3,8 +3,8 @@
 
 import { encodeOutcomes } from "../protocol/outcome-block.ts";
 import type { JobSpec, WorkerInfo } from "../protocol/model.ts";
-import type { QueueChange } from "./commands/queue.ts";
-import type { StartedAttempt } from "./commands/worker.ts";
+import type { QueueChange } from "./jobs/queue.ts";
+import type { StartedAttempt } from "./workers/worker.ts";
 import { noBlobs } from "./data/blob-facts.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry, RequestKey } from "./entry.ts";

@@ -2,10 +2,10 @@
 // replay. It is a sum of per-object hashes, so only objects that changed since the last call are rehashed.
 
 import { byText } from "./classes.ts";
-import { storedPaces } from "./marks/rates.ts";
+import { storedPaces } from "./rates/rates.ts";
 import type { Job, KeptValue, State, Token, Worker } from "./state.ts";
-import { describeGang } from "./work/gang.ts";
-import type { Schedule } from "./work/schedule.ts";
+import { describeGang } from "./gangs/gang.ts";
+import type { Schedule } from "./schedules/schedule.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. */
 export interface DigestMemory {

@@ -4,13 +4,13 @@
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec, QueueSettings, ReplicaPlace, TokenRole } from "../protocol/model.ts";
 import type { WorkerInfo } from "../protocol/model.ts";
-import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./service.ts";
-import type { ScheduleChanged, ScheduleFired } from "./work/schedule.ts";
-import type { FlowEntry } from "./work/flow-entries.ts";
-import type { GangEntry } from "./work/gang.ts";
-import type { RequestKey } from "./work/request-key.ts";
-import type { StepSaved } from "./work/saves.ts";
-import type { TroubleSet } from "./work/trouble.ts";
+import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
+import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
+import type { FlowEntry } from "./flows/entries.ts";
+import type { GangEntry } from "./gangs/gang.ts";
+import type { RequestKey } from "./jobs/request-key.ts";
+import type { StepSaved } from "./saves/entry.ts";
+import type { TroubleSet } from "./troubles/trouble.ts";
 
 export type { RequestKey };
 

@@ -1,37 +1,37 @@
 // Decides one request against the state: `decide` either emits entries or refuses the request.
 
 import { apply } from "./apply.ts";
-import { releaseBrake, type ReleaseBrakeRequest } from "./commands/brake.ts";
-import { audited, type Asker } from "./commands/audit.ts";
-import { setKey, type SetKeyRequest } from "./fleet/cluster-key.ts";
-import { forgetWorker, type ForgetWorkerRequest } from "./commands/forget-worker.ts";
-import { freeOldResults, freeResults } from "./commands/free-results.ts";
-import type { FreeOldResultsRequest, FreeResultsRequest } from "./commands/free-results.ts";
-import { forgetMaster, joinMaster, noteSnapshot, trim } from "./commands/lead.ts";
+import { releaseBrake, type ReleaseBrakeRequest } from "./workers/brake.ts";
+import { audited, type Asker } from "./audit.ts";
+import { setKey, type SetKeyRequest } from "./masters/cluster-key.ts";
+import { forgetWorker, type ForgetWorkerRequest } from "./workers/forget-worker.ts";
+import { freeOldResults, freeResults } from "./data/free-results.ts";
+import type { FreeOldResultsRequest, FreeResultsRequest } from "./data/free-results.ts";
+import { forgetMaster, joinMaster, noteSnapshot, trim } from "./masters/lead.ts";
 import type {
   ForgetMasterRequest,
   JoinMasterRequest,
   NoteSnapshotRequest,
   TrimRequest,
-} from "./commands/lead.ts";
-import { lose, type LoseWorkerRequest } from "./commands/lose-worker.ts";
-import { moveJournal, type MoveJournalRequest } from "./fleet/move-journal.ts";
-import { keep, removeName, type KeepRequest, type RemoveNameRequest } from "./commands/names.ts";
-import { freePayloads, type FreePayloadsRequest } from "./commands/payloads.ts";
-import { setQueue, type SetQueueRequest } from "./commands/queue.ts";
-import { settleHeld, type SettleHeldRequest } from "./commands/reconcile.ts";
-import { register, type RegisterRequest } from "./commands/register.ts";
-import { report, type ReportRequest } from "./commands/report.ts";
-import { cancelJob, cancelTask } from "./commands/stop.ts";
-import type { CancelJobRequest, CancelTaskRequest } from "./commands/stop.ts";
-import { close, part } from "./commands/submit.ts";
-import type { CloseRequest, PartRequest, SubmitRequest } from "./commands/submit.ts";
-import { checkToken } from "./commands/token-table.ts";
-import { endTokens, join, makeToken } from "./fleet/tokens.ts";
-import type { EndTokensRequest, JoinRequest, MakeTokenRequest } from "./fleet/tokens.ts";
-import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./commands/worker.ts";
+} from "./masters/lead.ts";
+import { lose, type LoseWorkerRequest } from "./workers/lose-worker.ts";
+import { moveJournal, type MoveJournalRequest } from "./masters/move-journal.ts";
+import { keep, removeName, type KeepRequest, type RemoveNameRequest } from "./data/names.ts";
+import { freePayloads, type FreePayloadsRequest } from "./data/payloads.ts";
+import { setQueue, type SetQueueRequest } from "./jobs/queue.ts";
+import { settleHeld, type SettleHeldRequest } from "./workers/reconcile.ts";
+import { register, type RegisterRequest } from "./workers/register.ts";
+import { report, type ReportRequest } from "./jobs/report.ts";
+import { cancelJob, cancelTask } from "./jobs/stop.ts";
+import type { CancelJobRequest, CancelTaskRequest } from "./jobs/stop.ts";
+import { close, part } from "./jobs/create.ts";
+import type { CloseRequest, PartRequest, SubmitRequest } from "./jobs/create.ts";
+import { checkToken } from "./tokens/token-table.ts";
+import { endTokens, join, makeToken } from "./tokens/tokens.ts";
+import type { EndTokensRequest, JoinRequest, MakeTokenRequest } from "./tokens/tokens.ts";
+import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./workers/worker.ts";
 import { noBlobs } from "./data/blob-facts.ts";
-import { answer, type AnswerRequest } from "./commands/asking.ts";
+import { answer, type AnswerRequest } from "./flows/asking.ts";
 import {
   beginDrill,
   endDrill,
@@ -39,7 +39,7 @@ import {
   type EndDrillRequest,
 } from "./drills/drill.ts";
 import { compared } from "./flows/parts.ts";
-import { submit } from "./flows/submit.ts";
+import { submit } from "./jobs/submit.ts";
 import { wait, type WaitRequest } from "./flows/wait.ts";
 import type { Answer } from "./refusal.ts";
 import { save, type SaveRequest } from "./saves/save.ts";

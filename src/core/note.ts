@@ -3,10 +3,10 @@
 
 import type { JobNumber } from "../protocol/ids.ts";
 import type { Asked } from "./entry.ts";
-import type { ServiceChange, ServiceRecord } from "./service.ts";
+import type { ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { Stopped, Token } from "./state.ts";
-import type { ScheduleNote } from "./work/schedule.ts";
-import type { TroubleNote } from "./work/trouble.ts";
+import type { ScheduleNote } from "./schedules/schedule.ts";
+import type { TroubleNote } from "./troubles/trouble.ts";
 import type { QueueSettings } from "../protocol/model.ts";
 
 export type Note =

@@ -6,23 +6,23 @@ import { awakeOn, useSlots } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
-import { noteRetirable } from "./commands/end-job.ts";
-import { isWorkSpec } from "./commands/feature-level.ts";
-import { slotsMaxOf } from "./commands/register.ts";
-import { armNames } from "./commands/names.ts";
-import { isAway } from "./commands/worker.ts";
+import { noteRetirable } from "./jobs/end-job.ts";
+import { isWorkSpec } from "./masters/feature-level.ts";
+import { slotsMaxOf } from "./workers/register.ts";
+import { armNames } from "./data/names.ts";
+import { isAway } from "./workers/worker.ts";
 import { touchAll } from "./digest.ts";
-import { decodeFlow, deriveFlow, encodeFlow } from "./marks/flow-snapshot.ts";
-import { restorePaces, storedPaces } from "./marks/rates.ts";
-import { deriveGang } from "./members/life.ts";
+import { decodeFlow, deriveFlow, encodeFlow } from "./flows/snapshot.ts";
+import { restorePaces, storedPaces } from "./rates/rates.ts";
+import { deriveGang } from "./gangs/life.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { restoreSchedules } from "./schedules/records.ts";
 import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
 import type { Election, Job, State, Worker } from "./state.ts";
 import { isWallDoubted } from "./wall-waits.ts";
-import type { StoredPace } from "./work/pace.ts";
-import type { Schedule } from "./work/schedule.ts";
+import type { StoredPace } from "./rates/pace-state.ts";
+import type { Schedule } from "./schedules/schedule.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds

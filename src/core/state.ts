@@ -4,14 +4,14 @@
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { EndState, JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
-import type { Service } from "./service.ts";
+import type { Service } from "./services/service.ts";
 import { createTimers, type Timers } from "./timers.ts";
-import type { Schedule } from "./work/schedule.ts";
-import type { Family, JobFlow } from "./work/flow.ts";
-import { createGangs, type Gang, type Gangs } from "./work/gang.ts";
-import type { JobSaves } from "./work/saves.ts";
-import type { KeyPace, Pace } from "./work/pace.ts";
-import type { Trouble } from "./work/trouble.ts";
+import type { Schedule } from "./schedules/schedule.ts";
+import type { Family, JobFlow } from "./flows/flow.ts";
+import { createGangs, type Gang, type Gangs } from "./gangs/gang.ts";
+import type { JobSaves } from "./saves/entry.ts";
+import type { KeyPace, Pace } from "./rates/pace-state.ts";
+import type { Trouble } from "./troubles/trouble.ts";
 
 export interface State {
   readonly journalId: string;
@@ -97,7 +97,7 @@ export interface State {
   readonly asleep: Map<string, Map<WorkerNumber, number>>;
   /** Derived: the families whose task has ended. */
   readonly orphans: Set<Family>;
-  /** Derived: the unfinished jobs of each unique name (see marks/unique.ts). */
+  /** Derived: the unfinished jobs of each unique name (see flows/unique.ts). */
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the gangs that are ready, and the one that reserves. */
   readonly gangs: Gangs;

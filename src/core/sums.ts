@@ -3,7 +3,7 @@
 
 import type { PayloadHash } from "../protocol/ids.ts";
 import type { Job, Lack, Part } from "./state.ts";
-import type { Save } from "./work/saves.ts";
+import type { Save } from "./saves/entry.ts";
 
 type Sign = 1 | -1;
 

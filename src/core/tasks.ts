@@ -20,11 +20,11 @@ import {
   workerOf,
 } from "./columns.ts";
 import { assert, broken, present } from "./invariants.ts";
-import { isAsking } from "./marks/asks.ts";
-import { flowOf } from "./marks/families.ts";
-import { setSaves } from "./marks/saves.ts";
-import { stopWaiting } from "./marks/sleep.ts";
-import { countStarts } from "./marks/rates.ts";
+import { isAsking } from "./flows/asks.ts";
+import { flowOf } from "./flows/families.ts";
+import { setSaves } from "./saves/replace.ts";
+import { stopWaiting } from "./flows/sleep.ts";
+import { countStarts } from "./rates/rates.ts";
 import { addTasksOn } from "./on-worker.ts";
 import { keyChanged } from "./open-jobs.ts";
 import { sumPart } from "./sums.ts";

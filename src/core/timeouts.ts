@@ -4,25 +4,25 @@
 
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
-import { endUnanswered, giveUp } from "./commands/asking.ts";
-import { settle, sweepSlice } from "./commands/stop.ts";
-import { forgetWorkers } from "./commands/forget-worker.ts";
-import { finishDrains } from "./commands/worker.ts";
-import { expireNames } from "./commands/names.ts";
-import { freePayloads } from "./commands/payloads.ts";
+import { endUnanswered, giveUp } from "./flows/asking.ts";
+import { settle, sweepSlice } from "./jobs/stop.ts";
+import { forgetWorkers } from "./workers/forget-worker.ts";
+import { finishDrains } from "./workers/worker.ts";
+import { expireNames } from "./data/names.ts";
+import { freePayloads } from "./data/payloads.ts";
 import { dueOf, stateOf } from "./columns.ts";
-import { noteHolders } from "./commands/holders.ts";
+import { noteHolders } from "./data/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
-import { isAsking } from "./marks/asks.ts";
-import { fireRate } from "./marks/rates.ts";
+import { isAsking } from "./flows/asks.ts";
+import { fireRate } from "./rates/rates.ts";
 import { endRound } from "./gangs/verdict.ts";
-import { isRoundOver } from "./members/ends.ts";
+import { isRoundOver } from "./gangs/ends.ts";
 import type { Job, Part } from "./state.ts";
 import { partOf } from "./tasks.ts";
 import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "./timers.ts";
 import { emit, type Turn } from "./turn.ts";
 import { hasWallWaits } from "./wall-waits.ts";
-import { wholeIfGang } from "./work/gang.ts";
+import { wholeIfGang } from "./gangs/gang.ts";
 
 const timersPerTurn = 5_000;
 

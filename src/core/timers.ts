@@ -1,7 +1,7 @@
 // A binary heap of deadlines, derived from the state. A timer may be stale, for example because its task has
 // moved on, so the caller must check the state before acting on it.
 
-import type { RateTimer } from "./work/pace.ts";
+import type { RateTimer } from "./rates/pace-state.ts";
 
 export type Timer =
   | { readonly at: number; readonly kind: "backoff"; readonly job: number; readonly task: number }

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { endReasons } from "../protocol/model.ts";
-import { pastLevel, safetyLevel } from "./commands/feature-level.ts";
+import { pastLevel, safetyLevel } from "./masters/feature-level.ts";
 import { GangCluster } from "./gangs/gangs.fixture.ts";
 import { openTurn } from "./machine.ts";
 import { decodeState, encodeState } from "./snapshot.ts";

@@ -9,7 +9,7 @@ export function startStoreThreads(): AsyncDisposable {
   return startThreadsEarly({
     journal,
     "journal-reads": journal,
-    archive: new URL("./archive/sqlite/archive-thread.ts", import.meta.url),
-    logs: new URL("./logs/log-thread.ts", import.meta.url),
+    archive: new URL("./storage/archive/sqlite/archive-thread.ts", import.meta.url),
+    logs: new URL("./storage/logs/log-thread.ts", import.meta.url),
   });
 }

@@ -7,7 +7,7 @@ import { Agent, request } from "undici";
 import { expect, onTestFinished } from "vitest";
 import { silentLog } from "../lib/log.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
-import { certificateFile } from "./disk/key-files.ts";
+import { certificateFile } from "./storage/disk/key-files.ts";
 import { startMaster, type MasterOptions } from "./master.ts";
 
 export const patient = { timeout: 60_000 };

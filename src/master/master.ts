@@ -4,7 +4,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
-import { featureLevels } from "../core/commands/feature-level.ts";
+import { featureLevels } from "../core/masters/feature-level.ts";
 import type { State } from "../core/state.ts";
 import { openJournal } from "../journal/engines.ts";
 import { systemClock } from "../lib/clock.ts";
@@ -17,35 +17,35 @@ import { version } from "../lib/version.ts";
 import { openPayloadStore } from "../payloads/payload-store.ts";
 import { SkeinError, withSkeinCode } from "../protocol/errors.ts";
 import { jobCounts } from "./api/cluster/status.ts";
-import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
-import type { Master, Stores } from "./parts.ts";
-import { openDataDir, type DataDir } from "./disk/data-dir.ts";
-import { readKeyFiles } from "./disk/key-files.ts";
-import { journalUrlOf } from "./disk/journal-url.ts";
-import { keepKnownMasters, knownMasters } from "./disk/known-masters.ts";
-import { isReadOnly, OwnFolder } from "./disk/own-folder.ts";
-import { lastKnownWall, MasterRetention } from "./disk/retention.ts";
-import { EngineWarnings, UsageWatch } from "./disk/usage-watch.ts";
-import { handOver } from "./hand-over.ts";
-import { retentionOf } from "./history/history-size.ts";
-import { openHistory } from "./history/history.ts";
-import { replaceSecrets, takeKey, untilKeyIsNoted, workersNeedingTls } from "./keying.ts";
-import { openLogStore } from "./logs/log-store.ts";
-import { catchUp, copySnapshot } from "./recovery/catch-up.ts";
+import { openArchive } from "./storage/archive/sqlite/sqlite-archive.ts";
+import type { Master, Stores } from "./wiring/parts.ts";
+import { openDataDir, type DataDir } from "./storage/disk/data-dir.ts";
+import { readKeyFiles } from "./storage/disk/key-files.ts";
+import { journalUrlOf } from "./storage/disk/journal-url.ts";
+import { keepKnownMasters, knownMasters } from "./storage/disk/known-masters.ts";
+import { isReadOnly, OwnFolder } from "./storage/disk/own-folder.ts";
+import { lastKnownWall, MasterRetention } from "./storage/disk/retention.ts";
+import { EngineWarnings, UsageWatch } from "./storage/disk/usage-watch.ts";
+import { handOver } from "./wiring/hand-over.ts";
+import { retentionOf } from "./storage/history/history-size.ts";
+import { openHistory } from "./storage/history/history.ts";
+import { replaceSecrets, takeKey, untilKeyIsNoted, workersNeedingTls } from "./wiring/keying.ts";
+import { openLogStore } from "./storage/logs/log-store.ts";
+import { catchUp, copySnapshot } from "./deciding/recovery/catch-up.ts";
 import {
   checkNobodyElse,
   watchFormerMasters,
   type DuplicateCheckOptions,
-} from "./recovery/duplicate-check.ts";
-import { onceEngineAnswers } from "./recovery/engine-wait.ts";
-import { checkJournal, copyFiles, copyPayloads } from "./recovery/first-copy.ts";
-import { loadState } from "./recovery/load-state.ts";
-import { reconcileFolder } from "./recovery/reconcile-folder.ts";
-import { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
-import { recentSnapshots } from "./snapshots/snapshots.ts";
-import { serve } from "./serve.ts";
+} from "./deciding/recovery/duplicate-check.ts";
+import { onceEngineAnswers } from "./deciding/recovery/engine-wait.ts";
+import { checkJournal, copyFiles, copyPayloads } from "./deciding/recovery/first-copy.ts";
+import { loadState } from "./deciding/recovery/load-state.ts";
+import { reconcileFolder } from "./deciding/recovery/reconcile-folder.ts";
+import { SnapshotKeeper } from "./storage/snapshots/snapshot-keeper.ts";
+import { recentSnapshots } from "./storage/snapshots/snapshots.ts";
+import { serve } from "./wiring/serve.ts";
 import { loopbackNames, planListening, type ListenOptions } from "../lib/port/listen-options.ts";
-import { startParts, wire } from "./wiring.ts";
+import { startParts, wire } from "./wiring/wiring.ts";
 
 export interface MasterOptions extends ListenOptions {
   readonly dataDir: string;

@@ -4,7 +4,7 @@ import { digestOf } from "../core/digest.ts";
 import { asError } from "../lib/as-error.ts";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
 import { readMoment } from "./api/past/read-moment.ts";
-import { countSpan } from "./incidents/tally.ts";
+import { countSpan } from "./health/incidents/tally.ts";
 import { Moments } from "./past/moments.ts";
 import type { Asked, QuestionName, Questions, Replied } from "./past/questions.ts";
 import { waited } from "./past/waited.ts";

@@ -2,7 +2,7 @@
 // last `elected` entry that it applied. Frames are the same as in worker sessions (see messages.ts).
 //
 // Only the journal decides anything. A message is a notification, evidence, or a go-ahead (for a trim or a
-// payload copy), and it may arrive late, twice, or never. See docs/protocol-of-masters.md.
+// payload copy), and it may arrive late, twice, or never. See docs/internals/protocol-of-masters.md.
 
 import type { Incarnation, PayloadHash, WorkerNumber } from "./ids.ts";
 

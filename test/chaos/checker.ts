@@ -1,5 +1,5 @@
 /**
- * Checks a round's history against the promises P1 to P5 (docs/rules.md), and returns one sentence per
+ * Checks a round's history against the promises P1 to P5 (docs/internals/rules.md), and returns one sentence per
  * violation. It is pure and takes O(n log n).
  *
  * The journal defines the serial order, so no search over orderings is needed. An independent implementation

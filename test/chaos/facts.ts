@@ -2,7 +2,7 @@
 import type { Entry } from "../../src/core/entry.ts";
 import { openJournal } from "../../src/journal/engines.ts";
 import type { Journal, StoredBatch } from "../../src/journal/journal.ts";
-import { decodeEntries } from "../../src/master/replica/codec.ts";
+import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
 import type { ReferenceLine } from "../../src/protocol/lines.ts";
 import { endReason } from "../../src/protocol/model.ts";
 import {

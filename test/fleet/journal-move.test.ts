@@ -13,8 +13,8 @@ import { methods, opDelete, opRange, txn, txnAnswer } from "../../src/journal/et
 import { endOfSqliteJournal } from "../../src/journal/sqlite/end.ts";
 import { silentLog as log } from "../../src/lib/log.ts";
 import { startMaster, type MasterOptions } from "../../src/master/master.ts";
-import { moveJournal, type MoveStep } from "../../src/master/moving/move-journal.ts";
-import { listSnapshots } from "../../src/master/snapshots/snapshots.ts";
+import { moveJournal, type MoveStep } from "../../src/master/storage/moving/move-journal.ts";
+import { listSnapshots } from "../../src/master/storage/snapshots/snapshots.ts";
 import { Said, skein as skeinAt } from "../faults/tools.ts";
 import { gated } from "../processes/ledger-tasks.ts";
 import { readLedger } from "../processes/ledger.ts";

@@ -1,5 +1,5 @@
 // A zone loses its network. Workers time out after 6 s here instead of 15 s, and the brake lasts its real
-// minute. src/core/commands/brake.test.ts has all the real durations, on a virtual clock.
+// minute. src/core/workers/brake.test.ts has all the real durations, on a virtual clock.
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,6 @@
 /** Moves a journal, and is killed right after the named step. */
 import { silentLog } from "../../src/lib/log.ts";
-import { moveJournal } from "../../src/master/moving/move-journal.ts";
+import { moveJournal } from "../../src/master/storage/moving/move-journal.ts";
 
 const [dataDir = "", url = "", last] = process.argv.slice(2);
 await moveJournal({

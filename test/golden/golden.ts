@@ -6,8 +6,8 @@ import { checkNext, headOf } from "../../src/journal/chain.ts";
 import { emptyHead, type StoredBatch } from "../../src/journal/journal.ts";
 import type { EntryKind } from "../../src/core/entry.ts";
 import { createState } from "../../src/core/state.ts";
-import { decodeEntries } from "../../src/master/replica/codec.ts";
-import { createDigestCheck, foldBatch } from "../../src/master/replica/replay.ts";
+import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
+import { createDigestCheck, foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import { digestOf } from "../simulator/check-state.ts";
 import { showState } from "../scenarios/show.ts";
 

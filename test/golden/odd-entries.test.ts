@@ -6,7 +6,11 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry } from "../../src/core/entry.ts";
 import { anyText, oddNumber } from "../../src/lib/odd-values.fixture.ts";
-import { decodeEntries, encodeEntries, entriesFormat } from "../../src/master/replica/codec.ts";
+import {
+  decodeEntries,
+  encodeEntries,
+  entriesFormat,
+} from "../../src/master/deciding/state-machine/codec.ts";
 import { unpackBatches, untold } from "./golden.ts";
 
 const folder = new URL(".", import.meta.url);

@@ -6,7 +6,7 @@ import { attempts } from "../../src/core/flows/flows.fixture.ts";
 import { GangCluster } from "../../src/core/gangs/gangs.fixture.ts";
 import type { AnswerOf, Request } from "../../src/core/machine.ts";
 import type { State } from "../../src/core/state.ts";
-import { calendar } from "../../src/master/schedules/calendar.ts";
+import { calendar } from "../../src/master/controllers/schedules/calendar.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { endReasons } from "../../src/protocol/model.ts";
 

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { digestOf } from "../../src/core/digest.ts";
 import { createState, type State } from "../../src/core/state.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
-import { openHistory, type History } from "../../src/master/history/history.ts";
+import { openHistory, type History } from "../../src/master/storage/history/history.ts";
 import { Moments } from "../../src/master/past/moments.ts";
 import type { Machine } from "../../src/master/past/rebuilder.ts";
-import { foldBatch } from "../../src/master/replica/replay.ts";
-import { encodeSnapshot } from "../../src/master/snapshots/snapshot-state.ts";
-import { recentSnapshots, writeSnapshot } from "../../src/master/snapshots/snapshots.ts";
+import { foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
+import { encodeSnapshot } from "../../src/master/storage/snapshots/snapshot-state.ts";
+import { recentSnapshots, writeSnapshot } from "../../src/master/storage/snapshots/snapshots.ts";
 
 export interface Layout {
   readonly segmentBatches: number;

@@ -2,7 +2,7 @@ import { copyFileSync, existsSync, readFileSync, rmSync, writeFileSync } from "n
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Dialer } from "../../src/lib/tls/dialer.ts";
-import { backUp } from "../../src/master/backup/backup.ts";
+import { backUp } from "../../src/master/storage/backup/backup.ts";
 import { Said } from "../faults/tools.ts";
 import { gated, large, resultOf, work } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";

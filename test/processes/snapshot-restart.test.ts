@@ -3,7 +3,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Skein, SkeinError } from "skein";
 import { expect, test } from "vitest";
-import { OwnHistory } from "../../src/master/recovery/own-history.ts";
+import { OwnHistory } from "../../src/master/deciding/recovery/own-history.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { resultOf, work, type Work } from "./ledger-tasks.ts";
 import { wrongInAny } from "./outcomes.ts";

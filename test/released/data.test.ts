@@ -2,7 +2,7 @@ import type { CommandResult, StoredFile } from "skein";
 import { expect, test } from "vitest";
 import { savedBy } from "../../src/core/saves/save.ts";
 import { createState } from "../../src/core/state.ts";
-import { createDigestCheck, foldBatch } from "../../src/master/replica/replay.ts";
+import { createDigestCheck, foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import type { StatusView } from "../../src/protocol/views.ts";
 import { at, Said } from "../faults/tools.ts";
 import { startGatewayProcess } from "../processes/gateway-process.ts";

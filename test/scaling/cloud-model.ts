@@ -5,11 +5,11 @@
 import { Keeper, type Script } from "../../src/autoscaler/keeper.ts";
 import { scalingTimes } from "../../src/autoscaler/times.ts";
 import { Cluster } from "../../src/core/cluster.fixture.ts";
-import { isAway } from "../../src/core/commands/worker.ts";
+import { isAway } from "../../src/core/workers/worker.ts";
 import { assert } from "../../src/core/invariants.ts";
 import { tasksOn } from "../../src/core/on-worker.ts";
-import type { Pools } from "../../src/master/scaling/pools.ts";
-import { beatOf, elect, poolsOf } from "../../src/master/scaling/pools.fixture.ts";
+import type { Pools } from "../../src/master/controllers/scaling/pools.ts";
+import { beatOf, elect, poolsOf } from "../../src/master/controllers/scaling/pools.fixture.ts";
 import type { PoolAnswer } from "../../src/protocol/services/pool-routes.ts";
 import type { Random } from "../simulator/random.ts";
 

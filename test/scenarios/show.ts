@@ -5,8 +5,8 @@ import type { Effect } from "../../src/core/effect.ts";
 import type { AttemptFailed, Entry, WorkerLost } from "../../src/core/entry.ts";
 import { explain } from "../../src/core/explain/explain.ts";
 import type { Job, State } from "../../src/core/state.ts";
-import type { FlowEntry } from "../../src/core/work/flow-entries.ts";
-import type { StepSaved } from "../../src/core/work/saves.ts";
+import type { FlowEntry } from "../../src/core/flows/entries.ts";
+import type { StepSaved } from "../../src/core/saves/entry.ts";
 import { endReason, taskState, taskStates } from "../../src/protocol/model.ts";
 import { decodeOutcomes, storedBit } from "../../src/protocol/outcome-block.ts";
 

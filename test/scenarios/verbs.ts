@@ -3,10 +3,10 @@
 
 import { crc32 } from "node:zlib";
 import type { RequestKey } from "../../src/core/entry.ts";
-import { reconcile, type HeldRange } from "../../src/core/commands/reconcile.ts";
+import { reconcile, type HeldRange } from "../../src/core/workers/reconcile.ts";
 import type { Answer } from "../../src/core/refusal.ts";
-import type { StartedAttempt } from "../../src/core/commands/worker.ts";
-import type { PartInput } from "../../src/core/commands/submit.ts";
+import type { StartedAttempt } from "../../src/core/workers/worker.ts";
+import type { PartInput } from "../../src/core/jobs/create.ts";
 import type { Request, AnswerOf } from "../../src/core/machine.ts";
 import { attemptOf } from "../../src/core/columns.ts";
 import {

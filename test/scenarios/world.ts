@@ -2,18 +2,22 @@
 // replays it. After every block, both states must agree, every counter must match a recount, and every
 // waiting task must have a reason (P6).
 
-import type { Asker } from "../../src/core/commands/audit.ts";
-import { featureLevels } from "../../src/core/commands/feature-level.ts";
+import type { Asker } from "../../src/core/audit.ts";
+import { featureLevels } from "../../src/core/masters/feature-level.ts";
 import { encodeState, decodeState } from "../../src/core/snapshot.ts";
 import { createState, type Job, type State } from "../../src/core/state.ts";
 import { decodeBatch } from "../../src/journal/batch.ts";
 import { zeroHash } from "../../src/journal/journal.ts";
 import { silentLog } from "../../src/lib/log.ts";
-import type { Durable } from "../../src/master/loop/loop-ports.ts";
-import { Loop } from "../../src/master/loop/loop.ts";
-import { decodeEntries } from "../../src/master/replica/codec.ts";
-import { createDigestCheck, foldBatch, type DigestCheck } from "../../src/master/replica/replay.ts";
-import type { LoadedState } from "../../src/master/replica/replica.ts";
+import type { Durable } from "../../src/master/deciding/loop/loop-ports.ts";
+import { Loop } from "../../src/master/deciding/loop/loop.ts";
+import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
+import {
+  createDigestCheck,
+  foldBatch,
+  type DigestCheck,
+} from "../../src/master/deciding/state-machine/replay.ts";
+import type { LoadedState } from "../../src/master/deciding/state-machine/replica.ts";
 import type { WorkerInfo } from "../../src/protocol/model.ts";
 import { assertState, digestOf } from "../simulator/check-state.ts";
 import { ScriptClock, ScriptJournal } from "./machine.ts";

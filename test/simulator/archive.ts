@@ -1,8 +1,8 @@
 // One master's archive on its disk: what was added, and how much of it is fsynced. A crash loses the rest.
 
 import { isDeepStrictEqual } from "node:util";
-import type { Archive, ArchiveEvent } from "../../src/master/archive/archive.ts";
-import { isNewIndex } from "../../src/master/archive/archive.ts";
+import type { Archive, ArchiveEvent } from "../../src/master/storage/archive/archive.ts";
+import { isNewIndex } from "../../src/master/storage/archive/archive.ts";
 import { endReason } from "../../src/protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";

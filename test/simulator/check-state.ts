@@ -2,9 +2,9 @@
 // derived structures (timers, unsettled, sweeping) cover everything that they must.
 
 import { keyOfClass } from "../../src/core/classes.ts";
-import { hasEnoughAsleep, parentKeyOf } from "../../src/core/crowds.ts";
+import { hasEnoughAsleep, parentKeyOf } from "../../src/core/flows/crowds.ts";
 import { stateOf, isHeld, sumTask, workerOf } from "../../src/core/columns.ts";
-import { bytesOfSave } from "../../src/core/work/saves.ts";
+import { bytesOfSave } from "../../src/core/saves/entry.ts";
 import {
   bytesOfPart,
   bytesPerJob,
@@ -17,13 +17,13 @@ import {
   runBytesPerTask,
   stateBytesPerTask,
 } from "../../src/core/columns.ts";
-import { isAsking } from "../../src/core/marks/asks.ts";
-import { nextStartAt } from "../../src/core/marks/pace.ts";
-import { bytesOfEnd } from "../../src/core/members/ends.ts";
+import { isAsking } from "../../src/core/flows/asks.ts";
+import { nextStartAt } from "../../src/core/rates/pace.ts";
+import { bytesOfEnd } from "../../src/core/gangs/ends.ts";
 import { tasksOn } from "../../src/core/on-worker.ts";
 import { sumAnew } from "../../src/core/sums.ts";
 import type { Job, Queue, State, Worker } from "../../src/core/state.ts";
-import type { Pace } from "../../src/core/work/pace.ts";
+import type { Pace } from "../../src/core/rates/pace-state.ts";
 import { taskState } from "../../src/protocol/model.ts";
 
 export { digestOf } from "../../src/core/digest.ts";

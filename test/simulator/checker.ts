@@ -1,7 +1,7 @@
 // Checks the invariants of jobs, tasks and attempts during a run. Each stored batch is folded into a shadow
 // state, entry by entry, and every entry, answer, order and start is checked against what came before it.
 //
-// A failure message starts with the invariant's name, or with a number from docs/rules.md. replicas.ts checks
+// A failure message starts with the invariant's name, or with a number from docs/internals/rules.md. replicas.ts checks
 // that masters agree, and obedience.ts that workers refuse old terms.
 
 import { apply } from "../../src/core/apply.ts";
@@ -14,9 +14,9 @@ import { explain } from "../../src/core/explain/explain.ts";
 import { runningOf } from "../../src/core/placement/filters.ts";
 import { decodeState, encodeState } from "../../src/core/snapshot.ts";
 import { createState, type Job, type State } from "../../src/core/state.ts";
-import type { RoundEnded } from "../../src/core/work/gang.ts";
+import type { RoundEnded } from "../../src/core/gangs/gang.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
-import { decodeEntries } from "../../src/master/replica/codec.ts";
+import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import { endReason, endReasons, taskState, type Dependency } from "../../src/protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../src/protocol/outcome-block.ts";

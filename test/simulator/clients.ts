@@ -2,7 +2,7 @@
 // no answer comes. They remember every acknowledgment for the final checks.
 
 import { crc32 } from "node:zlib";
-import type { PartInput, SubmitRequest } from "../../src/core/commands/submit.ts";
+import type { PartInput, SubmitRequest } from "../../src/core/jobs/create.ts";
 import type { RequestKey } from "../../src/core/entry.ts";
 import { SimApi, type Taker } from "./api.ts";
 import { keyText } from "./checker.ts";

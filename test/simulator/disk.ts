@@ -2,13 +2,17 @@
 // at any index up to the archive's watermark.
 
 import { createState, type State } from "../../src/core/state.ts";
-import { DigestWitness, foldBatch, type DigestCheck } from "../../src/master/replica/replay.ts";
-import type { Refolded } from "../../src/master/leading/disputes.ts";
+import {
+  DigestWitness,
+  foldBatch,
+  type DigestCheck,
+} from "../../src/master/deciding/state-machine/replay.ts";
+import type { Refolded } from "../../src/master/masters/leading/disputes.ts";
 import {
   decodeSnapshot,
   decodeWhole,
   encodeSnapshot,
-} from "../../src/master/snapshots/snapshot-state.ts";
+} from "../../src/master/storage/snapshots/snapshot-state.ts";
 import { SimArchive } from "./archive.ts";
 import { digestOf } from "./check-state.ts";
 import { batchesAfter } from "./store.ts";

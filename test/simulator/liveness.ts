@@ -1,6 +1,6 @@
 // Checks that once the faults are over, a leader emerges in time, elections stop, and standbys keep up.
 
-import type { Loop } from "../../src/master/loop/loop.ts";
+import type { Loop } from "../../src/master/deciding/loop/loop.ts";
 import type { World } from "./world.ts";
 
 /** A master must lead this long after the faults end. Until then, delayed messages may still do harm. */

@@ -1,7 +1,10 @@
 // One incarnation of a master: its start, its end, and its incoming connections.
 
-import { featureLevels } from "../../src/core/commands/feature-level.ts";
-import type { LoadedState, MasterIdentity } from "../../src/master/replica/replica.ts";
+import { featureLevels } from "../../src/core/masters/feature-level.ts";
+import type {
+  LoadedState,
+  MasterIdentity,
+} from "../../src/master/deciding/state-machine/replica.ts";
 import type { WorkerConnection } from "../../src/master/workers/session-ports.ts";
 import type { MasterMessage, WorkerMessage } from "../../src/protocol/messages.ts";
 import { Ground } from "./ground.ts";

@@ -2,8 +2,8 @@
 // failures.
 
 import type { Process } from "./process.ts";
-import { trimLimit } from "../../src/master/snapshots/trim-limit.ts";
-import { encodeSnapshot } from "../../src/master/snapshots/snapshot-state.ts";
+import { trimLimit } from "../../src/master/storage/snapshots/trim-limit.ts";
+import { encodeSnapshot } from "../../src/master/storage/snapshots/snapshot-state.ts";
 import { SimDisk, type SnapshotFile } from "./disk.ts";
 import { EngineLink } from "./journal.ts";
 import { MasterLife } from "./master-life.ts";

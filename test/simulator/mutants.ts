@@ -30,28 +30,28 @@ export const one = (
 export const mutants: readonly Mutant[] = [
   one(
     "answers are given before the batch is durable",
-    "src/master/loop/leader-turns.ts",
+    "src/master/deciding/loop/leader-turns.ts",
     "    this.#flight = flight;\n    this.#appender.send",
     "    this.#flight = flight;\n    for (const answer of answers.splice(0)) answer();\n    this.#appender.send",
     5,
   ),
   one(
     "a batch that is not found after a lost answer is called refused",
-    "src/master/loop/appender.ts",
+    "src/master/deciding/loop/appender.ts",
     "found instanceof Error || found === undefined) this.#again(flight, found);",
     'found === undefined) this.#end(() => events.refused("no_space", "lost"));\n      else if (found instanceof Error) this.#again(flight, found);',
     3,
   ),
   one(
     "a new incarnation of a worker does not end the old one's attempts",
-    "src/core/commands/register.ts",
+    "src/core/workers/register.ts",
     "if (!isAway(known)) {",
     'if (known.state === "suspect") {',
     17,
   ),
   one(
     "amounts of a cancelled attempt are never given back",
-    "src/core/commands/report.ts",
+    "src/core/jobs/report.ts",
     'if (isHolding(job, task, attempt, worker.number)) return "release";',
     'if (isHolding(job, task, attempt, worker.number)) return "nothing";',
   ),
@@ -64,7 +64,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "a registration is answered with new attempt numbers",
-    "src/core/commands/reconcile.ts",
+    "src/core/workers/reconcile.ts",
     "const attempt = run.attempt[task] ?? 0;",
     "const attempt = (run.attempt[task] ?? 0) + 1;",
     2,
@@ -77,14 +77,14 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "a key is not remembered",
-    "src/core/commands/submit.ts",
+    "src/core/jobs/create.ts",
     "if (entry.key !== null) rememberKey(state, entry.key, job.number);",
     "",
     2,
   ),
   one(
     "retries are counted by attempts, lost ones included",
-    "src/core/commands/report.ts",
+    "src/core/jobs/report.ts",
     "return (job.tasks.run?.failures[task] ?? 0) + 1 < job.spec.retry.attempts;",
     "return attemptOf(job.tasks, task) < job.spec.retry.attempts;",
     25,
@@ -105,7 +105,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "back-off is reckoned by the wall clock",
-    "src/core/commands/report.ts",
+    "src/core/jobs/report.ts",
     "until: turn.time + delay",
     "until: (reason.charged ? turn.wall % 10_000_000 : turn.time) + delay",
   ),
@@ -117,7 +117,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "an older success wins although the task is fenced",
-    "src/core/commands/report.ts",
+    "src/core/jobs/report.ts",
     "isFenced = job.spec.fenced || ",
     "isFenced = ",
     25,
@@ -149,7 +149,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "a job starts although the one it waits for failed",
-    "src/core/commands/stop.ts",
+    "src/core/jobs/stop.ts",
     '    else if (upstream.ended !== "succeeded" && needsSuccess(job, upstream, "all")) return "failed";\n',
     "",
     9,
@@ -177,7 +177,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "cancel orders are not told to the worker",
-    "src/core/commands/stop.ts",
+    "src/core/jobs/stop.ts",
     "    if (before === taskState.assigned) {\n      effects.push({",
     "    if (before > taskState.assigned) {\n      effects.push({",
     11,
@@ -191,7 +191,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "attempts that should have ended go on after a registration",
-    "src/core/commands/reconcile.ts",
+    "src/core/workers/reconcile.ts",
     "else kill.push({ job: range.job, first: task, count: 1, attempt: range.attempt });",
     "",
     25,
@@ -206,7 +206,7 @@ export const mutants: readonly Mutant[] = [
         replace: "",
       },
       {
-        file: "src/core/commands/report.ts",
+        file: "src/core/jobs/report.ts",
         find: "if (request.n > worker.reports + 1) {",
         replace: "if (request.n < 0) {",
       },
@@ -214,7 +214,7 @@ export const mutants: readonly Mutant[] = [
   },
   one(
     "a journal takes for its own what another one, put back from a copy, has told a worker",
-    "src/core/elections.ts",
+    "src/core/masters/elections.ts",
     "  if (position.index > index || position.term > state.term) return false;\n",
     "  if (position.index > 0) return true;\n",
     58,

@@ -2,8 +2,8 @@
 
 import { limits } from "../../src/protocol/limits.ts";
 import type { FromStandby, ToStandby } from "../../src/protocol/peer-messages.ts";
-import type { DialEvents, PeerConnection } from "../../src/master/peers/peer-ports.ts";
-import type { Peers } from "../../src/master/peers/peers.ts";
+import type { DialEvents, PeerConnection } from "../../src/master/masters/peers/peer-ports.ts";
+import type { Peers } from "../../src/master/masters/peers/peers.ts";
 import { dial, Framed, type Link, type Listener, type Place } from "./network.ts";
 import type { World } from "./world.ts";
 

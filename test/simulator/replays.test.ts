@@ -4,7 +4,7 @@
 import { expect, it } from "vitest";
 import { historyOf, type Batch } from "../../src/master/past/replay/history.fixture.ts";
 import { whatIf } from "../../src/master/past/replay/what-if.ts";
-import { decodeEntries } from "../../src/master/replica/codec.ts";
+import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
 import { firstDataSeed } from "./data/knobs.ts";
 import { applyLimits } from "./knobs.ts";
 import { firstServiceSeed } from "./services/knobs.ts";

@@ -4,7 +4,7 @@
 import type { State } from "../../src/core/state.ts";
 import { decodeBatch } from "../../src/journal/batch.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
-import type { Durable } from "../../src/master/loop/loop-ports.ts";
+import type { Durable } from "../../src/master/deciding/loop/loop-ports.ts";
 import { digestOf } from "./check-state.ts";
 import type { MasterLife } from "./master-life.ts";
 import type { World } from "./world.ts";

@@ -3,13 +3,13 @@
 
 import type { Entry } from "../../src/core/entry.ts";
 import type { State } from "../../src/core/state.ts";
-import { troubleKey } from "../../src/core/work/trouble.ts";
+import { troubleKey } from "../../src/core/troubles/trouble.ts";
 import type { Clock } from "../../src/lib/clock.ts";
 import { createLog } from "../../src/lib/log.ts";
-import type { Loop } from "../../src/master/loop/loop.ts";
-import { ofQueues, ofStuck } from "../../src/master/troubles/of-tasks.ts";
-import { ofWorkers } from "../../src/master/troubles/of-workers.ts";
-import { TroubleWatch } from "../../src/master/troubles/watch.ts";
+import type { Loop } from "../../src/master/deciding/loop/loop.ts";
+import { ofQueues, ofStuck } from "../../src/master/health/troubles/of-tasks.ts";
+import { ofWorkers } from "../../src/master/health/troubles/of-workers.ts";
+import { TroubleWatch } from "../../src/master/health/troubles/watch.ts";
 import { pastLimits } from "../../src/protocol/past/past-limits.ts";
 
 export const firstTroubleSeed = 4_000_001;

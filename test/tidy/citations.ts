@@ -2,7 +2,7 @@
 
 import { isCode, isTest, lineAt, textAt, type Finding, type Rule, type Source } from "./source.ts";
 
-const rulesPage = "docs/rules.md";
+const rulesPage = "docs/internals/rules.md";
 const definition = /^- \*\*([A-Z]+\d+)\b/gm;
 const ruleNumber = /(?<![\w%\\#=+-])[A-Z]{1,2}[1-9]\d?(?![\w=+]|[.:]\d)/g;
 

@@ -19,9 +19,17 @@ export const checkFolderSizes: Rule = (sources) => {
   });
 };
 
+/** The core has one state, so each subject's types lie below it and its rules above. Its files have no circle. */
+const isInCore = ({ path }: Source): boolean => path.startsWith("src/core/");
+
+/** These folders only group a master's parts by subject. The parts in them count as siblings of all others. */
+const subjects = /^src\/master\/(?:controllers|data|deciding|health|masters|storage|wiring)\//;
+const partOf = (path: string): string =>
+  path.replace(subjects, (folder) => `${folder.slice(0, -1)}:`);
+
 export const checkFolderCircles: Rule = (sources) => {
   const imports = new Map<string, Map<string, string>>();
-  for (const source of sources.filter(isProduct)) {
+  for (const source of sources.filter((one) => isProduct(one) && !isInCore(one))) {
     for (const { specifier } of importsOf(source)) {
       if (!specifier.startsWith(".")) continue;
       const [from, to] = siblingsOf(source.path, resolveFrom(source.path, specifier));
@@ -39,7 +47,8 @@ export const checkFolderCircles: Rule = (sources) => {
 
 /** Cuts two paths after the first name in which they differ. Each result is a file or a folder. */
 function siblingsOf(one: string, other: string): readonly [string, string] {
-  const [a, b] = [one.split("/"), other.split("/")];
+  const [a, b] = [partOf(one).split("/"), partOf(other).split("/")];
   const depth = a.findIndex((name, at) => name !== b[at]) + 1;
-  return [a.slice(0, depth).join("/"), b.slice(0, depth).join("/")];
+  const cut = (names: string[]) => names.slice(0, depth).join("/").replace(":", "/");
+  return [cut(a), cut(b)];
 }

@@ -321,26 +321,26 @@ it("a finding says where, which rule, what is wrong and what to do", () => {
 describe("citations", () => {
   it("a rule number in a comment, a test title or a document must be defined once", () => {
     const files = {
-      "docs/rules.md": "- **K7** Slices.\n- **L1** Append first.\n- **K7** Again.",
+      "docs/internals/rules.md": "- **K7** Slices.\n- **L1** Append first.\n- **K7** Again.",
       "src/a.ts": '/** It keeps K7\n and (PS2). */ const path = "M1 2";',
       "src/a.test.ts": 'it("holds R1 and L1", f); it.skipIf(x)(`R2`, f);',
       "docs/b.md": "See K77.",
     };
     expect(found(checkRuleNumbers, files)).toEqual([
-      "docs/rules.md:3 K7 is defined twice.",
-      "src/a.ts:2 docs/rules.md does not define PS2.",
-      "src/a.test.ts:1 docs/rules.md does not define R1.",
-      "src/a.test.ts:1 docs/rules.md does not define R2.",
-      "docs/b.md:1 docs/rules.md does not define K77.",
+      "docs/internals/rules.md:3 K7 is defined twice.",
+      "src/a.ts:2 docs/internals/rules.md does not define PS2.",
+      "src/a.test.ts:1 docs/internals/rules.md does not define R1.",
+      "src/a.test.ts:1 docs/internals/rules.md does not define R2.",
+      "docs/b.md:1 docs/internals/rules.md does not define K77.",
     ]);
   });
   it("a cited document must be in the repository", () => {
     const files = {
-      "docs/rules.md": "See ../ARCHITECTURE.md and issue 4.",
-      "src/a.ts": "// docs/rules.md, rules.md\n// design.md, ../shared/rules.md",
+      "docs/internals/rules.md": "See ../ARCHITECTURE.md and issue 4.",
+      "src/a.ts": "// docs/internals/rules.md, rules.md\n// design.md, ../shared/rules.md",
     };
     expect(found(checkCitedDocuments, files)).toEqual([
-      "docs/rules.md:1 “issue 4” is not in the repository.",
+      "docs/internals/rules.md:1 “issue 4” is not in the repository.",
       "src/a.ts:2 “design.md” is not in the repository.",
       "src/a.ts:2 “../shared/rules.md” is not in the repository.",
     ]);

@@ -3,8 +3,8 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { isForProxy } from "../../client/calls.ts";
-import type { BackedUp } from "../../master/backup/backup.ts";
-import type { Gap } from "../../master/backup/blobs.ts";
+import type { BackedUp } from "../../master/storage/backup/backup.ts";
+import type { Gap } from "../../master/storage/backup/blobs.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseSize } from "../../sdk/units.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -34,7 +34,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
       const learned = isForProxy(token, masters) ? [] : items;
       const known = learned.map(({ address }) => address).filter((one) => !away.includes(one));
       const living = masters.filter((one) => !away.includes(one));
-      const { backUp } = await import("../../master/backup/backup.ts");
+      const { backUp } = await import("../../master/storage/backup/backup.ts");
       const made = await backUp({
         file: resolve(path),
         addresses: [...new Set([...living, ...known, ...masters])],
@@ -95,7 +95,7 @@ export function defineRestore(restore: Command, cli: Cli): void {
         hint: "Name it with --data DIR.",
       });
     }
-    const { restore: run } = await import("../../master/backup/restore.ts");
+    const { restore: run } = await import("../../master/storage/backup/restore.ts");
     const dataDir = resolve(data);
     const onStep = (what: string) => cli.progress(`restore: ${what}`);
     const made = await run({ file: resolve(path), dataDir, id, onStep });

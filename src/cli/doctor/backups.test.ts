@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { pack } from "../../master/backup/pack.ts";
+import { pack } from "../../master/storage/backup/pack.ts";
 import { newestBackup } from "./backups.ts";
 
 const now = Date.now();

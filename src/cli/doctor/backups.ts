@@ -2,7 +2,7 @@
 
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { Gap } from "../../master/backup/blobs.ts";
+import type { Gap } from "../../master/storage/backup/blobs.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 export interface FoundBackup {
@@ -24,7 +24,7 @@ export async function newestBackup(path: string, now: number): Promise<FoundBack
   const found = await stat(path).catch(() => undefined);
   if (!found) return "none";
   if (found.isFile()) return look(path, now);
-  const { isPack } = await import("../../master/backup/pack.ts");
+  const { isPack } = await import("../../master/storage/backup/pack.ts");
   const times = new Map<string, number>();
   for (const name of await readdir(path)) {
     const file = join(path, name);
@@ -48,7 +48,7 @@ function isSound({ trouble, gaps }: FoundBackup): boolean {
 }
 
 async function look(file: string, now: number): Promise<FoundBackup> {
-  const { checkBackupFile } = await import("../../master/backup/check.ts");
+  const { checkBackupFile } = await import("../../master/storage/backup/check.ts");
   const ageMs = Math.max(0, Math.round(now - (await stat(file)).mtimeMs));
   try {
     const gaps = await checkBackupFile(file);

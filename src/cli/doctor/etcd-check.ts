@@ -10,7 +10,7 @@ export async function examineEtcd(dataDir: string): Promise<Finding[]> {
   try {
     const url = readJournalUrl(dataDir);
     if (url === undefined) return [];
-    const { silentEtcdMembers } = await import("../../master/disk/journal-url.ts");
+    const { silentEtcdMembers } = await import("../../master/storage/disk/journal-url.ts");
     const silent = await silentEtcdMembers(url);
     if (silent.length === 0) return [ok("etcd", `all members answer at ${shownUrl(url)}`)];
     const why = `The journal at ${shownUrl(url)} needs a majority of its members.`;

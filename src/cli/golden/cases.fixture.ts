@@ -1,6 +1,6 @@
 // The command lines in the golden files, by command. The --help and --json variants are added automatically.
 
-import { makeMovedDir, movedUrl } from "../../master/moving/moved.fixture.ts";
+import { makeMovedDir, movedUrl } from "../../master/storage/moving/moved.fixture.ts";
 import type { Case } from "./transcript.fixture.ts";
 
 const line = (text: string, more: Omit<Case, "line"> = {}): Case => ({ line: text, ...more });

@@ -22,7 +22,7 @@ export async function checkMasterPlace(
   const dir = mastersDir(dataDir);
   const ids = existsSync(dir) ? readdirSync(dir).filter((name) => !name.startsWith(".")) : [];
   const { takeFileLock } = await import("../../lib/files/file-lock.ts");
-  const { latestUsable } = await import("../../master/snapshots/snapshots.ts");
+  const { latestUsable } = await import("../../master/storage/snapshots/snapshots.ts");
   const before = readJoinedMaster(dataDir);
   let isFit = before ? before.journalId === journalId : ids.length === 0;
   for (const id of ids) {

@@ -4,9 +4,9 @@ import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import { Cluster } from "../cluster.fixture.ts";
 import { attemptOf, workerOf } from "../columns.ts";
-import { dataLevel } from "../commands/feature-level.ts";
-import type { KeepRequest } from "../commands/names.ts";
-import type { ReportRequest } from "../commands/report.ts";
+import { dataLevel } from "../masters/feature-level.ts";
+import type { KeepRequest } from "./names.ts";
+import type { ReportRequest } from "../jobs/report.ts";
 import type { Job } from "../state.ts";
 
 export const hashOf = (n: number): string => n.toString(16).padStart(64, "0");

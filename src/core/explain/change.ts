@@ -6,7 +6,7 @@ import type { Amounts, Labels } from "../../protocol/model.ts";
 import { fitByAmounts } from "../accounting.ts";
 import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
-import { asleepMaxOn } from "../crowds.ts";
+import { asleepMaxOn } from "../flows/crowds.ts";
 import {
   isOnSameSide,
   keyLimitRoom,

@@ -12,7 +12,7 @@ import { classFor } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
-import { isAsking } from "../marks/asks.ts";
+import { isAsking } from "../flows/asks.ts";
 import { isOnSameSide, isPassedBy, isSuitable, workerFilters } from "../placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";

@@ -5,7 +5,7 @@
 import { slotCount } from "../accounting.ts";
 import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
-import { hasEnoughAsleep } from "../crowds.ts";
+import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { hasRoom } from "../placement/choose.ts";
 import { isEligible } from "../placement/filters.ts";
 import { roomBesideGang } from "../placement/gang-reservation.ts";

@@ -4,7 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { endReason, taskState } from "../../protocol/model.ts";
 import { classFor } from "../classes.ts";
-import { endOfMember, gangOf, isSuccess } from "../members/ends.ts";
+import { endOfMember, gangOf, isSuccess } from "../gangs/ends.ts";
 import { couldEverRun, isSuitable } from "../placement/filters.ts";
 import { roomBesideGang } from "../placement/gang-reservation.ts";
 import { allowancesOf, freeBerths, fullBerths, sumOf } from "../placement/gang-room.ts";

@@ -4,7 +4,7 @@
 import { taskState } from "../../protocol/model.ts";
 import { keyOfClass } from "../classes.ts";
 import { stateOf } from "../columns.ts";
-import { hasEnoughAsleep } from "../crowds.ts";
+import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { couldEverRun, isPassedBy } from "../placement/filters.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 

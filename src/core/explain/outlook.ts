@@ -4,7 +4,7 @@
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { present } from "../invariants.ts";
-import { isAsking } from "../marks/asks.ts";
+import { isAsking } from "../flows/asks.ts";
 import { isSuitable } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
 import { smallestChange, type Change } from "./change.ts";

@@ -2,10 +2,10 @@
 
 import type { Rate } from "../../protocol/model.ts";
 import { present } from "../invariants.ts";
-import { nextStartAt } from "../marks/pace.ts";
-import { keyPaceOf } from "../marks/rates.ts";
+import { nextStartAt } from "../rates/pace.ts";
+import { keyPaceOf } from "../rates/rates.ts";
 import type { Job, State } from "../state.ts";
-import type { Pace } from "../work/pace.ts";
+import type { Pace } from "../rates/pace-state.ts";
 import { counted, lasting, type Forecast } from "./forecast.ts";
 import type { InLine } from "./in-line.ts";
 

@@ -3,19 +3,19 @@
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { bytesPerChild, isEnded, workerOf } from "../columns.ts";
-import { noteRetirable } from "../commands/end-job.ts";
-import { rememberKey } from "../commands/keys.ts";
+import { noteRetirable } from "../jobs/end-job.ts";
+import { rememberKey } from "../jobs/keys.ts";
 import type { Effect } from "../effect.ts";
 import { present } from "../invariants.ts";
-import { isAsking } from "../marks/asks.ts";
-import { flowOf, setChild } from "../marks/families.ts";
-import { startWaiting } from "../marks/sleep.ts";
+import { isAsking } from "./asks.ts";
+import { flowOf, setChild } from "./families.ts";
+import { startWaiting } from "./sleep.ts";
 import type { Job, State } from "../state.ts";
 import { noteReady, startAsking, stopAsking } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
-import type { Answered, Asking, ChildAdded, ChildrenLeft } from "../work/flow-entries.ts";
-import type { FlowEntry } from "../work/flow-entries.ts";
-import type { Family } from "../work/flow.ts";
+import type { Answered, Asking, ChildAdded, ChildrenLeft } from "./entries.ts";
+import type { FlowEntry } from "./entries.ts";
+import type { Family } from "./flow.ts";
 
 export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): void {
   if (entry.kind === "keyNoted") return rememberKey(state, entry.key, entry.job, entry.skipped);

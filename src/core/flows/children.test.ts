@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { lines } from "../cluster.fixture.ts";
-import { isAsleep, sleepersOn } from "../marks/sleep.ts";
+import { isAsleep, sleepersOn } from "./sleep.ts";
 import { attempts, command, FlowCluster, needs } from "./flows.fixture.ts";
 
 const error = endReasons.error.code;

@@ -6,11 +6,11 @@ import type { JobSpec } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
 import { sortedAmounts } from "../classes.ts";
 import { isEnded, workerOf } from "../columns.ts";
-import { parentOf } from "../marks/families.ts";
+import { parentOf } from "./families.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
-import type { AttemptName, Family, Parent } from "../work/flow.ts";
+import type { AttemptName, Family, Parent } from "./flow.ts";
 
 /** The job of an attempt that is assigned now (F1). */
 export function runningJob(state: State, { job: number, task, attempt }: AttemptName) {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
-import { asksOf } from "../marks/asks.ts";
+import { asksOf } from "./asks.ts";
 import type { Job } from "../state.ts";
 import { attempts, FlowCluster } from "./flows.fixture.ts";
 

@@ -3,9 +3,9 @@
 import { flowsProtocol, type JobSpec, type WorkerInfo } from "../../protocol/model.ts";
 import { Cluster, lines, plainSpec, type Submitted } from "../cluster.fixture.ts";
 import { attemptOf, workerOf } from "../columns.ts";
-import { workLevel } from "../commands/feature-level.ts";
+import { workLevel } from "../masters/feature-level.ts";
 import type { Job } from "../state.ts";
-import type { Parent } from "../work/flow.ts";
+import type { Parent } from "./flow.ts";
 
 export type ChildSubmit = Submitted & Partial<Parent>;
 

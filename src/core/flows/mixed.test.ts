@@ -12,7 +12,7 @@ import { attemptOf } from "../columns.ts";
 import { GangCluster } from "../gangs/gangs.fixture.ts";
 import { present } from "../invariants.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "../machine.ts";
-import { isAsleep } from "../marks/sleep.ts";
+import { isAsleep } from "./sleep.ts";
 import { tasksOn } from "../on-worker.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job, State } from "../state.ts";

@@ -3,7 +3,7 @@
 
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
-import { stopJob } from "../commands/stop.ts";
+import { stopJob } from "../jobs/stop.ts";
 import { present } from "../invariants.ts";
 import { emit, type Turn } from "../turn.ts";
 

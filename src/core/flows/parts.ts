@@ -2,8 +2,8 @@
 // really the same. The client cannot send its earlier parts again, so on a difference the attempt starts over (F2).
 
 import { endReasons } from "../../protocol/model.ts";
-import { stopJob } from "../commands/stop.ts";
-import type { CloseRequest, PartRequest } from "../commands/submit.ts";
+import { stopJob } from "../jobs/stop.ts";
+import type { CloseRequest, PartRequest } from "../jobs/create.ts";
 import type { Answer } from "../refusal.ts";
 import { emit, type Turn } from "../turn.ts";
 import { attemptOver, runningJob } from "./children.ts";

@@ -1,11 +1,11 @@
 // A task says that it waits for a job. If the job is its child, it sleeps until the child has ended (F5, F7).
 
 import type { JobNumber } from "../../protocol/ids.ts";
-import { isAsleep } from "../marks/sleep.ts";
+import { isAsleep } from "./sleep.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { AttemptName } from "../work/flow.ts";
+import type { AttemptName } from "./flow.ts";
 import { attemptOver, gangCannotWait, runningJob } from "./children.ts";
 
 export interface WaitRequest extends AttemptName {

@@ -3,9 +3,9 @@ import { assertState } from "../../../test/simulator/check-state.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { encodeStored, storedBit } from "../../protocol/outcome-block.ts";
-import { reconcile } from "../commands/reconcile.ts";
+import { reconcile } from "../workers/reconcile.ts";
 import { attempts } from "../flows/flows.fixture.ts";
-import { isAsking } from "../marks/asks.ts";
+import { isAsking } from "../flows/asks.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { GangCluster, json } from "./gangs.fixture.ts";
 

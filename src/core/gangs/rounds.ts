@@ -6,18 +6,18 @@ import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { unbook } from "../accounting.ts";
 import { reserve } from "../classes.ts";
 import { workerOf } from "../columns.ts";
-import { markBlobs } from "../commands/blobs.ts";
-import { unuseStored, useStored } from "../marks/payload-uses.ts";
-import { applyOutcomes } from "../commands/report.ts";
+import { markBlobs } from "../data/blobs.ts";
+import { unuseStored, useStored } from "../data/payload-uses.ts";
+import { applyOutcomes } from "../jobs/report.ts";
 import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import { present, unreachable } from "../invariants.ts";
-import { breakRound, endedAttempt, gangOf, isSuccess, keepEnd, takeEnds } from "../members/ends.ts";
-import { reserveFor, unreserve } from "../members/life.ts";
+import { breakRound, endedAttempt, gangOf, isSuccess, keepEnd, takeEnds } from "./ends.ts";
+import { reserveFor, unreserve } from "./life.ts";
 import type { Job, State } from "../state.ts";
 import { backOffAll, chargeFailure, touch } from "../tasks.ts";
-import type { GangEntry, GangReserved, MemberEnd, MemberEnded } from "../work/gang.ts";
-import type { RoundStarted, RoundVerdict } from "../work/gang.ts";
+import type { GangEntry, GangReserved, MemberEnd, MemberEnded } from "./gang.ts";
+import type { RoundStarted, RoundVerdict } from "./gang.ts";
 
 export function applyGang(state: State, entry: GangEntry, effects: Effect[]): void {
   if (entry.kind === "gangReserved") return applyGangReserved(state, entry);

@@ -4,15 +4,15 @@
 import { limits } from "../../protocol/limits.ts";
 import { endReason, endReasons } from "../../protocol/model.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
-import { askTasks, mayAsk } from "../commands/asking.ts";
-import { backoff } from "../commands/report.ts";
-import { lastWords, parseError } from "../commands/replica-ends.ts";
+import { askTasks, mayAsk } from "../flows/asking.ts";
+import { backoff } from "../jobs/report.ts";
+import { lastWords, parseError } from "../services/replica-ends.ts";
 import { inputDelay } from "../data/absent.ts";
 import { present } from "../invariants.ts";
-import { gangOf, isSuccess } from "../members/ends.ts";
+import { gangOf, isSuccess } from "./ends.ts";
 import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { MemberEnd, RoundVerdict } from "../work/gang.ts";
+import type { MemberEnd, RoundVerdict } from "./gang.ts";
 
 export function endRound(turn: Turn, job: Job): void {
   // The sweep ends the tasks of a job that is being stopped.

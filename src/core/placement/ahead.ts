@@ -6,7 +6,7 @@ import { fitCount } from "../accounting.ts";
 import { keyOfClass } from "../classes.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
-import { needsWhatSleepersKeep } from "../marks/sleep.ts";
+import { needsWhatSleepersKeep } from "../flows/sleep.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { partOf } from "../tasks.ts";
 import { isEligible, queueRoom } from "./filters.ts";

@@ -7,7 +7,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { fitCount, slotCount } from "../accounting.ts";
 import { attemptOf } from "../columns.ts";
-import { hasEnoughAsleep } from "../crowds.ts";
+import { hasEnoughAsleep } from "../flows/crowds.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { aheadDepth, givesWay, inputsAheadMax, isTiny, orderDepth } from "./ahead.ts";
 import { isKept, isOpen, isSuitable } from "./filters.ts";

@@ -12,9 +12,9 @@ import {
   replicasProtocol,
   servicesQueue,
 } from "../../protocol/model.ts";
-import { asleepOn, hasEnoughAsleep } from "../crowds.ts";
-import { keyPaceOf } from "../marks/rates.ts";
-import { lacksWhatSleepersKeep } from "../marks/sleep.ts";
+import { asleepOn, hasEnoughAsleep } from "../flows/crowds.ts";
+import { keyPaceOf } from "../rates/rates.ts";
+import { lacksWhatSleepersKeep } from "../flows/sleep.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 
 export interface WorkerFilter {

@@ -7,8 +7,8 @@
 import { limits } from "../../protocol/limits.ts";
 import { servicesQueue } from "../../protocol/model.ts";
 import { present } from "../invariants.ts";
-import { keyPaceOf } from "../marks/rates.ts";
-import { gangOf } from "../members/ends.ts";
+import { keyPaceOf } from "../rates/rates.ts";
+import { gangOf } from "../gangs/ends.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { isSuitable, keeps, queueRoom } from "./filters.ts";

@@ -2,7 +2,7 @@
 
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { present } from "../invariants.ts";
-import { gangOf } from "../members/ends.ts";
+import { gangOf } from "../gangs/ends.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { shapeOf, type Room } from "./choose.ts";

@@ -17,7 +17,7 @@ import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
-import { rateRoom } from "../marks/rates.ts";
+import { rateRoom } from "../rates/rates.ts";
 import type { Job, Queue, State, TaskClass } from "../state.ts";
 import { assign } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";

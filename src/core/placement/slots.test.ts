@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../cluster.fixture.ts";
-import { pastLevel, safetyLevel } from "../commands/feature-level.ts";
+import { pastLevel, safetyLevel } from "../masters/feature-level.ts";
 import { outlook } from "../explain/outlook.ts";
 import { FlowCluster, needs } from "../flows/flows.fixture.ts";
 import { openTurn } from "../machine.ts";

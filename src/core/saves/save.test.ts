@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { attemptOf } from "../columns.ts";
-import { servicesLevel } from "../commands/feature-level.ts";
+import { servicesLevel } from "../masters/feature-level.ts";
 import { digest, renewDigestMemory } from "../digest.ts";
 import { attempts, FlowCluster } from "../flows/flows.fixture.ts";
 import { decodeState, encodeState } from "../snapshot.ts";

@@ -6,18 +6,18 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { bytesPerPayload } from "../columns.ts";
-import { blobsAmong, markBlobs, type NamesBlobs } from "../commands/blobs.ts";
-import { checkWorkLevel } from "../commands/feature-level.ts";
+import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
+import { checkWorkLevel } from "../masters/feature-level.ts";
 import { dataOf } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import { attemptOver, runningJob } from "../flows/children.ts";
 import { present } from "../invariants.ts";
-import { setSaves } from "../marks/saves.ts";
+import { setSaves } from "./replace.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { AttemptName } from "../work/flow.ts";
-import { bytesOfSave, isSameStep, type Save, type StepSaved } from "../work/saves.ts";
+import type { AttemptName } from "../flows/flow.ts";
+import { bytesOfSave, isSameStep, type Save, type StepSaved } from "./entry.ts";
 
 export interface SaveRequest extends AttemptName, NamesBlobs, Save {
   readonly kind: "save";

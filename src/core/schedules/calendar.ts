@@ -1,7 +1,7 @@
 // The core knows neither cron expressions nor time zones. The leader lends it a calendar with each request, and
 // the entries record the times that came of it. So a replay never depends on a machine's table of time zones.
 
-import type { Timing } from "../work/schedule.ts";
+import type { Timing } from "./schedule.ts";
 
 export type CronTiming = Extract<Timing, { kind: "cron" }>;
 

@@ -3,14 +3,14 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { bytesPerJob } from "../columns.ts";
-import { blobsAmong, type NamesBlobs } from "../commands/blobs.ts";
-import { checkWorkLevel } from "../commands/feature-level.ts";
-import { findKey } from "../commands/keys.ts";
+import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
+import { checkWorkLevel } from "../masters/feature-level.ts";
+import { findKey } from "../jobs/keys.ts";
 import type { RequestKey } from "../entry.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { Schedule, ScheduleChange, ScheduleSettings, Timing } from "../work/schedule.ts";
+import type { Schedule, ScheduleChange, ScheduleSettings, Timing } from "./schedule.ts";
 import { timeAfter, type Calendar } from "./calendar.ts";
 
 export interface ScheduleRequest {

@@ -4,15 +4,15 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { ownTokenName, type JobSpec } from "../../protocol/model.ts";
-import { findKey } from "../commands/keys.ts";
-import { vouchesFor } from "../commands/token-table.ts";
+import { findKey } from "../jobs/keys.ts";
+import { vouchesFor } from "../tokens/token-table.ts";
 import type { RequestKey } from "../entry.ts";
-import { submit, type Submitted } from "../flows/submit.ts";
+import { submit, type Submitted } from "../jobs/submit.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { Schedule, ScheduleFired, Skip } from "../work/schedule.ts";
+import type { Schedule, ScheduleFired, Skip } from "./schedule.ts";
 import { latestTime, timeAfter, type Calendar } from "./calendar.ts";
 import { change, findOwn, hasSteppedBack, wholeSecond, type ScheduleRequest } from "./change.ts";
 

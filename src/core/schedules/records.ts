@@ -1,16 +1,16 @@
 // Applies the two entries of schedules. A schedule uses its bundle and its stored inputs as a job does, so they
 // stay until it is changed or removed (C4).
 
-import { keepsAudit } from "../commands/audit.ts";
-import { markBlobs } from "../commands/blobs.ts";
-import { rememberKey } from "../commands/keys.ts";
-import { unuse, usePayload } from "../marks/payload-uses.ts";
+import { keepsAudit } from "../audit.ts";
+import { markBlobs } from "../data/blobs.ts";
+import { rememberKey } from "../jobs/keys.ts";
+import { unuse, usePayload } from "../data/payload-uses.ts";
 import type { Effect } from "../effect.ts";
 import type { RequestKey } from "../entry.ts";
 import { present, unreachable } from "../invariants.ts";
-import { putSchedule } from "../marks/schedule-runs.ts";
+import { putSchedule } from "./runs.ts";
 import type { State } from "../state.ts";
-import type { Schedule, ScheduleChange, ScheduleChanged, ScheduleFired } from "../work/schedule.ts";
+import type { Schedule, ScheduleChange, ScheduleChanged, ScheduleFired } from "./schedule.ts";
 
 export function applyScheduleChanged(
   state: State,

@@ -2,15 +2,15 @@
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec, ServiceRoute } from "../../protocol/model.ts";
-import { blobsAmong, type NamesBlobs } from "../commands/blobs.ts";
-import { checkServicesLevel } from "../commands/feature-level.ts";
-import { findKey } from "../commands/keys.ts";
-import { ensureQueue } from "../commands/queue.ts";
-import { noNext, promoteNext, setRecord, withoutNext } from "../commands/service-record.ts";
-import { withVersion } from "../commands/service-record.ts";
+import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
+import { checkServicesLevel } from "../masters/feature-level.ts";
+import { findKey } from "../jobs/keys.ts";
+import { ensureQueue } from "../jobs/queue.ts";
+import { noNext, promoteNext, setRecord, withoutNext } from "./service-record.ts";
+import { withVersion } from "./service-record.ts";
 import type { RequestKey } from "../entry.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
-import type { Service, ServiceChange, ServiceRecord } from "../service.ts";
+import type { Service, ServiceChange, ServiceRecord } from "./service.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { functionConflict, routeConflict, unknownService } from "./names.ts";

@@ -2,8 +2,8 @@
 // old ones leave only when they are a surplus (V5). Scaling, deploys, rollbacks and drains all work this way.
 
 import { taskState } from "../../protocol/model.ts";
-import { changeReplica } from "../commands/service-record.ts";
-import type { Service, Version } from "../service.ts";
+import { changeReplica } from "./service-record.ts";
+import type { Service, Version } from "./service.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { isHealthy, isLeaving, jobOf, replicasOf, servesOf, stays } from "./replicas.ts";

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { lines } from "../cluster.fixture.ts";
-import { reconcile } from "../commands/reconcile.ts";
+import { reconcile } from "../workers/reconcile.ts";
 import { lastResortsOf, zoneOf } from "./replicas.ts";
 import { command, ServiceCluster } from "./services.fixture.ts";
 

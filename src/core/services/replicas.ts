@@ -2,10 +2,10 @@
 
 import { taskState, type ReplicaState, type Serves } from "../../protocol/model.ts";
 import { attemptOf, stateOf, workerOf } from "../columns.ts";
-import { runningRecord } from "../commands/service-record.ts";
-import { isDraining, shownState } from "../commands/worker.ts";
+import { runningRecord } from "./service-record.ts";
+import { isDraining, shownState } from "../workers/worker.ts";
 import { present } from "../invariants.ts";
-import { replicaKey, type ReplicaRecord, type Service, type Version } from "../service.ts";
+import { replicaKey, type ReplicaRecord, type Service, type Version } from "./service.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 

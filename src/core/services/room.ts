@@ -2,7 +2,7 @@
 
 import { fitCount } from "../accounting.ts";
 import { isSuitable } from "../placement/filters.ts";
-import type { Service } from "../service.ts";
+import type { Service } from "./service.ts";
 import type { Job, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { fitsWithout, hasRoomSoon } from "./fit.ts";

@@ -3,10 +3,10 @@
 import { endReasons, type ServedFunction, type WorkerInfo } from "../../protocol/model.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { Cluster } from "../cluster.fixture.ts";
-import { servicesLevel } from "../commands/feature-level.ts";
+import { servicesLevel } from "../masters/feature-level.ts";
 import type { RequestKey } from "../entry.ts";
 import { present } from "../invariants.ts";
-import type { Service } from "../service.ts";
+import type { Service } from "./service.ts";
 import type { SetServiceRequest } from "./change.ts";
 import { explainService } from "./explain.ts";
 import { replicasOf, type Replica } from "./replicas.ts";

@@ -2,10 +2,10 @@
 // ignored, and what is already known makes no entry. So both may be said late, and twice.
 
 import type { ReplicaPlace, ServedFunction } from "../../protocol/model.ts";
-import { changeReplica, failNext, runningRecord, serviceOf } from "../commands/service-record.ts";
-import { setRecord, withVersion } from "../commands/service-record.ts";
+import { changeReplica, failNext, runningRecord, serviceOf } from "./service-record.ts";
+import { setRecord, withVersion } from "./service-record.ts";
 import type { Answer } from "../refusal.ts";
-import type { Service } from "../service.ts";
+import type { Service } from "./service.ts";
 import type { Job } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import type { Turn } from "../turn.ts";

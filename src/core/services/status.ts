@@ -1,7 +1,7 @@
 // Says how far a service is: its state, what has become of a deploy, and where a rollback would go.
 
 import { refuse, type Refusal } from "../refusal.ts";
-import type { Service } from "../service.ts";
+import type { Service } from "./service.ts";
 import type { State } from "../state.ts";
 import { isHealthy, isLeaving, jobOf, needsRoom, replicasOf, stays } from "./replicas.ts";
 import { targetOf, versionOf, type Replica } from "./replicas.ts";

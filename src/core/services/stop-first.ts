@@ -2,7 +2,7 @@
 // the old replicas end, and only then the new ones start.
 
 import { isSuitable } from "../placement/filters.ts";
-import type { Service } from "../service.ts";
+import type { Service } from "./service.ts";
 import type { Job, State } from "../state.ts";
 import { fitsWithout } from "./fit.ts";
 import { jobOf, servesOf, versionOf, type Replica } from "./replicas.ts";

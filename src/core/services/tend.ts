@@ -4,10 +4,10 @@
 // looking at a service once too often changes nothing.
 
 import { limits } from "../../protocol/limits.ts";
-import { changeReplica, failNext, promoteNext, setRecord } from "../commands/service-record.ts";
-import { stopJob } from "../commands/stop.ts";
+import { changeReplica, failNext, promoteNext, setRecord } from "./service-record.ts";
+import { stopJob } from "../jobs/stop.ts";
 import type { PlaceOptions } from "../placement/place.ts";
-import type { Service } from "../service.ts";
+import type { Service } from "./service.ts";
 import type { Turn } from "../turn.ts";
 import { adjustNumbers } from "./numbers.ts";
 import { needsRoom, replicasOf, servesOf, type Replica } from "./replicas.ts";

@@ -1,12 +1,12 @@
 // Records the beginning and the end of a trouble (X11). The leader's watch decides what is one.
 
 import { limits } from "../../protocol/limits.ts";
-import { checkPastLevel } from "../commands/feature-level.ts";
+import { checkPastLevel } from "../masters/feature-level.ts";
 import type { Effect } from "../effect.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { troubleKey, type Trouble, type TroubleSet } from "../work/trouble.ts";
+import { troubleKey, type Trouble, type TroubleSet } from "./trouble.ts";
 
 export interface SetTroubleRequest {
   readonly kind: "setTrouble";

@@ -4,11 +4,11 @@
 //   nothing, so a named token costs one hash and two lookups.
 // - A token is unknown only after this master has read the journal to its end.
 
-import { tokenStatus } from "../../core/commands/token-table.ts";
+import { tokenStatus } from "../../core/tokens/token-table.ts";
 import type { Token } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { look } from "../loop/ask.ts";
-import type { Loop } from "../loop/loop.ts";
+import { look } from "../deciding/loop/ask.ts";
+import type { Loop } from "../deciding/loop/loop.ts";
 import type { Bearer } from "./bearer.ts";
 import { inTime, type JournalEnd } from "./journal-end.ts";
 import { tokenRefusal, unknownToken } from "./token-refusal.ts";

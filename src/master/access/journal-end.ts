@@ -8,8 +8,8 @@ import type { Journal } from "../../journal/journal.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { Loop } from "../loop/loop.ts";
-import type { JournalTail } from "../loop/tail.ts";
+import type { Loop } from "../deciding/loop/loop.ts";
+import type { JournalTail } from "../deciding/loop/tail.ts";
 
 export interface JournalEndPorts {
   readonly journal: Pick<Journal, "head">;

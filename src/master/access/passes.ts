@@ -7,8 +7,8 @@
 
 import { timingSafeEqual } from "node:crypto";
 import { workerOf } from "../../core/columns.ts";
-import { workLevel } from "../../core/commands/feature-level.ts";
-import { vouchesFor } from "../../core/commands/token-table.ts";
+import { workLevel } from "../../core/masters/feature-level.ts";
+import { vouchesFor } from "../../core/tokens/token-table.ts";
 import type { Job, State, Token, Worker } from "../../core/state.ts";
 import { isCurrent } from "../../core/tasks.ts";
 import { workerKey } from "../../payloads/transfer/grants.ts";
@@ -16,7 +16,7 @@ import { passSecret } from "../../payloads/transfer/passes.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model.ts";
-import { look } from "../loop/ask.ts";
+import { look } from "../deciding/loop/ask.ts";
 import type { Bearer } from "./bearer.ts";
 import type { BearersPorts } from "./bearers.ts";
 import { inTime } from "./journal-end.ts";

@@ -1,6 +1,6 @@
 // Tells the holder of a token why it opens nothing.
 
-import { tokenStatus } from "../../core/commands/token-table.ts";
+import { tokenStatus } from "../../core/tokens/token-table.ts";
 import type { Token, TokenEnd } from "../../core/state.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model.ts";

@@ -15,7 +15,7 @@ import { SkeinError, type Problem } from "../../protocol/errors.ts";
 import { Bearers } from "../access/bearers.ts";
 import { JournalEnd } from "../access/journal-end.ts";
 import { Passes } from "../access/passes.ts";
-import type { Master } from "../parts.ts";
+import type { Master } from "../wiring/parts.ts";
 import { bindMetrics } from "./cluster/metrics.ts";
 import { Overview } from "./cluster/overview.ts";
 import { bindPeerRoutes } from "./cluster/peer-files.ts";

@@ -5,10 +5,16 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { decodeBatch } from "../../journal/batch.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
-import { namesIn } from "../history/history-folder.ts";
-import { reachFrom } from "../history/reach.ts";
-import { isPlainName, readSegment, scanRecords, sealedSpan, spanOf } from "../history/segment.ts";
-import type { HistoryRecord, Segment } from "../history/segment.ts";
+import { namesIn } from "../storage/history/history-folder.ts";
+import { reachFrom } from "../storage/history/reach.ts";
+import {
+  isPlainName,
+  readSegment,
+  scanRecords,
+  sealedSpan,
+  spanOf,
+} from "../storage/history/segment.ts";
+import type { HistoryRecord, Segment } from "../storage/history/segment.ts";
 import type { PastOwner } from "./questions.ts";
 
 interface Loaded {

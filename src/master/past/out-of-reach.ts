@@ -1,7 +1,7 @@
 // Says why a moment cannot be rebuilt, and names the nearest moments that can.
 
 import { SkeinError } from "../../protocol/errors.ts";
-import type { HistoryPoint } from "../history/reach.ts";
+import type { HistoryPoint } from "../storage/history/reach.ts";
 import type { HistoryFiles } from "./history-files.ts";
 import type { Starts } from "./starts.ts";
 

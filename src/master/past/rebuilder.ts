@@ -11,7 +11,7 @@ import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
-import { DigestWitness, foldBatch } from "../replica/replay.ts";
+import { DigestWitness, foldBatch } from "../deciding/state-machine/replay.ts";
 import { outOfReach, type Sources } from "./out-of-reach.ts";
 import type { Start } from "./starts.ts";
 

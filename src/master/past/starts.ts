@@ -5,9 +5,9 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { createState, type State } from "../../core/state.ts";
-import { listKept } from "../history/kept-snapshots.ts";
-import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
-import { listSnapshots, parseSnapshot, readSnapshot } from "../snapshots/snapshots.ts";
+import { listKept } from "../storage/history/kept-snapshots.ts";
+import { decodeSnapshot } from "../storage/snapshots/snapshot-state.ts";
+import { listSnapshots, parseSnapshot, readSnapshot } from "../storage/snapshots/snapshots.ts";
 import type { PastOwner } from "./questions.ts";
 
 export interface Start {

@@ -3,7 +3,7 @@
 
 import { explain, type Reason } from "../../core/explain/explain.ts";
 import { inLine } from "../../core/explain/in-line.ts";
-import { nextStartAt } from "../../core/marks/pace.ts";
+import { nextStartAt } from "../../core/rates/pace.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import { couldEverRun, isSuitable, words } from "../../core/placement/filters.ts";
 import type { Amount, Job, State, Worker } from "../../core/state.ts";

@@ -2,7 +2,7 @@
 // evenly spaced moments of the wait, and each moment stands for an equal share of it.
 
 import { attemptOf, isEnded, stateOf } from "../../core/columns.ts";
-import { endOfMember } from "../../core/members/ends.ts";
+import { endOfMember } from "../../core/gangs/ends.ts";
 import type { Job, State } from "../../core/state.ts";
 import { partOf } from "../../core/tasks.ts";
 import { SkeinError } from "../../protocol/errors.ts";

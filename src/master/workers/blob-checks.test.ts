@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { packHashes, unpackHashes } from "../../protocol/data/hash-block.ts";
-import { MessageError } from "../sockets/message-fields.ts";
+import { MessageError } from "../access/sockets/message-fields.ts";
 import { checkOffer } from "./blob-checks.ts";
 import { WorkerMessages } from "./worker-messages.ts";
 

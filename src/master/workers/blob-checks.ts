@@ -11,7 +11,7 @@ import {
   list,
   wrong,
   type Fields,
-} from "../sockets/message-fields.ts";
+} from "../access/sockets/message-fields.ts";
 
 export function checkBlobNews(kind: BlobNews["kind"], message: Fields): void {
   checkWhole(message, "term");

@@ -5,7 +5,7 @@
 //   with each answer to a slow call, but not with a new call, so that callers cannot keep a hung replica alive.
 // - A replica that is sick stays so until it passes a check.
 
-import { replicaKey } from "../../core/service.ts";
+import { replicaKey } from "../../core/services/service.ts";
 import type { ReplicaAttempt } from "../../core/services/serving.ts";
 import type { State } from "../../core/state.ts";
 

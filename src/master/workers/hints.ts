@@ -4,7 +4,7 @@
 // - A hint belongs to one attempt and ends with it. It says nothing about the task's next attempt.
 // - A hint that arrives after its attempt or job has ended is ignored. So is one from another worker.
 
-import type { StartedAttempt } from "../../core/commands/worker.ts";
+import type { StartedAttempt } from "../../core/workers/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { State } from "../../core/state.ts";
 import { isCurrent } from "../../core/tasks.ts";

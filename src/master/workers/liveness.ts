@@ -3,8 +3,8 @@
 // - A worker is lost only by a goodbye, a confirmed exit (W5), or silence (W4). A reset alone is not a loss.
 // - An election restarts every deadline, and a stall of this process extends them all (L7).
 
-import { canReleaseBrake } from "../../core/commands/brake.ts";
-import type { StartedAttempt } from "../../core/commands/worker.ts";
+import { canReleaseBrake } from "../../core/workers/brake.ts";
+import type { StartedAttempt } from "../../core/workers/worker.ts";
 import { brakeText } from "../../core/explain/silence.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import type { State } from "../../core/state.ts";

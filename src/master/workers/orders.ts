@@ -1,6 +1,6 @@
 // Pure functions that turn `start` effects into messages for a worker.
 
-import { workLevel } from "../../core/commands/feature-level.ts";
+import { workLevel } from "../../core/masters/feature-level.ts";
 import { partOf } from "../../core/tasks.ts";
 import type { Job, State } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";

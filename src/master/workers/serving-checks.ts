@@ -3,7 +3,13 @@
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { exposedMax, isReplicaAddress } from "../../protocol/services/replica-address.ts";
-import { asFields, checkWhole, type Fields, list, wrong } from "../sockets/message-fields.ts";
+import {
+  asFields,
+  checkWhole,
+  type Fields,
+  list,
+  wrong,
+} from "../access/sockets/message-fields.ts";
 import { checkPort } from "./blob-checks.ts";
 
 /** @throws MessageError */

@@ -5,7 +5,7 @@ import { present } from "../../core/invariants.ts";
 import type { WorkerPort } from "../../protocol/messages.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
 import { addWorker, end, patch, replicas, server } from "../api/services/service-world.fixture.ts";
-import type { Endpoint } from "../blobs/blob-ports.ts";
+import type { Endpoint } from "../data/blobs/blob-ports.ts";
 import type { ReplicaWork } from "./busy-replicas.ts";
 import { describeJob, startMessages } from "./orders.ts";
 import { ServingReplicas } from "./serving.ts";

@@ -6,7 +6,7 @@
 //   of one that gateways on other machines cannot reach yet.
 
 import { isCurrent } from "../../core/tasks.ts";
-import { replicaKey } from "../../core/service.ts";
+import { replicaKey } from "../../core/services/service.ts";
 import type { ReplicaAttempt } from "../../core/services/serving.ts";
 import type { State } from "../../core/state.ts";
 import type { CancelTimer } from "../../lib/clock.ts";

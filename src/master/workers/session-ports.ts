@@ -10,10 +10,10 @@ import type {
   WorkerMessage,
 } from "../../protocol/messages.ts";
 import type { WorkerInfo } from "../../protocol/model.ts";
-import type { BlobPorts } from "../blobs/blob-ports.ts";
-import type { Blobs } from "../blobs/blobs.ts";
-import type { Loop } from "../loop/loop.ts";
-import type { MasterIdentity } from "../replica/replica.ts";
+import type { BlobPorts } from "../data/blobs/blob-ports.ts";
+import type { Blobs } from "../data/blobs/blobs.ts";
+import type { Loop } from "../deciding/loop/loop.ts";
+import type { MasterIdentity } from "../deciding/state-machine/replica.ts";
 import type { ReplicaWork } from "./busy-replicas.ts";
 import type { Unseal } from "./orders.ts";
 

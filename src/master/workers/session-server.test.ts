@@ -14,7 +14,7 @@ import { ownBearer, setBearer } from "../access/bearer.ts";
 import type { WorkerConnection } from "./session-ports.ts";
 import { serveSessions } from "./session-server.ts";
 import type { WorkerSessions } from "./sessions.ts";
-import { serveUpgrades } from "../sockets/upgrades.ts";
+import { serveUpgrades } from "../access/sockets/upgrades.ts";
 
 const received: WorkerMessage[] = [];
 const told: MasterMessage[] = [];

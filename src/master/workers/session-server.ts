@@ -11,12 +11,12 @@ import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
 import type { WorkerConnection } from "./session-ports.ts";
 import type { WorkerSessions } from "./sessions.ts";
 import { bearerOf } from "../access/bearer.ts";
-import { namedByBlock } from "../loop/admission.ts";
-import { MessageError } from "../sockets/message-fields.ts";
-import type { PayloadCopies } from "../payloads/payload-copies.ts";
-import { PayloadGate } from "../payloads/payload-gate.ts";
-import { remoteOf, type ServeSocket } from "../sockets/upgrades.ts";
-import { keepAlive, listenTo, Wire } from "../sockets/wire.ts";
+import { namedByBlock } from "../deciding/loop/admission.ts";
+import { MessageError } from "../access/sockets/message-fields.ts";
+import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
+import { PayloadGate } from "../masters/payloads/payload-gate.ts";
+import { remoteOf, type ServeSocket } from "../access/sockets/upgrades.ts";
+import { keepAlive, listenTo, Wire } from "../access/sockets/wire.ts";
 import { WorkerMessages } from "./worker-messages.ts";
 
 export interface SessionServerOptions {

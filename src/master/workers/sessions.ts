@@ -9,8 +9,8 @@
 // - At most one session is bound to a worker. A newer registration replaces the older one.
 // - A worker's token holds sessions only under its own name, and only until it ends (D9).
 
-import { checkToken } from "../../core/commands/token-table.ts";
-import type { StartedAttempt } from "../../core/commands/worker.ts";
+import { checkToken } from "../../core/tokens/token-table.ts";
+import type { StartedAttempt } from "../../core/workers/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Recall } from "../../core/placement/recall.ts";
 import type { State } from "../../core/state.ts";

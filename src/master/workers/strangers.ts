@@ -7,10 +7,10 @@
 // - A refused worker starts a new incarnation by itself. A worker of an older version cannot, so it gets a
 //   refusal that makes it exit with a message for its operator.
 
-import { containsPosition } from "../../core/elections.ts";
-import { isUnheardOf } from "../../core/commands/unheard-of.ts";
+import { containsPosition } from "../../core/masters/elections.ts";
+import { isUnheardOf } from "../../core/workers/unheard-of.ts";
 import type { WorkerRegister } from "../../protocol/messages.ts";
-import { ReadGate } from "../loop/read-gate.ts";
+import { ReadGate } from "../deciding/loop/read-gate.ts";
 import type { WorkerSession, SessionsPorts } from "./session-ports.ts";
 
 export class Strangers {

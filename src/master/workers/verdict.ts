@@ -1,9 +1,9 @@
 // Pure functions that build the full answer to a registration (W2).
 
-import { positionOf } from "../../core/elections.ts";
-import { forgotten, reconcile, type HeldRange } from "../../core/commands/reconcile.ts";
+import { positionOf } from "../../core/masters/elections.ts";
+import { forgotten, reconcile, type HeldRange } from "../../core/workers/reconcile.ts";
 import type { Effect } from "../../core/effect.ts";
-import { sleepersOn } from "../../core/marks/sleep.ts";
+import { sleepersOn } from "../../core/flows/sleep.ts";
 import type { State, Worker } from "../../core/state.ts";
 import type {
   MasterCancel,

@@ -28,8 +28,8 @@ import {
   textMax,
   checkWhole,
   wrong,
-} from "../sockets/message-fields.ts";
-import { incarnationPattern, shown, type Fields } from "../sockets/message-fields.ts";
+} from "../access/sockets/message-fields.ts";
+import { incarnationPattern, shown, type Fields } from "../access/sockets/message-fields.ts";
 import { checkBlobNews, checkOffer } from "./blob-checks.ts";
 import { checkReplicaLoads, checkServing } from "./serving-checks.ts";
 

@@ -1,5 +1,5 @@
 // Tracks the newest journal batch that this worker has acted on. A leader uses it to detect that the cluster
-// was restored from an older copy of its data (src/core/elections.ts).
+// was restored from an older copy of its data (src/core/masters/elections.ts).
 //
 // In each term the verdict comes before any other order, so it sets the position. Every order that makes the
 // worker start, cancel, or forget something then advances it.

@@ -1,7 +1,7 @@
 // The real `Blobs` of one master process, over simulated ports.
 
-import { Blobs } from "../../../src/master/blobs/blobs.ts";
-import type { Loop } from "../../../src/master/loop/loop.ts";
+import { Blobs } from "../../../src/master/data/blobs/blobs.ts";
+import type { Loop } from "../../../src/master/deciding/loop/loop.ts";
 import type { MasterLife } from "../master-life.ts";
 import type { SimData } from "../world.ts";
 import { blobOf } from "./knobs.ts";

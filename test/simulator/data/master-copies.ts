@@ -1,8 +1,8 @@
 // The copies of blobs among masters with disks of their own. The leader's real `PayloadSpread` asks the standbys
 // through the real `Peers`. This class stands in for relay.ts and payload-pull.ts, which use promises.
 
-import type { Blobs } from "../../../src/master/blobs/blobs.ts";
-import { PayloadSpread } from "../../../src/master/payloads/payload-spread.ts";
+import type { Blobs } from "../../../src/master/data/blobs/blobs.ts";
+import { PayloadSpread } from "../../../src/master/masters/payloads/payload-spread.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import type { MasterLife } from "../master-life.ts";
 import type { SimData } from "../world.ts";

@@ -2,7 +2,7 @@
 // readings. All of it outlives the master's processes.
 
 import { ConservativeClock, type Readings } from "../../../src/lib/conservative-clock.ts";
-import { lastKnownWall } from "../../../src/master/disk/retention.ts";
+import { lastKnownWall } from "../../../src/master/storage/disk/retention.ts";
 import type { State } from "../../../src/core/state.ts";
 import type { Process } from "../process.ts";
 import { BlobDisk } from "./disk.ts";

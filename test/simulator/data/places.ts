@@ -2,9 +2,9 @@
 // so nothing acknowledged may be lost: the checks look at the simulated disks (B13, B14, T4).
 
 import { scalingTimes } from "../../../src/autoscaler/times.ts";
-import { isAway, shownState } from "../../../src/core/commands/worker.ts";
+import { isAway, shownState } from "../../../src/core/workers/worker.ts";
 import type { Entry } from "../../../src/core/entry.ts";
-import { Pools } from "../../../src/master/scaling/pools.ts";
+import { Pools } from "../../../src/master/controllers/scaling/pools.ts";
 import type { PoolBeat } from "../../../src/protocol/services/pool-routes.ts";
 import type { MasterLife } from "../master-life.ts";
 import type { SimWorker } from "../worker.ts";

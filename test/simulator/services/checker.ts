@@ -3,7 +3,7 @@
 
 import type { Effect } from "../../../src/core/effect.ts";
 import type { Entry, ReplicaChanged, ServiceSet } from "../../../src/core/entry.ts";
-import type { Service } from "../../../src/core/service.ts";
+import type { Service } from "../../../src/core/services/service.ts";
 import { needsRoom, replicasOf, type Replica } from "../../../src/core/services/replicas.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons, taskState } from "../../../src/protocol/model.ts";

@@ -2,7 +2,7 @@
 // src/gateway/beats.ts, which needs promises: one is always under way, and news goes in another beside it.
 
 import { Balancer } from "../../../src/gateway/balancing/balancer.ts";
-import type { BeatAnswer } from "../../../src/master/services/service-term.ts";
+import type { BeatAnswer } from "../../../src/master/controllers/services/service-term.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import type { Beat, Table, TableService } from "../../../src/protocol/services/gateway-views.ts";
 import { SimApi } from "../api.ts";

@@ -1,10 +1,10 @@
-// The leader's real handling of gateways and its replica policy, wired as src/master/service-wiring.ts does it.
+// The leader's real handling of gateways and its replica policy, wired as src/master/wiring/service-wiring.ts does it.
 
 import { scalingTimes } from "../../../src/autoscaler/times.ts";
-import type { Loop } from "../../../src/master/loop/loop.ts";
-import { ReplicaScaler } from "../../../src/master/scaling/replica-scaler.ts";
-import type { ServicesPorts } from "../../../src/master/services/service-ports.ts";
-import { Services } from "../../../src/master/services/services.ts";
+import type { Loop } from "../../../src/master/deciding/loop/loop.ts";
+import { ReplicaScaler } from "../../../src/master/controllers/scaling/replica-scaler.ts";
+import type { ServicesPorts } from "../../../src/master/controllers/services/service-ports.ts";
+import { Services } from "../../../src/master/controllers/services/services.ts";
 import { replicaId } from "../../../src/protocol/services/calls.ts";
 import type { SimServices } from "../world.ts";
 

@@ -5,14 +5,14 @@ import { one, type Mutant } from "../mutants.ts";
 export const serviceMutants: readonly Mutant[] = [
   one(
     "a new leader does not wait for gateways that it has not heard yet",
-    "src/master/services/service-term.ts",
+    "src/master/controllers/services/service-term.ts",
     "const knowsAll = this.#ageMs >= limits.gatewayForgottenMs;",
     "const knowsAll = true;",
     2_000_001,
   ),
   one(
     "a replica is stopped while it has calls",
-    "src/master/services/service-term.ts",
+    "src/master/controllers/services/service-term.ts",
     "confirmed >= index && !beat.calls[id]",
     "confirmed >= index",
     2_000_002,

@@ -1,7 +1,7 @@
 // What a seed with services adds to its world: gateways, callers, a user, more faults, and the conditions for
 // the end.
 
-import type { Service } from "../../../src/core/service.ts";
+import type { Service } from "../../../src/core/services/service.ts";
 import { versionOf } from "../../../src/core/services/replicas.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import type { Random } from "../random.ts";

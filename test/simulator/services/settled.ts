@@ -1,7 +1,7 @@
 // Says whether a service has come to rest. It has exactly the wanted replicas of one version, or there is truly no
 // room for the others and `why` says so. The journal, the processes and the gateways must agree on them.
 
-import type { Service } from "../../../src/core/service.ts";
+import type { Service } from "../../../src/core/services/service.ts";
 import { explainService } from "../../../src/core/services/explain.ts";
 import { jobOf, needsRoom, replicasOf } from "../../../src/core/services/replicas.ts";
 import { takesCalls, targetOf, type Replica } from "../../../src/core/services/replicas.ts";

@@ -1,7 +1,7 @@
 // A user who deploys, rolls back, scales and removes services, and drains workers. After each deploy the user
 // waits for its outcome, as `skein serve` does, and checks that it is true.
 
-import { isDraining } from "../../../src/core/commands/worker.ts";
+import { isDraining } from "../../../src/core/workers/worker.ts";
 import type { SetServiceRequest } from "../../../src/core/services/change.ts";
 import { needsRoom, replicasOf } from "../../../src/core/services/replicas.ts";
 import { deployOutcome, rollbackTarget } from "../../../src/core/services/status.ts";

@@ -1,7 +1,7 @@
 // Checks what a seed with work adds to the journal: tasks that ask (F9), unique names (F10), hooks, and the room
 // of tasks that start. Children, rates, gangs and schedules have checkers of their own.
 
-import type { Answered, Asking } from "../../../src/core/work/flow-entries.ts";
+import type { Answered, Asking } from "../../../src/core/flows/entries.ts";
 import type { Assigned, Entry, JobStopping, Swept } from "../../../src/core/entry.ts";
 import type { Job } from "../../../src/core/state.ts";
 import { limits } from "../../../src/protocol/limits.ts";

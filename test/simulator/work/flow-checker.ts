@@ -3,8 +3,8 @@
 
 import type { Assigned, Entry, JobStopping } from "../../../src/core/entry.ts";
 import type { Job } from "../../../src/core/state.ts";
-import type { ChildAdded, Claimed } from "../../../src/core/work/flow-entries.ts";
-import type { AttemptName, Parent } from "../../../src/core/work/flow.ts";
+import type { ChildAdded, Claimed } from "../../../src/core/flows/entries.ts";
+import type { AttemptName, Parent } from "../../../src/core/flows/flow.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons, taskState, type JobSpec } from "../../../src/protocol/model.ts";
 import type { SimWork } from "../world.ts";

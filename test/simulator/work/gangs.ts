@@ -2,8 +2,8 @@
 // of its round have begun, and it fails when the worker of another dies.
 
 import type { Assigned, Entry } from "../../../src/core/entry.ts";
-import type { AttemptName } from "../../../src/core/work/flow.ts";
-import type { RoundEnded } from "../../../src/core/work/gang.ts";
+import type { AttemptName } from "../../../src/core/flows/flow.ts";
+import type { RoundEnded } from "../../../src/core/gangs/gang.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
 import type { Process } from "../process.ts";
 import type { SimWork } from "../world.ts";

@@ -33,14 +33,14 @@ export const workMutants: readonly Mutant[] = [
   ),
   one(
     "a unique job does not wait for the one that it follows",
-    "src/core/flows/submit.ts",
+    "src/core/jobs/submit.ts",
     "createJob(turn, request, follows)",
     "createJob(turn, request)",
     3_000_001,
   ),
   one(
     "a key forgets its rate with its last job",
-    "src/core/marks/rates.ts",
+    "src/core/rates/rates.ts",
     "if (--pace.jobs === 0) watchKey(state, key, state.time);",
     "if (--pace.jobs === 0) forgetKeyRate(state, key);",
     3_000_055,
@@ -54,14 +54,14 @@ export const workMutants: readonly Mutant[] = [
   ),
   one(
     "the other members of a broken round are not told to stop",
-    "src/core/members/ends.ts",
+    "src/core/gangs/ends.ts",
     `effects.push({ kind: "cancel", worker, first: task, count: 1, ...order });`,
     "",
     3_000_017,
   ),
   one(
     "a new leader does not look at the schedules",
-    "src/master/performing.ts",
+    "src/master/wiring/performing.ts",
     "      master.planner?.start();\n",
     "",
     3_000_015,

@@ -4,7 +4,7 @@
 import type { RequestKey } from "../../../src/core/entry.ts";
 import type { AnswerOf, Request } from "../../../src/core/machine.ts";
 import type { Refusal } from "../../../src/core/refusal.ts";
-import type { AttemptName } from "../../../src/core/work/flow.ts";
+import type { AttemptName } from "../../../src/core/flows/flow.ts";
 import { SimApi, type Taker } from "../api.ts";
 import { partInput, submitRequest } from "../clients.ts";
 import type { Process } from "../process.ts";

@@ -3,8 +3,12 @@
 
 import type { Entry } from "../../../src/core/entry.ts";
 import type { ScheduleCommand } from "../../../src/core/schedules/requests.ts";
-import type { ScheduleChanged, ScheduleFired, Timing } from "../../../src/core/work/schedule.ts";
-import { calendar } from "../../../src/master/schedules/calendar.ts";
+import type {
+  ScheduleChanged,
+  ScheduleFired,
+  Timing,
+} from "../../../src/core/schedules/schedule.ts";
+import { calendar } from "../../../src/master/controllers/schedules/calendar.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { overlaps, ownTokenName } from "../../../src/protocol/model.ts";
 import { SimApi } from "../api.ts";

@@ -1,7 +1,7 @@
 // What a seed with work adds to its world: parents, gangs, schedules, a user who answers and sets rates, and
 // the conditions for the end.
 
-import type { QueueChange } from "../../../src/core/commands/queue.ts";
+import type { QueueChange } from "../../../src/core/jobs/queue.ts";
 import { SimApi } from "../api.ts";
 import { queueNames, type JobPlan } from "../plans.ts";
 import type { Random } from "../random.ts";

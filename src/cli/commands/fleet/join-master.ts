@@ -62,7 +62,7 @@ export function refuseMasterOptions(command: Command): void {
 export async function storeMaster(answer: JoinedView, offer: Offer): Promise<JoinedMaster> {
   const { name: id, journalId, master } = answer;
   if (!master) throw new SkeinError("internal", "The answer to a master lacks the cluster's key.");
-  const { writeKeyFiles } = await import("../../../master/disk/key-files.ts");
+  const { writeKeyFiles } = await import("../../../master/storage/disk/key-files.ts");
   writeKeyFiles(offer.dataDir, master);
   writeJournalUrl(offer.dataDir, master.journalUrl);
   const masters = [...new Set([offer.url, ...answer.masters])];

@@ -4,8 +4,8 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { readJoinedMaster } from "../../../lib/joined-master.ts";
 import { shownUrl, withoutMajority } from "../../../lib/journal-file.ts";
-import type { MoveBackStep } from "../../../master/moving/move-back.ts";
-import type { MoveStep } from "../../../master/moving/move-journal.ts";
+import type { MoveBackStep } from "../../../master/storage/moving/move-back.ts";
+import type { MoveStep } from "../../../master/storage/moving/move-journal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { defaultDataDir } from "../../../sdk/locate.ts";
 import { shellWord } from "../../connection/invitation.ts";
@@ -71,7 +71,7 @@ export function defineJournal(journal: Command, cli: Cli): void {
 async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<void> {
   process.umask(0o077);
   const dataDir = resolve(data ?? defaultDataDir(cli.io.env));
-  const { moveBack } = await import("../../../master/moving/move-back.ts");
+  const { moveBack } = await import("../../../master/storage/moving/move-back.ts");
   const log = makeLog({ logLevel: "warn", logFormat: "text" }, cli);
   const onStep = (step: MoveBackStep) => cli.progress(progressBackAfter[step]);
   const moved = await moveBack({ dataDir, force, log, onStep }).catch((error: unknown) => {
@@ -116,7 +116,7 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
   // Snapshots and archives may contain inputs or secrets.
   process.umask(0o077);
   const dataDir = resolve(data ?? defaultDataDir(cli.io.env));
-  const { moveJournal } = await import("../../../master/moving/move-journal.ts");
+  const { moveJournal } = await import("../../../master/storage/moving/move-journal.ts");
   const log = makeLog({ logLevel: "warn", logFormat: "text" }, cli);
   const onStep = (step: MoveStep) => cli.progress(progressAfter[step]);
   const moved = await moveJournal({ dataDir, url, log, onStep }).catch((error: unknown) => {

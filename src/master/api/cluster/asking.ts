@@ -1,6 +1,6 @@
 // Names the tasks that ask what to do, for `skein status`, the overview and the gauges.
 
-import { asksOf, isAsking } from "../../../core/marks/asks.ts";
+import { asksOf, isAsking } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { StatusView } from "../../../protocol/views.ts";

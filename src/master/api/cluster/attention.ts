@@ -1,18 +1,18 @@
 // Lists the problems that keep work from running, or soon will. `skein status`, `skein doctor` and the
 // dashboard's overview show them, and the leader journals those that last (X11). A cluster is healthy only if there
-// are none. Most of them are found in src/master/troubles.
+// are none. Most of them are found in src/master/health/troubles.
 
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
-import type { Master } from "../../parts.ts";
-import { ofFailures } from "../../troubles/of-failures.ts";
-import { ofSchedules, ofTokens } from "../../troubles/of-owners.ts";
-import { ofSelf } from "../../troubles/of-self.ts";
-import { ofStandbys } from "../../troubles/of-standbys.ts";
-import { ofQueues, ofStuck } from "../../troubles/of-tasks.ts";
-import { ofAiling, ofWorkers } from "../../troubles/of-workers.ts";
-import { asTrouble, bad, shortId, warn, type Problem } from "../../troubles/problem.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { ofFailures } from "../../health/troubles/of-failures.ts";
+import { ofSchedules, ofTokens } from "../../health/troubles/of-owners.ts";
+import { ofSelf } from "../../health/troubles/of-self.ts";
+import { ofStandbys } from "../../health/troubles/of-standbys.ts";
+import { ofQueues, ofStuck } from "../../health/troubles/of-tasks.ts";
+import { ofAiling, ofWorkers } from "../../health/troubles/of-workers.ts";
+import { asTrouble, bad, shortId, warn, type Problem } from "../../health/troubles/problem.ts";
 import { blobProblems, unreadableBlobs } from "../data/problems.ts";
 import { adviceOnEtcd, freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import type { Standby } from "../../peers/peers.ts";
+import type { Standby } from "../../masters/peers/peers.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
 
 const standby = (id: string, more: Partial<Standby> = {}): Standby => ({

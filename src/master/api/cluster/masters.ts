@@ -3,10 +3,10 @@
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { MasterView } from "../../../protocol/views.ts";
-import { look, toError } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { look, toError } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { freshLeader, notLeading } from "../http/not-leading.ts";
-import type { Standby } from "../../peers/peers.ts";
+import type { Standby } from "../../masters/peers/peers.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { survives } from "./survives.ts";
 

@@ -3,7 +3,7 @@
 
 import type { FastifyInstance } from "fastify";
 import { may } from "../../../protocol/access/may.ts";
-import { Registry } from "../../metrics/registry.ts";
+import { Registry } from "../../health/metrics/registry.ts";
 import { addStateGauges } from "./state-gauges.ts";
 import type { Router } from "../http/guard.ts";
 import type { ApiContext } from "../http/handler.ts";

@@ -1,17 +1,17 @@
 // GET /v1/overview and /v1/series: the data for the dashboard's first screen.
 
 import { unended } from "../../../core/columns.ts";
-import { shownState } from "../../../core/commands/worker.ts";
+import { shownState } from "../../../core/workers/worker.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
-import { asksOf } from "../../../core/marks/asks.ts";
+import { asksOf } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { iso } from "../../../lib/clock.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
-import { look } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
-import { cpus, inQueues, oldestWait } from "../../metrics/series.ts";
+import { look } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { cpus, inQueues, oldestWait } from "../../health/metrics/series.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { commandOf } from "../jobs/view.ts";
 import { problemsOf } from "./attention.ts";

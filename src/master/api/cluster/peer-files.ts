@@ -11,17 +11,17 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { createReadStream } from "node:fs";
 import { isUsedBlob } from "../../../core/data/users.ts";
-import { positionOf } from "../../../core/elections.ts";
+import { positionOf } from "../../../core/masters/elections.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { look } from "../../loop/ask.ts";
+import { look } from "../../deciding/loop/ask.ts";
 import {
   fileNameHeader,
   peerBlobsPath,
   peerFilePaths,
   peerPositionPath,
-} from "../../peers/peer-http.ts";
-import type { PeerFile } from "../../recovery/peer-files.ts";
+} from "../../masters/peers/peer-http.ts";
+import type { PeerFile } from "../../deciding/recovery/peer-files.ts";
 import type { Router } from "../http/guard.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";

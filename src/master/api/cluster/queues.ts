@@ -1,12 +1,12 @@
 // The routes under /v1/queues: list queues, show one, and change its settings.
 
-import type { QueueChange } from "../../../core/commands/queue.ts";
+import type { QueueChange } from "../../../core/jobs/queue.ts";
 import type { Queue, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { QueueDetailView, QueueView } from "../../../protocol/views.ts";
-import { ask, look } from "../../loop/ask.ts";
-import { jobQueues } from "../../metrics/series.ts";
+import { ask, look } from "../../deciding/loop/ask.ts";
+import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
 

@@ -4,15 +4,15 @@
 // They may see a batch that is not durable yet. A gauge promises nothing, and must work when the journal does
 // not.
 
-import { shownState } from "../../../core/commands/worker.ts";
+import { shownState } from "../../../core/workers/worker.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { drillQueue, servicesQueue, workerStates } from "../../../protocol/model.ts";
-import { cpus, inQueues, isHere, jobQueues, openVersions } from "../../metrics/series.ts";
-import { sleepingTasks } from "../../metrics/series.ts";
+import { cpus, inQueues, isHere, jobQueues, openVersions } from "../../health/metrics/series.ts";
+import { sleepingTasks } from "../../health/metrics/series.ts";
 import type { State } from "../../../core/state.ts";
-import type { Master } from "../../parts.ts";
-import type { Metrics } from "../../metrics/metrics.ts";
-import type { GaugeSample } from "../../metrics/registry.ts";
+import type { Master } from "../../wiring/parts.ts";
+import type { Metrics } from "../../health/metrics/metrics.ts";
+import type { GaugeSample } from "../../health/metrics/registry.ts";
 import { addDataMetrics } from "../data/gauges.ts";
 import { addScheduleMetrics } from "../schedules/health.ts";
 import { addServiceMetrics } from "../services/metrics.ts";

@@ -9,10 +9,16 @@ import { clientProtocol } from "../../../protocol/messages.ts";
 import { drillQueue, servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
-import { look } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { look } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { freshLeader } from "../http/not-leading.ts";
-import { cpus, inQueues, oldestWait, openVersions, sleepingTasks } from "../../metrics/series.ts";
+import {
+  cpus,
+  inQueues,
+  oldestWait,
+  openVersions,
+  sleepingTasks,
+} from "../../health/metrics/series.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
 import { serviceCounts } from "../services/problems.ts";
 import { askingTasks } from "./asking.ts";

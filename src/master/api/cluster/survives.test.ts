@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Master } from "../../parts.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { survives } from "./survives.ts";
 
 function words(engine: string, standbys: number, members?: number, survivesStopped = true): string {

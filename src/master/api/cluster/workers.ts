@@ -1,7 +1,7 @@
 // The routes under /v1/workers: list workers, and show, drain, cordon or remove one.
 
-import { isAway, isDraining, shownState } from "../../../core/commands/worker.ts";
-import { mayHoldData } from "../../../core/commands/holders.ts";
+import { isAway, isDraining, shownState } from "../../../core/workers/worker.ts";
+import { mayHoldData } from "../../../core/data/holders.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { delay } from "../../../lib/abort.ts";
@@ -13,8 +13,8 @@ import { limits } from "../../../protocol/limits.ts";
 import type { AnyItem } from "../../../protocol/past/moment-views.ts";
 import type { WorkerDetailView, WorkerView } from "../../../protocol/views.ts";
 import { requireAccess, type Bearer } from "../../access/bearer.ts";
-import { ask, look } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { ask, look } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { noSuchWorker, ownLabels } from "../tasks/view.ts";

@@ -2,9 +2,9 @@
 
 import type { BlobsView, CopiesView } from "../../../protocol/data/data-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { look } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
-import { listsKnown } from "../../relay/relay-parts.ts";
+import { look } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { listsKnown } from "../../data/relay/relay-parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { blobProblems, unreadableBlobs } from "./problems.ts";

@@ -1,8 +1,8 @@
 // The metrics of blobs and their transfers. Only the leader reports what workers have.
 
-import type { KeeperFacts } from "../../blobs/blobs.ts";
-import type { GaugeSample, Registry } from "../../metrics/registry.ts";
-import type { Master } from "../../parts.ts";
+import type { KeeperFacts } from "../../data/blobs/blobs.ts";
+import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
+import type { Master } from "../../wiring/parts.ts";
 
 type Sources = Pick<Master, "blobs" | "relay" | "loop">;
 

@@ -1,7 +1,7 @@
 // PUT and DELETE /v1/data/:name: keep a value or a file under a name, and remove it.
 
 import { Readable } from "node:stream";
-import { checkKeep, findName } from "../../../core/commands/names.ts";
+import { checkKeep, findName } from "../../../core/data/names.ts";
 import { may } from "../../../protocol/access/may.ts";
 import type { NameView } from "../../../protocol/data/data-views.ts";
 import { parseDuration } from "../../../protocol/data/duration.ts";
@@ -10,8 +10,8 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn, isReferenceLine } from "../../../protocol/lines.ts";
 import { isAmong } from "../../access/bearer.ts";
-import { ask, look, toError } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { ask, look, toError } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { UploadBody } from "../http/upload-body.ts";

@@ -1,11 +1,11 @@
 // The reads under /v1/data: list the names, download a kept value, and show where it is.
 
-import { findName, noSuchName } from "../../../core/commands/names.ts";
+import { findName, noSuchName } from "../../../core/data/names.ts";
 import { jobsUsing } from "../../../core/data/users.ts";
 import type { KeptValue } from "../../../core/state.ts";
 import type { NameDetailView } from "../../../protocol/data/data-views.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { look, toError } from "../../loop/ask.ts";
+import { look, toError } from "../../deciding/loop/ask.ts";
 import { afterCursor, cursorOf, firstByName } from "./by-name.ts";
 import { answered, JsonText } from "../http/handler.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";

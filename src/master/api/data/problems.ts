@@ -4,9 +4,9 @@ import { jobsUsing, largestJobs } from "../../../core/data/users.ts";
 import { listed } from "../../../core/explain/explain.ts";
 import type { State } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
-import type { Blobs, BlobSummary } from "../../blobs/blobs.ts";
-import { anyOf, numberText, sizeText } from "../../relay/words.ts";
-import { asTrouble, bad, shortId, warn, type Problem } from "../../troubles/problem.ts";
+import type { Blobs, BlobSummary } from "../../data/blobs/blobs.ts";
+import { anyOf, numberText, sizeText } from "../../data/relay/words.ts";
+import { asTrouble, bad, shortId, warn, type Problem } from "../../health/troubles/problem.ts";
 
 type Known = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
 

@@ -5,7 +5,7 @@ import { attemptOver, runningJob } from "../../../core/flows/children.ts";
 import { present } from "../../../core/invariants.ts";
 import { checkSave, savedBy } from "../../../core/saves/save.ts";
 import { stepHeader } from "../../../protocol/headers/position-text.ts";
-import { ask, look, toError } from "../../loop/ask.ts";
+import { ask, look, toError } from "../../deciding/loop/ask.ts";
 import { answered, type ApiContext, type Call, type RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { UploadBody } from "../http/upload-body.ts";

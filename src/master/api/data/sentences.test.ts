@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import { noBlobs } from "../../../core/data/blob-facts.ts";
 import { createState } from "../../../core/state.ts";
-import type { BlobSummary, KeeperFacts } from "../../blobs/blobs.ts";
-import { noCounts } from "../../blobs/census.ts";
-import { sizeText } from "../../relay/words.ts";
+import type { BlobSummary, KeeperFacts } from "../../data/blobs/blobs.ts";
+import { noCounts } from "../../data/blobs/census.ts";
+import { sizeText } from "../../data/relay/words.ts";
 import { fetchText, roomText } from "../tasks/why-data.ts";
 import { blobProblems, unreadableBlobs } from "./problems.ts";
 

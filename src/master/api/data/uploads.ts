@@ -1,7 +1,7 @@
 // PUT /v1/payloads/:hash, POST /v1/payloads and POST /v1/payloads:check. Only the leader takes uploads,
 // because it must know of a payload before it can write an entry that refers to it.
 
-import type { Expected } from "../../relay/uploads.ts";
+import type { Expected } from "../../data/relay/uploads.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { UploadBody } from "../http/upload-body.ts";

@@ -8,7 +8,7 @@ import {
 } from "../../../protocol/outcome-stream.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import { eventStreamType } from "../../../protocol/routes.ts";
-import { afterIndex } from "../../archive/timeline/timeline-order.ts";
+import { afterIndex } from "../../storage/archive/timeline/timeline-order.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";

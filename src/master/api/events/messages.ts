@@ -4,9 +4,9 @@
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import { formatPosition } from "../../../protocol/outcome-stream.ts";
 import type { ChangedView, EventView, ResetView, TickView } from "../../../protocol/views.ts";
-import type { TimelineRow } from "../../archive/archive.ts";
-import { isBefore } from "../../archive/timeline/timeline-order.ts";
-import type { Master } from "../../parts.ts";
+import type { TimelineRow } from "../../storage/archive/archive.ts";
+import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
+import type { Master } from "../../wiring/parts.ts";
 
 /** A message without `at` has no `id:` and does not move the reader's position. */
 export function message(event: string, data: object, at?: Position): Buffer {

@@ -3,8 +3,8 @@
 
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Archive } from "../../archive/archive.ts";
-import { isBefore } from "../../archive/timeline/timeline-order.ts";
+import type { Archive } from "../../storage/archive/archive.ts";
+import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import { ReaderGone, type BodyStream } from "../http/body-stream.ts";
 import { chunkOf, reset, restOf, type Chunk } from "./messages.ts";
 import type { Wanted } from "./topics.ts";

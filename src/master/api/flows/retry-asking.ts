@@ -3,15 +3,15 @@
 // The key goes with the last slice. So a repeat finishes what a lost leader has begun, and does nothing once
 // all is done, even if the tasks have failed again or the job has ended.
 
-import { findKey } from "../../../core/commands/keys.ts";
+import { findKey } from "../../../core/jobs/keys.ts";
 import type { RequestKey } from "../../../core/entry.ts";
-import { asksOf, isAsking } from "../../../core/marks/asks.ts";
+import { asksOf, isAsking } from "../../../core/flows/asks.ts";
 import type { Job } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { Bearer } from "../../access/bearer.ts";
-import { ask, look, toError } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { ask, look, toError } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { notLeading } from "../http/not-leading.ts";
 
 export interface RetryAsking {

@@ -7,7 +7,7 @@ import type { RouteName, routes } from "../../../protocol/routes.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Bearers } from "../../access/bearers.ts";
 import type { JournalEnd } from "../../access/journal-end.ts";
-import type { Master } from "../../parts.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";

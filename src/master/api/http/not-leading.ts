@@ -4,7 +4,7 @@ import type { Leader } from "../../../core/state.ts";
 import { withoutMajority } from "../../../lib/journal-file.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Master } from "../../parts.ts";
+import type { Master } from "../../wiring/parts.ts";
 
 type Standby = Pick<Master, "loop" | "leadership" | "identity">;
 

@@ -5,7 +5,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
 import { isFull, SkeinError, toProblem, type ErrorCode } from "../../../protocol/errors.ts";
 import { bearerOf } from "../../access/bearer.ts";
-import type { Master } from "../../parts.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { adviceOnEtcd } from "./not-leading.ts";
 
 export const problemType = "application/problem+json";

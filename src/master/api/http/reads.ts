@@ -11,7 +11,7 @@
 
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { IncomingHttpHeaders } from "node:http";
-import { containsPosition, positionOf } from "../../../core/elections.ts";
+import { containsPosition, positionOf } from "../../../core/masters/elections.ts";
 import { present } from "../../../core/invariants.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -26,12 +26,12 @@ import { atHeader, isMomentRoute, parseWhen } from "../../../protocol/past/as-of
 import type { MomentRoute, When } from "../../../protocol/past/as-of.ts";
 import { momentQuery } from "../../../protocol/past/when-field.ts";
 import type { ReadQuery, RouteName } from "../../../protocol/routes.ts";
-import type { Master } from "../../parts.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { preferredWaitMs } from "./get-response.ts";
 import { notLeading } from "./not-leading.ts";
 import { schemaError } from "./validation.ts";
-import { headTerm } from "../../loop/journal-ports.ts";
-import { ReadGate, type NotReady } from "../../loop/read-gate.ts";
+import { headTerm } from "../../deciding/loop/journal-ports.ts";
+import { ReadGate, type NotReady } from "../../deciding/loop/read-gate.ts";
 
 export class Reads {
   readonly #master: Master;

@@ -2,13 +2,13 @@
 // asks again, and the door tells it why. Requests with the cluster's own token are not tracked.
 
 import type { ServerResponse } from "node:http";
-import { checkToken } from "../../../core/commands/token-table.ts";
+import { checkToken } from "../../../core/tokens/token-table.ts";
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Passes } from "../../access/passes.ts";
-import type { Master } from "../../parts.ts";
-import { keepAlive } from "../../sockets/wire.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { keepAlive } from "../../access/sockets/wire.ts";
 
 /** No entry records that an end date has passed, so dates and passes are checked this often. */
 const checkMs = 250;

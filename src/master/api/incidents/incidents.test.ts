@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import { incidentRoutes, type ReportView } from "../../../protocol/past/incident-routes.ts";
-import { countSpan } from "../../incidents/tally.ts";
-import { ask } from "../../loop/ask.ts";
+import { countSpan } from "../../health/incidents/tally.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import { Moments } from "../../past/moments.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 

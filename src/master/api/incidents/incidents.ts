@@ -1,18 +1,18 @@
 // GET /v1/incidents and /v1/report. The findings come from this master's timeline, and the counts from its
 // process of the past. Neither waits for the journal, because people ask most urgently when it does not answer.
 
-import { pastLevel } from "../../../core/commands/feature-level.ts";
+import { pastLevel } from "../../../core/masters/feature-level.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseWhen } from "../../../protocol/past/as-of.ts";
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
-import { changeRows } from "../../incidents/changes.ts";
-import type { Finding } from "../../incidents/finding.ts";
-import type { Incident } from "../../incidents/group.ts";
-import { listIncidents, type IncidentList } from "../../incidents/incident-list.ts";
-import { incidentView, reportOf, suspectsOf } from "../../incidents/report.ts";
-import type { StoppedAt } from "../../incidents/trouble-findings.ts";
+import { changeRows } from "../../health/incidents/changes.ts";
+import type { Finding } from "../../health/incidents/finding.ts";
+import type { Incident } from "../../health/incidents/group.ts";
+import { listIncidents, type IncidentList } from "../../health/incidents/incident-list.ts";
+import { incidentView, reportOf, suspectsOf } from "../../health/incidents/report.ts";
+import type { StoppedAt } from "../../health/incidents/trouble-findings.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { untilClosed } from "../http/open-requests.ts";
 import { arrivalsOf, mastersNow, nowOf } from "./present.ts";

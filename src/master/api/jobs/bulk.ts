@@ -10,7 +10,7 @@ import { parseFilter, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { requestKey } from "./idempotency-key.ts";

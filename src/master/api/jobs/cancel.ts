@@ -1,7 +1,7 @@
 // POST /v1/jobs/:job/cancel: cancels a job's unfinished tasks.
 
 import type { JobView } from "../../../protocol/views.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { retiredView, seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";

@@ -1,7 +1,7 @@
 // DELETE /v1/jobs/:job/results: frees the stored inputs and results of a job that has ended.
 
 import type { FreedView } from "../../../protocol/data/data-views.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";

@@ -2,7 +2,7 @@
 // never parsed. Each part names the files in its lines, so that they stay as long as the job needs them.
 
 import { crc32 } from "node:zlib";
-import type { PartInput } from "../../../core/commands/submit.ts";
+import type { PartInput } from "../../../core/jobs/create.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn, isReferenceLine } from "../../../protocol/lines.ts";

@@ -2,16 +2,16 @@
 // Only the state knows whether an unfinished job is open, waiting or running.
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
-import { asksOf } from "../../../core/marks/asks.ts";
+import { asksOf } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { holds, labelOf, type IsTerm, type Term } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
 import type { EndState, JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import type { JobsQuery } from "../../archive/archive.ts";
-import { isTrait, traitsOf } from "../../archive/job-traits.ts";
-import { look } from "../../loop/ask.ts";
+import type { JobsQuery } from "../../storage/archive/archive.ts";
+import { isTrait, traitsOf } from "../../storage/archive/job-traits.ts";
+import { look } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { findJob, seeJob } from "./lookup.ts";

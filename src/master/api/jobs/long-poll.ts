@@ -1,7 +1,7 @@
 // Long polling: holds a request until its job ends.
 
 import type { ServerResponse } from "node:http";
-import type { HubListener } from "../../hub.ts";
+import type { HubListener } from "../../deciding/hub.ts";
 import type { ApiContext } from "../http/handler.ts";
 
 /** How a wait finished: the job "ended", the wait is "over" without that, or the client is "gone". */

@@ -3,8 +3,8 @@
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { archiveLimits, type Archive, type JobRow } from "../../archive/archive.ts";
-import { look } from "../../loop/ask.ts";
+import { archiveLimits, type Archive, type JobRow } from "../../storage/archive/archive.ts";
+import { look } from "../../deciding/loop/ask.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { viewOfRow } from "./view.ts";
 

@@ -5,10 +5,10 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import type { Code } from "../../../protocol/model.ts";
-import type { Master } from "../../parts.ts";
-import { notListedYet } from "../../relay/finder.ts";
-import { listsKnown } from "../../relay/relay-parts.ts";
-import { whereText } from "../../relay/words.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { notListedYet } from "../../data/relay/finder.ts";
+import { listsKnown } from "../../data/relay/relay-parts.ts";
+import { whereText } from "../../data/relay/words.ts";
 import { notLeading } from "../http/not-leading.ts";
 
 export interface Naming {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Archive, RecordedBlock } from "../../archive/archive.ts";
-import { Hub } from "../../hub.ts";
+import type { Archive, RecordedBlock } from "../../storage/archive/archive.ts";
+import { Hub } from "../../deciding/hub.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
 
 test("a block and the end that are recorded while the archive is read come in this order", async () => {

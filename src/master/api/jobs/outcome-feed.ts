@@ -5,9 +5,9 @@
 import { limits } from "../../../protocol/limits.ts";
 import type { EndState } from "../../../protocol/model.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
-import type { RecordedBlock } from "../../archive/archive.ts";
-import { isBefore } from "../../archive/timeline/timeline-order.ts";
-import type { Master } from "../../parts.ts";
+import type { RecordedBlock } from "../../storage/archive/archive.ts";
+import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
+import type { Master } from "../../wiring/parts.ts";
 
 export type FeedItem =
   | { readonly kind: "blocks"; readonly blocks: readonly RecordedBlock[] }

@@ -12,7 +12,7 @@ import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts"
 import { encodeRecord, parsePosition } from "../../../protocol/outcome-stream.ts";
 import { outcomeStreamType } from "../../../protocol/routes.ts";
 import { ByteWriter } from "../../../protocol/varint.ts";
-import type { RecordedBlock } from "../../archive/archive.ts";
+import type { RecordedBlock } from "../../storage/archive/archive.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";

@@ -1,10 +1,10 @@
 // PUT /v1/jobs/:job/parts/:part and POST /v1/jobs/:job/close: add inputs to an open job, then close it.
 
-import type { PartInput } from "../../../core/commands/submit.ts";
+import type { PartInput } from "../../../core/jobs/create.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashPattern } from "../../../protocol/ids.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
 import { checkArchived, retiredView, seeJob } from "./lookup.ts";

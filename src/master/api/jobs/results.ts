@@ -11,7 +11,7 @@
 
 import type { StoredPayload } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
-import { archiveLimits } from "../../archive/archive.ts";
+import { archiveLimits } from "../../storage/archive/archive.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { ReaderGone, type BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";

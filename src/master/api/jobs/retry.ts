@@ -3,8 +3,8 @@
 // key resumes the same job. If the job has not ended, its tasks that ask are retried in place instead (F9).
 
 import { crc32 } from "node:zlib";
-import { refuseVersion } from "../../../core/commands/stop.ts";
-import type { PartInput, SubmitRequest } from "../../../core/commands/submit.ts";
+import { refuseVersion } from "../../../core/jobs/stop.ts";
+import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
 import type { RequestKey } from "../../../core/entry.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -13,8 +13,8 @@ import type { JobSpec } from "../../../protocol/model.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
-import type { Archive } from "../../archive/archive.ts";
-import { ask, look, toError } from "../../loop/ask.ts";
+import type { Archive } from "../../storage/archive/archive.ts";
+import { ask, look, toError } from "../../deciding/loop/ask.ts";
 import { withScheduled } from "../../workers/orders.ts";
 import { retryAsking } from "../flows/retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";

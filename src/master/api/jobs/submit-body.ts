@@ -1,7 +1,7 @@
 // Parses the body of a submit into a head (the job's spec and options) and input lines, which stay bytes
 // (K2).
 
-import type { Parent } from "../../../core/work/flow.ts";
+import type { Parent } from "../../../core/flows/flow.ts";
 import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { submitSchema } from "../../../protocol/job-spec.ts";

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createState } from "../../../core/state.ts";
-import { createDigestCheck, foldBatch } from "../../replica/replay.ts";
-import { decodeWhole, encodeSnapshot } from "../../snapshots/snapshot-state.ts";
+import { createDigestCheck, foldBatch } from "../../deciding/state-machine/replay.ts";
+import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
 import { describeJob } from "../../workers/orders.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 

@@ -4,7 +4,7 @@
 
 import { hash, randomBytes } from "node:crypto";
 import type { ServerResponse } from "node:http";
-import type { SubmitRequest } from "../../../core/commands/submit.ts";
+import type { SubmitRequest } from "../../../core/jobs/create.ts";
 import type { Request } from "../../../core/machine.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -13,8 +13,8 @@ import type { JobSpec } from "../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { encodeRecord, type Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { toError } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { toError } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey, type KeySource } from "./idempotency-key.ts";

@@ -1,12 +1,12 @@
 // Converts live and archived jobs into the API's JSON views.
 
-import { asksOf } from "../../../core/marks/asks.ts";
+import { asksOf } from "../../../core/flows/asks.ts";
 import type { Job } from "../../../core/state.ts";
 import { shortCommandLine } from "../../../protocol/command-line.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import type { JobRow } from "../../archive/archive.ts";
-import { decodeJob, jobRecord } from "../../archive/job-json.ts";
+import type { JobRow } from "../../storage/archive/archive.ts";
+import { decodeJob, jobRecord } from "../../storage/archive/job-json.ts";
 
 /** The view for lists, and for responses to changes. */
 export function jobView(job: Job): JobView {

@@ -5,7 +5,7 @@ import type { Job, State } from "../../../core/state.ts";
 import { partOf } from "../../../core/tasks.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
-import { look } from "../../loop/ask.ts";
+import { look } from "../../deciding/loop/ask.ts";
 import type { ApiContext } from "../http/handler.ts";
 
 /** The refusal is the same whether or not the job exists. @throws SkeinError `forbidden` */

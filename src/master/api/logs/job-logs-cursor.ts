@@ -3,7 +3,7 @@
 
 import { z } from "zod";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { GatherQuery } from "../../logs/merged-lines.ts";
+import type { GatherQuery } from "../../storage/logs/merged-lines.ts";
 
 export type LogCursor = Pick<GatherQuery, "from" | "to" | "after">;
 

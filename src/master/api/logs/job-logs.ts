@@ -1,7 +1,7 @@
 // GET /v1/jobs/:job/logs: lines of all attempts of a job, merged by the time they were printed (docs/logs.md).
 
 import type { JobLogsView } from "../../../protocol/views.ts";
-import { lineId, type LogLine } from "../../logs/log-calls.ts";
+import { lineId, type LogLine } from "../../storage/logs/log-calls.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
 import { decodeCursor, encodeCursor, startOfLog } from "./job-logs-cursor.ts";

@@ -9,7 +9,7 @@
 import type { SkeinError } from "../../../protocol/errors.ts";
 import { droppedWords } from "../../../protocol/log-push.ts";
 import { encodeLogMissing, LogRecordReader } from "../../../protocol/log-record.ts";
-import type { LogBytes } from "../../logs/log-calls.ts";
+import type { LogBytes } from "../../storage/logs/log-calls.ts";
 import type { LogAsk } from "../../workers/log-relay.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { WorkerLog, type LogBody, type ResponseEvents } from "./worker-log.ts";

@@ -7,7 +7,7 @@ import {
   LogRecordReader,
 } from "../../../protocol/log-record.ts";
 import type { FoundRecord } from "../../../protocol/log-record.ts";
-import { contains, LineCutter, type RawLogLine } from "../../logs/log-lines.ts";
+import { contains, LineCutter, type RawLogLine } from "../../storage/logs/log-lines.ts";
 import type { LogBody } from "./worker-log.ts";
 
 export interface LogFilter {

@@ -4,7 +4,7 @@ import { crc32 } from "node:zlib";
 import { attemptOf, workerOf } from "../../../core/columns.ts";
 import type { State } from "../../../core/state.ts";
 import { decodePieces, encodePiece, type LogPiece } from "../../../protocol/log-push.ts";
-import type { Archive } from "../../archive/archive.ts";
+import type { Archive } from "../../storage/archive/archive.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 
 /**

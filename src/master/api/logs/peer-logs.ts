@@ -8,7 +8,7 @@ import { z } from "zod";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { jobIdPattern } from "../../../protocol/ids.ts";
-import { peerLogPaths } from "../../peers/peer-http.ts";
+import { peerLogPaths } from "../../masters/peers/peer-http.ts";
 import type { Router } from "../http/guard.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { cursorShape } from "./job-logs-cursor.ts";

@@ -5,7 +5,7 @@ import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskState } from "../../../protocol/model.ts";
-import { look } from "../../loop/ask.ts";
+import { look } from "../../deciding/loop/ask.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";

@@ -5,7 +5,7 @@ import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { atHeader, type AsOf } from "../../../protocol/past/as-of.ts";
 import { requireAccess } from "../../access/bearer.ts";
-import type { Master } from "../../parts.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { MissingJob, MomentRead } from "../../past/read-questions.ts";
 import type { MomentHandler } from "../http/handler.ts";
 import { untilClosed } from "../http/open-requests.ts";

@@ -9,7 +9,7 @@ import { isMomentRoute, momentRoutes, type MomentRoute } from "../../../protocol
 import { absentFields, absentOnceEnded } from "../../../protocol/past/moment-views.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { routes } from "../../../protocol/routes.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import { ApiWorld, commandSpec, type Answered } from "../api-world.fixture.ts";
 import { openApi } from "../http/openapi.ts";
 import {

@@ -2,14 +2,14 @@
 // shows the most urgent state.
 
 import { stateOf } from "../../../core/columns.ts";
-import { asksOf, isAsking } from "../../../core/marks/asks.ts";
+import { asksOf, isAsking } from "../../../core/flows/asks.ts";
 import type { Job } from "../../../core/state.ts";
 import { taskState, taskStates } from "../../../protocol/model.ts";
 import { pictureStates, type PictureState } from "../../../protocol/picture-states.ts";
 import type { GridView } from "../../../protocol/picture-views.ts";
-import { attemptStateOf } from "../../archive/ended-attempts.ts";
-import { noCode } from "../../archive/pictures/codes-and-errors.ts";
-import type { Master } from "../../parts.ts";
+import { attemptStateOf } from "../../storage/archive/ended-attempts.ts";
+import { noCode } from "../../storage/archive/pictures/codes-and-errors.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { viewOfRow } from "../jobs/view.ts";

@@ -3,10 +3,10 @@
 import { setImmediate } from "node:timers/promises";
 import { timeAfter } from "../../../core/schedules/calendar.ts";
 import { noSuchSchedule } from "../../../core/schedules/change.ts";
-import type { Schedule } from "../../../core/work/schedule.ts";
+import type { Schedule } from "../../../core/schedules/schedule.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
-import { look, toError } from "../../loop/ask.ts";
-import { calendar, warningOf } from "../../schedules/calendar.ts";
+import { look, toError } from "../../deciding/loop/ask.ts";
+import { calendar, warningOf } from "../../controllers/schedules/calendar.ts";
 import { afterCursor, cursorOf, firstByName } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";

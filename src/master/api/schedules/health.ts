@@ -1,9 +1,9 @@
 // What the metrics say about schedules, and about the tokens that schedules and services need.
 
 import { systemClock } from "../../../lib/clock.ts";
-import type { GaugeSample, Registry } from "../../metrics/registry.ts";
-import type { Master } from "../../parts.ts";
-import { endingOwners, stoppedSchedules } from "../../troubles/of-owners.ts";
+import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { endingOwners, stoppedSchedules } from "../../health/troubles/of-owners.ts";
 
 export function addScheduleMetrics(
   registry: Registry,

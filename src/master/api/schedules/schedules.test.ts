@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
-import { ask, look } from "../../loop/ask.ts";
-import { calendar } from "../../schedules/calendar.ts";
-import { cron, owner } from "../../schedules/leader.fixture.ts";
+import { ask, look } from "../../deciding/loop/ask.ts";
+import { calendar } from "../../controllers/schedules/calendar.ts";
+import { cron, owner } from "../../controllers/schedules/leader.fixture.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 import { endName, holder, said, type Holder } from "../tokens/holders.fixture.ts";
 

@@ -2,13 +2,13 @@
 // while somebody is there to read why (C5).
 
 import { hash } from "node:crypto";
-import type { ScheduleSettings, Timing } from "../../../core/work/schedule.ts";
+import type { ScheduleSettings, Timing } from "../../../core/schedules/schedule.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashPattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ReferenceLine } from "../../../protocol/lines.ts";
-import { checkCron } from "../../schedules/calendar.ts";
-import { readCronLine } from "../../schedules/cron-line.ts";
+import { checkCron } from "../../controllers/schedules/calendar.ts";
+import { readCronLine } from "../../controllers/schedules/cron-line.ts";
 import type { Call } from "../http/handler.ts";
 import { parseJson } from "../http/validation.ts";
 import { toParts } from "../jobs/input-lines.ts";

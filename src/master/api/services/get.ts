@@ -1,10 +1,10 @@
 // GET /v1/services and /v1/services/:service.
 
-import type { Service } from "../../../core/service.ts";
+import type { Service } from "../../../core/services/service.ts";
 import { unknownService } from "../../../core/services/names.ts";
 import type { State } from "../../../core/state.ts";
 import type { ServiceDetailView } from "../../../protocol/services/service-views.ts";
-import { look, toError } from "../../loop/ask.ts";
+import { look, toError } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { serviceDetail, serviceView } from "./view.ts";
 

@@ -3,9 +3,9 @@
 import { replicasOf } from "../../../core/services/replicas.ts";
 import { replicaStates } from "../../../protocol/model.ts";
 import { callBucketsMs, callOutcomes } from "../../../protocol/services/calls.ts";
-import type { GaugeSample, Registry } from "../../metrics/registry.ts";
-import type { Master } from "../../parts.ts";
-import { isSilent } from "../../services/gateways.ts";
+import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { isSilent } from "../../controllers/services/gateways.ts";
 
 type Sources = Pick<Master, "loop" | "services">;
 

@@ -1,15 +1,15 @@
 // What `skein status` and the overview say about services.
 
 import { isStuck } from "../../../core/explain/stuck.ts";
-import type { Service } from "../../../core/service.ts";
+import type { Service } from "../../../core/services/service.ts";
 import { explainService } from "../../../core/services/explain.ts";
 import { isHealthy, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { StatusView } from "../../../protocol/views.ts";
-import type { Master } from "../../parts.ts";
-import { asTrouble, bad, type Problem } from "../../troubles/problem.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { asTrouble, bad, type Problem } from "../../health/troubles/problem.ts";
 import { explained } from "./view.ts";
 import { lostSecrets, missingGateway } from "./why.ts";
 

@@ -2,7 +2,7 @@
 
 import { may } from "../../../protocol/access/may.ts";
 import { isAmong } from "../../access/bearer.ts";
-import { ask, look } from "../../loop/ask.ts";
+import { ask, look } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { waitUntilDone } from "./waiting.ts";

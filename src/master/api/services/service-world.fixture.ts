@@ -5,8 +5,8 @@ import { replicasOf, type Replica } from "../../../core/services/replicas.ts";
 import { endReasons, replicasProtocol } from "../../../protocol/model.ts";
 import type { Beat, Table } from "../../../protocol/services/gateway-views.ts";
 import type { ServiceChangeInput } from "../../../protocol/services/service-routes.ts";
-import { ask } from "../../loop/ask.ts";
-import { firstBeat } from "../../services/services.fixture.ts";
+import { ask } from "../../deciding/loop/ask.ts";
+import { firstBeat } from "../../controllers/services/services.fixture.ts";
 import { workerInfo, type Answered, type ApiWorld, type Asked } from "../api-world.fixture.ts";
 
 export const server = { code: { kind: "command" as const, argv: ["node", "server.js"] } };

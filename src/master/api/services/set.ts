@@ -8,7 +8,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { checkServiceName } from "../../../protocol/services/names.ts";
 import type { ServiceChangedView } from "../../../protocol/services/service-views.ts";
 import { isAmong } from "../../access/bearer.ts";
-import { ask, look, toError } from "../../loop/ask.ts";
+import { ask, look, toError } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";

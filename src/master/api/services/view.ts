@@ -1,7 +1,7 @@
 // Converts services into the API's JSON views. Of a version's environment they have only the names.
 
 import { startWorkerAdvice } from "../../../core/explain/explain.ts";
-import type { Service, Version } from "../../../core/service.ts";
+import type { Service, Version } from "../../../core/services/service.ts";
 import { explainService, type ServiceExplanation } from "../../../core/services/explain.ts";
 import { isHealthy, jobOf, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
 import { servesOf, takesCalls, zoneOf, type Replica } from "../../../core/services/replicas.ts";
@@ -13,7 +13,7 @@ import { replicaId } from "../../../protocol/services/calls.ts";
 import { routeText } from "../../../protocol/services/names.ts";
 import type { ReplicaView, ServiceDetailView } from "../../../protocol/services/service-views.ts";
 import type { ServiceVersionView, ServiceView } from "../../../protocol/services/service-views.ts";
-import type { Master } from "../../parts.ts";
+import type { Master } from "../../wiring/parts.ts";
 
 type Parts = Pick<Master, "services" | "sessions" | "pools">;
 

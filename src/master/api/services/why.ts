@@ -2,7 +2,7 @@
 // knows: whether it hears a gateway, whether the secrets can still be opened, and where replicas listen.
 
 import { listed } from "../../../core/explain/explain.ts";
-import type { Service } from "../../../core/service.ts";
+import type { Service } from "../../../core/services/service.ts";
 import { jobOf, servesOf, targetOf } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
@@ -10,8 +10,8 @@ import type { Serves } from "../../../protocol/model.ts";
 import type { ServiceWhyView } from "../../../protocol/services/service-views.ts";
 import { exposureText } from "../../../protocol/services/service-words.ts";
 import { unseal } from "../../access/sealing.ts";
-import { look } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { look } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { findService } from "./get.ts";
 import { explained, exposedOf } from "./view.ts";

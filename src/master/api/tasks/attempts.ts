@@ -11,11 +11,15 @@ import { holds } from "../../../protocol/filter.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
 import type { ListedAttemptView } from "../../../protocol/views.ts";
-import { attemptStateOf } from "../../archive/ended-attempts.ts";
-import type { AttemptsPlace, AttemptsQuery, EndedAttempt } from "../../archive/ended-attempts.ts";
-import { errorMessage } from "../../archive/error-message.ts";
-import { look } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { attemptStateOf } from "../../storage/archive/ended-attempts.ts";
+import type {
+  AttemptsPlace,
+  AttemptsQuery,
+  EndedAttempt,
+} from "../../storage/archive/ended-attempts.ts";
+import { errorMessage } from "../../storage/archive/error-message.ts";
+import { look } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListQuery } from "../http/list-query.ts";
 import { checkArchived, findJob, lackingPart, seeJob } from "../jobs/lookup.ts";

@@ -3,7 +3,7 @@
 import { isEnded } from "../../../core/columns.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";

@@ -4,7 +4,7 @@
 // Only the archive knows where ended tasks ran, so a filter by worker matches no ended task here.
 
 import { stateOf, workerOf } from "../../../core/columns.ts";
-import { asksOf, isAsking } from "../../../core/marks/asks.ts";
+import { asksOf, isAsking } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { holds, type Term } from "../../../protocol/filter.ts";
 import { endReason, taskState, taskStates } from "../../../protocol/model.ts";

@@ -5,7 +5,7 @@ import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import { look } from "../../loop/ask.ts";
+import { look } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { countedPart, liveScanMax, TaskFilter } from "./filter.ts";

@@ -4,7 +4,7 @@ import { shownInput } from "../../../protocol/data/decode.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { isReferenceLine, splitLines } from "../../../protocol/lines.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import type { Archive } from "../../archive/archive.ts";
+import type { Archive } from "../../storage/archive/archive.ts";
 
 const charsMax = 200;
 /** Tasks that are at most this far apart share one archive read. */

@@ -4,7 +4,7 @@
 import { holds } from "../../../protocol/filter.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import type { EndedInOrder, EndedRun } from "../../archive/archive.ts";
+import type { EndedInOrder, EndedRun } from "../../storage/archive/archive.ts";
 import type { ApiContext } from "../http/handler.ts";
 import type { Listing, ListPage } from "../http/list-query.ts";
 import { lackingPart, seeJob } from "../jobs/lookup.ts";

@@ -1,10 +1,10 @@
 // The attempts of a gang's members that have ended while their round goes on. The archive gets them only when
 // the round is over, so until then they are read from the state.
 
-import { endOfMember, isSuccess } from "../../../core/members/ends.ts";
+import { endOfMember, isSuccess } from "../../../core/gangs/ends.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import type { EndedAttempt } from "../../archive/ended-attempts.ts";
+import type { EndedAttempt } from "../../storage/archive/ended-attempts.ts";
 
 export function memberAttempt(state: State, job: Job, task: number): EndedAttempt | undefined {
   const end = endOfMember(job, task);

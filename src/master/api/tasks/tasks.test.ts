@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
 
 let world: ApiWorld;

@@ -1,8 +1,8 @@
 // Converts tasks, from the state or the archive, into the API's JSON views.
 
 import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
-import { isAsking } from "../../../core/marks/asks.ts";
-import { isAsleep } from "../../../core/marks/sleep.ts";
+import { isAsking } from "../../../core/flows/asks.ts";
+import { isAsleep } from "../../../core/flows/sleep.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { partOf } from "../../../core/tasks.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -11,8 +11,8 @@ import { endReason, isHiddenLabel, taskState, taskStates } from "../../../protoc
 import type { Labels } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import type { RecordedOutcome } from "../../archive/archive.ts";
-import type { Master } from "../../parts.ts";
+import type { RecordedOutcome } from "../../storage/archive/archive.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 
 /** How a list sees the tasks in the state. Only a running master has the reports of workers. */

@@ -3,7 +3,7 @@
 
 import type { FastifyReply } from "fastify";
 import type { AsOf } from "../../../protocol/past/as-of.ts";
-import type { AttemptRecord } from "../../archive/archive.ts";
+import type { AttemptRecord } from "../../storage/archive/archive.ts";
 import type { Span, Waited } from "../../past/read-questions.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { untilClosed } from "../http/open-requests.ts";

@@ -2,7 +2,7 @@
 // the child has ended (F5). A repeat changes nothing.
 
 import { present } from "../../../core/invariants.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { findJob } from "../jobs/lookup.ts";
 

@@ -7,9 +7,9 @@ import type { Job, State } from "../../../core/state.ts";
 import type { FetchProgress } from "../../../protocol/data/blob-messages.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { taskState } from "../../../protocol/model.ts";
-import type { KeeperFacts } from "../../blobs/blobs.ts";
-import type { Master } from "../../parts.ts";
-import { numberText, sizeText, whereText } from "../../relay/words.ts";
+import type { KeeperFacts } from "../../data/blobs/blobs.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { numberText, sizeText, whereText } from "../../data/relay/words.ts";
 import { inputLine } from "./view.ts";
 
 export interface TaskInState {

@@ -13,7 +13,7 @@ import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
 import { newToken, parseToken, type PassAttempt } from "../../../protocol/access/token.ts";
 import { protocolVersion, type MasterMessage } from "../../../protocol/messages.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import {
   commandSpec,
   token,

@@ -3,15 +3,15 @@
 
 import { hash as hashOf } from "node:crypto";
 import { hostname } from "node:os";
-import { joinedName } from "../../../core/fleet/tokens.ts";
+import { joinedName } from "../../../core/tokens/tokens.ts";
 import { tokenPrefix } from "../../../protocol/access/token.ts";
 import type { JoinedView } from "../../../protocol/access/token-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { TokenRole } from "../../../protocol/model.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
-import { ask, look } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { ask, look } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { masterAddresses } from "./whoami.ts";
 

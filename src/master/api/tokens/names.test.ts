@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { encodePiece } from "../../../protocol/log-push.ts";
 import { encodeLogRecord } from "../../../protocol/log-record.ts";
-import { ask } from "../../loop/ask.ts";
+import { ask } from "../../deciding/loop/ask.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 import { browserOf, holder, said, sessionOf, stateOf } from "./holders.fixture.ts";
 import { stranger, submitAs, type Holder } from "./holders.fixture.ts";

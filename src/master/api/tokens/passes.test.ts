@@ -1,7 +1,7 @@
 // The pass of a replica, at a leader and at a standby.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { servicesLevel } from "../../../core/commands/feature-level.ts";
+import { servicesLevel } from "../../../core/masters/feature-level.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";

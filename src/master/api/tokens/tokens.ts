@@ -1,13 +1,13 @@
 // The routes that list, make and end tokens and invitations.
 
-import { tokensNamed, tokenStatus } from "../../../core/commands/token-table.ts";
+import { tokensNamed, tokenStatus } from "../../../core/tokens/token-table.ts";
 import type { State, Token } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import { may } from "../../../protocol/access/may.ts";
 import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { requireAccess } from "../../access/bearer.ts";
-import { ask, look } from "../../loop/ask.ts";
+import { ask, look } from "../../deciding/loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { checkNoSecret, explained, isConnected, secretsOf } from "./join.ts";
 

@@ -4,8 +4,8 @@ import type { State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import { fingerprintOf } from "../../../lib/tls/certificate.ts";
 import type { WhoamiView } from "../../../protocol/access/token-views.ts";
-import { look } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
+import { look } from "../../deciding/loop/ask.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { addressesOf } from "../../workers/greeting.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 

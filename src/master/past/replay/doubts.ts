@@ -1,7 +1,7 @@
 // Says why a change is not shown (X24), and what the numbers of a replay assume.
 
 import { stateOf } from "../../../core/columns.ts";
-import { isAway } from "../../../core/commands/worker.ts";
+import { isAway } from "../../../core/workers/worker.ts";
 import { explain } from "../../../core/explain/explain.ts";
 import { counted, lasting } from "../../../core/explain/forecast.ts";
 import { couldEverRun, words } from "../../../core/placement/filters.ts";

@@ -2,10 +2,10 @@
 
 import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
-import { isAway } from "../../../core/commands/worker.ts";
+import { isAway } from "../../../core/workers/worker.ts";
 import { unended } from "../../../core/columns.ts";
 import { present } from "../../../core/invariants.ts";
-import { isAsking } from "../../../core/marks/asks.ts";
+import { isAsking } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
 import { endReasons, isDrillWorker, type WorkerInfo } from "../../../protocol/model.ts";

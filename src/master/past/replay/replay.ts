@@ -1,7 +1,7 @@
 // Runs a load through the real core in virtual time. Each turn is that of a leader (loop/leader-turns.ts), but
 // it takes no time, and its batch goes to no journal.
 
-import { isAway } from "../../../core/commands/worker.ts";
+import { isAway } from "../../../core/workers/worker.ts";
 import { decide, openTurn } from "../../../core/machine.ts";
 import { place } from "../../../core/placement/place.ts";
 import { tend } from "../../../core/services/tend.ts";

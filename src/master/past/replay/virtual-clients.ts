@@ -1,10 +1,10 @@
 // Sends the jobs of a load to the core again, for people, programs, parents and schedules.
 
 import { decide } from "../../../core/machine.ts";
-import { isAsking } from "../../../core/marks/asks.ts";
+import { isAsking } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Turn } from "../../../core/turn.ts";
-import type { AttemptName } from "../../../core/work/flow.ts";
+import type { AttemptName } from "../../../core/flows/flow.ts";
 import type { JobId } from "../../../protocol/ids.ts";
 import { Milestones, type Agenda } from "./agenda.ts";
 import type { Arrival, JobChange, JobLoad, Load } from "./load.ts";

@@ -1,10 +1,10 @@
 // The workers of a replay. They follow the core's orders, and each attempt repeats the next run of its task (X21).
 
 import { isHeld } from "../../../core/columns.ts";
-import { isDraining } from "../../../core/commands/worker.ts";
+import { isDraining } from "../../../core/workers/worker.ts";
 import type { Effect } from "../../../core/effect.ts";
 import { decide } from "../../../core/machine.ts";
-import { isBroken } from "../../../core/members/ends.ts";
+import { isBroken } from "../../../core/gangs/ends.ts";
 import type { Recall } from "../../../core/placement/recall.ts";
 import type { State } from "../../../core/state.ts";
 import type { Turn } from "../../../core/turn.ts";

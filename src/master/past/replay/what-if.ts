@@ -7,7 +7,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { When } from "../../../protocol/past/as-of.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { WhatIfQuestion, WhatIfView } from "../../../protocol/past/what-if-routes.ts";
-import { decodeWhole, encodeSnapshot } from "../../snapshots/snapshot-state.ts";
+import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
 import type { Moment, Moments } from "../moments.ts";
 import { Budget, limitsFor } from "./budget.ts";
 import { changeOf, noChange, type Change } from "./change.ts";

@@ -1,0 +1,103 @@
+// Records who asked for a change, in the same batch as the change (D8). A request that is refused or changes
+// nothing leaves no entry, so a repeated request leaves one. Submits and tokens need no `asked`, because their
+// own entries say who made them.
+
+import type { Effect } from "./effect.ts";
+import type { Asked } from "./entry.ts";
+import type { State } from "./state.ts";
+import { emit, type Turn } from "./turn.ts";
+import type { AnswerRequest } from "./flows/asking.ts";
+import type { ForgetWorkerRequest } from "./workers/forget-worker.ts";
+import type { SetQueueRequest } from "./jobs/queue.ts";
+import type { CancelJobRequest, CancelTaskRequest } from "./jobs/stop.ts";
+import type { CloseRequest } from "./jobs/create.ts";
+import { isDraining, type DrainRequest } from "./workers/worker.ts";
+
+/** The holder of the token that a request came with. */
+export interface Asker {
+  readonly name: string;
+  /** The token's hash. The cluster's own token has none, and neither has a pass. */
+  readonly hash?: string | undefined;
+}
+
+type Audited =
+  | AnswerRequest
+  | CancelJobRequest
+  | CancelTaskRequest
+  | CloseRequest
+  | SetQueueRequest
+  | DrainRequest
+  | ForgetWorkerRequest;
+
+type Action = Pick<Asked, "what" | "on">;
+
+/** Decides a request by `command`, and adds `asked` if it changed something. */
+export function audited<R extends Audited, A>(
+  turn: Turn,
+  request: R & { readonly asker?: Asker | undefined },
+  command: (turn: Turn, request: R) => A,
+): A {
+  const { state, entries } = turn;
+  if (!request.asker || !keepsAudit(state)) return command(turn, request);
+  const action = actionOf(state, request);
+  const [count, before] = [entries.length, settingsOf(state, request)];
+  const answer = command(turn, request);
+  const changed = before === null ? entries.length > count : before !== settingsOf(state, request);
+  if (action && changed) noteAsked(turn, { ...action, asker: request.asker });
+  return answer;
+}
+
+/** With only the cluster's own token there is nobody to tell apart. Both conditions imply feature level 2. */
+export function keepsAudit(state: State): boolean {
+  return state.pin !== null || state.tokens.size > 0;
+}
+
+function actionOf(
+  state: State,
+  request: Audited & { readonly asker?: Asker | undefined },
+): Action | undefined {
+  if (request.kind === "setQueue") {
+    const { name: on, paused } = request;
+    const toggles = paused !== null && paused !== (state.queues.get(on)?.paused ?? false);
+    return { what: toggles ? (paused ? "pauseQueue" : "resumeQueue") : "setQueue", on };
+  }
+  if ("worker" in request) {
+    const on = state.workers.get(request.worker)?.info.id ?? "";
+    if (request.kind === "forgetWorker") return { what: "forgetWorker", on };
+    const stays = !request.exit && request.deadlineMs === 0;
+    return { what: request.undo ? "uncordon" : stays ? "cordon" : "drain", on };
+  }
+  const job = state.jobs.get(request.job);
+  if (!job) return undefined;
+  if (request.kind === "cancelTask") return { what: "cancelTask", on: `${job.id}/${request.task}` };
+  if (request.kind === "cancelJob") return { what: "cancelJob", on: job.id };
+  if (request.kind === "answer") {
+    return { what: "answer", on: request.count === 1 ? `${job.id}/${request.first}` : job.id };
+  }
+  // Closing one's own job is part of submitting it.
+  return job.spec.by === request.asker?.name ? undefined : { what: "closeJob", on: job.id };
+}
+
+/** Queues and drains get an entry even if they stay the same, so their settings are compared instead. */
+function settingsOf(state: State, request: Audited): string | null {
+  if (request.kind === "setQueue") {
+    const queue = state.queues.get(request.name);
+    return JSON.stringify([queue?.settings, queue?.paused, queue?.pausedReason]);
+  }
+  const worker = request.kind === "drain" ? state.workers.get(request.worker) : undefined;
+  if (!worker) return null;
+  const { drainDeadline, drainExit, drainReason } = worker;
+  return JSON.stringify([isDraining(worker), drainDeadline, drainExit, drainReason]);
+}
+
+/** Adds `asked` to the batch that holds the change. */
+export function noteAsked(
+  turn: Turn,
+  { asker, what, on }: Action & { readonly asker: Asker },
+): void {
+  if (keepsAudit(turn.state)) emit(turn, { kind: "asked", v: 1, by: asker.name, what, on });
+}
+
+export function applyAsked({ by, what, on }: Asked, effects: Effect[]): void {
+  effects.push({ kind: "note", note: { about: "user.asked", by, what, on } });
+}

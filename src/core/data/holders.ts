@@ -1,0 +1,38 @@
+// Remembers which workers hold data (B14). The journal does not say where each blob is, and a worker that is away
+// cannot tell a new leader. But the leader knows whom to wait for, and whose disk nobody may delete.
+
+import type { WorkerNumber } from "../../protocol/ids.ts";
+import { safetyLevel } from "../masters/feature-level.ts";
+import type { WorkerHolds } from "../entry.ts";
+import { present } from "../invariants.ts";
+import type { State, Worker } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+
+/** Below the level that records it, every worker may hold data. */
+export function mayHoldData(state: State, worker: Worker): boolean {
+  return state.featureLevel < safetyLevel ? state.copiesWanted > 0 : worker.holdsData === true;
+}
+
+/** Each turn calls this, so a holder is recorded no later than the batch that first names its blob. */
+export function noteHolders(turn: Turn): void {
+  for (const [worker, holds] of turn.blobs.holdingsToNote?.() ?? []) {
+    emit(turn, { kind: "workerHolds", v: 1, worker, holds });
+  }
+}
+
+export function applyWorkerHolds(state: State, { worker, holds }: WorkerHolds): void {
+  setHolds(state, worker, holds);
+}
+
+/** Called before the feature level rises, so that a worker which is away during an upgrade stays a holder. */
+export function carryHoldersOver(state: State, level: number): void {
+  if (state.featureLevel >= safetyLevel || level < safetyLevel || state.copiesWanted === 0) return;
+  for (const number of state.workers.keys()) setHolds(state, number, true);
+}
+
+function setHolds(state: State, number: WorkerNumber, holds: boolean): void {
+  const worker = present(state.workers.get(number), `worker ${number}`);
+  if (holds) worker.holdsData = true;
+  else delete worker.holdsData;
+  state.touched.workers.add(number);
+}

@@ -1,0 +1,52 @@
+// Each sleeping task keeps a process, so a worker takes only so many parents that are alike (F8). Tasks are alike
+// if they have the same class and run the same task. No other task is held back by them.
+
+import type { WorkerNumber } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Job, State, Worker } from "../state.ts";
+
+/** Equal for jobs that are alike. It begins with the class key and a line break, which no class key has. */
+export function parentKeyOf({ classKey, spec: { task, code } }: Job): string {
+  return `${classKey}\n${task}${code.kind === "command" ? ` ${programOf(code.argv)}` : ""}`;
+}
+
+const launcher =
+  /^(.*\/)?((ba|da|z)?sh|env|node|npx|npm|pnpm|run|exec|tsx|bun|deno|uv|python[\d.]*|ruby|perl|php)$/;
+
+/** A command's task is named after its first word. In `bash -e flow.sh 7`, only the script says what it does. */
+function programOf(argv: readonly string[]): string {
+  for (const argument of argv) {
+    for (const [word] of argument.matchAll(/[^\s;]+/g)) {
+      if (!word.startsWith("-") && !word.includes("=") && !launcher.test(word)) return word;
+    }
+  }
+  return "";
+}
+
+/** The number of attempts like the job's that sleep on a worker. */
+export function asleepOn(state: State, job: Job, worker: WorkerNumber): number {
+  if (state.asleep.size === 0) return 0;
+  return state.asleep.get(parentKeyOf(job))?.get(worker) ?? 0;
+}
+
+/** Whether so many tasks like the job's sleep on the worker that it gets no more of them. */
+export function hasEnoughAsleep(state: State, job: Job, worker: Worker): boolean {
+  const count = asleepOn(state, job, worker.number);
+  return count > 0 && count >= asleepMaxOn(job, worker);
+}
+
+/** At most `asleepMax`, and no more once they need a quarter of the worker's memory. */
+export function asleepMaxOn({ spec }: Job, worker: Worker): number {
+  const memory = spec.needs.amounts["memory"] ?? 0;
+  if (memory === 0) return limits.asleepMax;
+  return Math.min(limits.asleepMax, Math.ceil((worker.total.get("memory") ?? 0) / (4 * memory)));
+}
+
+/** Whether any worker has enough sleeping tasks like the job's. `key` is its `parentKeyOf`. */
+export function isCrowded(state: State, job: Job, key: string): boolean {
+  for (const [number, count] of state.asleep.get(key) ?? []) {
+    const worker = state.workers.get(number);
+    if (worker && count >= asleepMaxOn(job, worker)) return true;
+  }
+  return false;
+}

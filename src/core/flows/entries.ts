@@ -1,0 +1,75 @@
+// The entries for children, sleeping tasks, tasks that ask, and unique names (feature level 5).
+
+import type { JobNumber } from "../../protocol/ids.ts";
+import type { AttemptName } from "./flow.ts";
+import type { RequestKey } from "../jobs/request-key.ts";
+
+/** The attempt has submitted this child. It follows the child's `jobCreated`. */
+export interface ChildAdded extends AttemptName {
+  readonly kind: "childAdded";
+  readonly v: 1;
+  readonly child: JobNumber;
+  readonly body: string;
+  readonly inParts: boolean;
+}
+/** The attempt takes over a child of an earlier attempt (F2). */
+export interface Claimed extends AttemptName {
+  readonly kind: "claimed";
+  readonly v: 1;
+  readonly child: JobNumber;
+}
+/** The attempt sleeps until this child has ended, or until the attempt is over (F5). */
+export interface Lent extends AttemptName {
+  readonly kind: "lent";
+  readonly v: 1;
+  readonly child: JobNumber;
+}
+/** A claimed child has other inputs than the attempt sends. The attempt is cancelled, and is not charged. */
+export interface StartedOver extends AttemptName {
+  readonly kind: "startedOver";
+  readonly v: 1;
+}
+/** No attempt of the task can claim these children anymore, so they may be retired (F4). */
+export interface ChildrenLeft {
+  readonly kind: "childrenLeft";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly task: number;
+  readonly children: readonly JobNumber[];
+}
+/** These tasks have failed for good, and wait for a person. None of them is assigned (F9). */
+export interface Asking {
+  readonly kind: "asking";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly first: number;
+  readonly count: number;
+  readonly reason: number;
+}
+/** The tasks in the range that ask become ready. */
+export interface Answered {
+  readonly kind: "answered";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly first: number;
+  readonly count: number;
+}
+/** A request that created no job was answered with this one, and so is every repeat of it (K8). */
+export interface KeyNoted {
+  readonly kind: "keyNoted";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly key: RequestKey;
+  /** The job is somebody's earlier one with the same unique name (F10). */
+  readonly skipped: boolean;
+}
+
+export type FlowEntry =
+  | ChildAdded
+  | Claimed
+  | Lent
+  | StartedOver
+  | ChildrenLeft
+  | Asking
+  | Answered
+  | KeyNoted;

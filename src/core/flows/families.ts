@@ -1,0 +1,44 @@
+// Finds the family of a task or of a child, and keeps a family's share of the digest.
+
+import type { JobNumber } from "../../protocol/ids.ts";
+import type { Job, State } from "../state.ts";
+import { sumKin } from "../sums.ts";
+import type { Child, Family, JobFlow } from "./flow.ts";
+
+export function flowOf(job: Job): JobFlow {
+  job.flow ??= {
+    children: 0,
+    families: new Map(),
+    hasSlept: false,
+    asking: 0,
+    askUntil: 0,
+    askUntilWall: 0,
+    asleepOn: new Map(),
+  };
+  return job.flow;
+}
+
+/** The job that submitted this one as a child, while it is in the state. */
+export function parentOf(state: State, { spec: { childOf } }: Job): Job | undefined {
+  return childOf && state.jobs.get(state.jobNumbers.get(childOf.job) ?? 0);
+}
+
+/** The family that a child belongs to. A child leaves it when its parent's task has ended. */
+export function familyAbove(state: State, child: Job): Family | undefined {
+  const family = parentOf(state, child)?.flow?.families.get(child.spec.childOf?.task ?? 0);
+  return family?.children.has(child.number) ? family : undefined;
+}
+
+/** Adds or replaces the record of a child. `undefined` removes it. */
+export function setChild(job: Job, family: Family, number: JobNumber, child?: Child): void {
+  const before = family.children.get(number);
+  if (before) sumKin(job, number, before.attempt, -1);
+  if (!child) return void family.children.delete(number);
+  family.children.set(number, child);
+  sumKin(job, number, child.attempt, 1);
+}
+
+/** Whether this attempt was told to start over, so that its failure is not its own (F2). */
+export function mustStartOver(job: Job, task: number, attempt: number): boolean {
+  return job.flow?.families.get(task)?.startedOver === attempt;
+}

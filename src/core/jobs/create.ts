@@ -1,0 +1,443 @@
+// Creates a job, adds its inputs in parts, and closes it (K1). Every step is safe to repeat: the same key and
+// body return the same job, and the same key with a different body is refused.
+
+import { limits } from "../../protocol/limits.ts";
+import { splitLines } from "../../protocol/lines.ts";
+import { drillQueue, type JobSpec } from "../../protocol/model.ts";
+import { allocate, copyAs } from "../arrays.ts";
+import { classKeyOf, sortedAmounts } from "../classes.ts";
+import {
+  bytesOfPart,
+  bytesPerInput,
+  bytesPerJob,
+  bytesPerPart,
+  createColumns,
+  runBytesPerTask,
+  stateBytesPerTask,
+} from "../columns.ts";
+import { dataOf, inheritData } from "../data/job-data.ts";
+import type { Effect } from "../effect.ts";
+import type { JobClosed, JobCreated, PartAdded, RequestKey } from "../entry.ts";
+import { present } from "../invariants.ts";
+import { addUnique } from "../flows/unique.ts";
+import { checkKeyRate, holdKeyRate } from "../rates/rates.ts";
+import { asGang, checkGangSize } from "../gangs/size.ts";
+import { keyChanged } from "../open-jobs.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import type { Job, Part, State } from "../state.ts";
+import { sumDependent, sumPart } from "../sums.ts";
+import { addTasks } from "../tasks.ts";
+import { addTimer } from "../timers.ts";
+import { emit, type Turn } from "../turn.ts";
+import { beginDelay } from "../wall-waits.ts";
+import type { AttemptName, Parent } from "../flows/flow.ts";
+import { createGang } from "../gangs/gang.ts";
+import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
+import { endJobIfDone, noteRetirable } from "./end-job.ts";
+import { checkDataLevel, checkWorkLevel, isWorkSpec } from "../masters/feature-level.ts";
+import { rememberKey } from "./keys.ts";
+import { ensureQueue } from "./queue.ts";
+import { refuseVersion, stopJob } from "./stop.ts";
+import { useStored } from "../data/payload-uses.ts";
+
+export interface SubmitRequest extends NamesBlobs {
+  readonly kind: "submit";
+  /** A fresh id; not used when the key names a job that exists. */
+  readonly id: string;
+  readonly spec: JobSpec;
+  readonly open: boolean;
+  readonly key: RequestKey | null;
+  readonly parts: readonly PartInput[];
+  /** The final states of dependencies that are already retired, by job id. */
+  readonly archived: ReadonlyMap<string, string>;
+  readonly strictQueues: boolean;
+  /** Set if the submit came with a pass. */
+  readonly parent?: Parent | undefined;
+  /** The run of a schedule, which is accepted although its queue is full (C3). */
+  readonly due?: boolean | undefined;
+}
+
+export interface PartInput {
+  readonly bytes: Uint8Array;
+  readonly count: number;
+  readonly sum: number;
+  readonly payloads: readonly string[];
+}
+
+/** Refuses a new job that is not valid, or has no room. */
+export function checkJob(state: State, request: SubmitRequest): Refusal | undefined {
+  const { spec } = request;
+  // No submit can name this queue, but a retry or a child would inherit it.
+  if (spec.queue === drillQueue) {
+    const hint = "Run `skein drill` again.";
+    return refuse("conflict", "Only a drill can add a job to the queue of drills.", { hint });
+  }
+  const tooEarly = spec.scratch ? checkDataLevel(state, "scratch jobs") : undefined;
+  const invalid = tooEarly ?? (isWorkSpec(spec) ? checkWorkSpec(state, spec) : undefined);
+  return (
+    invalid ?? checkGang(request) ?? checkRoom(state, request) ?? checkDependencies(state, request)
+  );
+}
+
+/** Creates a job that has passed `checkJob`. With `follows`, it waits for the end of that job too. */
+export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): number {
+  const { state } = turn;
+  const spec = request.spec.gang ? asGang(request.spec) : request.spec;
+  ensureQueue(turn, spec);
+  const number = state.nextJob;
+  const { waitsFor, pairedWith, failed } = dependencies(state, request);
+  if (follows) waitsFor.push(follows.number);
+  emit(turn, {
+    kind: "jobCreated",
+    v: isWorkSpec(spec) ? 4 : spec.scratch ? 2 : 1,
+    job: number,
+    id: request.id,
+    spec,
+    open: true,
+    waitsFor,
+    pairedWith,
+    key: request.key,
+  });
+  for (const [part, input] of request.parts.entries()) addPart(turn, number, part, input, request);
+  if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job: number });
+  if (failed) stopJob(turn, number, "upstream");
+  return number;
+}
+
+function checkGang({ spec, parts, open }: SubmitRequest): Refusal | undefined {
+  if (!spec.gang) return undefined;
+  return checkGangSize(
+    spec,
+    parts.reduce((sum, { count }) => sum + count, 0),
+    open,
+  );
+}
+
+/** A gang that turns out too large or too small can never start, so it does not stay open. */
+function refuseGang(turn: Turn, job: Job, size: number, isOpen: boolean): Refusal | undefined {
+  const refusal = checkGangSize(job.spec, size, isOpen);
+  if (refusal) stopJob(turn, job.number, "cancelled", refusal.message);
+  return refusal;
+}
+
+function checkWorkSpec(state: State, spec: JobSpec): Refusal | undefined {
+  if (spec.unique !== undefined && spec.onFailure === "ask") {
+    const message =
+      "A unique job cannot ask, because a task that asks would hold the name for days.";
+    return refuse("invalid", message, { hint: "Leave out one of the two options." });
+  }
+  if (spec.overlap !== undefined && spec.unique === undefined) {
+    const hint = "Give the job a unique name.";
+    return refuse("invalid", "`overlap` has no meaning without `unique`.", { hint });
+  }
+  return checkWorkLevel(state, "the options of this job");
+}
+
+function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {
+  if (state.jobNumbers.has(request.id)) return refuse("conflict", `The id ${request.id} is taken.`);
+  const name = request.spec.queue;
+  const queue = state.queues.get(name);
+  if (request.strictQueues && !queue) {
+    const known = [...state.queues.keys()].join(", ") || "none";
+    return refuse("unknown_queue", `There is no queue "${name}"; there are: ${known}.`);
+  }
+  return (
+    checkKeyRate(state, request.spec) ?? roomFor(state, request.spec, request.parts, request.due)
+  );
+}
+
+/**
+ * Refuses a submit that exceeds the memory limit or finds its queue full (P7). A queue that is not full
+ * accepts any part, because a part with more tasks than the queue's limit could otherwise never be accepted.
+ */
+function roomFor(
+  state: State,
+  { queue: name, childOf }: JobSpec,
+  parts: readonly PartInput[],
+  isDue = false,
+): Refusal | undefined {
+  const each = bytesPerPart + bytesPerInput;
+  const more = parts.reduce((sum, part) => sum + part.bytes.length + part.count * 32 + each, 0);
+  if (childOf) return roomForChild(state, more);
+  if (state.bytes + more > limits.stateBytesMax) {
+    return refuse("overloaded", "The cluster's memory for queued work is full.", { retryAfter: 5 });
+  }
+  const queue = isDue ? undefined : state.queues.get(name);
+  const most = queue?.settings.queuedMax ?? 0;
+  if (queue && most > 0 && queue.waiting >= most && parts.some(({ count }) => count > 0)) {
+    return refuse(
+      "queue_full",
+      `Queue "${name}" allows ${most} waiting tasks and has ${queue.waiting}.`,
+      { retryAfter: 5 },
+    );
+  }
+  return undefined;
+}
+
+/** A child is never told to try again, because the room may be taken by the parents that wait for it (F4). */
+function roomForChild(state: State, bytes: number): Refusal | undefined {
+  if (10 * (state.bytes + bytes) <= 11 * limits.stateBytesMax) return undefined;
+  return refuse("too_large", "The cluster's memory for queued work has no room for this child.", {
+    hint: "Run fewer parents at once, or use map: one job of many tasks.",
+  });
+}
+
+function checkDependencies(state: State, request: SubmitRequest): Refusal | undefined {
+  for (const { job, mode, on } of request.spec.after) {
+    if (state.jobNumbers.has(job)) continue;
+    const ended = request.archived.get(job);
+    if (ended === undefined) {
+      return refuse("unknown_dependency", `The job it waits for, ${job}, does not exist.`);
+    }
+    // The tasks of a retired job have left the state, so there is no way to tell which ones succeeded.
+    if (mode === "each" && ended !== "succeeded" && on !== "ended") {
+      const hint = "Retry the failed tasks of that job, and depend on the new job instead.";
+      return refuse("conflict", `Job ${job} ended as ${ended} and is archived.`, { hint });
+    }
+  }
+  return undefined;
+}
+
+function dependencies(state: State, request: SubmitRequest) {
+  const waitsFor: number[] = [];
+  const pairedWith: number[] = [];
+  let failed = false;
+  for (const { job: id, mode, on } of request.spec.after) {
+    const upstream = state.jobs.get(state.jobNumbers.get(id) ?? 0);
+    const ended = upstream ? upstream.ended : (request.archived.get(id) ?? "");
+    if (upstream && mode === "each") pairedWith.push(upstream.number);
+    else if (upstream && ended === "") waitsFor.push(upstream.number);
+    else if (ended !== "succeeded" && on !== "ended") failed = true;
+  }
+  return { waitsFor, pairedWith, failed };
+}
+
+export function applyJobCreated(state: State, entry: JobCreated, effects: Effect[]): void {
+  const { spec } = entry;
+  const job: Job = {
+    number: entry.job,
+    id: entry.id,
+    spec,
+    classKey: classKeyOf(spec),
+    apartKey: null,
+    amounts: sortedAmounts(spec.needs),
+    createdTime: state.time,
+    createdWall: state.wall,
+    startedWall: 0,
+    endedTime: 0,
+    endedWall: 0,
+    open: entry.open,
+    ended: "",
+    stopping: null,
+    waitsFor: new Set(entry.waitsFor),
+    pairedWith: entry.pairedWith,
+    dependents: new Set(),
+    paired: new Set(),
+    wakeTime: state.time + spec.delayMs,
+    tasks: createColumns(),
+    parts: [],
+    payloads: new Map(),
+    data: null,
+    flow: null,
+    attempts: 0,
+    attemptsLost: 0,
+    runMicros: 0,
+    runCount: 0,
+    deaths: new Map(),
+    sumA: 0,
+    sumB: 0,
+    otherA: 0,
+    otherB: 0,
+  };
+  if (spec.gang) job.gang = createGang();
+  state.jobs.set(job.number, job);
+  state.jobNumbers.set(job.id, job.number);
+  state.nextJob = job.number + 1;
+  state.bytes += bytesPerJob;
+  if (!spec.serves) state.totals.submitted++;
+  present(state.queues.get(spec.queue), `queue ${spec.queue}`).jobs++;
+  if (spec.after.length > 0 || job.waitsFor.size > 0) followUpstream(state, job);
+  if (spec.unique !== undefined) addUnique(state, job);
+  if (spec.concurrency !== null) {
+    const use = state.concurrency.get(spec.concurrency.key);
+    if (use) {
+      use.jobs++;
+      use.limit = spec.concurrency.limit;
+      keyChanged(state, spec.concurrency.key);
+    } else {
+      state.concurrency.set(spec.concurrency.key, {
+        limit: spec.concurrency.limit,
+        active: 0,
+        jobs: 1,
+      });
+    }
+    if (spec.concurrency.rate) holdKeyRate(state, spec.concurrency.key, spec.concurrency.rate);
+  }
+  if (spec.code.kind === "function") useStored(state, job, spec.code.bundle, true);
+  if (entry.key !== null) rememberKey(state, entry.key, job.number);
+  if (job.wakeTime > state.time) beginDelay(state, job);
+  state.touched.jobs.add(job.number);
+  effects.push({ kind: "jobCreated", job: job.number });
+}
+
+function followUpstream(state: State, job: Job): void {
+  for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
+    const other = present(state.jobs.get(upstream), `job ${upstream}`);
+    if (!other.dependents.has(job.number)) sumDependent(other, job.number, 1);
+    other.dependents.add(job.number);
+    noteRetirable(state, other);
+    state.touched.jobs.add(upstream);
+  }
+  for (const upstream of job.pairedWith) state.jobs.get(upstream)?.paired.add(job.number);
+  inheritData(state, job);
+}
+
+// ── parts ────────────────────────────────────────────────────────────────────────────────
+
+export interface PartRequest extends NamesBlobs {
+  readonly kind: "part";
+  readonly job: number;
+  readonly part: number;
+  readonly input: PartInput;
+  /** The attempt whose pass came with the request. */
+  readonly from?: AttemptName | undefined;
+}
+
+export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }> {
+  const { state } = turn;
+  const job = state.jobs.get(request.job);
+  if (!job) return refuse("not_found", `There is no job ${request.job}.`);
+  if (job.spec.serves) return refuseVersion(job);
+  const before = job.parts[request.part];
+  if (before) {
+    if (before.sum === request.input.sum && before.count === request.input.count) {
+      return { ok: true, tasks: job.tasks.count };
+    }
+    return refuse(
+      "part_differs",
+      `Part ${request.part} of job ${job.id} was already sent with different bytes.`,
+    );
+  }
+  if (!job.open) return refuse("job_closed", `Job ${job.id} is closed.`);
+  if (request.part !== job.parts.length) {
+    return refuse(
+      "part_gap",
+      `Part ${request.part} of job ${job.id} came before part ${job.parts.length}.`,
+    );
+  }
+  if (job.tasks.count + request.input.count > limits.tasksPerJobMax) {
+    return refuse("too_large", `A job has at most ${limits.tasksPerJobMax} tasks.`);
+  }
+  const unfit = job.gang && refuseGang(turn, job, job.tasks.count + request.input.count, true);
+  const full = unfit ?? roomFor(state, job.spec, [request.input]);
+  if (full) return full;
+  addPart(turn, job.number, request.part, request.input, request);
+  return { ok: true, tasks: job.tasks.count };
+}
+
+function addPart(
+  turn: Turn,
+  job: number,
+  partNumber: number,
+  input: PartInput,
+  admitted: NamesBlobs,
+): void {
+  const entry: PartAdded = { kind: "partAdded", v: 1, job, part: partNumber, ...input };
+  if (input.payloads.length === 0) return emit(turn, entry);
+  const blobs = blobsAmong(turn.state, input.payloads, new Set(admitted.blobs));
+  emit(turn, blobs.length === 0 ? entry : { ...entry, v: 2, blobs });
+}
+
+export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]): void {
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  // Copy the bytes: they may be a view into a whole batch or request, which the state must not keep alive.
+  const bytes = copyAs(Uint8Array, entry.bytes);
+  const first = job.tasks.count;
+  const made: Part = {
+    first,
+    count: entry.count,
+    createdTime: state.time,
+    sum: entry.sum,
+    bytes,
+    offsets: splitLines(entry.bytes, entry.count, allocate(Uint32Array, entry.count + 1)),
+    left: entry.count,
+  };
+  job.parts.push(made);
+  sumPart(job, made, 1);
+  if (entry.blobs) {
+    markBlobs(state, entry.blobs, job.spec.scratch ? "scratchInput" : "lasting", effects);
+    dataOf(state, job).namesBlobs = true;
+  }
+  for (const hash of entry.payloads) useStored(state, job, hash);
+  const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
+  state.bytes += bytesOfPart(made) + entry.count * perTask;
+  const areReady = isFree(state, job);
+  addTasks(state, job, entry.count, areReady);
+  if (!areReady)
+    state.unsettled.set(job.number, Math.min(first, state.unsettled.get(job.number) ?? first));
+  if (job.spec.timeouts.queuedMs > 0) {
+    const at = state.time + job.spec.timeouts.queuedMs;
+    const { count } = entry;
+    addTimer(state.timers, { at, kind: "queued", job: job.number, first, count });
+  }
+  state.touched.jobs.add(job.number);
+  effects.push({
+    kind: "inputs",
+    job: job.number,
+    part: entry.part,
+    first,
+    count: entry.count,
+    bytes,
+  });
+}
+
+/** Nothing holds back the job's tasks: no dependency, no delay, no stop, no service, no gang. */
+function isFree(state: State, job: Job): boolean {
+  return (
+    job.waitsFor.size === 0 &&
+    job.pairedWith.length === 0 &&
+    job.wakeTime <= state.time &&
+    job.stopping === null &&
+    !job.spec.serves &&
+    !job.gang
+  );
+}
+
+// ── close ────────────────────────────────────────────────────────────────────────────────
+
+export interface CloseRequest {
+  readonly kind: "close";
+  readonly job: number;
+  /** The number of parts that the client sent, if given. A mismatch is refused. */
+  readonly parts: number | null;
+  readonly from?: AttemptName | undefined;
+}
+
+export function close(turn: Turn, request: CloseRequest): Answer {
+  const job = turn.state.jobs.get(request.job);
+  if (!job) return refuse("not_found", `There is no job ${request.job}.`);
+  if (job.spec.serves) return refuseVersion(job);
+  if (request.parts !== null && request.parts > job.parts.length) {
+    return refuse("part_gap", `Job ${job.id} has ${job.parts.length} parts, not ${request.parts}.`);
+  }
+  // A client that sent fewer parts has different inputs, so one key was used for two submissions.
+  if (request.parts !== null && request.parts < job.parts.length) {
+    return refuse(
+      "conflict",
+      `Job ${job.id} has ${job.parts.length} parts, more than ${request.parts}.`,
+    );
+  }
+  const unfit = job.gang && job.open && refuseGang(turn, job, job.tasks.count, false);
+  if (unfit) return unfit;
+  if (job.open) emit(turn, { kind: "jobClosed", v: 1, job: job.number });
+  return { ok: true };
+}
+
+export function applyJobClosed(state: State, entry: JobClosed, effects: Effect[]): void {
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  job.open = false;
+  state.touched.jobs.add(job.number);
+  if (job.pairedWith.length > 0 || job.gang) state.unsettled.set(job.number, 0);
+  for (const dependent of job.dependents) state.unsettled.set(dependent, 0);
+  endJobIfDone(state, job, effects);
+}

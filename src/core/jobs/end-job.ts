@@ -1,0 +1,109 @@
+// Ends a job once it is closed and all its tasks have ended, and later retires it from the state (A2).
+
+import { taskState } from "../../protocol/model.ts";
+import {
+  bytesOfPart,
+  bytesPerJob,
+  bytesPerLack,
+  runBytesPerTask,
+  stateBytesPerTask,
+  unended,
+} from "../columns.ts";
+import type { Effect } from "../effect.ts";
+import type { Retired } from "../entry.ts";
+import { assert, present } from "../invariants.ts";
+import { familyAbove } from "../flows/families.ts";
+import { childEnded } from "../flows/sleep.ts";
+import { dropUnique } from "../flows/unique.ts";
+import { releaseKeyRate } from "../rates/rates.ts";
+import { gangEnded } from "../gangs/life.ts";
+import { noteRunEnded } from "../schedules/runs.ts";
+import type { Job, State } from "../state.ts";
+import { sumDependent } from "../sums.ts";
+import { keepForArchive } from "../data/payloads.ts";
+
+/** Must be called when applying any entry that can end a job's last task. */
+export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
+  if (job.ended !== "" || job.open || unended(job) > 0) return;
+  const { counts } = job.tasks;
+  if ((counts[taskState.failed] ?? 0) > 0) job.ended = "failed";
+  else if ((counts[taskState.cancelled] ?? 0) > 0 || job.stopping !== null) job.ended = "cancelled";
+  else job.ended = "succeeded";
+  job.endedTime = state.time;
+  job.endedWall = state.wall;
+  state.finished.add(job.number);
+  state.finishedTasks += job.tasks.count;
+  state.unsettled.delete(job.number);
+  state.sweeping.delete(job.number);
+  present(state.queues.get(job.spec.queue), "queue").jobs--;
+  for (const dependent of job.dependents) state.unsettled.set(dependent, 0);
+  for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
+    const other = state.jobs.get(upstream);
+    if (!other?.dependents.delete(job.number)) continue;
+    other.paired.delete(job.number);
+    sumDependent(other, job.number, -1);
+    state.touched.jobs.add(upstream);
+    noteRetirable(state, other);
+  }
+  if (job.gang) gangEnded(state, job, effects);
+  noteRetirable(state, job);
+  dropKey(state, job);
+  if (job.spec.scheduled) noteRunEnded(state, job, effects);
+  if (job.spec.childOf) childEnded(state, job, effects);
+  if (job.spec.unique !== undefined) dropUnique(state, job);
+  state.touched.jobs.add(job.number);
+  effects.push({ kind: "jobEnded", job: job.number });
+}
+
+function dropKey(state: State, job: Job): void {
+  if (job.spec.concurrency === null) return;
+  const use = present(state.concurrency.get(job.spec.concurrency.key), "concurrency key");
+  use.jobs--;
+  if (job.spec.concurrency.rate) releaseKeyRate(state, job.spec.concurrency.key);
+  dropKeyIfUnused(state, job);
+}
+
+/** Called when an attempt that outlived its task is over: the job and its key may now be removable. */
+export function dropIfUnused(state: State, job: Job): void {
+  if (job.ended === "") return;
+  dropKeyIfUnused(state, job);
+  noteRetirable(state, job);
+}
+
+/** A concurrency key outlives its last job while the attempt of an ended task still holds it. */
+function dropKeyIfUnused(state: State, job: Job): void {
+  const key = job.spec.concurrency?.key;
+  if (key === undefined) return;
+  const use = state.concurrency.get(key);
+  if (use && use.jobs === 0 && use.active === 0) state.concurrency.delete(key);
+}
+
+/** A finished job can be retired once it holds no amounts, no unfinished job depends on it, and it is in no family. */
+function isRetirable(state: State, job: Job): boolean {
+  if (job.ended === "" || job.tasks.held > 0 || job.dependents.size > 0) return false;
+  return !job.flow?.families.size && familyAbove(state, job) === undefined;
+}
+
+/** Call whenever `isRetirable` may have changed. It can turn false again: a new job may depend on this one. */
+export function noteRetirable(state: State, job: Job | undefined): void {
+  if (!job) return;
+  if (isRetirable(state, job)) state.retirable.add(job.number);
+  else state.retirable.delete(job.number);
+}
+
+export function applyRetired(state: State, entry: Retired, effects: Effect[]): void {
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  assert(isRetirable(state, job), `job ${job.id} cannot be retired`);
+  effects.push({ kind: "retired", job: job.number });
+  keepForArchive(state, job);
+  state.finished.delete(job.number);
+  state.retirable.delete(job.number);
+  state.finishedTasks -= job.tasks.count;
+  state.jobs.delete(job.number);
+  state.jobNumbers.delete(job.id);
+  const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
+  state.bytes -= bytesPerJob + job.tasks.count * perTask;
+  state.bytes -= (job.data?.lacks.size ?? 0) * bytesPerLack;
+  for (const part of job.parts) state.bytes -= bytesOfPart(part);
+  state.touched.jobs.add(job.number);
+}

@@ -1,0 +1,87 @@
+// Idempotency keys (K8). An SDK numbers its requests: the last `clientWindow` numbers of a client are
+// remembered. A user's own key is kept for a day. Both live in the state, so they survive a failover.
+
+import { limits } from "../../protocol/limits.ts";
+import type { KeysForgotten, RequestKey } from "../entry.ts";
+import { forgetKeyRate } from "../rates/rates.ts";
+import { refuse, type Answer } from "../refusal.ts";
+import type { ClientKeys, KeyAnswer, State } from "../state.ts";
+import { addTimer } from "../timers.ts";
+
+type Found = Answer<{ job: number; skipped?: true }>;
+
+/** Finds the job that was created with this key. Returns null if the key is new. */
+export function findKey(state: State, key: RequestKey): Found | null {
+  if (key.kind === "user") {
+    const found = state.userKeys.get(key.key) ?? storedWrongly(state, key.key, key.fingerprint);
+    if (found && found.expires > state.time) {
+      return sameJob(found, key);
+    }
+    if (!found && state.userKeys.size >= limits.userKeysMax) {
+      return refuse("overloaded", `${limits.userKeysMax} keys are in use.`, { retryAfter: 60 });
+    }
+    return null;
+  }
+  const client = state.clients.get(key.client);
+  if (!client) return null;
+  const found = client.recent.get(key.n);
+  if (found) return sameJob(found, key);
+  if (key.n <= client.highest - limits.clientWindow) {
+    return refuse(
+      "key_expired",
+      `Request ${key.n} of client ${key.client} is more than ${limits.clientWindow} behind.`,
+    );
+  }
+  return null;
+}
+
+/** Versions before 0.7.0 stored half a surrogate pair as U+FFFD. The fingerprint tells such keys apart. */
+function storedWrongly(state: State, key: string, fingerprint: string) {
+  const found = state.userKeys.get(key.replaceAll(/\p{Cs}/gu, "\ufffd"));
+  return found?.fingerprint === fingerprint ? found : undefined;
+}
+
+function sameJob(found: KeyAnswer, { fingerprint }: RequestKey): Found {
+  const { job, skipped } = found;
+  if (found.fingerprint === fingerprint) return { ok: true, job, ...(skipped && { skipped }) };
+  return refuse("key_reused", "This idempotency key was used with a different body.", { job });
+}
+
+export function rememberKey(state: State, key: RequestKey, job: number, skipped = false): void {
+  const { fingerprint } = key;
+  const answer: KeyAnswer = skipped ? { job, fingerprint, skipped } : { job, fingerprint };
+  if (key.kind === "user") {
+    const expires = state.time + limits.userKeyMs;
+    state.userKeys.set(key.key, { ...answer, expires });
+    addTimer(state.timers, { at: expires, kind: "key", key: key.key });
+    return;
+  }
+  let client = state.clients.get(key.client);
+  if (!client) {
+    client = { highest: 0, seenTime: state.time, recent: new Map() };
+    state.clients.set(key.client, client);
+    const at = state.time + limits.clientForgottenMs;
+    addTimer(state.timers, { at, kind: "keys", client: key.client });
+  }
+  client.seenTime = state.time;
+  client.recent.set(key.n, answer);
+  if (key.n <= client.highest) return;
+  const before = client.highest;
+  client.highest = key.n;
+  forgetOld(client, before - limits.clientWindow, key.n - limits.clientWindow);
+}
+
+/** Drops the numbers in (from, to]. After a long jump, it scans the stored numbers instead of the range. */
+function forgetOld(client: ClientKeys, from: number, to: number): void {
+  if (to - from <= limits.clientWindow) {
+    for (let n = Math.max(1, from + 1); n <= to; n++) client.recent.delete(n);
+    return;
+  }
+  for (const n of client.recent.keys()) if (n <= to) client.recent.delete(n);
+}
+
+export function applyKeysForgotten(state: State, entry: KeysForgotten): void {
+  for (const client of entry.clients) state.clients.delete(client);
+  for (const key of entry.userKeys) state.userKeys.delete(key);
+  for (const key of entry.rateKeys ?? []) forgetKeyRate(state, key);
+}

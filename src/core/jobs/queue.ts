@@ -1,0 +1,100 @@
+// Creates and configures queues. A queue is created automatically by its first job (K9).
+
+import type { JobSpec, QueueSettings, Rate } from "../../protocol/model.ts";
+import type { Effect } from "../effect.ts";
+import type { QueueSet } from "../entry.ts";
+import { setQueueRate } from "../rates/rates.ts";
+import type { QueueFacts } from "../note.ts";
+import type { Answer } from "../refusal.ts";
+import type { Queue, State } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { checkWorkLevel } from "../masters/feature-level.ts";
+
+const defaultQueueSettings: QueueSettings = { weight: 1000, runningMax: 0, queuedMax: 0 };
+
+/** The settings to change. A rate of null removes the rate. */
+export type QueueChange = Partial<Omit<QueueSettings, "rate">> & { readonly rate?: Rate | null };
+
+export interface SetQueueRequest {
+  readonly kind: "setQueue";
+  readonly name: string;
+  readonly namespace: string;
+  readonly by: string;
+  readonly settings: QueueChange;
+  readonly paused: boolean | null;
+  readonly pausedReason: string;
+}
+
+export function setQueue(turn: Turn, request: SetQueueRequest): Answer {
+  const before = turn.state.queues.get(request.name);
+  const paused = request.paused ?? before?.paused ?? false;
+  const { rate, ...others } = { ...defaultQueueSettings, ...before?.settings, ...request.settings };
+  const tooEarly = rate ? checkWorkLevel(turn.state, "rates") : undefined;
+  if (tooEarly) return tooEarly;
+  emit(turn, {
+    kind: "queueSet",
+    v: rate ? 2 : 1,
+    name: request.name,
+    namespace: before?.namespace ?? request.namespace,
+    by: before?.by ?? request.by,
+    settings: rate ? { ...others, rate } : others,
+    paused,
+    pausedReason: paused ? request.pausedReason || (before?.pausedReason ?? "") : "",
+  });
+  return { ok: true };
+}
+
+/** Creates the job's queue with default limits if it does not exist. */
+export function ensureQueue(turn: Turn, spec: JobSpec): void {
+  if (turn.state.queues.has(spec.queue)) return;
+  emit(turn, {
+    kind: "queueSet",
+    v: 1,
+    name: spec.queue,
+    namespace: spec.namespace,
+    by: spec.by,
+    settings: defaultQueueSettings,
+    paused: false,
+    pausedReason: "",
+  });
+}
+
+export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]): void {
+  const queue = state.queues.get(entry.name);
+  const before = queue ? factsOf(queue) : null;
+  const note = {
+    about: "queue.changed",
+    queue: entry.name,
+    before,
+    after: factsOf(entry),
+  } as const;
+  effects.push({ kind: "note", note });
+  if (queue) {
+    queue.settings = entry.settings;
+    queue.paused = entry.paused;
+    queue.pausedReason = entry.pausedReason;
+    setQueueRate(state, queue);
+    return;
+  }
+  const made: Queue = {
+    name: entry.name,
+    namespace: entry.namespace,
+    by: entry.by,
+    settings: entry.settings,
+    pace: null,
+    paused: entry.paused,
+    pausedReason: entry.pausedReason,
+    used: new Map(),
+    assigned: 0,
+    held: 0,
+    asleep: 0,
+    waiting: 0,
+    jobs: 0,
+  };
+  state.queues.set(entry.name, made);
+  setQueueRate(state, made);
+}
+
+function factsOf({ settings, paused, pausedReason }: Queue | QueueSet): QueueFacts {
+  return { ...settings, paused, pausedReason };
+}

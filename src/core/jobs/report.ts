@@ -1,0 +1,451 @@
+// Handles a worker's report of finished attempts. Each item is checked against the state:
+//
+//   latest attempt, assigned to this worker → it becomes the outcome, or the task is retried or asks (K4)
+//   ended task that still holds amounts     → the amounts are released (K6)
+//   success of an older attempt, unfenced   → the first recorded success wins (K5)
+//   anything else                           → already recorded or superseded, and ignored
+//
+// If every item in a block is a current success, the block goes into the journal verbatim.
+
+import {
+  decodeOutcomes,
+  encodeOutcomes,
+  outcomeItem,
+  storedBit,
+  storedHashes,
+  decodeStored,
+} from "../../protocol/outcome-block.ts";
+import type { OutcomeColumns, OutcomeItem } from "../../protocol/outcome-block.ts";
+import { backoffMaxDefaultMs, endReason, endReasons, taskState } from "../../protocol/model.ts";
+import type { EndReason } from "../../protocol/model.ts";
+import { unbook, unbookUnstarted } from "../accounting.ts";
+import { assignedWall, attemptOf, isEnded, isHeld, stateOf, workerOf } from "../columns.ts";
+import { checkData, delayAfter, type CheckedItem } from "../data/absent.ts";
+import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
+import { noteService, type Effect } from "../effect.ts";
+import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
+import { present } from "../invariants.ts";
+import { mustStartOver } from "../flows/families.ts";
+import { isSuccess } from "../gangs/ends.ts";
+import { memberEnded, memberLeft } from "../gangs/reports.ts";
+import { refuse, type Answer } from "../refusal.ts";
+import type { Job, State, Worker } from "../state.ts";
+import {
+  chargeFailure,
+  endTask,
+  isCurrent,
+  isHolding,
+  release,
+  touch,
+  unassign,
+  unassignRange,
+} from "../tasks.ts";
+import { emit, type Turn } from "../turn.ts";
+import { askTasks, mayAsk } from "../flows/asking.ts";
+import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
+import { dropIfUnused, endJobIfDone } from "./end-job.ts";
+import { dataLevel } from "../masters/feature-level.ts";
+import { useStored } from "../data/payload-uses.ts";
+import { replicaEnded } from "../services/replica-ends.ts";
+import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
+
+export interface ReportedBlock {
+  readonly job: number;
+  readonly bytes: Uint8Array;
+  /** Stored payloads referenced inside the values. They are listed because the master never parses values. */
+  readonly payloads?: readonly string[] | undefined;
+}
+
+export interface ReportRequest extends NamesBlobs {
+  readonly kind: "report";
+  readonly worker: number;
+  readonly incarnation: string;
+  readonly n: number;
+  readonly blocks: readonly ReportedBlock[];
+  readonly returned: readonly {
+    readonly job: number;
+    readonly first: number;
+    readonly count: number;
+    readonly attempt: number;
+  }[];
+  /** Stored payloads that the blocks reference but nobody has. Those results are lost. */
+  readonly gone?: readonly string[];
+}
+
+export function report(turn: Turn, request: ReportRequest): Answer {
+  const worker = turn.state.workers.get(request.worker);
+  if (!worker || worker.info.incarnation !== request.incarnation) return { ok: true };
+  if (request.n <= worker.reports) return { ok: true };
+  // Only the highest report number is stored, so a skipped report would be mistaken for a recorded one.
+  if (request.n > worker.reports + 1) {
+    return refuse("conflict", `Report ${request.n} came before report ${worker.reports + 1}.`);
+  }
+  reportBlocks(turn, worker, request.blocks, request);
+  for (const range of request.returned) giveBack(turn, worker, range);
+  emit(turn, { kind: "reported", v: 1, worker: worker.number, n: request.n });
+  return { ok: true };
+}
+
+const noHashes: ReadonlySet<string> = new Set();
+
+/** Processes each item of the blocks, which may have been left by an earlier incarnation of the worker. */
+export function reportBlocks(
+  turn: Turn,
+  worker: Worker,
+  blocks: readonly ReportedBlock[],
+  admitted: Pick<ReportRequest, "gone" | "blobs">,
+): void {
+  const gone = admitted.gone ? new Set(admitted.gone) : noHashes;
+  const blobs = admitted.blobs ? new Set(admitted.blobs) : noHashes;
+  for (const block of blocks) reportBlock(turn, worker, block, gone, blobs);
+}
+
+function reportBlock(
+  turn: Turn,
+  worker: Worker,
+  { job: number, bytes, payloads = [] }: ReportedBlock,
+  gone: ReadonlySet<string>,
+  blobs: ReadonlySet<string>,
+): void {
+  const job = turn.state.jobs.get(number);
+  if (!job) return; // The job is either retired, with all outcomes recorded, or unknown to this journal.
+  const columns = decodeOutcomes(bytes);
+  if (columns.count === 0) return;
+  if (gone.size === 0 && !job.spec.serves && !job.gang && isFreshAndFinal(job, worker, columns)) {
+    recordOutcomes(turn, worker, job, { bytes, columns, payloads, blobs });
+    return;
+  }
+  const files = payloads.filter((hash) => gone.has(hash));
+  const missing = { all: gone, files, isAlone: columns.count === 1 };
+  const items = Array.from({ length: columns.count }, (_, i) =>
+    checkData(turn.blobs, job, outcomeItem(columns, i), missing),
+  );
+  const stored = payloads.filter((hash) => !gone.has(hash));
+  judgeItems(turn, worker, job, { items, payloads: stored, blobs });
+}
+
+/** Whether the block can be journaled verbatim: its tasks are ascending, current, and successful. */
+function isFreshAndFinal(job: Job, worker: Worker, columns: OutcomeColumns): boolean {
+  let previous = -1;
+  for (let i = 0; i < columns.count; i++) {
+    const task = columns.tasks[i] ?? 0;
+    if (task <= previous || ((columns.codes[i] ?? 0) & ~storedBit) !== 0) return false;
+    const attempt = columns.attempts[i] ?? 0;
+    if (!isCurrent(job, task, attempt, worker.number)) return false;
+    if (job.flow !== null && mustStartOver(job, task, attempt)) return false;
+    previous = task;
+  }
+  return true;
+}
+
+interface Recorded {
+  readonly bytes: Uint8Array;
+  readonly columns: OutcomeColumns;
+  readonly payloads: readonly string[];
+  readonly blobs: ReadonlySet<string>;
+}
+
+function recordOutcomes(
+  turn: Turn,
+  worker: Worker,
+  job: Job,
+  { bytes: block, columns, payloads, blobs: admitted }: Recorded,
+): void {
+  const named = payloads.length > 0 && { payloads };
+  const entry: Outcomes = {
+    kind: "outcomes",
+    v: 1,
+    job: job.number,
+    worker: worker.number,
+    block,
+    ...named,
+  };
+  const blobs =
+    admitted.size > 0 && blobsAmong(turn.state, [...storedHashes(block), ...payloads], admitted);
+  emit(turn, blobs && blobs.length > 0 ? { ...entry, v: 2, blobs } : entry);
+  if (job.paired.size === 0) return;
+  const tasks = [...columns.tasks.subarray(0, columns.count)].toSorted((a, b) => a - b);
+  const first = tasks[0] ?? 0;
+  if (tasks.length * job.paired.size > settledAtOnce) {
+    settlePairedLater(turn.state, job, first);
+    return;
+  }
+  for (let from = 0; from < tasks.length;) {
+    let to = from + 1;
+    while (to < tasks.length && tasks[to] === (tasks[from] ?? 0) + to - from) to++;
+    settlePaired(turn, job, tasks[from] ?? 0, to - from);
+    from = to;
+  }
+}
+
+/** The most dependent tasks that a report settles immediately. Larger numbers are settled later, in slices. */
+const settledAtOnce = 1_024;
+
+interface Judged {
+  readonly items: readonly CheckedItem[];
+  /** It is not known which item references which payload, so all are kept if any item is recorded. */
+  readonly payloads: readonly string[];
+  readonly blobs: ReadonlySet<string>;
+}
+
+function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: Judged): void {
+  const final: OutcomeItem[] = [];
+  const taken = new Set<number>();
+  const released: number[] = [];
+  /** Further attempts of the same task, which are judged after the first one has been applied. */
+  const second: CheckedItem[] = [];
+  let stop = false;
+  for (const item of items) {
+    if (item.task >= job.tasks.count) continue;
+    if (taken.has(item.task)) {
+      second.push(item);
+      continue;
+    }
+    const verdict = judge(job, worker, item);
+    if (verdict === "nothing") continue;
+    taken.add(item.task);
+    if (verdict === "release") released.push(item.task);
+    else if (job.spec.serves) replicaEnded(turn, worker.number, job, item);
+    else if (job.gang)
+      memberEnded(turn, job, verdict === "startsOver" ? startingOver(item) : item, named);
+    else if (verdict === "startsOver") tryAgain(turn, worker, job, startingOver(item));
+    else if (verdict === "retry") tryAgain(turn, worker, job, item);
+    else if (verdict === "ask") {
+      tryAgain(turn, worker, job, item);
+      askTasks(turn, job, item.task, 1, item.code & ~storedBit);
+    } else {
+      final.push(item);
+      const failed = endReason(item.code & ~storedBit).state === "failed";
+      if (failed && job.spec.onFailure === "stop") stop = true;
+    }
+  }
+  if (released.length > 0) {
+    emit(turn, { kind: "released", v: 1, job: job.number, worker: worker.number, tasks: released });
+  }
+  if (final.length > 0) {
+    const block = encodeOutcomes(final);
+    recordOutcomes(turn, worker, job, { bytes: block, columns: decodeOutcomes(block), ...named });
+  }
+  if (stop) stopJob(turn, job.number, "stopped");
+  if (second.length > 0) judgeItems(turn, worker, job, { items: second, ...named });
+}
+
+function judge(
+  job: Job,
+  worker: Worker,
+  item: OutcomeItem,
+): "final" | "retry" | "startsOver" | "ask" | "release" | "nothing" {
+  const { task, attempt } = item;
+  const reason = endReason(item.code & ~storedBit);
+  if (isHolding(job, task, attempt, worker.number)) return "release";
+  if (isCurrent(job, task, attempt, worker.number)) {
+    if (mustStartOver(job, task, attempt)) return "startsOver";
+    if (reason.state === "succeeded") return "final";
+    if (mayRetry(job, task, reason)) return "retry";
+    return reason.state === "failed" && mayAsk(job) ? "ask" : "final";
+  }
+  // This attempt runs on another worker. The state does not say who ran the earlier ones.
+  if (isCurrent(job, task, attempt, workerOf(job.tasks, task))) return "nothing";
+  const older = attempt > 0 && attempt <= attemptOf(job.tasks, task);
+  // A parent that lost its pass could not read its children's results, and may have caught that error.
+  const isFenced = job.spec.fenced || job.flow?.families.has(task) === true;
+  const wins = reason.state === "succeeded" && older && !isFenced;
+  return wins && !isEnded(job.tasks, task) ? "final" : "nothing";
+}
+
+/** The attempt may have caught the refusal of its inputs, so not even a success counts (F2). */
+function startingOver(item: CheckedItem): CheckedItem {
+  const value = isSuccess(item) ? new Uint8Array(0) : item.value;
+  return { ...item, code: endReasons.startsOver.code, value };
+}
+
+function mayRetry(job: Job, task: number, reason: EndReason): boolean {
+  if (!reason.retry || job.stopping !== null) return false;
+  if (!reason.charged) return true;
+  return (job.tasks.run?.failures[task] ?? 0) + 1 < job.spec.retry.attempts;
+}
+
+function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void {
+  const reason = endReason(item.code & ~storedBit);
+  const failures = (job.tasks.run?.failures[item.task] ?? 0) + (reason.charged ? 1 : 0);
+  const delay = reason.charged
+    ? backoff(job, item.task, item.attempt, failures)
+    : delayAfter(job, item);
+  const { lacked } = item;
+  emit(turn, {
+    kind: "attemptFailed",
+    v: 1,
+    job: job.number,
+    task: item.task,
+    attempt: item.attempt,
+    worker: worker.number,
+    reason: reason.code,
+    charged: reason.charged,
+    until: turn.time + delay,
+    micros: item.micros,
+    logBytes: item.logBytes,
+    error: item.value,
+    ...(lacked !== undefined && turn.state.featureLevel >= dataLevel && { v: 2, lacked }),
+  });
+}
+
+/**
+ * Exponential backoff, between 50% and 100% of its ceiling, but never less than the job asked for. The jitter
+ * is a hash of job, task, and attempt.
+ */
+export function backoff(job: Job, task: number, attempt: number, failures: number): number {
+  const { backoffMs, backoffMaxMs } = job.spec.retry;
+  // Up to 0.6.0, jobs and schedules with a longer backoff were stored with the default maximum.
+  if (backoffMaxMs === backoffMaxDefaultMs && backoffMs > backoffMaxMs) return backoffMs;
+  const least = Math.min(backoffMs, backoffMaxMs);
+  let ceiling = least;
+  for (let i = 1; i < failures && ceiling < backoffMaxMs; i++) ceiling *= 2;
+  ceiling = Math.min(ceiling, backoffMaxMs);
+  let hash = Math.imul(job.number, 0x9e3779b1) ^ Math.imul(task + 1, 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 15) ^ attempt, 0x2c1b3c6d);
+  const thousandths = ((hash ^ (hash >>> 13)) >>> 0) % 501;
+  return Math.max(least, Math.floor((ceiling * (500 + thousandths)) / 1000));
+}
+
+export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]): void {
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const worker = state.workers.get(entry.worker);
+  const columns = decodeOutcomes(entry.block);
+  if (entry.blobs) {
+    markBlobs(state, entry.blobs, job.spec.scratch ? "scratchResult" : "lasting", effects);
+    dataOf(state, job).lastBlob = entry.blobs.at(-1) ?? "";
+  }
+  let over = 0;
+  for (let i = 0; i < columns.count; i++) {
+    const task = columns.tasks[i] ?? 0;
+    const code = columns.codes[i] ?? 0;
+    const reason = endReason(code & ~storedBit);
+    const attempt = columns.attempts[i] ?? 0;
+    const own = isCurrent(job, task, attempt, entry.worker);
+    const byte = taskState[reason.state];
+    if (!own && stateOf(job.tasks, task) === taskState.assigned) {
+      cancelTwin(job, task, effects);
+    }
+    endTask(state, job, task, { state: byte, reason: reason.code, attemptOver: own });
+    if (own) over++;
+    job.runMicros += columns.micros[i] ?? 0;
+    if ((code & storedBit) !== 0)
+      useStored(state, job, decodeStored(outcomeItem(columns, i).value).hash);
+  }
+  for (const hash of entry.payloads ?? []) useStored(state, job, hash);
+  job.runCount += columns.count;
+  if (over > 0 && worker) {
+    unbook(state, worker, job, over);
+    touch(state, job, worker);
+  }
+  effects.push({ kind: "outcomes", job: job.number, worker: entry.worker, block: entry.block });
+  endJobIfDone(state, job, effects);
+}
+
+/** Cancels the task's current attempt, because an older attempt succeeded first. */
+function cancelTwin(job: Job, task: number, effects: Effect[]): void {
+  effects.push({
+    kind: "cancel",
+    worker: workerOf(job.tasks, task),
+    job: job.number,
+    first: task,
+    count: 1,
+    attempt: attemptOf(job.tasks, task),
+    reason: endReasons.superseded.code,
+  });
+}
+
+export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: Effect[]): void {
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  const started = assignedWall(job, entry.task);
+  if (entry.charged) chargeFailure(state, job, entry.task);
+  unassign(state, job, entry.task, entry.until);
+  unbook(state, worker, job, 1);
+  const { task, attempt, lacked: hash } = entry;
+  // An attempt that lacked data says nothing about how long the job's tasks run.
+  if (hash === undefined) {
+    job.runMicros += entry.micros;
+    job.runCount++;
+  } else {
+    const times = timesLacked(job, task, hash);
+    noteLack(state, job, task, { hash, attempt, worker: worker.number, times });
+  }
+  touch(state, job, worker);
+  effects.push({ ...entry, kind: "attempt", started });
+  noteService(job.spec, effects);
+}
+
+export function applyReleased(state: State, entry: Released): void {
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  for (const task of entry.tasks) release(state, job, task, worker);
+  dropIfUnused(state, job);
+}
+
+export function applyReported(state: State, entry: Reported, effects: Effect[]): void {
+  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  worker.reports = entry.n;
+  state.touched.workers.add(worker.number);
+  effects.push({ kind: "recorded", worker: entry.worker, n: entry.n });
+}
+
+// ── given back ───────────────────────────────────────────────────────────────────────────
+
+/** Makes tasks ready again, uncharged, whose attempts were recalled or declined before they started. */
+function giveBack(turn: Turn, worker: Worker, range: ReportRequest["returned"][number]): void {
+  const job = turn.state.jobs.get(range.job);
+  if (!job) return;
+  const released: number[] = [];
+  const over = Math.min(range.first + range.count, job.tasks.count);
+  for (let task = range.first; task < over; task++) {
+    if (isHeld(job.tasks, task) && isHolding(job, task, range.attempt, worker.number)) {
+      released.push(task);
+      continue;
+    }
+    if (!isCurrent(job, task, range.attempt, worker.number)) continue;
+    if (job.gang) {
+      memberLeft(turn, job, task, "givenBack");
+      continue;
+    }
+    let end = task + 1;
+    while (end < over && isCurrent(job, end, range.attempt, worker.number)) end++;
+    const count = end - task;
+    emit(turn, {
+      kind: "unassigned",
+      v: 1,
+      job: job.number,
+      worker: worker.number,
+      first: task,
+      count,
+    });
+    task = end - 1;
+  }
+  if (released.length > 0) {
+    emit(turn, { kind: "released", v: 1, job: job.number, worker: worker.number, tasks: released });
+  }
+}
+
+export function applyUnassigned(state: State, entry: Unassigned, effects: Effect[]): void {
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  for (let task = entry.first; task < entry.first + entry.count; task++) {
+    effects.push({
+      kind: "attempt",
+      job: job.number,
+      task,
+      attempt: attemptOf(job.tasks, task),
+      worker: worker.number,
+      reason: endReasons.givenBack.code,
+      charged: false,
+      started: 0,
+      micros: 0,
+      logBytes: 0,
+      error: null,
+    });
+  }
+  unassignRange(state, job, entry.first, entry.count);
+  unbookUnstarted(state, worker, job, entry.count);
+  noteService(job.spec, effects);
+  touch(state, job, worker);
+}

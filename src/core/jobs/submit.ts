@@ -1,0 +1,133 @@
+// Decides what a submit means: a repeat, a new job, a child, a child that an earlier attempt made, or a job
+// whose unique name is taken.
+
+import { limits } from "../../protocol/limits.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { findKey } from "./keys.ts";
+import { stopJob } from "./stop.ts";
+import { checkJob, createJob, type SubmitRequest } from "./create.ts";
+import { present } from "../invariants.ts";
+import { namesakesOf } from "../flows/unique.ts";
+import { refuse, type Answer } from "../refusal.ts";
+import type { Job } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import type { Parent } from "../flows/flow.ts";
+import {
+  attemptOver,
+  checkChild,
+  childSpec,
+  claimable,
+  isInVain,
+  runningJob,
+} from "../flows/children.ts";
+import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
+
+export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
+
+export function submit(turn: Turn, request: SubmitRequest): Submitted {
+  const { parent, key } = request;
+  const { state } = turn;
+  const job = parent && runningJob(state, parent);
+  if (parent && !job) return attemptOver(parent);
+  const known = key === null ? null : findKey(state, key);
+  if (known?.ok === false) return known;
+  if (!parent || !job || job.spec.serves) {
+    return known ? { ...known, isNew: false } : submitJob(turn, request);
+  }
+  const answer = known ? { ...known, isNew: false } : submitFrom(turn, request, job, parent);
+  if (!answer.ok || !parent.waits) return answer;
+  const refusal = checkWait(state, job, parent.task, answer.job);
+  if (!refusal) lendFor(turn, job, parent, answer.job);
+  return refusal ?? answer;
+}
+
+/** A submit of a running task. */
+function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
+  // Scripts submitted jobs before there were children, and they must go on working (F7).
+  const isCommand = job.spec.code.kind === "command";
+  if (parent.outlive) {
+    return parent.waits && !isCommand
+      ? strangerWait("a job with `outlive`")
+      : submitJob(turn, request);
+  }
+  const answer = claim(turn, request, job, parent) ?? addChild(turn, request, job, parent);
+  return answer.ok || !isCommand ? answer : submitJob(turn, request);
+}
+
+function claim(
+  turn: Turn,
+  { key }: SubmitRequest,
+  job: Job,
+  parent: Parent,
+): Submitted | undefined {
+  const child = claimable(turn.state, job, parent)?.number;
+  if (child === undefined) return undefined;
+  const { task, attempt } = parent;
+  emit(turn, { kind: "claimed", v: 1, job: job.number, task, attempt, child });
+  if (key) emit(turn, { kind: "keyNoted", v: 1, job: child, key, skipped: false });
+  return { ok: true, job: child, isNew: false };
+}
+
+function addChild(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
+  const { state } = turn;
+  const { task, attempt, body } = parent;
+  const spec = childSpec(state, request.spec, job, parent);
+  const asChild = { ...request, spec };
+  makeRoom(turn, job, parent);
+  const refusal = checkChild(state, spec, job, parent) ?? checkJob(state, asChild);
+  if (refusal) return refusal;
+  const child = createJob(turn, asChild);
+  const inParts = request.open;
+  emit(turn, { kind: "childAdded", v: 1, job: job.number, task, attempt, child, body, inParts });
+  return { ok: true, job: child, isNew: true };
+}
+
+/** The failed children of earlier attempts must not keep a task from making them again. */
+function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent): void {
+  const all = job.flow?.families.get(task)?.children;
+  if (attempt === 1 || !all || all.size < limits.childrenMax) return;
+  const children: number[] = [];
+  for (const [number, record] of all) {
+    const child = present(turn.state.jobs.get(number), `child ${number}`);
+    if (record.attempt < attempt && isInVain(child)) children.push(number);
+  }
+  if (children.length > 0)
+    emit(turn, { kind: "childrenLeft", v: 1, job: job.number, task, children });
+}
+
+/** A job without a parent. */
+function submitJob(turn: Turn, given: SubmitRequest): Submitted {
+  const request = given.spec.childOf ? { ...given, spec: withoutParent(given.spec) } : given;
+  const { spec, key, id } = request;
+  const earlier = spec.unique === undefined ? none : namesakesOf(turn.state, spec);
+  const newest = earlier.at(-1);
+  if (newest && spec.overlap === "skip") {
+    if (key) emit(turn, { kind: "keyNoted", v: 1, job: newest.number, key, skipped: true });
+    return { ok: true, job: newest.number, isNew: false, skipped: true };
+  }
+  const refusal = checkJob(turn.state, request);
+  if (refusal) return refusal;
+  const follows = spec.overlap === "replace" ? undefined : earlier.find(hasBegun);
+  for (const other of earlier) {
+    if (other === follows || !needsSuccessOf(spec, other)) continue;
+    const message = `This job would replace job ${other.id}, which it needs, so neither would run.`;
+    return refuse("conflict", message, { hint: "Give the two jobs different unique names." });
+  }
+  for (const other of earlier) if (other !== follows) stopJob(turn, other.number, "replaced", id);
+  return { ok: true, job: createJob(turn, request, follows), isNew: true };
+}
+
+const none: readonly Job[] = [];
+
+function hasBegun({ startedWall }: Job): boolean {
+  return startedWall !== 0;
+}
+
+function needsSuccessOf({ after }: JobSpec, { id }: Job): boolean {
+  return after.some(({ job, on }) => job === id && on !== "ended");
+}
+
+/** A retry repeats the spec of a job, which may have been a child. */
+function withoutParent({ childOf: _childOf, ...spec }: JobSpec): JobSpec {
+  return spec;
+}

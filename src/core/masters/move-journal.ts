@@ -1,0 +1,26 @@
+// Records that the journal has moved to etcd. The same batch is the last in SQLite and the first in etcd, so
+// the state says "moved" on both sides. The SQLite engine itself refuses to open a journal that has moved.
+
+import type { Effect } from "../effect.ts";
+import type { Moved } from "../entry.ts";
+import type { Answer } from "../refusal.ts";
+import type { State } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { checkFleetLevel } from "./feature-level.ts";
+
+export interface MoveJournalRequest extends Pick<Moved, "cluster" | "prefix"> {
+  readonly kind: "moveJournal";
+}
+
+/** A journal that has come back to SQLite (M3) may move again. */
+export function moveJournal(turn: Turn, { cluster, prefix }: MoveJournalRequest): Answer {
+  const refusal = checkFleetLevel(turn.state, "a journal that has moved");
+  if (refusal) return refusal;
+  emit(turn, { kind: "moved", v: 1, cluster, prefix });
+  return { ok: true };
+}
+
+export function applyMoved(state: State, { cluster, prefix }: Moved, effects: Effect[]): void {
+  state.moved = { cluster, prefix, index: state.index };
+  effects.push({ kind: "note", note: { about: "journal.moved", cluster, prefix } });
+}

@@ -1,0 +1,130 @@
+// Decides what follows when the attempt of a replica is over. Its task never gets an outcome (V6). It starts
+// again, later each time if it keeps ending (V7), and a new version that keeps ending has failed (V2).
+
+import { limits } from "../../protocol/limits.ts";
+import { endReason, endReasons, type EndReason } from "../../protocol/model.ts";
+import { storedBit } from "../../protocol/outcome-block.ts";
+import { delayAfter, type CheckedItem } from "../data/absent.ts";
+import type { ReplicaRecord, Service } from "./service.ts";
+import { replicaKey } from "./service.ts";
+import type { Job } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { changeReplica, failNext, runningRecord, serviceOf, setRecord } from "./service-record.ts";
+
+const noValue = new Uint8Array(0);
+
+export function replicaEnded(turn: Turn, worker: number, job: Job, item: CheckedItem): void {
+  const { task, attempt, micros, logBytes, lacked } = item;
+  const service = serviceOf(turn.state, job);
+  const record = service && runningRecord(service, job, task);
+  const reason = reasonOf(item, record);
+  const isOwnFault = reason.charged || reason === endReasons.payloadGone;
+  const hasServed = record && turn.time - record.readyTime >= limits.restartsForgottenMs;
+  const before = service?.replicas.get(replicaKey(job.number, task))?.ends ?? 0;
+  const count = (hasServed ? 0 : before) + 1;
+  const error = reason.code === item.code ? item.value : noValue;
+  const last = isOwnFault ? lastWords(reason, error) : "";
+  // This comes first, while the columns still say where the attempt ran.
+  if (service && record?.state !== "leaving" && record?.state !== "stopping") {
+    const ends = isOwnFault && { ends: { count, last } };
+    changeReplica(turn, { job: job.number, task, attempt, state: "ended", ...ends });
+  }
+  emit(turn, {
+    kind: "attemptFailed",
+    v: 1,
+    job: job.number,
+    task,
+    attempt,
+    worker,
+    reason: reason.code,
+    charged: isOwnFault,
+    until: turn.time + (isOwnFault ? restartDelay(count) : delayAfter(job, item)),
+    micros,
+    logBytes,
+    error,
+    ...(lacked !== undefined && { v: 2, lacked }),
+  });
+  if (service && isOwnFault && service.record.next === job.spec.serves?.version) {
+    countAgainstNext(turn, service, job, { reason, last });
+  }
+}
+
+/** Ends the attempt of a replica that is stopping, and that its worker does not have. */
+export function replicaStopped(
+  turn: Turn,
+  worker: number,
+  job: Job,
+  attempt: Pick<CheckedItem, "task" | "attempt">,
+): void {
+  const { code } = endReasons.unwanted;
+  replicaEnded(turn, worker, job, { ...attempt, code, micros: 0, logBytes: 0, value: noValue });
+}
+
+function reasonOf(item: CheckedItem, record: ReplicaRecord | undefined): EndReason {
+  if (record?.state === "leaving" || record?.state === "stopping") return endReasons.unwanted;
+  const reason = endReason(item.code & ~storedBit);
+  // A server that exits with 0 has failed all the same.
+  return reason.state === "succeeded" ? endReasons.crashed : reason;
+}
+
+function restartDelay(ends: number): number {
+  if (ends < 2) return 0;
+  return Math.min(limits.restartMs << Math.min(ends - 2, 16), limits.restartMaxMs);
+}
+
+function countAgainstNext(
+  turn: Turn,
+  service: Service,
+  job: Job,
+  { reason, last }: { readonly reason: EndReason; readonly last: string },
+): void {
+  const nextEnds = service.record.nextEnds + 1;
+  const anotherIsReady = [...service.replicas.values()].some(
+    (one) => one.job === job.number && one.state === "ready",
+  );
+  if (reason === endReasons.notReady && !anotherIsReady) {
+    failNext(turn, service, { kind: "not_ready", text: last });
+  } else if (nextEnds >= limits.versionEndsMax) {
+    const text = `it ended ${nextEnds} times, last with \`${last}\``;
+    failNext(turn, service, { kind: "ended", text });
+  } else setRecord(turn, { ...service.record, nextEnds, completeSince: -1 }, { kind: "noted" });
+}
+
+const wordsMax = 300;
+/** Node and Python print an uncaught error's own line among others, such as the stack and Node's version. */
+const errorLine = /^(Uncaught )?[\w.]*(Error|Exception)\b.*: ./;
+
+/** The one line that best says why an attempt ended. */
+export function lastWords(reason: EndReason, error: Uint8Array): string {
+  const { message, tail } = parseError(error);
+  const isOwnExit = reason === endReasons.exit || reason === endReasons.crashed;
+  const lines = linesOf(isOwnExit ? tail : undefined);
+  const [headline] = linesOf(message);
+  // What a program printed last says nothing about why somebody killed it.
+  const printed = /\bSIG[A-Z]+\b/.test(headline ?? "") ? undefined : lines.at(-1);
+  const line = lines.findLast((one) => errorLine.test(one)) ?? printed ?? headline ?? reason.text;
+  const letters = Array.from(line.replace(/\.$/, ""));
+  return letters.length > wordsMax ? `${letters.slice(0, wordsMax).join("")}…` : letters.join("");
+}
+
+function linesOf(text: unknown): string[] {
+  if (typeof text !== "string") return [];
+  // oxlint-disable-next-line no-control-regex -- colours and other control characters are removed here
+  const plain = text.replaceAll(/\u001B\[[\d;]*m|[^\P{C}\n]/gu, "");
+  return plain
+    .split("\n")
+    .map((line) => line.trim())
+    .filter((line) => line !== "");
+}
+
+export function parseError(
+  bytes: Uint8Array,
+): Partial<Record<"name" | "message" | "tail", unknown>> {
+  try {
+    // The core has no TextDecoder, but percent-decoding is also UTF-8 decoding.
+    const escaped = Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, "0")}`);
+    return { ...(JSON.parse(decodeURIComponent(escaped.join(""))) as object) }; // spreading anything is safe
+  } catch {
+    return {}; // The end reason alone must do.
+  }
+}

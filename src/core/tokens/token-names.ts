@@ -1,0 +1,52 @@
+// Decides who may have a name (D4). A name owns jobs and idempotency keys and appears in the audit, so whoever
+// gets a token of that name is that person, program or worker.
+
+import { namePattern } from "../../protocol/ids.ts";
+import { ownTokenName, type TokenRole } from "../../protocol/model.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { Turn } from "../turn.ts";
+import { tokensNamed, tokenStatus } from "./token-table.ts";
+
+const invitationPrefix = "invitation-";
+
+/** An invitation that is for nobody in particular still needs a name, by which it can be ended. */
+export function invitationName(hash: string): string {
+  return invitationPrefix + hash.slice(0, 8);
+}
+
+export interface NameClaim {
+  readonly name: string;
+  readonly role: TokenRole;
+  /** The machine that joins chose the name. Otherwise the maker of the token or invitation did. */
+  readonly selfChosen: boolean;
+}
+
+export function checkName(turn: Turn, claim: NameClaim): Refusal | undefined {
+  const { name, role, selfChosen } = claim;
+  const hint = `Choose another name${selfChosen ? " with --id NAME" : ""}.`;
+  if (!namePattern.test(name)) {
+    const message = "A name must have 1 to 128 letters, digits and characters of _.:@#-.";
+    return refuse("bad_request", message, { hint });
+  }
+  if (name === ownTokenName || name.startsWith(invitationPrefix)) {
+    const owner = name === ownTokenName ? "the cluster's own token" : "invitations";
+    return refuse("conflict", `The name ${name} is reserved for ${owner}.`, { hint });
+  }
+  // Masters have names of their own: one machine often runs a master and a worker under its host name.
+  if (role === "master") return undefined;
+  const holders = tokensNamed(turn.state, name).filter((token) => token.role !== "master");
+  // A person's jobs outlive the tokens, so the name stays taken after they have ended.
+  const isPerson = holders.some((token) => token.role !== "worker");
+  if (isPerson && (role === "worker" || selfChosen)) {
+    return refuse("conflict", `The name ${name} belongs to a person or a program.`, {
+      hint: role === "worker" ? hint : `Ask for an invitation by name: \`skein invite ${name}\`.`,
+    });
+  }
+  const isWorker = holders.some(
+    (token) => token.role === "worker" && tokenStatus(token, turn.wall) === "valid",
+  );
+  if (isWorker && role !== "worker") {
+    return refuse("conflict", `The name ${name} belongs to a worker.`, { hint });
+  }
+  return undefined;
+}

@@ -1,0 +1,201 @@
+// Makes and ends tokens, and lets machines join by invitation (D4). Whoever needs a token makes the secret and
+// sends its hash, so the hash is also the request's idempotency key. The API checks roles before it asks.
+
+import { limits } from "../../protocol/limits.ts";
+import { ownTokenName, type TokenRole } from "../../protocol/model.ts";
+import type { TokenMade } from "../entry.ts";
+import { present } from "../invariants.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import type { Token, TokenEnd } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import type { Asker } from "../audit.ts";
+import { checkFleetLevel, checkServicesLevel } from "../masters/feature-level.ts";
+import { checkName, invitationName } from "./token-names.ts";
+import { checkToken, tokensNamed, tokenStatus } from "./token-table.ts";
+
+export interface MakeTokenRequest {
+  readonly kind: "makeToken";
+  readonly asker: Asker;
+  readonly hash: string;
+  /** Only an invitation may have no name. Then each machine that joins chooses its own. */
+  readonly name?: string | undefined;
+  readonly role: TokenRole;
+  readonly invitation: boolean;
+  /** 0 is any number. That is the default for workers without a name, and 1 is for all others. */
+  readonly uses?: number | undefined;
+  /** By default an invitation lasts an hour, and a token has no end date. */
+  readonly forMs?: number | undefined;
+  /** Whether a worker of this name is connected. */
+  readonly connected?: boolean;
+}
+
+type TokenAnswer = Answer<{ token: Token }>;
+
+export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
+  const { hash, role, name = invitationName(hash), connected = false } = request;
+  const by = request.asker.name;
+  const named = request.name !== undefined;
+  const checkLevel = role === "gateway" ? checkServicesLevel : checkFleetLevel;
+  const what = role === "gateway" ? "the tokens of gateways" : "tokens";
+  const refusal = checkLevel(turn.state, what) ?? checkShape(request);
+  if (refusal) return refusal;
+  const { uses = role === "worker" && !named ? 0 : 1 } = request;
+  const invitation = request.invitation ? { uses, named } : null;
+  const known = turn.state.tokens.get(hash);
+  if (known) {
+    const sameOrigin = known.from === null && known.by === by;
+    const sameTerms = known.role === role && known.invitation?.uses === invitation?.uses;
+    return repeated(turn, known, sameOrigin && sameTerms && known.name === name);
+  }
+  const taken = named ? checkName(turn, { name, role, selfChosen: false }) : undefined;
+  if (taken) return taken;
+  const forMs = request.forMs || (invitation ? limits.invitationMs : 0);
+  const untilWall = forMs === 0 ? 0 : turn.wall + forMs;
+  return addToken(
+    turn,
+    { hash, name, role, invitation, untilWall, on: "", by, from: null },
+    connected,
+  );
+}
+
+function checkShape({ invitation, name, role, uses }: MakeTokenRequest): Refusal | undefined {
+  if (invitation && role === "gateway") {
+    const hint = "Run `skein token create NAME --role gateway`.";
+    return refuse("bad_request", "A gateway does not join by invitation.", { hint });
+  }
+  if (invitation) return undefined;
+  if (role === "master") {
+    const hint = "Run `skein invite --role master`.";
+    return refuse("bad_request", "Only an invitation can have the role master.", { hint });
+  }
+  if (name === undefined) return refuse("bad_request", "A token needs a name.");
+  if (uses !== undefined) return refuse("bad_request", "Only an invitation has a number of uses.");
+  return undefined;
+}
+
+export interface JoinRequest {
+  readonly kind: "join";
+  /** The hash of the invitation. */
+  readonly invitation: string;
+  /** The hash of the new token. */
+  readonly hash: string;
+  /** The name that the machine chose. An invitation for a name overrules it. */
+  readonly name: string;
+  readonly on: string;
+  /** Whether a worker, or for a master's invitation a master, is connected under `joinedName`. */
+  readonly connected: boolean;
+}
+
+/** The name that a machine gets if it joins with this invitation. */
+export function joinedName(invitation: Token, chosen: string): string {
+  return invitation.invitation?.named ? invitation.name : chosen;
+}
+
+export function join(turn: Turn, request: JoinRequest): TokenAnswer {
+  const { hash, on, invitation: from } = request;
+  const invited = turn.state.tokens.get(from);
+  if (!invited?.invitation) return refuse("unauthorized", "This token is not an invitation.");
+  const { role, by } = invited;
+  const known = turn.state.tokens.get(hash);
+  // The first try may have taken the last use, or the hour may have passed since. But the answer to a master
+  // contains the cluster's secrets, so it is not repeated once the invitation was ended or has expired.
+  const mayRepeat = role !== "master" || tokenStatus(invited, turn.wall) === "usedUp";
+  const refusal = known?.from === from && mayRepeat ? undefined : checkToken(invited, turn.wall);
+  if (refusal) return refusal;
+  if (known) return repeated(turn, known, known.from === from);
+  const name = joinedName(invited, request.name);
+  const taken = checkName(turn, { name, role, selfChosen: !invited.invitation.named });
+  if (taken) return taken;
+  const untilWall = role === "master" ? invited.untilWall : 0;
+  const token = { hash, name, role, invitation: null, untilWall, on, by, from };
+  return addToken(turn, token, request.connected);
+}
+
+/** Answers a request whose hash is in the table. It never changes that token or brings it back. */
+function repeated(turn: Turn, token: Token, isSame: boolean): TokenAnswer {
+  const hint = "Make a new secret, and send its hash.";
+  if (!isSame) return refuse("conflict", "Another token has this secret.", { hint });
+  const status = tokenStatus(token, turn.wall);
+  if (status === "valid" || status === "usedUp") return { ok: true, token };
+  return refuse("conflict", "The token with this secret has ended, and cannot come back.", {
+    hint,
+  });
+}
+
+export function addToken(
+  turn: Turn,
+  token: Omit<TokenMade, "kind" | "v" | "forgets">,
+  connected: boolean,
+): TokenAnswer {
+  const { hash, name, role, by } = token;
+  const isMachine = token.invitation === null && (role === "worker" || role === "master");
+  if (isMachine && connected) {
+    const hint = "Choose another name with --id NAME.";
+    return refuse("conflict", `A ${role} named ${name} is connected.`, { hint });
+  }
+  const room = findRoom(turn, role);
+  if (!room.ok) return room;
+  if (isMachine && role === "worker") {
+    const old = tokensNamed(turn.state, name).filter((one) => one.role === role && !one.invitation);
+    endEach(turn, old, by, "replaced");
+  }
+  emit(turn, { kind: "tokenMade", v: 1, ...token, forgets: room.forgets });
+  return { ok: true, token: present(turn.state.tokens.get(hash), "the new token") };
+}
+
+/**
+ * A full table forgets a token that ended long ago, and whose invitation can no longer make it again. Workers
+ * cannot fill the table, so a leaked invitation does not keep an admin from making tokens.
+ */
+function findRoom(turn: Turn, role: TokenRole): Answer<{ forgets: string | null }> {
+  const { state, believedWall: wall } = turn;
+  const { tokens } = state;
+  if (tokens.size < limits.tokensMax - limits.tokensReserved) return { ok: true, forgets: null };
+  for (const token of tokens.values()) {
+    const endWall = token.ended?.wall ?? token.untilWall;
+    if (endWall === 0 || wall - endWall < limits.endedTokenMs) continue;
+    const invitation = tokens.get(token.from ?? "");
+    if (invitation && tokenStatus(invitation, wall) === "valid") continue;
+    return { ok: true, forgets: token.hash };
+  }
+  if (role !== "worker" && tokens.size < limits.tokensMax) return { ok: true, forgets: null };
+  return refuse("conflict", `The cluster has ${tokens.size} tokens, and no room for another.`, {
+    hint: "End unused tokens and invitations with `skein token end NAME`. They make room a day later.",
+  });
+}
+
+export interface EndTokensRequest {
+  readonly kind: "endTokens";
+  readonly asker: Asker;
+  readonly name: string;
+  /** Ends only this token, instead of all tokens and invitations of the name. */
+  readonly hash?: string | undefined;
+}
+
+/** Answers with the tokens that this request ended. A repeated request ends none. */
+export function endTokens(turn: Turn, request: EndTokensRequest): Answer<{ ended: Token[] }> {
+  const { name, hash, asker } = request;
+  if (name === ownTokenName) {
+    return refuse("conflict", "The cluster's own token cannot be ended.", {
+      hint: "To replace it, stop all masters and start one with --new-key.",
+    });
+  }
+  const tokens = tokensNamed(turn.state, name).filter(
+    (token) => token.hash === (hash ?? token.hash),
+  );
+  if (tokens.length > 0) return { ok: true, ended: endEach(turn, tokens, asker.name, "asked") };
+  const hint = "`skein token list` shows the names.";
+  return refuse("not_found", "No token has this name.", { hint });
+}
+
+/** An expired token is ended too, or a clock that is set back would make it valid again. */
+export function endEach(
+  turn: Turn,
+  tokens: readonly Token[],
+  by: string,
+  why: TokenEnd["why"],
+): Token[] {
+  const hashes = tokens.filter(({ ended }) => ended === null).map(({ hash }) => hash);
+  if (hashes.length > 0) emit(turn, { kind: "tokenEnded", v: 1, hashes, by, why });
+  return hashes.map((hash) => present(turn.state.tokens.get(hash), "an ended token"));
+}

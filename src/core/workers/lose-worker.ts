@@ -1,0 +1,205 @@
+// Declares a worker lost. Its tasks become ready again immediately (P4). Only attempts that could have been
+// running are charged with the death, and a task charged with three deaths is poison (W9).
+
+import { limits } from "../../protocol/limits.ts";
+import { endReasons, taskState } from "../../protocol/model.ts";
+import { awakeOn, unbookAll } from "../accounting.ts";
+import { assignedWall, attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
+import { noteService, type Effect } from "../effect.ts";
+import type { WorkerLost } from "../entry.ts";
+import { present } from "../invariants.ts";
+import { isAsleep } from "../flows/sleep.ts";
+import { loseMember } from "../gangs/ends.ts";
+import type { Note } from "../note.ts";
+import { clearTasksOn, tasksOn } from "../on-worker.ts";
+import { couldEverRun } from "../placement/filters.ts";
+import type { Answer } from "../refusal.ts";
+import type { Job, State, TaskRange, Worker } from "../state.ts";
+import { release, touch, unassignRange } from "../tasks.ts";
+import { emit, type Turn } from "../turn.ts";
+import { giveUp } from "../flows/asking.ts";
+import { holdsBrake, isMassSilence } from "./brake.ts";
+import { dropIfUnused } from "../jobs/end-job.ts";
+import { keepsOut, type StartedAttempt } from "./worker.ts";
+
+type TaskPair = readonly [job: number, task: number];
+
+export interface LoseWorkerRequest {
+  readonly kind: "loseWorker";
+  readonly worker: number;
+  readonly incarnation: string;
+  readonly reason: string;
+  /** The worker said goodbye, so nothing was running on it. */
+  readonly gone: boolean;
+  /** The only evidence is silence, with no goodbye or confirmed exit. The brake applies to such losses. */
+  readonly silent: boolean;
+  readonly started: readonly StartedAttempt[];
+}
+
+export function lose(turn: Turn, request: LoseWorkerRequest): Answer<{ braked: boolean }> {
+  const { state } = turn;
+  const worker = state.workers.get(request.worker);
+  if (!worker || worker.info.incarnation !== request.incarnation)
+    return { ok: true, braked: false };
+  if (worker.state === "lost" || worker.state === "gone") return { ok: true, braked: false };
+  if (request.silent && holdsBrake(turn, worker)) return { ok: true, braked: true };
+  loseWorker(turn, worker, request);
+  return { ok: true, braked: false };
+}
+
+export function loseWorker(
+  turn: Turn,
+  worker: Worker,
+  loss: {
+    readonly reason: string;
+    readonly gone: boolean;
+    readonly silent: boolean;
+    readonly started: readonly StartedAttempt[];
+  },
+): void {
+  // A zone that fails three times must not poison the tasks that happened to run there.
+  const blameless = loss.gone || (loss.silent && isMassSilence(turn));
+  const running = blameless ? [] : chargedDeaths(turn.state, worker, loss.started);
+  // A replica is never poison, because its task must not end (V7).
+  const charged = running.filter(([job]) => !turn.state.jobs.get(job)?.spec.serves);
+  const poisoned = charged.filter(([number, task]) => {
+    // A gang is judged when its round is over (R7).
+    if (turn.state.jobs.get(number)?.gang) return false;
+    const before = turn.state.jobs.get(number)?.deaths.get(task) ?? [];
+    return isPoison(turn.state, number, [...before, worker.number]);
+  });
+  emit(turn, {
+    kind: "workerLost",
+    v: 1,
+    worker: worker.number,
+    reason: loss.reason,
+    gone: loss.gone,
+    charged,
+  });
+  for (const [number, task] of poisoned) {
+    const job = turn.state.jobs.get(number);
+    if (job && job.ended === "") giveUp(turn, job, task, 1, endReasons.poison.code);
+  }
+}
+
+/** Poison means three deaths on different workers or, if fewer workers could run the task, on all of them. */
+function isPoison(state: State, number: number, deaths: readonly number[]): boolean {
+  const job = state.jobs.get(number);
+  if (!job || deaths.length < limits.deathsMax) return false;
+  let live = 0;
+  for (const worker of state.workers.values()) {
+    if (worker.state === "lost" || worker.state === "gone") continue;
+    if (couldEverRun(state, job, worker)) live++;
+  }
+  return new Set(deaths).size >= Math.min(limits.deathsMax, live);
+}
+
+/**
+ * The attempts charged with a worker's death: those known to have started, and those that held amounts and so
+ * may have started. None are charged if the worker never registered in this term. If the master died too, the
+ * likely cause is a machine failure or an operator, not a task.
+ */
+function chargedDeaths(
+  state: State,
+  worker: Worker,
+  started: readonly StartedAttempt[],
+): TaskPair[] {
+  if (worker.term !== state.term) return [];
+  const charged: TaskPair[] = [];
+  const counted = new Map<number, Set<number>>();
+  for (const [number, task, attempt] of started) {
+    const job = state.jobs.get(number);
+    if (!job || !isAssignedTo(job, task, worker) || isAsleep(job, task)) continue;
+    // An earlier attempt started, but the current one may still be waiting on the worker.
+    if (attemptOf(job.tasks, task) !== attempt) continue;
+    charged.push([number, task]);
+    counted.set(number, (counted.get(number) ?? new Set()).add(task));
+  }
+  // Attempts run in the order sent, so the first of the remaining ones may have been running.
+  const left = new Map<number, number>();
+  for (const { job: number, first, count } of tasksOn(state, worker)) {
+    const job = present(state.jobs.get(number), `job ${number}`);
+    let more = left.get(number) ?? awakeOn(worker, job) - (counted.get(number)?.size ?? 0);
+    for (let task = first; task < first + count && more > 0; task++) {
+      if (isHeld(job.tasks, task) || isAsleep(job, task) || counted.get(number)?.has(task))
+        continue;
+      charged.push([number, task]);
+      more--;
+    }
+    left.set(number, more);
+  }
+  return charged;
+}
+
+function isAssignedTo(job: Job, task: number, worker: Worker): boolean {
+  return (
+    stateOf(job.tasks, task) === taskState.assigned && workerOf(job.tasks, task) === worker.number
+  );
+}
+
+export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect[]): void {
+  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  for (const [number, task] of entry.charged) {
+    const job = state.jobs.get(number);
+    if (!job || !isAssignedTo(job, task, worker)) continue;
+    job.deaths.set(task, [...(job.deaths.get(task) ?? []), worker.number]);
+  }
+  effects.push({ kind: "note", note: lossOf(worker, entry) });
+  worker.cordoned = keepsOut(worker);
+  worker.state = entry.gone ? "gone" : "lost";
+  worker.lostReason = entry.reason;
+  worker.changedWall = state.wall;
+  worker.lostTime = state.time;
+  state.away.add(worker.number);
+  for (const range of tasksOn(state, worker)) {
+    requeue(state, worker, range, effects);
+  }
+  clearTasksOn(worker);
+  unbookAll(state, worker);
+  state.touched.workers.add(worker.number);
+}
+
+function lossOf(worker: Worker, { gone, reason }: WorkerLost): Note {
+  const tasks = worker.activeCount + worker.aheadCount;
+  return { about: gone ? "worker.gone" : "worker.lost", worker: worker.info.id, reason, tasks };
+}
+
+function requeue(state: State, worker: Worker, range: TaskRange, effects: Effect[]): void {
+  const job = present(state.jobs.get(range.job), `job ${range.job}`);
+  const over = range.first + range.count;
+  for (let task = range.first; task < over; task++) {
+    if (isHeld(job.tasks, task)) {
+      release(state, job, task, worker);
+      continue;
+    }
+    if (job.gang) {
+      loseMember(state, job, task, effects);
+      continue;
+    }
+    const first = task;
+    while (task < over && !isHeld(job.tasks, task)) effects.push(lostAttempt(job, worker, task++));
+    const count = task-- - first;
+    unassignRange(state, job, first, count);
+    job.attemptsLost += count;
+    state.totals.attemptsLost += count;
+  }
+  dropIfUnused(state, job);
+  noteService(job.spec, effects);
+  touch(state, job, worker);
+}
+
+function lostAttempt(job: Job, worker: Worker, task: number): Effect {
+  return {
+    kind: "attempt",
+    job: job.number,
+    task,
+    attempt: attemptOf(job.tasks, task),
+    worker: worker.number,
+    reason: endReasons.workerLost.code,
+    charged: false,
+    started: assignedWall(job, task),
+    micros: 0,
+    logBytes: 0,
+    error: null,
+  };
+}

@@ -1,0 +1,166 @@
+// Registers a worker. If it is a new incarnation of a known worker, the previous one is declared lost first.
+
+import { limits } from "../../protocol/limits.ts";
+import { drillOf, drillQueue, isDrillWorker, type WorkerInfo } from "../../protocol/model.ts";
+import { byText } from "../classes.ts";
+import type { Effect } from "../effect.ts";
+import type { WorkerRegistered } from "../entry.ts";
+import { refuse, type Answer } from "../refusal.ts";
+import type { State, Worker } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { safetyLevel } from "../masters/feature-level.ts";
+import { loseWorker } from "./lose-worker.ts";
+import { reportBlocks, type ReportedBlock } from "../jobs/report.ts";
+import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
+import type { StartedAttempt } from "./worker.ts";
+
+export interface RegisterRequest {
+  readonly kind: "register";
+  readonly info: WorkerInfo;
+  /** Whether the session of the previously known incarnation still responds. */
+  readonly otherAnswers: boolean;
+  /** The highest report number that the worker knows to be recorded. The leader may have forgotten it. */
+  readonly recorded?: number;
+  /** Attempts of the previous incarnation that are known to have started. */
+  readonly started: readonly StartedAttempt[];
+  /** Outcomes spooled by the previous incarnation. They are recorded before it is declared lost. */
+  readonly ends?: readonly ReportedBlock[];
+  /** Stored payloads that `ends` references but the master does not have. */
+  readonly gone?: readonly string[];
+  /** Those that workers keep. */
+  readonly blobs?: readonly string[] | undefined;
+  /** Set if the worker is shutting down. It gets no work, not even in this turn. */
+  readonly leaving?: { readonly deadlineMs: number };
+}
+
+export function register(turn: Turn, request: RegisterRequest): Answer<{ worker: number }> {
+  const { state } = turn;
+  const { info } = request;
+  if (isDrillWorker(info.id) && !isDrillOpen(state, drillOf(info.id))) {
+    return refuse("conflict", `Worker ${info.id} belongs to no drill that is running.`);
+  }
+  const known = state.workers.get(state.workerNumbers.get(info.id) ?? 0);
+  const another = known !== undefined && known.info.incarnation !== info.incarnation;
+  const isCordoned = known !== undefined && (known.cordoned || (another && keepsOut(known)));
+  if (another) {
+    const recent = known.changes.filter((time) => time > turn.time - limits.incarnationWindowMs);
+    if (request.otherAnswers && recent.length + 1 >= limits.incarnationChangesMax) {
+      return refuse(
+        "worker_id_in_use",
+        `Worker id "${info.id}" is used at ${known.info.address} and at ${info.address}.`,
+      );
+    }
+    if (!isAway(known)) {
+      reportBlocks(turn, known, request.ends ?? [], request);
+      const how = { gone: false, silent: known.state === "suspect", started: request.started };
+      loseWorker(turn, known, { reason: "it started anew", ...how });
+    }
+  }
+  const worker = known?.number ?? state.nextWorker;
+  emit(turn, { kind: "workerRegistered", v: 1, worker, info });
+  const { recorded = 0 } = request;
+  // An incarnation that was forgotten, or temporarily replaced, continues its own report numbering.
+  if ((!known || another) && recorded > 0)
+    emit(turn, { kind: "reported", v: 1, worker, n: recorded });
+  const anew = state.workers.get(worker);
+  // A drain applies to the machine and survives a restart, unless it told the process to exit.
+  const { leaving } = request;
+  if (anew && leaving && !isCordoned && !isDraining(anew)) {
+    changeTo(turn, anew, "draining", { deadline: deadlineOf(turn, leaving), exit: true });
+  } else if (anew && isCordoned && !isDraining(anew)) {
+    changeTo(turn, anew, "draining", { deadline: 0, exit: false, reason: known.drainReason });
+  }
+  return { ok: true, worker };
+}
+
+function isDrillOpen(state: State, id: string): boolean {
+  const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);
+  return job?.spec.queue === drillQueue && job.open;
+}
+
+export function applyWorkerRegistered(
+  state: State,
+  entry: WorkerRegistered,
+  effects: Effect[],
+): void {
+  const { info } = entry;
+  const known = state.workers.get(entry.worker);
+  noteRegistered(known, info, effects);
+  const total = new Map(
+    Object.keys(info.amounts)
+      .toSorted(byText)
+      .map((name) => [name, info.amounts[name] ?? 0]),
+  );
+  state.touched.workers.add(entry.worker);
+  if (known && known.info.incarnation === info.incarnation) {
+    known.info = info;
+    known.slotsMax = slotsMaxOf(state, info);
+    known.term = state.term;
+    setTotal(known, total);
+    // A worker that was told to leave is still leaving when it returns from silence.
+    const leaves = known.drainExit || known.drainDeadline > 0;
+    if (known.state === "suspect") known.state = "active";
+    else if (isAway(known)) known.state = leaves ? "draining" : "active";
+    known.changedWall = state.wall;
+    known.lostTime = 0;
+    known.cordoned = false;
+    state.away.delete(known.number);
+    return;
+  }
+  const made: Worker = {
+    number: entry.worker,
+    info,
+    state: "active",
+    term: state.term,
+    registeredTime: state.time,
+    changedWall: state.wall,
+    lostTime: 0,
+    lostReason: "",
+    drainDeadline: 0,
+    drainExit: false,
+    drainReason: "",
+    cordoned: false,
+    ...(known?.holdsData && { holdsData: true }),
+    reports: 0,
+    changes: known
+      ? [...known.changes, state.time].filter(
+          (time) => time > state.time - limits.incarnationWindowMs,
+        )
+      : [],
+    total,
+    used: new Map(),
+    active: new Map(),
+    ahead: [],
+    aheadCount: 0,
+    activeCount: 0,
+    slotsMax: slotsMaxOf(state, info),
+    slotsUsed: 0,
+    ranges: [],
+    ranged: 0,
+  };
+  state.away.delete(entry.worker);
+  state.workers.set(entry.worker, made);
+  state.workerNumbers.set(info.id, entry.worker);
+  state.nextWorker = Math.max(state.nextWorker, entry.worker + 1);
+}
+
+/**
+ * Older masters store a worker's limit of slots, but do not count against it. It decides which attempts are
+ * active, so it holds only from the level at which every master does. Older workers name no limit.
+ */
+export function slotsMaxOf({ featureLevel }: State, { slotsMax }: WorkerInfo): number {
+  return (featureLevel >= safetyLevel ? slotsMax : undefined) ?? Number.MAX_SAFE_INTEGER;
+}
+
+/** Adds a timeline note, unless the worker is merely registering with a new leader. */
+function noteRegistered(known: Worker | undefined, info: WorkerInfo, effects: Effect[]): void {
+  const same = known?.info.incarnation === info.incarnation;
+  if (same && known.state !== "suspect" && !isAway(known)) return;
+  const about = same ? "worker.back" : "worker.joined";
+  effects.push({ kind: "note", note: { about, worker: info.id } });
+}
+
+function setTotal(worker: Worker, total: Map<string, number>): void {
+  worker.total.clear();
+  for (const [name, amount] of total) worker.total.set(name, amount);
+}

@@ -1,0 +1,73 @@
+// Serves WebSockets on the master's HTTP port, with one handler per path.
+
+import type { IncomingMessage, Server } from "node:http";
+import type { Duplex } from "node:stream";
+import { WebSocketServer, type WebSocket } from "ws";
+import { SkeinError, toProblem, type Problem } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Access } from "../bearer.ts";
+
+/** Like a route, a socket must say who may use it (D7). */
+export interface ServeSocket extends Access {
+  readonly serve: (socket: WebSocket, request: IncomingMessage) => void;
+}
+
+export interface UpgradesOptions {
+  readonly server: Server;
+  /** The same token, Host and Origin checks as for any other request (D1). */
+  readonly checkDoor: (
+    request: IncomingMessage,
+    access?: Access,
+  ) => Problem | undefined | Promise<Problem | undefined>;
+  readonly paths: Readonly<Record<string, ServeSocket>>;
+}
+
+/** Takes over the server's upgrades; returns a function that cuts all of its sockets. */
+export function serveUpgrades(options: UpgradesOptions): () => void {
+  const paths = new Map(Object.entries(options.paths));
+  const sockets = new WebSocketServer({
+    noServer: true,
+    maxPayload: limits.frameBytesMax,
+    perMessageDeflate: false,
+  });
+  options.server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
+    socket.on("error", () => socket.destroy());
+    const endpoint = paths.get(request.url?.split("?", 1)[0] ?? "");
+    const enter = (problem: Problem | undefined) => {
+      if (problem) return rejectUpgrade(socket, problem);
+      if (!endpoint) {
+        const error = new SkeinError("not_found", "There is no WebSocket endpoint at this path.");
+        return rejectUpgrade(socket, toProblem(error));
+      }
+      sockets.handleUpgrade(request, socket, head, (webSocket) => {
+        request.socket.setNoDelay(true);
+        endpoint.serve(webSocket, request);
+      });
+    };
+    const verdict = options.checkDoor(request, endpoint);
+    if (verdict instanceof Promise) void verdict.then(enter);
+    else enter(verdict);
+  });
+  return () => {
+    for (const client of sockets.clients) client.terminate();
+    sockets.close();
+  };
+}
+
+export function remoteOf({ socket }: IncomingMessage): string {
+  // A socket that serves both families reports IPv4 addresses in IPv6 form.
+  const host = String(socket.remoteAddress).replace(/^::ffff:(?=\d+\.)/, "");
+  return `${host.includes(":") ? `[${host}]` : host}:${socket.remotePort}`;
+}
+
+function rejectUpgrade(socket: Duplex, problem: Problem): void {
+  const body = JSON.stringify(problem);
+  const head = [
+    `HTTP/1.1 ${problem.status} ${problem.title}`,
+    "Connection: close",
+    "Content-Type: application/problem+json",
+    `Content-Length: ${Buffer.byteLength(body)}`,
+  ];
+  // No timeout of the server covers this socket anymore, so it must not wait for the other side to close.
+  socket.end(`${head.join("\r\n")}\r\n\r\n${body}`, () => socket.destroy());
+}

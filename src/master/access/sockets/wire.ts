@@ -1,0 +1,170 @@
+// Framing on a WebSocket, for worker sessions and between masters. A frame is the MessagePack array [n, ack,
+// messages]. Incoming frames are validated, and outgoing messages are batched per turn of the event loop.
+
+import { Encoder } from "@msgpack/msgpack";
+import { WebSocket } from "ws";
+import type { Clock } from "../../../lib/clock.ts";
+import { ExactDecoder } from "../../../lib/msgpack.ts";
+import { limits } from "../../../protocol/limits.ts";
+
+export interface WireOptions<Sent, Received> {
+  readonly remote: string;
+  /** Validates incoming messages, and throws if one is malformed. */
+  readonly check: (messages: readonly unknown[]) => readonly Received[];
+  /** Estimates a message's size in bytes. Only large messages need a good estimate. */
+  readonly weight?: (message: Sent) => number;
+  /** Whether a message may wait a moment to share a frame with the next one. The order is kept. */
+  readonly mayWait?: (message: Sent) => boolean;
+}
+
+/** With more than this unsent, the other side is not reading and is disconnected. */
+const unsentBytesMax = 64 * 1024 * 1024;
+const weightDefault = 256;
+/** The longest that a message waits for company. A frame of its own costs a write and wakes the other side. */
+const waitMsMax = 2;
+const encoder = new Encoder();
+
+export class Wire<Sent, Received> {
+  readonly remote: string;
+  readonly #socket: WebSocket;
+  readonly #options: WireOptions<Sent, Received>;
+  #sent = 0;
+  #received = 0;
+  #pings = 0;
+  #queue: Sent[] = [];
+  #flushing = false;
+  #waitTimer: NodeJS.Timeout | undefined;
+  closing = false;
+
+  constructor(socket: WebSocket, options: WireOptions<Sent, Received>) {
+    this.#socket = socket;
+    this.#options = options;
+    this.remote = options.remote;
+  }
+
+  /** An empty list sends a ping, unless other messages are already queued. */
+  send(messages: readonly Sent[]): void {
+    if (messages.length === 0 && this.#queue.length === 0) return this.#write([]);
+    for (const message of messages) this.#queue.push(message);
+    if (this.#flushing) return;
+    const { mayWait } = this.#options;
+    if (mayWait && messages.every(mayWait)) {
+      if (this.#queue.length > messages.length) return;
+      this.#waitTimer ??= setTimeout(() => this.flush(), waitMsMax).unref();
+      this.#waitTimer.refresh();
+      return;
+    }
+    this.#flushing = true;
+    process.nextTick(() => this.flush());
+  }
+
+  close(reason: string): void {
+    if (this.closing) return;
+    this.closing = true;
+    this.flush();
+    // A close frame holds 123 bytes.
+    this.#socket.close(1000, reason.replace(/[^\x20-\x7e]/g, "?").slice(0, 120));
+    // A peer that does not answer the close is cut.
+    setTimeout(() => this.#socket.terminate(), 1_000).unref();
+  }
+
+  /** Sends a WebSocket ping. Unlike a frame that was already under way, its pong proves that the peer lives. */
+  ping(withinMs: number, done: (answered: boolean) => void): void {
+    const socket = this.#socket;
+    if (socket.readyState !== WebSocket.OPEN) return done(false);
+    const number = ++this.#pings;
+    let lastLook: NodeJS.Immediate | undefined;
+    const end = (answered: boolean) => {
+      clearTimeout(timer);
+      clearImmediate(lastLook);
+      socket.off("pong", onPong).off("close", giveUp);
+      done(answered);
+    };
+    const giveUp = () => end(false);
+    const onPong = (data: Buffer) => {
+      if (Number(data.toString()) >= number) end(true);
+    };
+    // If this process was stalled, the pong may be waiting. It is read before the immediate runs.
+    const timer = setTimeout(() => (lastLook = setImmediate(giveUp)), withinMs).unref();
+    // Any number of clones may be waiting for this one answer.
+    socket.setMaxListeners(0).on("pong", onPong).on("close", giveUp).ping(String(number));
+  }
+
+  read(data: Uint8Array): readonly Received[] {
+    const frame = new ExactDecoder().decode(data);
+    if (!Array.isArray(frame) || typeof frame[0] !== "number" || !Array.isArray(frame[2])) {
+      throw new TypeError("a frame is [n, ack, messages]");
+    }
+    if (frame[0] !== this.#received + 1)
+      throw new RangeError(`frame ${frame[0]} after ${this.#received}`);
+    this.#received = frame[0];
+    return this.#options.check(frame[2]);
+  }
+
+  /** Writes the queued messages now, in frames well below the limit; one message is at most about 1 MiB. */
+  flush(): void {
+    this.#flushing = false;
+    const queue = this.#queue;
+    if (queue.length === 0) return;
+    this.#queue = [];
+    let from = 0;
+    let bytes = 0;
+    for (const [i, message] of queue.entries()) {
+      bytes += this.#options.weight?.(message) ?? weightDefault;
+      if (bytes < limits.frameBytesMax / 4) continue;
+      this.#write(queue.slice(from, i + 1));
+      from = i + 1;
+      bytes = 0;
+    }
+    if (from < queue.length) this.#write(from === 0 ? queue : queue.slice(from));
+  }
+
+  #write(messages: readonly Sent[]): void {
+    if (this.#socket.readyState !== WebSocket.OPEN) return;
+    if (this.#socket.bufferedAmount > unsentBytesMax) {
+      this.#socket.terminate();
+      return;
+    }
+    this.#sent++;
+    // The socket may keep the bytes, so it gets a copy.
+    this.#socket.send(Buffer.from(encoder.encodeSharedRef([this.#sent, this.#received, messages])));
+  }
+}
+
+export interface WireEvents<Received> {
+  received(messages: readonly Received[]): void;
+  /** A frame could not be handled. The caller must close the wire, which drops all later frames. */
+  failed(error: unknown): void;
+  closed(reason: string): void;
+}
+
+/** Delivers the socket's frames in order until one fails. */
+export function listenTo<Sent, Received>(
+  socket: WebSocket,
+  wire: Wire<Sent, Received>,
+  events: WireEvents<Received>,
+): void {
+  let reason = "the connection was cut";
+  socket.on("message", (data: Buffer) => {
+    // Drop the frames after a failed one. Accepting them would acknowledge the failed one too.
+    if (wire.closing) return;
+    try {
+      events.received(wire.read(data));
+    } catch (error) {
+      events.failed(error);
+    }
+  });
+  socket.on("error", (error) => {
+    reason = error.message;
+  });
+  socket.on("close", () => events.closed(reason));
+}
+
+/** Calls `beat` every `pingMs`, and returns a function that stops it. */
+export function keepAlive(clock: Clock, pingMs: number, beat: () => void): () => void {
+  let cancel = clock.after(pingMs, function ping() {
+    cancel = clock.after(pingMs, ping);
+    beat();
+  });
+  return () => cancel();
+}

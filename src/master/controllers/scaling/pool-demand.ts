@@ -1,0 +1,245 @@
+// Measures the work that a pool's machines could do, in machines. It counts only what another machine would
+// start: nothing of a paused queue, nothing beyond the limit or rate of a queue or key, and nothing that does not fit.
+
+import type { Demand } from "../../../autoscaler/machines.ts";
+import type { ScalingTimes } from "../../../autoscaler/times.ts";
+import { awakeOn } from "../../../core/accounting.ts";
+import { isTooLarge, liveWorkers, roomEver } from "../../../core/explain/gangs.ts";
+import { nextStartAt } from "../../../core/rates/pace.ts";
+import { keyPaceOf } from "../../../core/rates/rates.ts";
+import { averageMicros } from "../../../core/placement/ahead.ts";
+import { hasRoom } from "../../../core/placement/choose.ts";
+import { isSuitable, keeps } from "../../../core/placement/filters.ts";
+import {
+  isOpen,
+  keyLimitRoom,
+  queueLimitRoom,
+  runningOf,
+} from "../../../core/placement/filters.ts";
+import { isAllowed } from "../../../core/placement/gang-room.ts";
+import { replicasOf } from "../../../core/services/replicas.ts";
+import { mayStart } from "../../../core/services/stop-first.ts";
+import type { Job, State, TaskClass, Worker } from "../../../core/state.ts";
+import type { Pace } from "../../../core/rates/pace-state.ts";
+import {
+  flowsProtocol,
+  isHiddenLabel,
+  replicasProtocol,
+  taskState,
+  type Labels,
+} from "../../../protocol/model.ts";
+
+/** What one machine offers. */
+export interface Shape {
+  readonly total: ReadonlyMap<string, number>;
+  readonly labels: Labels;
+  /** Unknown until a machine has joined. */
+  readonly protocol?: number;
+  readonly slotsMax?: number;
+}
+
+export interface DemandQuery {
+  readonly shape: Shape;
+  /** The pool's workers that are up. */
+  readonly up: ReadonlySet<Worker>;
+  /** The most machines that the pool may have. */
+  readonly max: number;
+  readonly time: number;
+  readonly times: ScalingTimes;
+}
+
+/** The work of one class, in slots. A slot is the room for one task during the whole horizon. */
+interface Slots {
+  /** The share of a machine that one slot takes. */
+  readonly share: number;
+  /** The attempts that run in the pool, and their work. */
+  running: number;
+  work: number;
+  /** What other workers will have free within the horizon. */
+  elsewhere: number;
+}
+
+/** The waiting jobs that one look visits. So many fill any pool. */
+const jobsMax = 20_000;
+/** A task that needs nothing still needs a machine. */
+const shareMin = 1 / 1_024;
+
+export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" | "blocked"> {
+  const running = runningSlots(state, query);
+  const rooms: Rooms = { queues: new Map(), keys: new Map(), jobs: jobsMax };
+  let blocked = 0;
+  for (const own of state.classes.values()) {
+    const first = state.jobs.get(own.jobs[own.head] ?? 0);
+    if (!first || !fits(first, query.shape)) continue;
+    const slots = slotsOf(running, first, query.shape);
+    const { work, room } = waitingSlots(state, own, rooms, query);
+    const wanted = Math.max(0, work - slots.elsewhere);
+    slots.work = Math.min(slots.work + wanted, slots.running + room);
+    // A class that waits for its rate is not starved, however long ago its last start was.
+    const isStarved = query.time - own.headSince >= query.times.poolHorizonMs && keeps(state, own);
+    if (first.spec.serves || isStarved) blocked += Math.min(work, room) * slots.share;
+  }
+  const work = [...running.values()].reduce((sum, slots) => sum + slots.work * slots.share, 0);
+  return { work, blocked };
+}
+
+export function fits({ amounts, spec }: Job, { total, labels, protocol }: Shape): boolean {
+  const isKnown = protocol !== undefined;
+  if (spec.serves && isKnown && protocol < replicasProtocol) return false;
+  if (spec.gang && isKnown && protocol < flowsProtocol) return false;
+  const hasLabels = Object.entries(spec.needs.required).every(
+    ([name, value]) => labels[name] === value || (!isKnown && isHiddenLabel(name)),
+  );
+  return hasLabels && amounts.every(([name, amount]) => amount <= (total.get(name) ?? 0));
+}
+
+/** The share of a machine that one task takes. Tasks of 5 cores take all of a machine with 8. */
+export function shareOf({ amounts, spec }: Job, shape: Pick<Shape, "total" | "slotsMax">): number {
+  const { total, slotsMax } = shape;
+  const shares = amounts.map(([name, amount]) => 1 / Math.floor((total.get(name) ?? 0) / amount));
+  if (slotsMax !== undefined && !spec.serves) shares.push(1 / slotsMax);
+  return Math.min(1, Math.max(shareMin, ...shares));
+}
+
+function runningSlots(state: State, query: DemandQuery): Map<string, Slots> {
+  const byClass = new Map<string, Slots>();
+  for (const worker of state.workers.values()) {
+    const isOwn = query.up.has(worker);
+    if (!isOwn && !isOpen(state, worker)) continue;
+    for (const number of worker.active.keys()) {
+      const job = state.jobs.get(number);
+      if (!job) continue;
+      // A task that sleeps has lent its room, and its children are counted in it.
+      const count = awakeOn(worker, job);
+      const slots = slotsOf(byClass, job, query.shape);
+      const work = count * weightOf(state, job, query);
+      if (isOwn) slots.running += count;
+      if (isOwn) slots.work += work;
+      else slots.elsewhere += count - work;
+    }
+  }
+  return byClass;
+}
+
+function slotsOf(byClass: Map<string, Slots>, job: Job, shape: Shape): Slots {
+  const known = byClass.get(job.classKey);
+  if (known) return known;
+  const slots = { share: shareOf(job, shape), running: 0, work: 0, elsewhere: 0 };
+  byClass.set(job.classKey, slots);
+  return slots;
+}
+
+/** The part of the horizon that one task runs. A longer task is no faster on a second slot. */
+function weightOf(state: State, job: Job, query: DemandQuery): number {
+  if (job.spec.serves) return 1;
+  return Math.min(1, runMsOf(state, job, query) / query.times.poolHorizonMs);
+}
+
+function runMsOf(state: State, job: Job, { time, times }: DemandQuery): number {
+  const wall = state.wall + time - state.time;
+  const ranMs = job.startedWall === 0 ? 0 : wall - job.startedWall;
+  return job.runCount > 0 ? averageMicros(job) / 1_000 : Math.max(times.poolRunUnknownMs, ranMs);
+}
+
+/** What the classes before this one have left of each limit. */
+interface Rooms {
+  readonly queues: Map<string, number>;
+  readonly keys: Map<string, number>;
+  jobs: number;
+}
+
+/** The waiting work of a class, and how many more of its tasks may run at once. */
+function waitingSlots(state: State, own: TaskClass, rooms: Rooms, query: DemandQuery) {
+  const inQueue = rooms.queues.get(own.queue) ?? roomInQueue(state, own, query);
+  if (inQueue === 0) return { work: 0, room: 0 };
+  const keys = new Set<string>();
+  let work = 0;
+  let room = 0;
+  let largestGang = 0;
+  let roomForGangs: number | undefined;
+  for (let at = own.head; at < own.jobs.length && rooms.jobs > 0; at++, rooms.jobs--) {
+    const job = state.jobs.get(own.jobs[at] ?? 0);
+    if (!job || job.stopping) continue;
+    const ready = readyOf(state, job);
+    if (job.gang) {
+      // Machines for a part of a gang would only stand idle.
+      roomForGangs ??= roomWithPool(state, job, query);
+      if (isTooLarge(state, job, roomForGangs) || !isAllowed(state, job)) continue;
+      largestGang = Math.max(largestGang, ready);
+    }
+    const key = job.spec.concurrency?.key;
+    const inKey = key === undefined ? ready : (rooms.keys.get(key) ?? roomInKey(state, job, query));
+    if (key !== undefined) {
+      if (inKey === 0 && !keys.has(key)) continue;
+      keys.add(key);
+      rooms.keys.set(key, Math.max(0, inKey - ready));
+    }
+    work += ready * weightOf(state, job, query);
+    room += Math.min(ready, inKey);
+  }
+  room = Math.min(room, inQueue);
+  rooms.queues.set(own.queue, inQueue - room);
+  // A gang needs all of its slots at once, however short its tasks are, and whatever a rate allows.
+  return { work: Math.max(work, largestGang), room: Math.max(room, largestGang) };
+}
+
+/** How many members of the gang could run at once if the pool had all of its machines. */
+export function roomWithPool(
+  state: State,
+  job: Job,
+  { shape, up, max }: Pick<DemandQuery, "shape" | "up" | "max">,
+): number {
+  const others = liveWorkers(state).filter((worker) => !up.has(worker));
+  return roomEver(state, job, others) + max * Math.round(1 / shareOf(job, shape));
+}
+
+function roomInQueue(state: State, own: TaskClass, query: DemandQuery): number {
+  const queue = state.queues.get(own.queue);
+  const job = state.jobs.get(own.jobs[own.head] ?? 0);
+  if (!queue || !job) return 0;
+  if (!queue.pace) return queueLimitRoom(queue);
+  const byRate = roomInRate(state, { job, pace: queue.pace, running: runningOf(queue) }, query);
+  return Math.min(queueLimitRoom(queue), byRate);
+}
+
+function roomInKey(state: State, job: Job, query: DemandQuery): number {
+  const pace = keyPaceOf(state, job);
+  if (!pace) return keyLimitRoom(state, job);
+  const running = state.concurrency.get(job.spec.concurrency?.key ?? "")?.active ?? 0;
+  const byRate = roomInRate(state, { job, pace, running }, query);
+  return Math.min(keyLimitRoom(state, job), byRate);
+}
+
+interface Rated {
+  readonly job: Job;
+  readonly pace: Pace;
+  readonly running: number;
+}
+
+/**
+ * How many more slots a rate will fill within the horizon. It keeps as many busy as it starts during one run.
+ * Whether it allows a start right now changes many times a second, so machines must not follow that.
+ */
+function roomInRate(state: State, { job, pace, running }: Rated, query: DemandQuery): number {
+  const startsIn = (ms: number) => Math.ceil((ms * pace.rate.count) / pace.rate.perMs);
+  const waitMs = Math.max(0, nextStartAt(pace) - query.time);
+  if (waitMs > 0 && hasRoomOutside(state, job, query)) return 0;
+  const runMs = runMsOf(state, job, query);
+  const room = Math.min(startsIn(runMs) - running, startsIn(query.times.poolHorizonMs - waitMs));
+  // A start that is free and has not been used lacks a slot, whatever was measured.
+  return Math.max(room, waitMs === 0 ? 1 : 0);
+}
+
+function hasRoomOutside(state: State, job: Job, { up }: DemandQuery): boolean {
+  for (const worker of state.workers.values()) {
+    if (!up.has(worker) && hasRoom(worker, job) && isSuitable(state, job, worker)) return true;
+  }
+  return false;
+}
+
+/** With --stop-first, a replica may be waiting for the old ones to end, and not for room. */
+function readyOf(state: State, job: Job): number {
+  const ready = job.tasks.counts[taskState.ready] ?? 0;
+  const service = job.spec.serves && state.services.get(job.spec.serves.service);
+  return service ? Math.min(ready, mayStart(service, job, replicasOf(state, service))) : ready;
+}

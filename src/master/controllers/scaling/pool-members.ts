@@ -1,0 +1,101 @@
+// Finds the workers of a pool in the state. A worker belongs to the pool by its name, such as gpu-3.
+
+import { fitCount } from "../../../core/accounting.ts";
+import { isAway, isDraining } from "../../../core/workers/worker.ts";
+import { isSuitable } from "../../../core/placement/filters.ts";
+import type { State, Worker } from "../../../core/state.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { MemberState } from "../../../protocol/services/pool-routes.ts";
+import type { Member } from "../../../autoscaler/machines.ts";
+import { shareOf } from "./pool-demand.ts";
+
+export interface PoolMember extends Member {
+  readonly worker: Worker;
+  /** Its machine would be removed if it had no last copies. */
+  readonly isKept: boolean;
+}
+
+export interface MemberRules {
+  /** How long a worker must be lost before its machine is removed. */
+  readonly lostMs: number;
+  /** Undefined if the machine must stay until that is certain. */
+  lastCopiesOn(worker: Worker): number | undefined;
+}
+
+/** The journal keeps this reason, so a new leader can tell the pool's drains from those of people. */
+export const drainReason = "its pool no longer needs it";
+
+export function membersOf(
+  state: State,
+  pool: string,
+  time: number,
+  rules: MemberRules,
+): PoolMember[] {
+  const members: PoolMember[] = [];
+  const prefix = `${pool}-`;
+  for (const worker of state.workers.values()) {
+    const { id } = worker.info;
+    if (!id.startsWith(prefix) || !/^[1-9]\d*$/.test(id.slice(prefix.length))) continue;
+    const machine = Number(id.slice(prefix.length));
+    if (machine > limits.poolMachinesMax) continue;
+    const isForeign = worker.info.pool !== pool;
+    const isLetGo = worker.drainExit && worker.drainReason === drainReason;
+    const isOverdue = time - worker.lostTime >= rules.lostMs && state.brakeUntil <= time;
+    const isDue =
+      !isForeign && isAway(worker) && ((isLetGo && worker.state === "gone") || isOverdue);
+    // Only a person gives up the last copy of a blob (B14).
+    const lastCopies = isDue ? rules.lastCopiesOn(worker) : 0;
+    const hasEnded = isDue && lastCopies === 0;
+    const isKept = (lastCopies ?? 0) > 0;
+    const isLeaving = isLetGo && worker.state === "draining";
+    const load = loadOf(state, worker);
+    members.push({
+      machine,
+      state: stateOf(worker, hasEnded),
+      load,
+      isLeaving,
+      isForeign,
+      isKept,
+      worker,
+    });
+  }
+  return members;
+}
+
+function stateOf(worker: Worker, hasEnded: boolean): MemberState {
+  if (isAway(worker)) return hasEnded ? "ended" : "away";
+  return isDraining(worker) ? "closed" : "up";
+}
+
+function loadOf(state: State, worker: Worker): number {
+  let load = 0;
+  for (const [number, count] of worker.active) {
+    const job = state.jobs.get(number);
+    if (job) load += count * shareOf(job, worker);
+  }
+  return Math.min(load, 1);
+}
+
+/** Whether other workers have room for all of this worker's replicas. A drain lets its tasks end where they are. */
+export function canLeave(state: State, worker: Worker): boolean {
+  const booked = new Map<Worker, Map<string, number>>();
+  for (const [number, count] of worker.active) {
+    const job = state.jobs.get(number);
+    if (!job?.spec.serves) continue;
+    // Such a service must not run twice, so a move would interrupt it.
+    if (job.spec.serves.stopFirst) return false;
+    let left = count;
+    for (const other of state.workers.values()) {
+      if (left === 0) break;
+      if (other === worker || !isSuitable(state, job, other)) continue;
+      const used = booked.get(other) ?? new Map(other.used);
+      const taken = fitCount({ ...other, used }, job, left);
+      for (const [name, amount] of job.amounts)
+        used.set(name, (used.get(name) ?? 0) + taken * amount);
+      booked.set(other, used);
+      left -= taken;
+    }
+    if (left > 0) return false;
+  }
+  return true;
+}

@@ -1,0 +1,63 @@
+// Says what a pool does for a job whose tasks wait. `why` shows these sentences for tasks and for services.
+
+import { listed } from "../../../core/explain/explain.ts";
+import { counted } from "../../../core/explain/forecast.ts";
+import { keyRoom, queueRoom } from "../../../core/placement/filters.ts";
+import { isAllowed } from "../../../core/placement/gang-room.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { machineName, type PoolBeat } from "../../../protocol/services/pool-routes.ts";
+import { fits, roomWithPool } from "./pool-demand.ts";
+import { keptText, type Pool } from "./pool.ts";
+
+export interface PoolNews {
+  readonly text: string;
+  /** The pool is going to run the job without anybody's help. */
+  readonly helps: boolean;
+}
+
+interface Asked {
+  readonly state: State;
+  readonly job: Job;
+  readonly time: number;
+  readonly isServed: boolean;
+}
+
+export function poolNews(pool: Pool, { state, job, time, isServed }: Asked): PoolNews[] {
+  const queue = state.queues.get(job.spec.queue);
+  if (!queue || queueRoom(queue) === 0 || keyRoom(state, job) === 0) return [];
+  if (job.gang && !isAllowed(state, job)) return [];
+  const { name, beat } = pool;
+  const members = pool.members(state, time);
+  const bad = (text: string) => ({ text, helps: false });
+  if (!fits(job, pool.shape)) return isServed ? pool.warnings(members).map(bad) : [];
+  if (!isServed)
+    return [bad(`Pool ${name} adds no machines: its \`skein autoscale\` has stopped.`)];
+  const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
+  const room = job.gang && roomWithPool(state, job, { shape: pool.shape, up, max: beat.max });
+  if (room !== undefined && room < job.tasks.count) {
+    const most = counted(beat.max, "machine");
+    return [bad(`Pool ${name} adds no machines for it: its maximum of ${most} is not enough.`)];
+  }
+  const news = beat.trouble ? [bad(troubleText(name, beat.trouble))] : [];
+  const coming = pool.coming(members).map((machine) => machineName(name, machine));
+  if (coming.length > 0) {
+    const what = `${counted(coming.length, "machine")} (${listed(coming)})`;
+    const text = `Pool ${name} has asked for ${what}, which ${coming.length === 1 ? "has" : "have"} not joined yet.`;
+    return [...news, { text, helps: true }];
+  }
+  if (news.length > 0) return news;
+  if (members.length >= beat.max) {
+    return [
+      `Pool ${name} has its maximum of ${counted(beat.max, "machine")}.`,
+      ...keptText(members),
+    ].map(bad);
+  }
+  return [{ text: `Pool ${name} adds machines if the work keeps waiting.`, helps: true }];
+}
+
+function troubleText(pool: string, { kind, machine }: NonNullable<PoolBeat["trouble"]>): string {
+  const name = machineName(pool, machine);
+  return kind === "join"
+    ? `Pool ${pool} asked for ${name}, but it did not join, so it is removed and another is asked for.`
+    : `Pool ${pool} could not ${kind} ${name}: the output of \`skein autoscale\` says why.`;
+}

@@ -1,0 +1,185 @@
+// One pool, for as long as one command serves it under one leader. It shows the state to the policy, and turns the
+// decision into an answer for the command and requests for the core.
+
+import { MachinePolicy } from "../../../autoscaler/machines.ts";
+import type { ScalingTimes } from "../../../autoscaler/times.ts";
+import type { Asker } from "../../../core/audit.ts";
+import { mayHoldData } from "../../../core/data/holders.ts";
+import { tokensNamed } from "../../../core/tokens/token-table.ts";
+import { isAway } from "../../../core/workers/worker.ts";
+import { listed } from "../../../core/explain/explain.ts";
+import type { Request } from "../../../core/machine.ts";
+import { words } from "../../../core/placement/filters.ts";
+import type { State, Worker } from "../../../core/state.ts";
+import type { PoolBeat, PoolOrders } from "../../../protocol/services/pool-routes.ts";
+import { demandOf, type Shape } from "./pool-demand.ts";
+import { canLeave, drainReason, membersOf, type PoolMember } from "./pool-members.ts";
+
+export interface Look {
+  readonly state: State;
+  /** Cluster time. */
+  readonly time: number;
+  readonly asker: Asker;
+  /** The leader starts nothing, so more machines would not help (J7). */
+  readonly isStopped: boolean;
+}
+
+export interface PoolPorts {
+  readonly times: ScalingTimes;
+  /** Undefined while the leader does not know. */
+  readonly lastCopiesOn: (worker: number) => number | undefined;
+}
+
+export class Pool {
+  readonly name: string;
+  beat: PoolBeat;
+  /** What the command says that a machine offers, until one has joined and shows it. */
+  shape: Shape;
+  readonly #times: ScalingTimes;
+  readonly #lastCopiesOn: PoolPorts["lastCopiesOn"];
+  /** When each machine was last kept for its data. */
+  readonly #keptAt = new Map<number, number>();
+  readonly #policy: MachinePolicy;
+  readonly #since: number;
+  #newest: { readonly time: number; readonly warning: string[] } | undefined;
+  #reports = 0;
+
+  constructor(name: string, beat: PoolBeat, time: number, ports: PoolPorts) {
+    const { times, lastCopiesOn } = ports;
+    this.#lastCopiesOn = lastCopiesOn;
+    this.name = name;
+    this.beat = beat;
+    const total = new Map(Object.entries({ memory: Infinity, ...beat.amounts }));
+    this.shape = { total, labels: beat.labels };
+    this.#times = times;
+    this.#policy = new MachinePolicy(time, times);
+    this.#since = time;
+  }
+
+  members(state: State, time: number): PoolMember[] {
+    const lostMs = this.#times.poolLostMs;
+    const lastCopiesOn = (worker: Worker) => {
+      const keptAt = this.#keptAt.get(worker.number);
+      const count = this.#lastCopiesOn(worker.number);
+      // The warning about a kept machine must not come and go while the leader counts again.
+      if (count === undefined && keptAt !== undefined) return 1;
+      // After an outage one holder returns first. The other gets time to follow, unless its copies are replaced.
+      const isEarly = time - (keptAt ?? this.#since) < lostMs;
+      return count === 0 && isEarly && mayHoldData(state, worker) ? undefined : count;
+    };
+    return membersOf(state, this.name, time, { lostMs, lastCopiesOn });
+  }
+
+  /** The machines that were asked for and have not joined. */
+  coming(members: readonly PoolMember[]): number[] {
+    const joined = new Set(members.map(({ machine }) => machine));
+    return [...new Set([...this.beat.asked, ...this.beat.adding])].filter(
+      (one) => !joined.has(one),
+    );
+  }
+
+  hear(beat: PoolBeat, look: Look): { orders: PoolOrders; requests: Request[] } {
+    const { state, time, asker } = look;
+    this.beat = beat;
+    const members = this.members(state, time);
+    for (const member of members) this.#learn(member);
+    for (const { isKept, worker } of members) if (isKept) this.#keptAt.set(worker.number, time);
+    for (const number of this.#keptAt.keys())
+      if (!state.away.has(number)) this.#keptAt.delete(number);
+    const numbered = (machine: number | undefined) =>
+      members.find((one) => one.machine === machine);
+    const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
+    const query = { shape: this.shape, up, max: beat.max, time, times: this.#times };
+    const { wanted, drain, undrain } = this.#policy.look(time, {
+      min: beat.min,
+      max: beat.max,
+      members,
+      coming: this.coming(members).length,
+      ...(look.isStopped ? { work: 0, blocked: 0 } : demandOf(state, query)),
+      isUsed: this.#hasReported(members),
+      isBraked: state.brakeUntil > time,
+      canLeave: (machine) =>
+        members.some((one) => one.machine === machine && canLeave(state, one.worker)),
+    });
+    const requests = beat.removed.flatMap(({ machine, incarnation }) => {
+      const member = numbered(machine);
+      // Its copy may have become the last one while the script ran, but the disk is gone.
+      const isRemoved =
+        member?.worker.info.incarnation === incarnation &&
+        isAway(member.worker) &&
+        !member.isForeign;
+      return isRemoved ? forgetting(state, member, asker) : [];
+    });
+    const worker = numbered(drain ?? undrain)?.worker.number;
+    if (worker !== undefined) {
+      // Without a deadline no task is ever killed. The worker exits when its blobs and replicas have moved.
+      const how = { deadlineMs: 0, exit: true, undo: drain === undefined, reason: drainReason };
+      requests.push({ kind: "drain", worker, ...how, asker });
+    }
+    const workers = members.map(({ machine, state: word, worker: { info } }) => {
+      return { machine, state: word, incarnation: info.incarnation };
+    });
+    const told = { workers, warnings: this.warnings(members) };
+    return {
+      orders: { kind: "serving", leaseMs: this.#times.poolLeaseMs, wanted, ...told },
+      requests,
+    };
+  }
+
+  warnings(members: readonly PoolMember[]): string[] {
+    const foreign = members
+      .filter(({ isForeign }) => isForeign)
+      .map(({ worker }) => worker.info.id);
+    return [
+      ...foreign.map((id) => `${id} joined without --pool ${this.name}, so it is never removed.`),
+      ...keptText(members),
+      ...(this.#newest?.warning ?? []),
+    ];
+  }
+
+  /** Work that a real machine cannot run would stay in line, and add one machine after another. */
+  #learn({ worker }: PoolMember): void {
+    if (worker.registeredTime <= (this.#newest?.time ?? this.#since)) return;
+    const { id, labels, protocol } = worker.info;
+    this.shape = { total: new Map(worker.total), labels, protocol, slotsMax: worker.slotsMax };
+    const lacks = [
+      ...Object.entries(this.beat.amounts)
+        .filter(([name, amount]) => (worker.total.get(name) ?? 0) < amount)
+        .map(([name, amount]) => words(name, amount)),
+      ...Object.entries(this.beat.labels)
+        .filter(([name, value]) => labels[name] !== value)
+        .map(([name, value]) => `the label ${name}=${value}`),
+    ];
+    const text = `${id} joined without ${lacks.join(" and ")}, so the pool does not grow for work that needs it.`;
+    this.#newest = { time: worker.registeredTime, warning: lacks.length > 0 ? [text] : [] };
+  }
+
+  /** A short task can begin and end between two beats, but its report is counted. */
+  #hasReported(members: readonly PoolMember[]): boolean {
+    const before = this.#reports;
+    this.#reports = members.reduce((sum, { worker }) => sum + worker.reports, 0);
+    return this.#reports > before;
+  }
+}
+
+/** Says which machines stay for their data, and how a person lets them go. */
+export function keptText(members: readonly PoolMember[]): string[] {
+  const ids = members.flatMap(({ isKept, worker }) => (isKept ? worker.info.id : []));
+  if (ids.length === 0) return [];
+  const [are, they, them] = ids.length === 1 ? ["is", "it", "it"] : ["are", "they", "them"];
+  const kept = `${listed(ids)} ${are} not removed, because ${they} may have the last copy of data that is needed.`;
+  return [
+    `${kept} Start ${them} again, or give that data up: skein worker remove ${ids.join(" ")} --force`,
+  ];
+}
+
+/** The token may live on in a copy of the machine's disk, so it ends with the machine. */
+function forgetting(state: State, { worker }: PoolMember, asker: Asker): Request[] {
+  const name = worker.info.id;
+  return [
+    ...tokensNamed(state, name)
+      .filter(({ role, invitation, ended }) => role === "worker" && !invitation && !ended)
+      .map(({ hash }) => ({ kind: "endTokens", name, hash, asker }) as const),
+    { kind: "forgetWorker", worker: worker.number, force: true, asker },
+  ];
+}

@@ -1,0 +1,116 @@
+// The pools whose commands this leader hears. It has no timer: everything happens in the beats of those commands,
+// so a pool without a command neither grows nor shrinks. Nothing of it is journaled, except for the drains.
+
+import { Lease } from "../../../autoscaler/lease.ts";
+import type { Asker } from "../../../core/audit.ts";
+import type { Request } from "../../../core/machine.ts";
+import { refuse, type Answer } from "../../../core/refusal.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { limits } from "../../../protocol/limits.ts";
+import {
+  memberStates,
+  type PoolAnswer,
+  type PoolBeat,
+} from "../../../protocol/services/pool-routes.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import { poolNews, type PoolNews } from "./pool-words.ts";
+import { Pool, type Look, type PoolPorts } from "./pool.ts";
+
+export interface PoolsPorts extends PoolPorts {
+  readonly loop: Pick<Loop, "leads" | "time" | "read" | "request">;
+  /** Whether a full disk has stopped dispatch. */
+  isStopped(): boolean;
+}
+
+type BeatAnswer = Answer<{ readonly answer: PoolAnswer }>;
+
+interface Known {
+  readonly lease: Lease;
+  pool?: Pool;
+}
+
+export class Pools {
+  readonly #ports: PoolsPorts;
+  readonly #known = new Map<string, Known>();
+  #term = 0;
+
+  constructor(ports: PoolsPorts) {
+    this.#ports = ports;
+  }
+
+  /** Only a leader may be asked. */
+  beat(name: string, beat: PoolBeat, asker: Asker, done: (answer: BeatAnswer) => void): void {
+    const { loop } = this.#ports;
+    const isStopped = this.#ports.isStopped();
+    loop.read(
+      (state, time) => this.#hear(name, beat, { state, time, asker, isStopped }),
+      ({ answer, requests = [] }) => {
+        // The next beat finds whatever a refused request has left undone.
+        for (const request of requests) loop.request(request, 256, () => {});
+        done(answer);
+      },
+    );
+  }
+
+  /** What the pools do for the ready tasks of this job. */
+  newsFor(state: State, job: Job): PoolNews[] {
+    const time = this.#ports.loop.time();
+    return this.#current(state).flatMap(({ pool, lease }) =>
+      poolNews(pool, { state, job, time, isServed: lease.isHeld(time) }),
+    );
+  }
+
+  /** Whether an autoscaler is at work. */
+  isAnyHeard(state: State): boolean {
+    const time = this.#ports.loop.time();
+    return this.#current(state).some(({ lease }) => lease.isHeld(time));
+  }
+
+  /** The number of machines by pool and state. */
+  counts(state: State): (readonly [count: number, pool: string, state: string])[] {
+    return this.#current(state).flatMap(({ pool }) => {
+      const members = pool.members(state, this.#ports.loop.time());
+      const count = (word: string) => members.filter((one) => one.state === word).length;
+      return [
+        [pool.coming(members).length, pool.name, "coming"] as const,
+        ...memberStates.map((word) => [count(word), pool.name, word] as const),
+      ];
+    });
+  }
+
+  #current(state: State): Required<Known>[] {
+    if (!this.#ports.loop.leads || state.term !== this.#term) return [];
+    return [...this.#known.values()].flatMap(({ lease, pool }) => (pool ? [{ lease, pool }] : []));
+  }
+
+  #hear(name: string, beat: PoolBeat, look: Look): { answer: BeatAnswer; requests?: Request[] } {
+    const { state, time } = look;
+    if (state.term !== this.#term) this.#known.clear();
+    this.#term = state.term;
+    const known = this.#known.get(name) ?? this.#add(name, look);
+    if (!known) {
+      const hint = "Stop the `skein autoscale` of another pool.";
+      return { answer: refuse("too_large", `The cluster has ${limits.poolsMax} pools.`, { hint }) };
+    }
+    const before = known.pool;
+    if (!known.lease.take(time, beat)) {
+      return { answer: { ok: true, answer: { kind: "waiting", on: before?.beat.on ?? null } } };
+    }
+    const isSame = before?.beat.command === beat.command;
+    known.pool = isSame ? before : new Pool(name, beat, time, this.#ports);
+    const { orders, requests } = known.pool.hear(beat, look);
+    return { answer: { ok: true, answer: orders }, requests };
+  }
+
+  #add(name: string, { state, time }: Look): Known | undefined {
+    for (const [other, { lease }] of this.#known) {
+      if (this.#known.size >= limits.poolsMax && !lease.isHeld(time)) this.#known.delete(other);
+    }
+    if (this.#known.size >= limits.poolsMax) return undefined;
+    const { poolLeaseMs } = this.#ports.times;
+    const unknownUntil = state.term > 1 ? (state.leader?.electedAt ?? time) + poolLeaseMs : 0;
+    const known = { lease: new Lease(poolLeaseMs, unknownUntil) };
+    this.#known.set(name, known);
+    return known;
+  }
+}

@@ -1,0 +1,91 @@
+// Reads cron expressions in time zones (C2), and says what is wrong with one (C5). Croner does the arithmetic. It
+// is loaded at the first cron expression, so a cluster without one does not pay for it.
+
+import { createRequire } from "node:module";
+import type * as Croner from "croner";
+import type { Calendar, CronTiming } from "../../../core/schedules/calendar.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { cronDoubt, spelledOut } from "./cron-line.ts";
+import { checkZoneExists, zoneDoubt } from "./zones.ts";
+
+export const calendar: Calendar = {
+  after: (timing, wall) => timeOf(timing, (cron) => cron.nextRun(new Date(wall))),
+  latest: (timing, wall) => timeOf(timing, (cron) => cron.previousRuns(1, new Date(wall + 1))[0]),
+  text: (wall) => new Date(wall).toISOString(),
+};
+
+function timeOf(timing: CronTiming, find: (cron: Croner.Cron) => Date | null | undefined): number {
+  const { Cron } = croner();
+  try {
+    return find(new Cron(spelledOut(timing.cron), optionsOf(timing)))?.getTime() ?? 0;
+  } catch {
+    // The master that accepted the schedule knew a time zone that this one does not.
+    return 0;
+  }
+}
+
+let loaded: typeof Croner | undefined;
+
+/** A decision cannot wait for an import. */
+function croner(): typeof Croner {
+  return (loaded ??= createRequire(import.meta.url)("croner") as typeof Croner);
+}
+
+/**
+ * By default, Croner treats "30 2,14 * * *" like an interval: it would lose the run at 02:30 in spring, and make
+ * it twice in autumn. With `no-wildcard`, every list of fixed times runs once a day.
+ */
+function optionsOf({ timezone }: CronTiming): Croner.CronOptions {
+  const zone = timezone === "UTC" ? { utcOffset: 0 } : { timezone };
+  return { ...zone, mode: "5-or-6-parts", fixedTimeRule: "no-wildcard" };
+}
+
+const fieldWords: Readonly<Record<string, string>> = {
+  second: "a second",
+  minute: "a minute",
+  hour: "an hour",
+  day: "a day of the month",
+  month: "a month",
+  dayOfWeek: "a day of the week",
+};
+
+/** @throws SkeinError `invalid` */
+export function checkCron(timing: CronTiming, wall: number): void {
+  const { cron, timezone } = timing;
+  checkZoneExists(timezone);
+  const doubt = [zoneDoubt(timezone), cronDoubt(cron)].find((one) => one?.refuses);
+  if (doubt) throw new SkeinError("invalid", doubt.what, { hint: doubt.hint });
+  const text = JSON.stringify(cron);
+  const hint = /\/(?:[6-9]\d|\d{3})/.test(cron)
+    ? "A step counts within one hour or day. For a longer one, give an interval: --every 90m"
+    : 'Write minute, hour, day, month and day of the week: "30 2 * * MON-FRI".';
+  const problem = cronProblem(timing);
+  if (problem !== undefined) {
+    throw new SkeinError("invalid", `${text} is not a cron expression: ${problem}.`, { hint });
+  }
+  if (calendar.after(timing, wall) > 0) return;
+  throw new SkeinError("invalid", `${text} never falls due.`, {
+    hint: "Check its day and its month. L means the last day of any month.",
+  });
+}
+
+/** What the owner of a stored schedule should know about its times. */
+export function warningOf({ cron, timezone }: CronTiming): string | undefined {
+  const doubts = [zoneDoubt(timezone), cronDoubt(cron)].filter((one) => one !== undefined);
+  return doubts.map(({ what, hint }) => `${what} ${hint}`).join(" ") || undefined;
+}
+
+function cronProblem(timing: CronTiming): string | undefined {
+  const cron = spelledOut(timing.cron);
+  if (/[^ -~]/.test(cron)) return "it has a character that is not printable ASCII";
+  // Croner would read this as the date of a single run.
+  if (cron.includes(":")) return "it has a colon";
+  const verdict = croner().Cron.validate(cron, optionsOf(timing));
+  if (verdict.valid) return undefined;
+  const field = fieldWords[verdict.field ?? ""];
+  const value = verdict.value ?? "";
+  if (field && /^\w+$/.test(value)) return `${value} is not ${field}`;
+  if (field) return `${value} is not a valid list, range or step for ${field}`;
+  if (cron.startsWith("@")) return "the names are @hourly, @daily, @weekly, @monthly and @yearly";
+  return `it needs 5 fields, or 6 with seconds first, and has ${cron.split(" ").length}`;
+}

@@ -1,0 +1,136 @@
+// The gateways as one term's leader knows them: by their beats alone (G2).
+//
+// - A gateway is one process. After a restart the old one may still finish its calls, so both count.
+// - Beats are numbered and complete, so one that is late or repeated changes nothing.
+// - A gateway has confirmed a table only if this leader has sent it that table. An index from anywhere else
+//   may belong to another history, if an older copy of the journal was put back.
+
+import { refuse, type Answer } from "../../../core/refusal.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Beat, GatewaysView } from "../../../protocol/services/gateway-views.ts";
+
+export interface Heard {
+  readonly id: string;
+  readonly beat: Beat;
+  /** Where other machines reach the gateway, or null if they do not. */
+  readonly url: string | null;
+}
+
+export interface Gateway {
+  readonly id: string;
+  /** Its newest beat. */
+  beat: Beat;
+  url: string | null;
+  heardAt: number;
+  /** The index of the last table that this leader has sent it, and of the last that it has confirmed, or 0. */
+  sent: number;
+  confirmed: number;
+}
+
+export type Hearing =
+  | { readonly kind: "late" | "repeated"; readonly gateway: Gateway }
+  /** `before` is its previous beat, if this leader has heard one. */
+  | { readonly kind: "new"; readonly gateway: Gateway; readonly before: Beat | undefined };
+
+export class Gateways {
+  readonly #clock: Clock;
+  readonly #journalId: string;
+  /** In the order of their first beats. One that is gone stays, so that a late beat cannot bring it back. */
+  readonly #all = new Map<string, Gateway>();
+
+  constructor(clock: Clock, journalId: string) {
+    this.#clock = clock;
+    this.#journalId = journalId;
+  }
+
+  get isEmpty(): boolean {
+    return this.#all.size === 0;
+  }
+
+  hear({ id, beat, url }: Heard): Answer<Hearing> {
+    const key = `${id} ${beat.incarnation}`;
+    const heardAt = this.#clock.now();
+    const gateway = this.#all.get(key);
+    if (!gateway) {
+      if (!this.#makeRoom()) return tooMany();
+      const first = { id, beat, url, heardAt, sent: 0, confirmed: 0 };
+      this.#all.set(key, first);
+      return { ok: true, kind: "new", gateway: first, before: undefined };
+    }
+    const before = gateway.beat;
+    if (beat.n < before.n || before.state === "gone") return { ok: true, kind: "late", gateway };
+    gateway.heardAt = heardAt;
+    if (beat.n === before.n) return { ok: true, kind: "repeated", gateway };
+    Object.assign(gateway, { beat, url });
+    // A gateway may also go back, because it takes a `rewound` table however late that arrives.
+    const isOurs = beat.have === gateway.sent || beat.have === gateway.confirmed;
+    gateway.confirmed = isOurs && beat.journalId === this.#journalId ? beat.have : 0;
+    return { ok: true, kind: "new", gateway, before };
+  }
+
+  /** A silent gateway is never dropped to make room, because it may still send calls. */
+  #makeRoom(): boolean {
+    for (const [key, { beat }] of this.#all) {
+      if (this.#all.size < limits.gatewaysMax) break;
+      if (beat.state === "gone") this.#all.delete(key);
+    }
+    return this.#all.size < limits.gatewaysMax;
+  }
+
+  /** Returns the gateways that were forgotten without having said goodbye. */
+  forgetSilent(): Gateway[] {
+    const forgotten: Gateway[] = [];
+    for (const [key, gateway] of this.#all) {
+      if (this.#silentMs(gateway) < limits.gatewayForgottenMs) continue;
+      this.#all.delete(key);
+      if (gateway.beat.state !== "gone") forgotten.push(gateway);
+    }
+    return forgotten;
+  }
+
+  /** All that may have calls. */
+  known(): Gateway[] {
+    return [...this.#all.values()].filter(({ beat }) => beat.state !== "gone");
+  }
+
+  /** Those whose beats still come. */
+  live(): Gateway[] {
+    return this.known().filter((one) => this.#silentMs(one) < limits.gatewaySilentMs);
+  }
+
+  /** Where programs may send calls. Live gateways come first. */
+  listed(tableIndex: number): GatewaysView["items"] {
+    // Only one process can listen at an address, so a restarted gateway replaces one that was killed.
+    const serving = this.known().filter(({ beat }) => beat.state === "serving");
+    const byAddress = new Map(
+      serving.map((one) => [`${one.beat.network || one.id} ${one.beat.port}`, one]),
+    );
+    return [...byAddress.values()]
+      .map((one) => ({
+        id: one.id,
+        localUrl: `http://127.0.0.1:${one.beat.port}`,
+        network: one.beat.network,
+        url: one.url,
+        pin: one.beat.listens === "pinned" ? (one.beat.pin ?? null) : null,
+        upToDate: one.confirmed >= tableIndex,
+        silentMs: Math.round(this.#silentMs(one)),
+      }))
+      .sort((a, b) => Number(isSilent(a)) - Number(isSilent(b)));
+  }
+
+  #silentMs({ heardAt }: Gateway): number {
+    return this.#clock.now() - heardAt;
+  }
+}
+
+export function isSilent({ silentMs }: { readonly silentMs: number }): boolean {
+  return silentMs >= limits.gatewaySilentMs;
+}
+
+function tooMany() {
+  return refuse("overloaded", `The leader already knows ${limits.gatewaysMax} gateways.`, {
+    hint: "Stop a gateway. One that was killed is forgotten after a minute.",
+    retryAfter: 10,
+  });
+}

@@ -1,0 +1,58 @@
+// A master's part in services. Calls never pass through it: while it leads, it tells gateways where the
+// replicas are, and hears from them what the calls do. A standby knows only what the journal says.
+
+import type { State } from "../../../core/state.ts";
+import type { ServicesPorts } from "./service-ports.ts";
+import { ServiceTerm } from "./service-term.ts";
+import type { Load } from "./traffic.ts";
+
+export class Services {
+  readonly #ports: ServicesPorts;
+  readonly #watchers = new Set<() => void>();
+  #term: ServiceTerm | undefined;
+
+  constructor(ports: ServicesPorts) {
+    this.#ports = ports;
+  }
+
+  /** The value of `Skein-Key`. */
+  get key(): string {
+    return this.#ports.key;
+  }
+
+  /** Undefined unless this master leads. */
+  get term(): ServiceTerm | undefined {
+    return this.#term;
+  }
+
+  elected(state: State): void {
+    this.#term?.end();
+    this.#term = new ServiceTerm(this.#ports, state, () => this.#tell());
+  }
+
+  deposed(): void {
+    const term = this.#term;
+    this.#term = undefined;
+    term?.end();
+    this.#tell();
+  }
+
+  /** A standby has heard of no call. */
+  loadOf(name: string): Load {
+    const load = this.#term?.traffic.loadOf(name);
+    return load ?? { calls: 0, waiting: 0, sockets: 0, lastCallAt: this.#ports.clock.now() };
+  }
+
+  /**
+   * Calls `look` whenever a service or a gateway may have changed, and when the term ends. Returns a function
+   * that unsubscribes.
+   */
+  watch(look: () => void): () => void {
+    this.#watchers.add(look);
+    return () => void this.#watchers.delete(look);
+  }
+
+  #tell(): void {
+    for (const look of [...this.#watchers]) look();
+  }
+}

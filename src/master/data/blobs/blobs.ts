@@ -1,0 +1,277 @@
+// A master's blobs, as its other parts see them. Only a leader knows anything: on a standby, and between
+// terms, no blob has a holder. All of this is synchronous, so the simulator runs the same code.
+//
+// Owns: the current term (blob-term.ts), and the callers that wait for the workers' lists.
+// Does not own: what uses a blob (core/), the bytes (workers, relay/), sessions (workers/).
+
+import type { BlobFacts } from "../../../core/data/blob-facts.ts";
+import type { FetchProgress, Peer, Room } from "../../../protocol/data/blob-messages.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { BlobPorts } from "./blob-ports.ts";
+import { BlobTerm } from "./blob-term.ts";
+import { noCounts, type BlobCounts } from "./census.ts";
+import { lot } from "./copy-plan.ts";
+import type { Keeper, Standing } from "./keeper.ts";
+import { onePerWorker } from "./ledger.ts";
+
+export interface KeeperFacts {
+  readonly id: string;
+  readonly number: number;
+  readonly host: string;
+  readonly zone: string | undefined;
+  readonly standing: Standing;
+  /** Its copies can be read now. */
+  readonly serves: boolean;
+  /** How long it has had no session, or 0. */
+  readonly awayMs: number;
+  readonly address: string | undefined;
+  /** Why its port cannot be used. */
+  readonly problem: string | undefined;
+  readonly blobs: number;
+  readonly bytes: number;
+  readonly room: Room;
+  readonly sentBytes: number;
+  readonly receivedBytes: number;
+  /** What must still be copied before it may end its drain. */
+  readonly owed: Readonly<Keeper["owed"]>;
+}
+
+export interface BlobSummary extends Readonly<BlobCounts> {
+  readonly isReady: boolean;
+  /** The counts cover the latest change of a worker. */
+  readonly isCurrent: boolean;
+  /** The copies that are under way. */
+  readonly copying: number;
+  /** The disks are full, and no copy can be spared (B9). */
+  readonly isFull: boolean;
+  readonly workers: readonly KeeperFacts[];
+}
+
+/** Where a blob is that nobody can send now. */
+export interface Whereabouts {
+  /** The ids of workers, sorted. It is empty if the blob is on none that the cluster knows. */
+  readonly workers: readonly string[];
+  /** How long all of them have had no session. Undefined if they went before this term, and only may have it. */
+  readonly awayMs: number | undefined;
+}
+
+export class Blobs {
+  readonly #ports: BlobPorts;
+  readonly #waiting = new Set<(isReady: boolean) => void>();
+  #term: BlobTerm | undefined;
+  #turn = 0;
+
+  /** What decisions may ask. */
+  readonly facts: BlobFacts = {
+    holders: (hash) => this.#term?.ledger.sources(hash).map(({ number }) => number) ?? [],
+    size: (hash) => this.sizeOf(hash) ?? 0,
+    awayMs: (hash) => this.#term?.seeking.awayMs(hash) ?? 0,
+    handsOver: (worker) => this.#term?.ledger.roster.handsOver(worker) ?? true,
+    holdsLast: (worker) => this.lastCopiesOn(worker) !== 0,
+    holdingsToNote: () => this.#term?.lastCopies.toNote() ?? [],
+  };
+
+  constructor(ports: BlobPorts) {
+    this.#ports = ports;
+  }
+
+  /** The current term, to which sessions and effects report. */
+  get term(): BlobTerm | undefined {
+    return this.#term;
+  }
+
+  elected(term: number): void {
+    this.#term?.end();
+    this.#term = new BlobTerm(this.#ports, term, () => this.#wake(true));
+    if (this.isReady) this.#wake(true);
+  }
+
+  deposed(): void {
+    const term = this.#term;
+    this.#term = undefined;
+    term?.end();
+    this.#wake(false);
+  }
+
+  /** This master leads, and every worker that is not lost has sent its list (B5). */
+  get isReady(): boolean {
+    return this.#term?.ledger.roster.isReady ?? false;
+  }
+
+  /** Waits for `isReady`, at most as long as a request is held during an election. */
+  whenReady(done: (isReady: boolean) => void): void {
+    if (this.isReady) return done(true);
+    const end = (isReady: boolean) => {
+      cancel();
+      this.#waiting.delete(end);
+      done(isReady);
+    };
+    const cancel = this.#ports.clock.after(limits.heldMs, () => end(false));
+    this.#waiting.add(end);
+  }
+
+  #wake(isReady: boolean): void {
+    for (const end of [...this.#waiting]) end(isReady);
+  }
+
+  // ── one blob ───────────────────────────────────────────────────────────────────────────
+
+  /** Whether workers keep this payload, so that masters need not copy it among themselves. */
+  isBlob(hash: string): boolean {
+    const use = this.#ports.loop.peek((state) => state.payloads.get(hash));
+    return use ? use.copies !== undefined : this.has(hash);
+  }
+
+  /** Whether an entry may name the blob. A lost worker's copy is enough only if the blob is in use anyway. */
+  has(hash: string): boolean {
+    if (!this.#term?.enrolment.hasLevel) return false;
+    const { ledger } = this.#term;
+    const isUsed = ledger.usedCopies(hash) > 0;
+    if (isUsed && (!ledger.roster.knowsAll || this.#ports.master.finds(hash))) return true;
+    const holders = ledger.holders.of(hash);
+    const isHeld = holders.some(
+      ({ standing }) => standing !== "off" && (isUsed || standing !== "lost"),
+    );
+    return isHeld || (isUsed && this.#term.lastCopies.unlisted().length > 0);
+  }
+
+  /** Whether a job, a name, an unrecorded result or a recent upload needs the blob. */
+  isNeeded(hash: string): boolean {
+    return (this.#term?.ledger.wanted(hash) ?? 0) > 0;
+  }
+
+  sizeOf(hash: string): number | undefined {
+    return this.#term?.ledger.sizeOf(hash);
+  }
+
+  /** The workers from which this master can read the blob. They take turns at being first. */
+  readers(hash: string): Peer[] {
+    return this.#peers(this.#rotated(this.#term?.ledger.sources(hash) ?? []), "data");
+  }
+
+  /** The workers that have a copy, including those that are away. */
+  copiesOf(hash: string): KeeperFacts[] {
+    const holders = this.#term?.ledger.holders.of(hash) ?? [];
+    const known = holders.filter(({ standing, number }) => standing !== "off" && number !== 0);
+    return onePerWorker(known).map((keeper) => this.#factsOf(keeper));
+  }
+
+  whereabouts(hash: string): Whereabouts {
+    const term = this.#term;
+    const known = onePerWorker(
+      term?.ledger.holders.of(hash).filter(({ number }) => number !== 0) ?? [],
+    );
+    if (known.length > 0) {
+      const awayMs = Math.min(...known.map((keeper) => this.#factsOf(keeper).awayMs));
+      return { workers: known.map(({ id }) => id).toSorted(), awayMs };
+    }
+    const isUsed = term !== undefined && term.ledger.usedCopies(hash) > 0;
+    return { workers: isUsed ? term.lastCopies.unlisted().toSorted() : [], awayMs: undefined };
+  }
+
+  /** Whether a worker or the masters have room for a copy that would make the blob safer. */
+  canImprove(hash: string): boolean {
+    const term = this.#term;
+    return term?.orders.canImprove(term.repair.wishFor(hash)) ?? false;
+  }
+
+  /** A worker has sent wrong bytes. Its copy is replaced, unless it is the last one (B12). */
+  damaged(worker: string, hash: string): void {
+    const term = this.#term;
+    const keeper = term?.ledger.sources(hash).find(({ id }) => id === worker);
+    if (!term || !keeper || term.ledger.firmCopies(hash).every((copy) => copy === keeper)) return;
+    term.freeing.free(keeper, [hash]);
+    term.recheck(hash);
+  }
+
+  // ── uploads ────────────────────────────────────────────────────────────────────────────
+
+  /** Whether any worker takes blobs. Otherwise uploads stay with the masters. */
+  get isOn(): boolean {
+    return this.#takers.length > 0;
+  }
+
+  /** The workers that have room for an upload, the best first. For an unknown size, pass 0. */
+  placesFor(size: number): Peer[] {
+    const fitting = this.#takers.filter(({ freeBytes }) => freeBytes >= Math.max(1, size));
+    // Workers with at least half of the largest room take turns.
+    const enough = (this.mostRoom()?.bytes ?? 0) / 2;
+    const roomy = fitting.filter(({ freeBytes }) => freeBytes >= enough);
+    const tight = fitting.filter(({ freeBytes }) => freeBytes < enough);
+    return this.#peers([...this.#rotated(roomy), ...tight], "store");
+  }
+
+  mostRoom(): { readonly id: string; readonly bytes: number } | undefined {
+    const [best] = this.#takers.toSorted((a, b) => b.freeBytes - a.freeBytes);
+    return best && { id: best.id, bytes: best.freeBytes };
+  }
+
+  /** Keeps an upload for another hour. */
+  touch(hash: string): void {
+    this.#term?.ledger.holders.keepUntil(hash, this.#ports.clock.now() + limits.uploadKeptMs);
+  }
+
+  /** Keeps an upload for an hour, and waits for its copies. It fails if the term ends or no worker has it. */
+  secure({ hash }: { readonly hash: string }, done: (isSecured: boolean) => void): void {
+    if (this.#term) this.#term.securing.uploaded(hash, done);
+    else done(false);
+  }
+
+  // ── views ──────────────────────────────────────────────────────────────────────────────
+
+  progressOf(worker: number): FetchProgress[] {
+    return [...(this.#term?.ledger.roster.latest.get(worker)?.fetching.values() ?? [])];
+  }
+
+  /** How many last copies a worker that drains or is away may have. Undefined while that is unknown (B14). */
+  lastCopiesOn(worker: number): number | undefined {
+    return this.#term?.lastCopies.of(worker);
+  }
+
+  /** Undefined for a worker that has not offered to keep blobs. */
+  worker(number: number): KeeperFacts | undefined {
+    const keeper = this.#term?.ledger.roster.latest.get(number);
+    return keeper?.offer && this.#factsOf(keeper);
+  }
+
+  summary(): BlobSummary {
+    const term = this.#term;
+    const numbers = [...(term?.ledger.roster.latest.keys() ?? [])];
+    return {
+      ...(term?.census.counts ?? noCounts()),
+      isReady: this.isReady,
+      isCurrent: term?.census.isCurrent ?? false,
+      copying: term?.orders.count ?? 0,
+      isFull: term?.freeing.areDisksFull ?? false,
+      workers: numbers.flatMap((number) => this.worker(number) ?? []),
+    };
+  }
+
+  #factsOf(keeper: Keeper): KeeperFacts {
+    const { id, number, host, zone, standing, serves, problem, room, closedAt } = keeper;
+    const who = { id, number, host, zone, standing, serves, problem, room };
+    return {
+      ...who,
+      ...keeper.stored,
+      ...keeper.traffic,
+      awayMs: closedAt === undefined ? 0 : this.#ports.clock.now() - closedAt,
+      address: keeper.endpoint?.address,
+      owed: standing === "draining" ? keeper.owed : { blobs: 0, bytes: 0 },
+    };
+  }
+
+  get #takers(): readonly Keeper[] {
+    return this.#term?.ledger.roster.takers ?? [];
+  }
+
+  #rotated(keepers: readonly Keeper[]): Keeper[] {
+    const first = lot("0", this.#turn++) % Math.max(1, keepers.length);
+    return [...keepers.slice(first), ...keepers.slice(0, first)];
+  }
+
+  #peers(keepers: readonly Keeper[], what: "data" | "store"): Peer[] {
+    const reader = { id: this.#ports.master.id, isLocal: true };
+    const first = keepers.slice(0, limits.blobPeersMax);
+    return first.flatMap((keeper) => this.#term?.ledger.peer(keeper, reader, what) ?? []);
+  }
+}

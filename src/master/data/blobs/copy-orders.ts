@@ -1,0 +1,177 @@
+// The copies that the leader has ordered: at most one at a time for each blob, with a deadline.
+
+import { limits } from "../../../protocol/limits.ts";
+import { bestPlaces, lot, type Place, type Wanted } from "./copy-plan.ts";
+import { Keeper } from "./keeper.ts";
+import type { Ledger } from "./ledger.ts";
+
+/** A worker, or this master together with its standbys. */
+export type Party = Keeper | "master";
+
+export interface Wish {
+  readonly hash: string;
+  readonly copies: readonly Place[];
+  readonly wanted: Wanted;
+}
+
+interface Order {
+  readonly to: Party;
+  /** Only a repair names its source, because only repairs are rationed. */
+  readonly from: Party | undefined;
+  readonly size: number;
+  bytes: number;
+  progressAt: number;
+}
+
+/** After this many workers have failed to fetch a blob, the master is asked before the others. */
+const failuresBeforeMaster = 3;
+/** A worker checks the hash after the last byte. It is assumed to manage this many bytes per millisecond. */
+const checkedBytesPerMs = 20_000;
+
+export class CopyOrders {
+  readonly #ledger: Ledger;
+  readonly #onEnd: (hash: string) => void;
+  readonly #orders = new Map<string, Order>();
+  readonly #failures = new Map<string, { readonly parties: Set<Party>; readonly at: number }>();
+  readonly #sending = new Map<Party, number>();
+  readonly #toMaster = { blobs: 0, bytes: 0 };
+
+  constructor(ledger: Ledger, onEnd: (hash: string) => void) {
+    this.#ledger = ledger;
+    this.#onEnd = onEnd;
+  }
+
+  get count(): number {
+    return this.#orders.size;
+  }
+
+  has(hash: string): boolean {
+    return this.#orders.has(hash);
+  }
+
+  isToMaster(hash: string): boolean {
+    return this.#orders.get(hash)?.to === "master";
+  }
+
+  sentBy(party: Party): number {
+    return this.#sending.get(party) ?? 0;
+  }
+
+  incomingOf(party: Party): { blobs: number; bytes: number } {
+    return party === "master" ? this.#toMaster : party.incoming;
+  }
+
+  /** Whether any place could improve the spread, even one that has just failed. */
+  canImprove(wish: Wish): boolean {
+    return this.#best(wish, undefined).length > 0;
+  }
+
+  /** Returns who should get the next copy. The master is chosen only if no worker is as good. */
+  choose(wish: Wish): Party | undefined {
+    const { hash } = wish;
+    const failed = this.#failures.get(hash)?.parties;
+    const best = this.#best(wish, failed);
+    const workers = best.filter((place) => place instanceof Keeper);
+    const isMastersTurn = workers.length === 0 || (failed?.size ?? 0) >= failuresBeforeMaster;
+    if (isMastersTurn && best.length > workers.length) return "master";
+    return workers.length === 0 ? undefined : workers.reduce((a, b) => better(hash, a, b));
+  }
+
+  #best({ hash, copies, wanted }: Wish, without: Set<Party> | undefined): Place[] {
+    const { roster, ports } = this.#ledger;
+    const { master } = ports;
+    const size = this.#ledger.sizeOf(hash) ?? 0;
+    const holders = new Set(copies.map((copy) => (copy instanceof Keeper ? copy.id : "")));
+    const places: Place[] = roster.takers.filter((keeper) => {
+      const hasRoom = keeper.freeBytes >= size || keeper.fetching.has(hash);
+      return hasRoom && !holders.has(keeper.id) && !without?.has(keeper);
+    });
+    const hasRoom = master.size(hash) !== undefined || master.hasRoom(size + this.#toMaster.bytes);
+    if (hasRoom && !without?.has("master") && !this.#ledger.isWithMasters(hash)) {
+      places.push(...this.#ledger.masterPlaces().slice(-1));
+    }
+    return bestPlaces(copies, wanted, places);
+  }
+
+  order(hash: string, to: Party, from?: Party): void {
+    const ledger = this.#ledger;
+    const size = ledger.sizeOf(hash) ?? 0;
+    const order = { to, from, size, bytes: 0, progressAt: ledger.ports.clock.now() };
+    this.#orders.set(hash, order);
+    this.#count(order, 1);
+    if (to === "master") {
+      return ledger.ports.master.take(hash, size, (isStored) =>
+        this.ended(hash, to, isStored && ledger.isWithMasters(hash)),
+      );
+    }
+    // After a failure, the named source may be the damaged one.
+    const sources = from && !this.#failures.has(hash) ? [from] : this.sourcesOf(hash);
+    const peers = sources
+      .slice(0, limits.blobPeersMax)
+      .map((source) => (source === "master" ? ledger.masterPeer(to) : ledger.peer(source, to)));
+    to.send({ kind: "fetch", term: ledger.term, hash, size, peers, copy: true });
+  }
+
+  /** The master sends a blob only if no worker can. */
+  sourcesOf(hash: string): readonly Party[] {
+    const workers = this.#ledger.sources(hash);
+    const isWithMaster = this.#ledger.ports.master.size(hash) !== undefined;
+    return workers.length === 0 && isWithMaster ? ["master"] : workers;
+  }
+
+  /** `by` has the blob now, or has given up. This does nothing unless it had the order. */
+  ended(hash: string, by: Party, isStored: boolean): void {
+    const order = this.#orders.get(hash);
+    if (order?.to !== by || this.#ledger.isOver) return;
+    this.#orders.delete(hash);
+    this.#count(order, -1);
+    const at = this.#ledger.ports.clock.now();
+    if (!isStored) {
+      const parties = this.#failures.get(hash)?.parties ?? new Set();
+      this.#failures.set(hash, { parties: parties.add(by), at });
+    } else if (by !== "master") by.incoming.progressAt = at;
+    this.#onEnd(hash);
+  }
+
+  #count({ to, from, size }: Order, change: 1 | -1): void {
+    const incoming = this.incomingOf(to);
+    incoming.blobs += change;
+    incoming.bytes += change * size;
+    if (from === undefined) return;
+    this.#sending.set(from, this.sentBy(from) + change);
+    if (this.sentBy(from) === 0) this.#sending.delete(from);
+  }
+
+  /** Ends the orders that make no progress, and lets those who failed a while ago try again. */
+  check(): void {
+    const now = this.#ledger.ports.clock.now();
+    for (const [hash, order] of [...this.#orders]) {
+      const { to } = order;
+      if (to !== "master" && (!to.counts || isStuck(hash, order, to, now))) {
+        this.ended(hash, to, false);
+      }
+    }
+    for (const [hash, { at }] of this.#failures) {
+      if (now - at >= limits.copyStuckMs && !this.has(hash)) this.#failures.delete(hash);
+    }
+  }
+}
+
+/** A worker that fetches the blob anyway comes first. Then the load decides, and then the room. */
+function better(hash: string, a: Keeper, b: Keeper): Keeper {
+  const order =
+    Number(b.fetching.has(hash)) - Number(a.fetching.has(hash)) ||
+    a.incoming.blobs - b.incoming.blobs ||
+    Math.floor(a.room.percent / 20) - Math.floor(b.room.percent / 20) ||
+    lot(hash, a.serial) - lot(hash, b.serial);
+  return order <= 0 ? a : b;
+}
+
+function isStuck(hash: string, order: Order, to: Keeper, now: number): boolean {
+  const bytes = to.fetching.get(hash)?.bytes ?? order.bytes;
+  if (bytes !== order.bytes) [order.bytes, order.progressAt] = [bytes, now];
+  // An order that has not begun may be waiting behind the worker's other transfers.
+  const since = bytes === 0 ? Math.max(order.progressAt, to.incoming.progressAt) : order.progressAt;
+  const checkMs = bytes >= order.size ? order.size / checkedBytesPerMs : 0;
+  return now - since >= limits.copyStuckMs + checkMs;
+}

@@ -1,0 +1,111 @@
+// One registration of a worker, as a place for blobs.
+//
+// Each registration starts an empty list. The worker's previous keeper stands in for it until that list is
+// complete, and is then void. So no reconnect and no loss has to walk through a worker's blobs.
+
+import type {
+  BlobOrder,
+  DataOffer,
+  FetchProgress,
+  Room,
+} from "../../../protocol/data/blob-messages.ts";
+import type { BlobLink, Endpoint, Life } from "./blob-ports.ts";
+
+/**
+ * - `active`: its copies count, and it takes more.
+ * - `cordoned`: its copies count.
+ * - `draining`: its copies can be read, and are being replaced (B11).
+ * - `away`: it is registering, silent, stopping or recently lost. Its copies are neither relied on nor replaced.
+ * - `lost`: its copies are being replaced (B8).
+ * - `off`: it keeps no blobs for the cluster.
+ */
+export type Standing = "active" | "cordoned" | "draining" | "away" | "lost" | "off";
+
+export class Keeper {
+  readonly id: string;
+  readonly incarnation: string;
+  /** Counts the registrations of this term. */
+  readonly serial: number;
+  readonly isLocal: boolean;
+  link: BlobLink | undefined;
+  /** The worker's number. It is 0 until the registration is decided. */
+  number = 0;
+  host = "";
+  zone: string | undefined;
+  standing: Standing = "away";
+  /** When the session ended, by the leader's clock. */
+  closedAt: number | undefined;
+  isSilent = false;
+  isVoid = false;
+  isListed = false;
+  hasVerdict = false;
+  /** A signal is ending the worker. */
+  isLeaving = false;
+
+  offer: DataOffer | undefined;
+  endpoint: Endpoint | undefined;
+  /** Why its port cannot be used. */
+  problem: string | undefined;
+  /** The worker was told that it keeps blobs. */
+  isOn = false;
+
+  room: Room = { bytes: 0, percent: 0 };
+  fetching: ReadonlyMap<string, FetchProgress> = new Map();
+  traffic = { sentBytes: 0, receivedBytes: 0 };
+  readonly stored = { blobs: 0, bytes: 0 };
+  /** The copies that it was ordered to fetch, and when it last received anything. */
+  readonly incoming = { blobs: 0, bytes: 0, progressAt: 0 };
+  /** What must be copied before it may leave. */
+  owed = { blobs: 0, bytes: 0 };
+  isRelieved = false;
+  /** The leader agreed to none of its last `spare`. */
+  isCramped = false;
+
+  #frees = 0;
+  /** The number of the `free` for each hash that the worker may not have deleted yet, in rising order. */
+  readonly #freeing = new Map<string, number>();
+
+  constructor({ id, incarnation }: Life, link: BlobLink, serial: number) {
+    this.id = id;
+    this.incarnation = incarnation;
+    this.link = link;
+    this.serial = serial;
+    this.isLocal = /^(127\.|\[::1\])/.test(link.remote);
+  }
+
+  /** Whether an outcome or a deletion may rely on its copies. */
+  get counts(): boolean {
+    return this.standing === "active" || this.standing === "cordoned";
+  }
+
+  get serves(): boolean {
+    return this.isOn && this.link !== undefined && !this.isSilent;
+  }
+
+  get freeBytes(): number {
+    return Math.max(0, this.room.bytes - this.incoming.bytes);
+  }
+
+  send(order: BlobOrder): void {
+    this.link?.send([order]);
+  }
+
+  /** Returns the number for a `free` of these hashes. */
+  numberFree(hashes: readonly string[]): number {
+    const n = ++this.#frees;
+    for (const hash of hashes) this.#freeing.set(hash, n);
+    return n;
+  }
+
+  /** Whether the worker spoke of this blob before it had carried out a `free` for it. */
+  isStale(hash: string, seen: number): boolean {
+    return seen < (this.#freeing.get(hash) ?? 0);
+  }
+
+  carriedOut(seen: number): void {
+    for (const [hash, n] of this.#freeing) {
+      if (n > seen) return;
+      this.#freeing.delete(hash);
+    }
+  }
+}

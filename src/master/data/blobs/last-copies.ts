@@ -1,0 +1,137 @@
+// Knows which workers have the last copy of a needed blob, and has the journal remember who holds data (B14).
+//
+// - A copy is the last if no worker that counts has another, and no master. So two lost workers can both have it.
+// - A holder that has sent this leader no list is taken to have every blob that lacks copies.
+// - A worker is a holder from its first blob on. It ends to be one when it has none, or when it is away and all that
+//   it has is replaced.
+
+import { safetyLevel } from "../../../core/masters/feature-level.ts";
+import { mayHoldData } from "../../../core/data/holders.ts";
+import type { State, Worker } from "../../../core/state.ts";
+import type { Keeper } from "./keeper.ts";
+import type { Ledger } from "./ledger.ts";
+
+interface Lack {
+  /** The blobs that have no copy that counts, and those that have too few. */
+  last: number;
+  short: number;
+}
+
+const noLack = (): Lack => ({ last: 0, short: 0 });
+
+/** The blobs that lack copies, as one walk of the census finds them. */
+export class Lacks {
+  /** For each worker whose copies do not count, those that it has. */
+  readonly byWorker = new Map<number, Lack>();
+  readonly all = noLack();
+
+  /** With `isAgain`, the blob may have been counted already. Then it only raises a count that is 0. */
+  add(ledger: Ledger, hash: string, isAgain = false): void {
+    const holders = ledger.holders.of(hash);
+    if (holders.length >= 2 && holders.every(({ counts }) => counts)) return;
+    const firm = ledger.firmCopies(hash).length || Number(ledger.ports.master.finds(hash));
+    if (firm >= ledger.wanted(hash)) return;
+    const lacks = ledger.usedCopies(hash) > 0 ? [this.all] : [];
+    for (const number of new Set(holders.flatMap((one) => (one.counts ? [] : one.number)))) {
+      const lack = this.byWorker.get(number) ?? noLack();
+      this.byWorker.set(number, lack);
+      lacks.push(lack);
+    }
+    for (const lack of lacks) {
+      if (!isAgain || lack.short === 0) lack.short++;
+      if (firm === 0 && (!isAgain || lack.last === 0)) lack.last++;
+    }
+  }
+}
+
+export class LastCopies {
+  readonly #ledger: Ledger;
+  /** What the journal should say of each worker, until it does. */
+  readonly #toNote = new Map<number, boolean>();
+  #lacks: Lacks | undefined;
+
+  constructor(ledger: Ledger) {
+    this.#ledger = ledger;
+  }
+
+  /** A walk knew the lists of all workers, and no worker has changed since it began. */
+  counted(lacks: Lacks): void {
+    this.#lacks = lacks;
+    this.#ledger.ports.loop.peek((state) => {
+      for (const worker of state.workers.values()) {
+        const keeper = this.#ledger.roster.latest.get(worker.number);
+        if (keeper?.link && !keeper.isListed) continue;
+        const holds = keeper?.link
+          ? keeper.stored.blobs > 0
+          : this.#lackOf(state, worker, lacks).short > 0;
+        this.#note(state, worker.number, holds);
+      }
+    });
+  }
+
+  workersChanged(): void {
+    this.#lacks = undefined;
+  }
+
+  /** The blob has lost a copy, or needs more than before. */
+  recheck(hash: string): void {
+    this.#lacks?.add(this.#ledger, hash, true);
+  }
+
+  /** The worker has its first blob, or its number. */
+  noteIfHolding({ number, stored }: Keeper): void {
+    if (stored.blobs > 0) this.#ledger.ports.loop.peek((state) => this.#note(state, number, true));
+  }
+
+  #note(state: State, number: number, holds: boolean): void {
+    if (!isNews(state, number, holds)) return void this.#toNote.delete(number);
+    this.#toNote.set(number, holds);
+    this.#ledger.ports.loop.poke();
+  }
+
+  toNote(): [worker: number, holds: boolean][] {
+    for (const [number, holds] of this.#toNote) {
+      if (!this.#ledger.ports.loop.peek((state) => isNews(state, number, holds)))
+        this.#toNote.delete(number);
+    }
+    return [...this.#toNote];
+  }
+
+  /** How many last copies a worker that drains or is away may have. Undefined while that is being counted. */
+  of(number: number): number | undefined {
+    const { roster, ports } = this.#ledger;
+    const keeper = roster.latest.get(number);
+    return ports.loop.peek((state) => {
+      const worker = state.workers.get(number);
+      if (!worker || !(keeper?.stored.blobs || this.#isUnlisted(state, worker))) return 0;
+      // The roster follows the state a moment later.
+      return !this.#lacks || keeper?.counts
+        ? undefined
+        : this.#lackOf(state, worker, this.#lacks).last;
+    });
+  }
+
+  /** The ids of the holders that have sent this leader no list. */
+  unlisted(): string[] {
+    return this.#ledger.ports.loop.peek((state) =>
+      [...state.workers.values()].flatMap((one) =>
+        this.#isUnlisted(state, one) ? one.info.id : [],
+      ),
+    );
+  }
+
+  #isUnlisted(state: State, worker: Worker): boolean {
+    return mayHoldData(state, worker) && !this.#ledger.roster.latest.get(worker.number)?.isListed;
+  }
+
+  #lackOf(state: State, worker: Worker, { byWorker, all }: Lacks): Lack {
+    const own = byWorker.get(worker.number) ?? noLack();
+    if (!this.#isUnlisted(state, worker)) return own;
+    return { last: Math.max(own.last, all.last), short: Math.max(own.short, all.short) };
+  }
+}
+
+function isNews(state: State, number: number, holds: boolean): boolean {
+  const worker = state.workers.get(number);
+  return state.featureLevel >= safetyLevel && !!worker && mayHoldData(state, worker) !== holds;
+}

@@ -1,0 +1,149 @@
+// What the leader knows about a blob: who needs it, which copies count, and how to reach them.
+
+import type { PayloadUse } from "../../../core/state.ts";
+import type { Peer } from "../../../protocol/data/blob-messages.ts";
+import type { BlobPorts, Reader } from "./blob-ports.ts";
+import type { Place, Wanted } from "./copy-plan.ts";
+import { Holders } from "./holders.ts";
+import type { Keeper } from "./keeper.ts";
+import { Roster } from "./roster.ts";
+
+/** A standby counts only beside the leader's own copy, so it does not matter which other machine it is on. */
+const farStandby: Place = { host: "another master's machine" };
+
+export class Ledger {
+  readonly ports: BlobPorts;
+  readonly term: number;
+  readonly roster: Roster;
+  readonly holders = new Holders();
+  /** Blobs that running tasks and unrecorded results need, and how many copies each worker asked for. */
+  readonly #claims = new Map<string, Map<Keeper, Wanted>>();
+  #isOver = false;
+
+  constructor(ports: BlobPorts, term: number) {
+    this.ports = ports;
+    this.term = term;
+    this.roster = new Roster(ports);
+  }
+
+  /** This master no longer leads in this term, so it gives no more orders. */
+  end(): void {
+    this.#isOver = true;
+    for (const keeper of this.roster.all) this.roster.close(keeper);
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** Sets a timer that ends with the term. */
+  after(delayMs: number, fire: () => void): void {
+    this.ports.clock.after(delayMs, () => (this.#isOver ? undefined : fire()));
+  }
+
+  // ── who needs it ───────────────────────────────────────────────────────────────────────
+
+  claim(keeper: Keeper, hash: string, wanted: Wanted): void {
+    const claims = this.#claims.get(hash) ?? new Map<Keeper, Wanted>();
+    this.#claims.set(hash, claims.set(keeper, most(wanted, claims.get(keeper) ?? 0)));
+  }
+
+  release(keeper: Keeper, hash: string): void {
+    const claims = this.#claims.get(hash);
+    if (claims?.delete(keeper) && claims.size === 0) this.#claims.delete(hash);
+  }
+
+  /** A worker that comes back claims again what it still needs. */
+  releaseLost(): void {
+    for (const [hash, claims] of this.#claims) {
+      for (const keeper of claims.keys()) {
+        if (!keeper.link && keeper.standing !== "away") this.release(keeper, hash);
+      }
+    }
+  }
+
+  useOf(hash: string): Readonly<PayloadUse> | undefined {
+    return this.ports.loop.peek((state) => state.payloads.get(hash));
+  }
+
+  /** The copies that jobs and names need on workers. */
+  usedCopies(hash: string): Wanted {
+    const use = this.useOf(hash);
+    return use && use.uses > 0 ? (use.copies ?? 0) : 0;
+  }
+
+  /** The copies that no deletion may touch (B6). */
+  wanted(hash: string): Wanted {
+    if (this.holders.isKept(hash, this.ports.clock.now())) return 2;
+    let wanted = this.usedCopies(hash);
+    for (const claimed of this.#claims.get(hash)?.values() ?? []) wanted = most(wanted, claimed);
+    return wanted;
+  }
+
+  // ── where it is ────────────────────────────────────────────────────────────────────────
+
+  sizeOf(hash: string): number | undefined {
+    return this.ports.master.size(hash) ?? this.holders.sizeOf(hash);
+  }
+
+  /** The copies that an outcome, a deletion or the end of a drain may rely on. */
+  firmCopies(hash: string): Place[] {
+    const counting = this.holders.of(hash).filter(({ counts }) => counts);
+    return this.#withMaster(hash, counting);
+  }
+
+  /** The copies that need no replacement. They include those of workers that may be restarting. */
+  likelyCopies(hash: string): Place[] {
+    const all = this.holders.of(hash).filter((one) => one.counts || one.standing === "away");
+    return this.#withMaster(hash, all.every(({ counts }) => counts) ? all : onePerWorker(all));
+  }
+
+  #withMaster(hash: string, copies: Place[]): Place[] {
+    const { master } = this.ports;
+    if (master.size(hash) === undefined) return copies;
+    return [...copies, { host: master.host }, ...(master.isOnFarStandby(hash) ? [farStandby] : [])];
+  }
+
+  /** The places that the masters offer. */
+  masterPlaces(): Place[] {
+    const { master } = this.ports;
+    return [{ host: master.host }, ...(master.farStandbys().length > 0 ? [farStandby] : [])];
+  }
+
+  /** Whether the blob is in all places that the masters offer. */
+  isWithMasters(hash: string): boolean {
+    return this.#withMaster(hash, []).length >= this.masterPlaces().length;
+  }
+
+  /** The workers that can send the blob now. */
+  sources(hash: string): Keeper[] {
+    return this.holders.of(hash).filter(({ serves }) => serves);
+  }
+
+  isReachable(hash: string): boolean {
+    const { master } = this.ports;
+    return this.sources(hash).length > 0 || master.size(hash) !== undefined || master.finds(hash);
+  }
+
+  peer(keeper: Keeper, reader: Reader, what: "data" | "store" = "data"): Peer {
+    const { id, endpoint, offer } = keeper;
+    return {
+      id,
+      address: (reader.isLocal ? endpoint?.local : undefined) ?? endpoint?.address ?? "",
+      ...(offer?.pin !== undefined && { pin: offer.pin }),
+      grant: this.ports.grant(keeper, reader.id, what),
+    };
+  }
+
+  masterPeer({ isLocal }: Reader): Peer {
+    const { master } = this.ports;
+    return { id: master.id, address: master.address(isLocal), grant: "", master: true };
+  }
+}
+
+export const most = (a: Wanted, b: Wanted): Wanted => (a > b ? a : b);
+
+/** A worker has two keepers while it sends a new list. The later one is returned. */
+export function onePerWorker(keepers: readonly Keeper[]): Keeper[] {
+  return [...new Map(keepers.map((keeper) => [keeper.id, keeper])).values()];
+}

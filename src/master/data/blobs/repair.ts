@@ -1,0 +1,102 @@
+// Replaces the copies of lost and draining workers and of replaced masters, a few at a time (B8, B11). census.ts
+// finds the blobs.
+//
+// Each source has its own queue, so that a busy source does not hold up the others. A blob is judged again
+// when its turn comes, so an entry in a queue can do no harm.
+
+import { limits } from "../../../protocol/limits.ts";
+import type { CopyOrders, Party, Wish } from "./copy-orders.ts";
+import { lot, spreadOf } from "./copy-plan.ts";
+import type { Ledger } from "./ledger.ts";
+
+/** The blobs that one round looks at, multiplied by the workers that it compares for each. */
+const roundWork = 4_000;
+
+export class Repair {
+  readonly #ledger: Ledger;
+  readonly #orders: CopyOrders;
+  /** For each source, one list of hashes per level of spread. */
+  readonly #queues = new Map<Party, string[][]>();
+  #isDue = false;
+
+  constructor(ledger: Ledger, orders: CopyOrders) {
+    this.#ledger = ledger;
+    this.#orders = orders;
+  }
+
+  /** A drain also covers uploads that nothing names yet. */
+  wishFor(hash: string): Wish & { readonly isDrain: boolean } {
+    const ledger = this.#ledger;
+    return ledger.holders.of(hash).some(({ standing }) => standing === "draining")
+      ? { hash, copies: ledger.firmCopies(hash), wanted: ledger.wanted(hash), isDrain: true }
+      : {
+          hash,
+          copies: ledger.likelyCopies(hash),
+          wanted: ledger.usedCopies(hash),
+          isDrain: false,
+        };
+  }
+
+  add({ hash, copies, wanted }: Wish): void {
+    const sources = this.#orders.sourcesOf(hash);
+    const source = sources[lot(hash, 0) % sources.length];
+    if (source === undefined || wanted === 0) return;
+    const queue = this.#queues.get(source) ?? [[], [], [], []];
+    this.#queues.set(source, queue);
+    queue[spreadOf(copies)]?.push(hash);
+    this.soon();
+  }
+
+  clear(): void {
+    this.#queues.clear();
+  }
+
+  soon(): void {
+    if (this.#isDue || this.#queues.size === 0) return;
+    this.#isDue = true;
+    this.#ledger.after(1, () => {
+      this.#isDue = false;
+      this.#round();
+    });
+  }
+
+  #round(): void {
+    const { roster } = this.#ledger;
+    if (!roster.isReady) return this.clear();
+    let steps = Math.ceil(roundWork / (roster.takers.length + 4));
+    let hasMoved = false;
+    const urgency = (queue: string[][]) => queue.findIndex((list) => list.length > 0);
+    const queues = [...this.#queues].toSorted(([, a], [, b]) => urgency(a) - urgency(b));
+    for (const [source, queue] of queues) {
+      // The source goes to the back, so that the next round begins with another.
+      this.#queues.delete(source);
+      for (; steps > 0 && this.#orders.sentBy(source) < limits.repairsMax; hasMoved = true) {
+        steps--;
+        const list = queue[urgency(queue)];
+        const hash = list?.at(-1);
+        if (hash === undefined || !this.#start(hash, source)) break;
+        list?.pop();
+      }
+      if (urgency(queue) >= 0) this.#queues.set(source, queue);
+      if (steps === 0) return hasMoved ? this.soon() : undefined;
+    }
+  }
+
+  /** Returns false if the blob must wait for a receiver. */
+  #start(hash: string, source: Party): boolean {
+    const orders = this.#orders;
+    if (orders.has(hash) || !orders.sourcesOf(hash).includes(source)) return true;
+    const wish = this.wishFor(hash);
+    const to = wish.isDrain || this.#mayRepair() ? orders.choose(wish) : undefined;
+    if (to === undefined) return true;
+    if (orders.incomingOf(to).blobs >= limits.repairsMax) return false;
+    orders.order(hash, to, source);
+    return true;
+  }
+
+  /** While the brake is on, the leader itself may be the one that is cut off (L8). */
+  #mayRepair(): boolean {
+    const { roster, ports } = this.#ledger;
+    return roster.knowsAll && ports.loop.peek(({ brakeUntil }) => brakeUntil) <= ports.loop.time();
+  }
+}

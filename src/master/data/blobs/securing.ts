@@ -1,0 +1,126 @@
+// Gets new results and uploads their second copy, and says when they have it (B2, B3).
+
+import { packHashes } from "../../../protocol/data/hash-block.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { CopyOrders } from "./copy-orders.ts";
+import { aimOf, spread, spreadOf, type Wanted } from "./copy-plan.ts";
+import type { Keeper } from "./keeper.ts";
+import { most, type Ledger } from "./ledger.ts";
+
+interface Wait {
+  wanted: Wanted;
+  /** The workers that wait, each with the number of its newest `made`. */
+  readonly makers: Map<Keeper, number>;
+  readonly uploads: ((isSecured: boolean) => void)[];
+  /** When somebody could last send the blob. */
+  seenAt: number;
+  /** When all places that could help had failed for the first time. */
+  failingSince?: number;
+  /** It was made before its worker registered, so an earlier leader may have had it copied. */
+  isOld?: boolean;
+}
+
+/**
+ * How long a new leader waits for all lists before it copies a blob from before the election, or takes a copy
+ * itself. A worker may need 2 s to dial again, but a dead one must not hold up results until it is lost.
+ */
+const listsMs = 5_000;
+
+export class Securing {
+  readonly #ledger: Ledger;
+  readonly #orders: CopyOrders;
+  readonly #waits = new Map<string, Wait>();
+  readonly #ordersFrom: number;
+
+  constructor(ledger: Ledger, orders: CopyOrders) {
+    this.#ledger = ledger;
+    this.#orders = orders;
+    this.#ordersFrom = ledger.ports.clock.now() + listsMs;
+  }
+
+  made(keeper: Keeper, hash: string, wanted: Wanted, n: number): void {
+    const wait = this.#waitFor(hash, wanted);
+    wait.makers.set(keeper, n);
+    wait.isOld ??= !keeper.hasVerdict;
+    this.check(hash);
+  }
+
+  released(keeper: Keeper, hash: string): void {
+    this.#waits.get(hash)?.makers.delete(keeper);
+    this.check(hash);
+  }
+
+  uploaded(hash: string, done: (isSecured: boolean) => void): void {
+    this.#waitFor(hash, 2).uploads.push(done);
+    this.check(hash);
+  }
+
+  #waitFor(hash: string, wanted: Wanted): Wait {
+    const seenAt = this.#ledger.ports.clock.now();
+    const wait: Wait = this.#waits.get(hash) ?? { wanted, makers: new Map(), uploads: [], seenAt };
+    wait.wanted = most(wait.wanted, wanted);
+    this.#waits.set(hash, wait);
+    return wait;
+  }
+
+  /** Looks at the blobs for which no copy is under way. */
+  checkIdle(): void {
+    for (const hash of this.#waits.keys()) if (!this.#orders.has(hash)) this.check(hash);
+  }
+
+  check(hash: string): void {
+    const wait = this.#waits.get(hash);
+    if (!wait) return;
+    const { makers, uploads } = wait;
+    const { holders, ports, term } = this.#ledger;
+    const now = ports.clock.now();
+    for (const maker of makers.keys()) if (!maker.link) makers.delete(maker);
+    if (uploads.length > 0) holders.keepUntil(hash, now + limits.uploadKeptMs);
+    if (makers.size + uploads.length === 0) return void this.#waits.delete(hash);
+    if (this.#orders.sourcesOf(hash).length === 0) {
+      if (now - wait.seenAt >= limits.copyStuckMs)
+        for (const done of uploads.splice(0)) done(false);
+      return;
+    }
+    wait.seenAt = now;
+    if (!this.#advance(hash, wait, now)) return;
+    for (const [maker, n] of makers) {
+      if (!maker.hasVerdict) continue;
+      makers.delete(maker);
+      maker.send({ kind: "secured", term, n, hashes: packHashes([hash]) });
+    }
+    if (makers.size === 0) this.#waits.delete(hash);
+    for (const done of uploads.splice(0)) done(true);
+  }
+
+  /** Orders the next copy if one would help. Returns true once the blob is as safe as it can be. */
+  #advance(hash: string, wait: Wait, now: number): boolean {
+    const { roster, ports } = this.#ledger;
+    const { wanted } = wait;
+    // The leader has the file before its standbys do, and they may be the second machine.
+    if (this.#orders.isToMaster(hash)) return false;
+    const copies = this.#ledger.firmCopies(hash);
+    if (spreadOf(copies) >= aimOf(wanted)) return true;
+    const wish = { hash, copies, wanted };
+    const to = this.#orders.choose(wish);
+    if (to === undefined && spreadOf(copies) >= spread.machines) return true;
+    if (this.#orders.has(hash)) return false;
+    const isEarly = !roster.isReady && now < this.#ordersFrom;
+    if (isEarly && (wait.isOld === true || to === "master" || to === undefined)) return false;
+    if (to !== undefined) {
+      this.#orders.order(hash, to);
+      return false;
+    }
+    // A worker that has not registered yet may be the second place.
+    if (!this.#orders.canImprove(wish)) return roster.isReady || copies.length >= wanted;
+    wait.failingSince ??= now;
+    if (now - wait.failingSince < limits.storePatienceMs) return false;
+    ports.log.warn("a blob stays on one machine, because every copy of it has failed", { hash });
+    return true;
+  }
+
+  stop(): void {
+    for (const { uploads } of this.#waits.values()) for (const done of uploads) done(false);
+    this.#waits.clear();
+  }
+}

@@ -1,0 +1,148 @@
+// A master's access to the bytes of blobs. Clients talk to masters only, so a master passes their uploads on
+// (uploads.ts) and reads for them (finder.ts). It keeps a copy itself only if no second worker can (B2).
+//
+// Owns: the connections to the workers' ports, and the watch on the folders of stopped workers.
+
+import { setMaxListeners } from "node:events";
+import { statfs } from "node:fs/promises";
+import { setTimeout as delay } from "node:timers/promises";
+import { linkAbortController } from "../../../lib/abort.ts";
+import { asError } from "../../../lib/as-error.ts";
+import { systemClock, type Clock } from "../../../lib/clock.ts";
+import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
+import type { PeerClient } from "../../../payloads/transfer/peer-client.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { Finder } from "./finder.ts";
+import { Leftovers } from "./leftovers.ts";
+import type { RelayParts } from "./relay-parts.ts";
+import { Uploads } from "./uploads.ts";
+
+export interface RelayOptions extends Omit<RelayParts, "client"> {
+  /** The master's own folder. */
+  readonly dir: string;
+  readonly workersDir: string | undefined;
+  readonly retentionClock: Pick<Clock, "wall">;
+}
+
+const lookMs = 1_000;
+const askMastersMs = 60_000;
+/** Copies may not use the last 30 % of the disk. On a large disk, that would be more than a master needs. */
+const reserveShare = 0.3;
+const reserveBytesMax = 10 * 2 ** 30;
+/** A standby gets the time to copy at 10 MB/s. */
+const spreadBytesPerMs = 10_000;
+
+export class Relay {
+  readonly finder: Finder;
+  readonly uploads: Uploads;
+  readonly leftovers: Leftovers;
+  /** The bytes of payloads in responses and uploads. */
+  readonly traffic = { sentBytes: 0, receivedBytes: 0 };
+  readonly #options: RelayOptions;
+  readonly #stop = new AbortController();
+  readonly #taking = new Map<string, Promise<boolean>>();
+  readonly #watching: Promise<void>;
+  #client: Promise<PeerClient> | undefined;
+  #roomBytes = 0;
+  #asked = { at: -Infinity, hashes: new Set<string>() };
+
+  constructor(options: RelayOptions) {
+    this.#options = options;
+    const parts = { ...options, client: () => (this.#client ??= openClient()) };
+    this.leftovers = new Leftovers({ ...options, clock: systemClock });
+    this.finder = new Finder(parts, this.leftovers);
+    this.uploads = new Uploads(parts);
+    setMaxListeners(0, this.#stop.signal);
+    this.#watching = this.#watch();
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await this.#watching;
+    (await this.#client)?.[Symbol.dispose]();
+  }
+
+  hasRoom(bytes: number): boolean {
+    return bytes <= this.#roomBytes;
+  }
+
+  /** Stores a blob on this master, and offers it to the standbys. Never rejects. */
+  take(blob: BlobId): Promise<boolean> {
+    const { hash } = blob;
+    const taking =
+      this.#taking.get(hash) ?? this.#take(blob).finally(() => this.#taking.delete(hash));
+    this.#taking.set(hash, taking);
+    return taking;
+  }
+
+  async #take(blob: BlobId): Promise<boolean> {
+    const { payloads, log } = this.#options;
+    const { hash, size } = blob;
+    const reading = linkAbortController(this.#stop.signal);
+    try {
+      if (!payloads.has(hash) && !(await this.leftovers.link(hash))) {
+        const source = await this.finder.open(blob, reading.signal);
+        if (source) await payloads.put(hash, source, { maxBytes: size, bytes: size });
+        this.#roomBytes -= size;
+      }
+      await this.#spread(blob);
+    } catch (error) {
+      log.warn("the masters could not take a copy of a blob", {
+        hash,
+        why: asError(error).message,
+      });
+    }
+    reading.abort();
+    return payloads.has(hash);
+  }
+
+  /** The next leader must find the copy too. */
+  async #spread({ hash, size }: BlobId): Promise<void> {
+    const { copies, loop } = this.#options;
+    for (let left = size / spreadBytesPerMs; ; left -= limits.payloadSpreadMs) {
+      try {
+        return await copies.secure([hash]);
+      } catch (error) {
+        if (left < limits.payloadSpreadMs || !loop.leads || this.#stop.signal.aborted) throw error;
+      }
+    }
+  }
+
+  async #watch(): Promise<void> {
+    const { signal } = this.#stop;
+    let trouble = "";
+    while (!signal.aborted) {
+      try {
+        const { blocks, bavail, bsize } = await statfs(this.#options.dir);
+        this.#roomBytes = bavail * bsize - Math.min(blocks * bsize * reserveShare, reserveBytesMax);
+        this.#askOtherMasters();
+        await this.leftovers.look();
+      } catch (error) {
+        const why = asError(error).message;
+        if (why !== trouble)
+          this.#options.log.warn("blobs on this disk cannot be checked", { why });
+        trouble = why;
+      }
+      // The wait rejects only when the master stops.
+      await delay(lookMs, undefined, { signal, ref: false }).catch(() => {});
+    }
+  }
+
+  /** This master may have been away when an earlier leader took the last copy of a blob. */
+  #askOtherMasters(): void {
+    const { blobs, copies, loop } = this.#options;
+    if (loop.peek(({ copiesWanted }) => copiesWanted === 0)) return;
+    const now = systemClock.now();
+    if (now - this.#asked.at > askMastersMs) this.#asked = { at: now, hashes: new Set() };
+    for (const hash of blobs.summary().missingHashes) {
+      if (!this.#asked.hashes.has(hash)) void copies.size(hash);
+      this.#asked.hashes.add(hash);
+    }
+  }
+}
+
+/** A master that never sees a blob does not load this code. */
+async function openClient(): Promise<PeerClient> {
+  const { PeerClient } = await import("../../../payloads/transfer/peer-client.ts");
+  return new PeerClient();
+}

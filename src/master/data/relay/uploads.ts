@@ -1,0 +1,187 @@
+// Stores what a client uploads. A blob is passed on to a worker and never touches this master's disk. Small
+// payloads and bundles stay with the masters (B1), and so does everything while no worker keeps blobs.
+//
+// An upload is answered only when it has its copies.
+
+import { asError } from "../../../lib/as-error.ts";
+import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { listsKnown, type RelayParts } from "./relay-parts.ts";
+import { sizeText } from "./words.ts";
+
+export interface Expected {
+  readonly hash?: string | undefined;
+  readonly size?: number | undefined;
+  readonly isBundle?: boolean;
+}
+
+export class Uploads {
+  readonly #parts: RelayParts;
+
+  constructor(parts: RelayParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns the payload if it need not be sent, and keeps it for another hour. Throws if it has no room. */
+  async check({ hash, size = 0 }: Expected): Promise<BlobId | undefined> {
+    const { blobs } = this.#parts;
+    const known = hash === undefined ? undefined : await this.#renewed(hash);
+    if (known || size <= limits.blobBytesAbove) return known;
+    if (!(await this.#haveWorkers())) checkSize(size);
+    else if (blobs.placesFor(size).length === 0) throw this.#noRoom(sizeText(size));
+    return undefined;
+  }
+
+  async #renewed(hash: string): Promise<BlobId | undefined> {
+    const { blobs, payloads, copies } = this.#parts;
+    const size = payloads.size(hash) ?? blobs.sizeOf(hash);
+    if (size === undefined) return undefined;
+    if (this.#isOnWorkers(hash)) await this.#secure(hash);
+    else if (payloads.has(hash)) await copies.secure([hash]);
+    else return undefined;
+    return { hash, size };
+  }
+
+  #isOnWorkers(hash: string): boolean {
+    const { blobs } = this.#parts;
+    return blobs.isBlob(hash) && blobs.readers(hash).length > 0;
+  }
+
+  async #haveWorkers(): Promise<boolean> {
+    if (!this.#parts.blobs.isOn) await listsKnown(this.#parts);
+    return this.#parts.blobs.isOn;
+  }
+
+  /** With a known size, the source is not read before there is a place for it. */
+  async store(source: AsyncIterable<Uint8Array>, expected: Expected): Promise<BlobId> {
+    const { hash, isBundle } = expected;
+    const body = new Body(source);
+    const size = expected.size ?? (await body.sizeUpTo(limits.blobBytesAbove));
+    if (hash !== undefined && !isBundle && this.#isOnWorkers(hash)) return this.#again(hash, body);
+    const isSmall = size !== undefined && size <= limits.blobBytesAbove;
+    const isHere = hash !== undefined && this.#parts.payloads.has(hash);
+    if (isSmall || isBundle || isHere || !(await this.#haveWorkers())) {
+      return this.#keepHere(body, { hash, size });
+    }
+    const passed = await this.#passOn(body, { hash, size });
+    if (!(passed instanceof SkeinError)) {
+      await this.#secure(passed.hash);
+      return passed;
+    }
+    // Older programs and workers send bundles and results by hash, and full workers must not stop them.
+    if (hash === undefined || body.isBegun || (size ?? 0) > limits.payloadBytesMax) throw passed;
+    return this.#keepHere(body, { hash, size });
+  }
+
+  async #again(hash: string, body: Body): Promise<BlobId> {
+    const { blobs } = this.#parts;
+    const size = blobs.sizeOf(hash) ?? 0;
+    blobs.touch(hash);
+    for await (const _ of body) if (body.bytes > size) break;
+    if (body.bytes !== size) {
+      const message = `The bytes sent are not payload ${hash}: it has ${size} bytes.`;
+      throw new SkeinError("payload_differs", message);
+    }
+    await this.#secure(hash);
+    return { hash, size };
+  }
+
+  async #keepHere(body: Body, { hash, size = 0 }: Expected): Promise<BlobId> {
+    const { payloads, copies } = this.#parts;
+    checkSize(size);
+    const options = { maxBytes: limits.payloadBytesMax, bytes: size };
+    const stored =
+      hash === undefined
+        ? await payloads.add(body, options)
+        : { hash, size: await payloads.put(hash, body, options) };
+    await copies.secure([stored.hash]);
+    return stored;
+  }
+
+  /** Tries one worker after the other, until one has begun to read. Returns why none has the blob. */
+  async #passOn(body: Body, { hash, size }: Expected): Promise<BlobId | SkeinError> {
+    const { blobs, client } = this.#parts;
+    const known = { ...(hash !== undefined && { hash }), ...(size !== undefined && { size }) };
+    let failure: SkeinError | undefined;
+    if (hash !== undefined) blobs.touch(hash);
+    for (const peer of blobs.placesFor(size ?? 0)) {
+      try {
+        return await (await client()).push(peer, body, known);
+      } catch (cause) {
+        if (body.error) throw body.error;
+        const code = cause instanceof SkeinError ? cause.code : undefined;
+        if (code === "payload_differs") throw cause;
+        const message = `Worker ${peer.id} did not store the upload: ${asError(cause).message}`;
+        if (code !== "no_room") failure = new SkeinError("worker_away", message, { hint: again });
+        if (body.isBegun) break;
+      }
+    }
+    return failure ?? this.#noRoom(size === undefined ? "all of this stream" : sizeText(size));
+  }
+
+  #noRoom(what: string): SkeinError {
+    const most = this.#parts.blobs.mostRoom();
+    const room = most ? ` The most room is on ${most.id}: ${sizeText(most.bytes)}.` : "";
+    return new SkeinError("no_room", `No worker has room for ${what}.${room}`);
+  }
+
+  async #secure(hash: string): Promise<void> {
+    const { blobs, loop } = this.#parts;
+    if (await new Promise((resolve) => blobs.secure({ hash }, resolve))) return;
+    if (!loop.leads) throw new SkeinError("not_leading", "This master no longer leads.");
+    const message = "The worker that had the upload was lost before there was a second copy.";
+    throw new SkeinError("worker_away", message, { hint: again });
+  }
+}
+
+const again = "Send it again.";
+
+function checkSize(size: number): void {
+  if (size <= limits.payloadBytesMax) return;
+  throw new SkeinError("too_large", `A payload has at most ${limits.payloadBytesMax} bytes.`, {
+    hint: "Only workers keep larger files. Start one without --data-max 0.",
+  });
+}
+
+/** The bytes of an upload. They can go to another place as long as nobody has begun to read them. */
+class Body implements AsyncIterable<Uint8Array> {
+  isBegun = false;
+  bytes = 0;
+  /** The sender has failed, so no worker is to blame. */
+  error: Error | undefined;
+  readonly #rest: AsyncIterator<Uint8Array>;
+  readonly #ahead: Uint8Array[] = [];
+
+  constructor(source: AsyncIterable<Uint8Array>) {
+    this.#rest = source[Symbol.asyncIterator]();
+  }
+
+  /** Reads ahead. Returns the size if the body ends within `most` bytes. */
+  async sizeUpTo(most: number): Promise<number | undefined> {
+    while (this.bytes <= most) {
+      const piece = await this.#next();
+      if (!piece) return this.bytes;
+      this.#ahead.push(piece);
+    }
+    return undefined;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+    this.isBegun = true;
+    yield* this.#ahead.splice(0);
+    for (let piece = await this.#next(); piece; piece = await this.#next()) yield piece;
+  }
+
+  async #next(): Promise<Uint8Array | undefined> {
+    try {
+      const next = await this.#rest.next();
+      if (next.done === true) return undefined;
+      this.bytes += next.value.length;
+      return next.value;
+    } catch (error) {
+      this.error = asError(error);
+      throw error;
+    }
+  }
+}

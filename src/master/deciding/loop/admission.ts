@@ -1,0 +1,80 @@
+// Checks that the payloads a request names are on this master's disk (A1) or on workers (B4). The check runs in
+// the loop, right before the decision, because a payload may have been freed since the API checked it.
+
+import type { ReportedBlock } from "../../../core/jobs/report.ts";
+import type { Request } from "../../../core/machine.ts";
+import { refuse, type Refusal } from "../../../core/refusal.ts";
+import { filesOf } from "../../../core/services/versions.ts";
+import type { Turn } from "../../../core/turn.ts";
+import type { Code } from "../../../protocol/model.ts";
+import { storedHashes } from "../../../protocol/outcome-block.ts";
+import { checkTexts } from "../state-machine/fragile-texts.ts";
+
+type Has = (hash: string) => boolean;
+
+/**
+ * Returns the request to decide, with the list of its blobs. A submit, a part, a deploy, a schedule or a name is
+ * refused if it names a payload that nobody has. A result without its payload or one of its files is marked, so that its
+ * task runs again.
+ */
+export function admit(
+  request: Request,
+  turn: Turn,
+  isStored: Has,
+  isOnWorkers?: Has,
+): Request | Refusal {
+  const fragile = checkTexts(turn.state, request);
+  if (fragile) return fragile;
+  const code = codeOf(request);
+  if (code?.kind === "function") {
+    const { bundle } = code;
+    if (!isStored(bundle) || isFreedIn(turn, bundle)) return missing(bundle);
+  }
+  const named = namedBy(request);
+  if (named.length === 0) return request;
+  const blobs: string[] = [];
+  const gone: string[] = [];
+  for (const hash of new Set(named)) {
+    // Workers delete a freed blob only if nothing uses it when the batch is durable, so it may be named again.
+    if (isOnWorkers?.(hash)) blobs.push(hash);
+    else if (!isStored(hash) || isFreedIn(turn, hash)) gone.push(hash);
+    else if (turn.state.payloads.get(hash)?.copies !== undefined) blobs.push(hash);
+  }
+  const marks = { blobs };
+  if (gone[0] === undefined) return blobs.length === 0 ? request : { ...request, ...marks };
+  const isResult = request.kind === "report" || request.kind === "register";
+  return isResult ? { ...request, ...marks, gone } : missing(gone[0]);
+}
+
+function codeOf(request: Request): Code | undefined {
+  if (request.kind === "submit") return request.spec.code;
+  if (request.kind === "setSchedule") return request.settings.spec.code;
+  return request.kind === "setService" ? request.change.code : undefined;
+}
+
+const nothing: readonly string[] = [];
+
+function namedBy(request: Request): readonly string[] {
+  if (request.kind === "report") return request.blocks.flatMap(namedByBlock);
+  if (request.kind === "submit") return request.parts.flatMap((part) => part.payloads);
+  if (request.kind === "part") return request.input.payloads;
+  if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
+  if (request.kind === "setService") return filesOf(request.change.code);
+  if (request.kind === "setSchedule") return request.settings.input.payloads;
+  return request.kind === "keep" || request.kind === "save" ? request.payloads : nothing;
+}
+
+/** The stored values of a block, and the files inside its values. */
+export function namedByBlock({ bytes, payloads }: ReportedBlock): readonly string[] {
+  return payloads ? [...storedHashes(bytes), ...payloads] : storedHashes(bytes);
+}
+
+function missing(hash: string): Refusal {
+  return refuse("payload_missing", `The payload ${hash} is not stored here.`);
+}
+
+function isFreedIn(turn: Turn, hash: string): boolean {
+  return turn.effects.some(
+    (effect) => effect.kind === "payloadsFreed" && effect.hashes.includes(hash),
+  );
+}

@@ -1,0 +1,110 @@
+// A standby's bid for leadership: it appends an `elected` entry, and the journal decides (L2).
+//
+// - Nothing is applied here. The batch at the contested index is followed like any other, even this master's
+//   own `elected`, so it does not matter how or when that batch is found.
+// - While the index is empty, only the identical batch is retried, because an append whose response was lost
+//   may still land (J3). This also holds across candidacies.
+// - A withdrawn candidacy sends nothing more, but a batch that it already sent may still land.
+
+import { decodeBatch } from "../../../journal/batch.ts";
+import type { AppendResult, EncodedBatch, StoredBatch } from "../../../journal/journal.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import { limits } from "../../../protocol/limits.ts";
+
+export interface CandidacyPorts {
+  readonly clock: Clock;
+  readonly log: Log;
+  append(expected: number, batch: EncodedBatch, done: (result: AppendResult) => void): void;
+  look(done: () => void): void;
+  /** Index of the batch that would come next. */
+  next(): number;
+  /** False while this master leads, has halted, or is rebuilding its state. */
+  ready(): boolean;
+  compose(): EncodedBatch;
+  /** The journal has not answered for a lease. */
+  stuck(): void;
+  /** The `elected` batch is in the journal. */
+  won(batch: StoredBatch): void;
+}
+
+const againMs = { first: 10, max: 1_000 };
+
+export class Candidacy {
+  readonly #ports: CandidacyPorts;
+  #stands = false;
+  #batch: EncodedBatch | null = null;
+  /** When the first append of the batch began, by this process's clock. */
+  #since = 0;
+  #onItsWay = false;
+  /** The response to an append of the batch was lost. */
+  #unsure = false;
+  #tries = 0;
+
+  constructor(ports: CandidacyPorts) {
+    this.#ports = ports;
+  }
+
+  get stands(): boolean {
+    return this.#stands;
+  }
+
+  /** When the current batch was first sent. The winner's lease counts from that time. */
+  get since(): number {
+    return this.#batch === null ? this.#ports.clock.now() : this.#since;
+  }
+
+  stand(): void {
+    this.#stands = true;
+    this.go();
+  }
+
+  withdraw(): void {
+    this.#stands = false;
+  }
+
+  /** The state has reached this index, which settles any bid at or below it. */
+  followed(index: number): void {
+    if (this.#batch === null || this.#batch.index > index) return;
+    this.#batch = null;
+    this.#unsure = false;
+    this.#tries = 0;
+  }
+
+  go(): void {
+    if (!this.#stands || this.#onItsWay || !this.#ports.ready()) return;
+    if (this.#batch !== null && this.#batch.index < this.#ports.next())
+      this.followed(this.#ports.next() - 1);
+    if (this.#batch === null) {
+      this.#batch = this.#ports.compose();
+      this.#since = this.#ports.clock.now();
+    }
+    this.#append(this.#batch);
+  }
+
+  #append(batch: EncodedBatch): void {
+    this.#onItsWay = true;
+    this.#tries++;
+    this.#ports.append(batch.index - 1, batch, (result) => {
+      this.#onItsWay = false;
+      if (result.kind === "appended") return this.#ports.won(decodeBatch(batch.bytes, batch.index));
+      if (result.kind === "unknown") {
+        this.#unsure ||= this.#batch === batch;
+        if (this.#ports.clock.now() - this.#since > limits.leaseMs) this.#ports.stuck();
+      }
+      if (result.kind === "refused") {
+        this.#ports.log.warn("the journal does not take the election", { why: result.why });
+        if (this.#batch === batch && !this.#unsure) this.#batch = null;
+      }
+      // Follow the batch at that index. If there is none, retry.
+      this.#onItsWay = true;
+      this.#ports.look(() => {
+        const waitMs = Math.min(againMs.max, againMs.first * 2 ** Math.min(this.#tries, 7));
+        this.#ports.clock.after(waitMs, () => {
+          this.#onItsWay = false;
+          this.go();
+        });
+      });
+    });
+  }
+}

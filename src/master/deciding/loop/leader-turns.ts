@@ -1,0 +1,377 @@
+// A leader's turns, from top to bottom: decide and apply the waiting requests, place tasks, append the batch,
+// and only then perform it and answer (L1).
+//
+// - One append is in flight at a time. Requests that arrive meanwhile form the next batch.
+// - The state is at most that one batch ahead of the journal. Answers, effects, reads and digests that saw
+//   the batch are held until it is durable.
+// - No caller is told "failed" while the result of an append is unknown (appender.ts).
+
+import { noteAsked, type Asker } from "../../../core/audit.ts";
+import { decide, openTurn } from "../../../core/machine.ts";
+import { place } from "../../../core/placement/place.ts";
+import type { Recall } from "../../../core/placement/recall.ts";
+import { refuse, type Refusal } from "../../../core/refusal.ts";
+import { tend } from "../../../core/services/tend.ts";
+import type { State } from "../../../core/state.ts";
+import { expire } from "../../../core/timeouts.ts";
+import { nextTimerAt } from "../../../core/timers.ts";
+import { emit, type Turn } from "../../../core/turn.ts";
+import type { EncodedBatch } from "../../../journal/journal.ts";
+import { asError } from "../../../lib/as-error.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Replica } from "../state-machine/replica.ts";
+import { Appender } from "./appender.ts";
+import { redirect, type Inbox, type Waiting } from "./inbox.ts";
+import { noBatch, type LoopPorts } from "./loop-ports.ts";
+import { TurnTimer } from "./turn-timer.ts";
+import { wallLookMs, WallWatch } from "./wall-watch.ts";
+
+/** The loop, which decides what happens after a failure. */
+interface Owner {
+  /** True while the loop is halted or rebuilding its state. */
+  paused(): boolean;
+  rebuild(why: string): void;
+  halt(why: Error): void;
+}
+
+type Settle = () => void;
+
+/** A read that waits for the batch in flight. It is repeated if the batch is lost. */
+interface HeldRead {
+  readonly durable: Settle;
+  readonly lost: Settle;
+}
+
+/** The batch in flight, and the callers that wait for it. */
+interface Flight {
+  readonly batch: EncodedBatch;
+  readonly turn: Turn;
+  readonly recalls: readonly Recall[];
+  readonly answers: Settle[];
+  readonly reads: HeldRead[];
+  readonly waiting: Waiting[];
+  /** Set on the last batch of a term: the callback of the hand-over. */
+  readonly resigns: ((done: boolean) => void) | null;
+  readonly since: number;
+}
+
+interface Resigning {
+  readonly to: string | null;
+  readonly asker: Asker | undefined;
+  readonly done: (resigned: boolean) => void;
+}
+
+export class LeaderTurns {
+  readonly #replica: Replica;
+  readonly #inbox: Inbox;
+  readonly #ports: LoopPorts;
+  readonly #owner: Owner;
+  readonly #appender: Appender;
+  readonly #timer: TurnTimer;
+  readonly #wallWatch: WallWatch;
+  #leads = false;
+  #flight: Flight | null = null;
+  /** A requested hand-over whose batch has not been made yet. */
+  #resigning: Resigning | null = null;
+  /** The journal's head is beyond this leader's last batch. The next append will show why. */
+  #headIsAhead = false;
+  /** When the last append began, and when the last successful one began. */
+  #appendAt = 0;
+  #goodAt = 0;
+
+  constructor(replica: Replica, inbox: Inbox, ports: LoopPorts, owner: Owner) {
+    this.#replica = replica;
+    this.#inbox = inbox;
+    this.#ports = ports;
+    this.#owner = owner;
+    this.#appender = new Appender(ports);
+    this.#wallWatch = new WallWatch(ports.clock);
+    this.#timer = new TurnTimer(
+      ports.clock,
+      (fire) => ports.defer(fire),
+      () => this.#turn(),
+    );
+  }
+
+  get #state(): State {
+    return this.#replica.state;
+  }
+
+  get leads(): boolean {
+    return this.#leads;
+  }
+
+  get durableIndex(): number {
+    return this.#flight === null ? this.#state.index : this.#flight.batch.index - 1;
+  }
+
+  get goodAt(): number {
+    return this.#renews ? this.#goodAt : this.#ports.clock.now();
+  }
+
+  /** The reads that wait for the batch in flight, or undefined if the whole state is durable. */
+  get heldReads(): HeldRead[] | undefined {
+    return this.#flight?.reads;
+  }
+
+  /** The first lease counts from when this master's `elected` was sent. */
+  startLease(at: number): void {
+    this.#appendAt = this.#goodAt = at;
+  }
+
+  lead(): void {
+    this.#leads = true;
+  }
+
+  soon(): void {
+    this.#timer.soon();
+  }
+
+  resign(to: string | null, done: (done: boolean) => void, asker?: Asker): void {
+    if (!this.#leads || this.#resigning !== null) return done(false);
+    this.#resigning = { to, done, asker };
+    this.#timer.soon();
+  }
+
+  headSeen(index: number): void {
+    if (!this.#leads || this.#flight !== null || index <= this.#state.index) return;
+    this.#headIsAhead = true;
+    this.#timer.soon();
+  }
+
+  // ── a turn ─────────────────────────────────────────────────────────────────────────────
+
+  #turn(): void {
+    if (this.#flight !== null || !this.#leads || this.#owner.paused()) return;
+    const turn = this.#openTurn();
+    if (this.#resigning !== null) return this.#resign(turn, this.#resigning);
+    const taken = this.#inbox.take();
+    const answers: Settle[] = [];
+    let recalls: readonly Recall[] = [];
+    let lookAt = Infinity;
+    let more = false;
+    let at: Waiting | undefined;
+    try {
+      if (taken.length > 0) this.#stateDigest(turn);
+      for (const waiting of taken) {
+        at = waiting;
+        const admitted = this.#ports.admit(waiting.request, turn);
+        const answer = "ok" in admitted ? admitted : decide(turn, admitted);
+        answers.push(() => waiting.done(answer));
+      }
+      at = undefined;
+      more = expire(turn);
+      const tasksMax = this.#lapsed() ? 0 : this.#inbox.share(this.#ports.dispatchMax());
+      const [recalling, resting] = [this.#ports.recalling(), this.#ports.resting()];
+      const tendAt = tend(turn, { tasksMax, resting });
+      const placed = place(turn, { tasksMax, recalling, resting, hostOf: this.#ports.hostOf });
+      ({ recalls } = placed);
+      lookAt = Math.min(placed.lookAt, tendAt);
+      more ||= placed.more;
+      const due = this.#headIsAhead || this.#renewsIn() <= 0;
+      if (turn.entries.length === 0 && due) emit(turn, { kind: "renewed", v: 1 });
+    } catch (error) {
+      this.#decisionFailed(error, at, taken);
+      return;
+    }
+    if (turn.entries.length > 0) this.#launch(turn, taken, answers, recalls);
+    else this.#nothingToAppend(answers, recalls);
+    if (more || this.#inbox.length > 0) this.#timer.soon();
+    else {
+      const timerIn = Math.min(nextTimerAt(this.#state.timers), lookAt) - this.#replica.time();
+      this.#timer.sleep(Math.min(timerIn, this.#renewsIn(), this.#looksAtWallIn(turn)));
+    }
+  }
+
+  #openTurn(): Turn {
+    const { clock, blobs, retentionClock } = this.#ports;
+    const [state, time, wall] = [this.#state, this.#replica.time(), Math.floor(clock.wall())];
+    const turn = openTurn(state, state.term, time, wall, blobs, retentionClock?.wall());
+    const latestWall = Math.floor(retentionClock?.latest() ?? wall);
+    return { ...turn, latestWall, wallGainMax: this.#wallWatch.gainMax(wall) };
+  }
+
+  #looksAtWallIn({ state: { wallTimers }, wall }: Turn): number {
+    return wallTimers.heap.length === 0 ? Infinity : wallLookMs(nextTimerAt(wallTimers) - wall);
+  }
+
+  #nothingToAppend(answers: readonly Settle[], recalls: readonly Recall[]): void {
+    for (const answer of answers) answer();
+    if (recalls.length === 0) return;
+    const { index, wall } = this.#state;
+    this.#ports.perform({ ...noBatch, index, wall, recalls });
+  }
+
+  /** Appends the last batch of this term. Waiting requests are held for the next leader. */
+  #resign(turn: Turn, { to, done, asker }: Resigning): void {
+    const on = this.#state.leader?.id ?? "";
+    this.#resigning = null;
+    emit(turn, { kind: "resigned", v: 1, to, digest: this.#replica.digest() });
+    if (asker) noteAsked(turn, { asker, what: "stepDown", on });
+    this.#launch(turn, [], [], [], done);
+  }
+
+  /** A leader renews its lease only if it knows of other masters (L3). */
+  get #renews(): boolean {
+    return this.#state.masters.size > 1;
+  }
+
+  #renewsIn(): number {
+    if (!this.#renews) return Infinity;
+    return this.#appendAt + limits.renewMs - this.#ports.clock.now();
+  }
+
+  /** Whether the lease has run out. Another master may lead by now, so nothing is dispatched. */
+  #lapsed(): boolean {
+    return this.#renews && this.#ports.clock.now() - this.#goodAt > limits.leaseMs;
+  }
+
+  #stateDigest(turn: Turn): void {
+    this.#replica.digestAhead();
+    if (!this.#replica.digestDue(turn)) return;
+    emit(turn, { kind: "digest", v: 1, digest: this.#replica.digest() });
+  }
+
+  /** Fails the request whose decision threw. The rest of the turn is decided again after the rebuild. */
+  #decisionFailed(error: unknown, at: Waiting | undefined, taken: readonly Waiting[]): void {
+    this.#ports.log.error("a decision failed", { error, request: at?.request.kind });
+    if (at === undefined) {
+      this.#owner.halt(asError(error));
+      return;
+    }
+    this.#inbox.putBack(taken.filter((waiting) => waiting !== at));
+    at.done(
+      refuse("internal", "The master could not decide this request; its log has the reason."),
+    );
+    this.#owner.rebuild("a decision failed");
+  }
+
+  // ── a batch ────────────────────────────────────────────────────────────────────────────
+
+  #launch(
+    turn: Turn,
+    waiting: Waiting[],
+    answers: Settle[],
+    recalls: readonly Recall[],
+    resigns: Flight["resigns"] = null,
+  ): void {
+    const batch = this.#replica.encode(turn, turn.entries, this.#ports.newBatchId());
+    const since = this.#ports.clock.now();
+    this.#appendAt = since;
+    this.#headIsAhead = false;
+    const flight: Flight = { batch, turn, recalls, answers, waiting, resigns, reads: [], since };
+    this.#flight = flight;
+    this.#appender.send(batch, {
+      durable: () => this.#durable(flight),
+      refused: (code, why) => this.#refused(flight, code, why),
+      deposed: (term) =>
+        this.#lostTerm(flight, `another leads in term ${term}`, redirect(undefined)),
+      overrun: () => this.#lostTerm(flight, `batch ${batch.index} is trimmed`, unknownOutcome()),
+      forked: (found) => {
+        const what = `index ${found.index} holds another batch of term ${found.term}`;
+        this.#owner.halt(
+          new Error(`the journal is forked: ${what}; keep all files and ask for help`),
+        );
+      },
+      unknown: () => this.#giveUpWaiting(flight),
+    });
+  }
+
+  #durable(flight: Flight): void {
+    this.#flight = null;
+    this.#replica.appended(flight.batch);
+    this.#timer.resetBackOff();
+    this.#inbox.fitted();
+    this.#goodAt = flight.since;
+    const { index, wall, effects } = flight.turn;
+    const { recalls, resigns } = flight;
+    if (resigns !== null) {
+      this.#leads = false;
+      this.#timer.cancelSleep();
+      // Only what clients requested is held for the next leader. This term's own requests end with it.
+      for (const { done } of this.#inbox.dropOfTerm()) done(redirect(undefined));
+      this.#inbox.expelOld();
+    }
+    const { bytes } = flight.batch;
+    this.#ports.perform({ index, wall, effects, recalls, elected: false, bytes });
+    for (const answer of flight.answers) answer();
+    for (const read of flight.reads) read.durable();
+    resigns?.(true);
+    if (resigns !== null) this.#ports.deposed();
+    this.#timer.soon();
+  }
+
+  // ── failures ───────────────────────────────────────────────────────────────────────────
+
+  /** Another master leads. The batch is lost, and so is the state that contains it. */
+  #lostTerm(flight: Flight, why: string, answer: Refusal): void {
+    this.#ports.log.warn("this master leads no more, it follows", { why });
+    this.depose();
+    flight.resigns?.(false);
+    for (const { done } of flight.waiting) done(answer);
+    this.#owner.rebuild(why);
+  }
+
+  depose(): void {
+    this.#leads = false;
+    this.#timer.cancelSleep();
+    this.#resigning?.done(false);
+    this.#resigning = null;
+    for (const { done } of this.#inbox.drain()) done(redirect(undefined));
+    this.#ports.deposed();
+  }
+
+  /** Tells callers that have waited too long that the outcome is unknown. The append continues. */
+  #giveUpWaiting(flight: Flight): void {
+    if (this.#ports.clock.now() - flight.since < limits.outcomeUnknownMs) return;
+    flight.answers.length = 0;
+    for (const { done } of flight.waiting.splice(0)) done(unknownOutcome());
+  }
+
+  /** The journal stored nothing: refuses the batch's requests and rolls the state back. */
+  #refused(flight: Flight, code: string, why: string): void {
+    const answer = journalRefusal(code, why);
+    if (code === "too_large") this.#inbox.tooLarge();
+    flight.resigns?.(false);
+    const results = flight.waiting.filter(({ request }) => request.kind === "report");
+    const rest = flight.waiting.filter(({ request }) => request.kind !== "report");
+    this.#owner.rebuild(`the journal refused batch ${flight.batch.index}: ${why}`);
+    // Results are never refused (J7). They wait and are retried.
+    this.#inbox.putBack(results);
+    for (const { done } of rest) done(answer);
+    this.#timer.backOff();
+  }
+
+  /** Forgets the batch in flight, and returns the reads that saw it. */
+  abandonBatch(): readonly HeldRead[] {
+    const reads = this.#flight?.reads ?? [];
+    this.#flight = null;
+    this.#appender.letGo();
+    return reads;
+  }
+
+  stop(): void {
+    this.#appender.letGo();
+    this.#timer.stop();
+  }
+
+  /** Stops, and answers the callers that wait for a batch. */
+  halt(): void {
+    this.#leads = false;
+    this.stop();
+    this.#resigning?.done(false);
+    for (const { done } of this.#flight?.waiting ?? []) done(unknownOutcome());
+  }
+}
+
+function unknownOutcome(): Refusal {
+  return refuse("outcome_unknown", "The journal has not said whether this was stored.");
+}
+
+function journalRefusal(code: string, why: string): Refusal {
+  if (code === "no_space") {
+    return refuse("journal_full", `The journal takes nothing more: ${why}`, { retryAfter: 10 });
+  }
+  if (code === "forbidden") return refuse("stalled", `The journal may not be written: ${why}`);
+  return refuse("too_large", `The journal refused the batch: ${why}`);
+}

@@ -1,0 +1,269 @@
+// The master's loop, through which every request and read of the state passes. While this master leads, it
+// takes turns of decide, append and perform (leader-turns.ts). Otherwise it folds the leader's batches. The
+// loop uses callbacks instead of promises, so the simulator runs this same code.
+//
+// Owns: the state, the order of requests, and the changes between following, leading and rebuilding.
+// Does not own: the rules of the state (core/), when to stand for election (leadership.ts), reading the
+// journal (tail.ts), sockets (sessions.ts, api/), files.
+//
+// - A lost batch or a decision that threw invalidates the state. The loop rebuilds it from snapshot and
+//   journal before doing anything else. The request that threw is not decided again.
+// - This master leads if and only if the last applied `elected` is its own, however that entry arrived (L2).
+//   Until then it decides nothing: requests wait for a bounded time or are redirected to the leader.
+// - A candidate does not apply its `elected` before the journal has it (candidacy.ts), so losing an election
+//   needs no rebuild.
+
+import type { Asker } from "../../../core/audit.ts";
+import type { Effect } from "../../../core/effect.ts";
+import type { AnswerOf, Request } from "../../../core/machine.ts";
+import { refuse, type Refusal } from "../../../core/refusal.ts";
+import type { State } from "../../../core/state.ts";
+import type { StoredBatch } from "../../../journal/journal.ts";
+import { asError } from "../../../lib/as-error.ts";
+import { Replica, type LoadedState, type MasterIdentity } from "../state-machine/replica.ts";
+import { Candidacy } from "./candidacy.ts";
+import { Inbox, redirect } from "./inbox.ts";
+import { LeaderTurns } from "./leader-turns.ts";
+import { noBatch, type LoopPorts } from "./loop-ports.ts";
+
+export class Loop {
+  readonly #replica: Replica;
+  readonly #inbox: Inbox;
+  readonly #turns: LeaderTurns;
+  #electedIndex = 0;
+  #halted = false;
+  #rebuilding = false;
+  /** Reads that wait for the rebuild. */
+  readonly #afterRebuild: (() => void)[] = [];
+  readonly #candidacy: Candidacy;
+  readonly #identity: MasterIdentity;
+  readonly #ports: LoopPorts;
+
+  constructor(loaded: LoadedState, identity: MasterIdentity, ports: LoopPorts) {
+    this.#identity = identity;
+    this.#ports = ports;
+    this.#replica = new Replica(loaded, ports.clock, ports.log);
+    this.#inbox = new Inbox(
+      ports.clock,
+      () => !this.leads && !this.#halted,
+      () => ports.leaderElsewhere(),
+    );
+    this.#turns = new LeaderTurns(this.#replica, this.#inbox, ports, {
+      paused: () => this.#halted || this.#rebuilding,
+      rebuild: (why) => this.#rebuild(why),
+      halt: (why) => this.#halt(why),
+    });
+    const { clock, log } = ports;
+    this.#candidacy = new Candidacy({
+      clock,
+      log,
+      append: (expected, batch, done) =>
+        ports.append(expected, batch, (result) => (this.#halted ? undefined : done(result))),
+      look: (done) => ports.look(done),
+      next: () => this.#state.index + 1,
+      ready: () => !this.leads && !this.#halted && !this.#rebuilding,
+      compose: () => this.#replica.elected(identity, Math.floor(clock.wall()), ports.newBatchId()),
+      stuck: () => ports.stuck(),
+      won: (batch) => {
+        this.follow(batch);
+        this.caughtUp();
+      },
+    });
+  }
+
+  get #state(): State {
+    return this.#replica.state;
+  }
+
+  get leads(): boolean {
+    return this.#turns.leads;
+  }
+
+  get halted(): boolean {
+    return this.#halted;
+  }
+
+  /** The total size of the waiting requests, for back-pressure. */
+  get inboxBytes(): number {
+    return this.#inbox.bytes;
+  }
+
+  /** Index of the last batch in the state. On a leader, that batch may not be durable yet. */
+  get appliedIndex(): number {
+    return this.#state.index;
+  }
+
+  get durableIndex(): number {
+    return this.#turns.durableIndex;
+  }
+
+  /** When this leader's last successful append began, or now if no other master is known. */
+  get goodAt(): number {
+    return this.#turns.goodAt;
+  }
+
+  /** Cluster time now, in ms. */
+  time(): number {
+    return this.#replica.time();
+  }
+
+  /** Whether this master is standing for election. */
+  get stands(): boolean {
+    return this.#candidacy.stands;
+  }
+
+  get rebuilding(): boolean {
+    return this.#rebuilding;
+  }
+
+  /** Index of this master's last `elected`. While it leads, all digests from there on are its own. */
+  get electedIndex(): number {
+    return this.#electedIndex;
+  }
+
+  /** Index of a batch whose digest differs from this master's even after a rebuild, or 0. */
+  get doubts(): number {
+    return this.#replica.doubts;
+  }
+
+  /** Stands for election: appends `elected` with the next term until this master leads or withdraws. */
+  campaign(): void {
+    this.#candidacy.stand();
+  }
+
+  withdraw(): void {
+    this.#candidacy.withdraw();
+  }
+
+  /** Hands over once the batch in flight is durable. Calls `done(false)` if this master cannot resign. */
+  resign(to: string | null, done: (done: boolean) => void, asker?: Asker): void {
+    this.#turns.resign(to, done, asker);
+  }
+
+  /** Calls `done` once the decision is durable or refused. `bytes` estimates its size in a batch. */
+  request<R extends Request>(request: R, bytes: number, done: (answer: AnswerOf<R>) => void): void {
+    if (this.#halted) return done(stopped() as AnswerOf<R>);
+    if (!this.leads) {
+      const refusal = this.#inbox.whyNotHeld(request, bytes, this.#ports.leaderElsewhere());
+      if (refusal) return done(refusal as AnswerOf<R>);
+    }
+    const since = this.#ports.clock.now();
+    this.#inbox.push({ request, bytes, since, done: done as (answer: object) => void });
+    if (this.leads) this.#turns.soon();
+    else this.#inbox.expelOld();
+  }
+
+  /**
+   * Reads the state and calls `done` once everything that was read is durable. `look` must not keep
+   * references into the state. It is called again if a batch is lost.
+   */
+  read<T>(look: (state: State, time: number) => T, done: (seen: T) => void): void {
+    if (this.#rebuilding) {
+      this.#afterRebuild.push(() => this.read(look, done));
+      return;
+    }
+    const seen = look(this.#state, this.time());
+    const { heldReads } = this.#turns;
+    if (heldReads === undefined) done(seen);
+    else heldReads.push({ durable: () => done(seen), lost: () => this.read(look, done) });
+  }
+
+  /** Reads the state at once. Except while a batch is being performed, it may not be durable yet. */
+  peek<T>(look: (state: State) => T): T {
+    return look(this.#state);
+  }
+
+  /** Schedules a turn, because something outside the state changed (a timer, a worker). */
+  poke(): void {
+    this.#turns.soon();
+  }
+
+  stop(): void {
+    this.#halted = true;
+    this.#turns.stop();
+  }
+
+  /** Replaces the lost state with the rebuilt one, and resumes everything that waited for it. */
+  adopt(loaded: LoadedState): void {
+    if (this.#halted) return;
+    this.#replica.adopt(loaded);
+    this.#rebuilding = false;
+    this.#candidacy.followed(loaded.state.index);
+    if (this.leads && !this.#replica.isLedBy(this.#identity)) this.#turns.depose();
+    const held = this.#afterRebuild.splice(0);
+    for (const look of held) look();
+    this.#candidacy.go();
+    this.#turns.soon();
+  }
+
+  // ── following ──────────────────────────────────────────────────────────────────────────
+
+  /** Folds in the journal's next batch. A leader ignores it (J4). */
+  follow(batch: StoredBatch): void {
+    if (this.#halted || this.#rebuilding || this.leads) return;
+    if (batch.index <= this.#state.index) return;
+    let effects: readonly Effect[] = [];
+    try {
+      effects = this.#replica.fold(batch);
+    } catch (error) {
+      return this.#halt(asError(error));
+    }
+    const { index, wall, encoded: bytes } = batch;
+    if (this.#replica.isLedBy(this.#identity)) this.#turns.startLease(this.#candidacy.since);
+    this.#candidacy.followed(index);
+    this.#ports.perform({ index, wall, effects, recalls: [], bytes, elected: false });
+    if (effects.some(({ kind }) => kind === "elected")) this.#sendElsewhere();
+    if (this.#replica.differs) this.#rebuild("the journal's digest is not this state's");
+  }
+
+  /** Called at the journal's head. This master starts to lead if the last `elected` is its own. */
+  caughtUp(): void {
+    if (this.#halted || this.#rebuilding || this.leads) return;
+    if (!this.#replica.isLedBy(this.#identity)) return;
+    this.#turns.lead();
+    this.#candidacy.withdraw();
+    this.#replica.goOn();
+    const { index, wall } = this.#state;
+    this.#electedIndex = index;
+    this.#ports.perform({ ...noBatch, index, wall, elected: true });
+    this.#turns.soon();
+  }
+
+  /** Reports the journal's head to an idle leader, which may have been deposed without noticing. */
+  headSeen(index: number): void {
+    this.#turns.headSeen(index);
+  }
+
+  /** Redirects the waiting requests if another master leads. */
+  #sendElsewhere(): void {
+    if (this.#replica.isLedBy(this.#identity)) return;
+    const { leader } = this.#state;
+    for (const { done } of this.#inbox.drain()) done(redirect(leader?.addresses[0]));
+  }
+
+  /** Rebuilds the state from a snapshot, because the next batch has been trimmed. */
+  overtaken(why: string): void {
+    if (!this.#rebuilding && !this.leads && !this.#halted) this.#rebuild(why);
+  }
+
+  // ── failing ────────────────────────────────────────────────────────────────────────────
+
+  /** Discards the state and has it rebuilt. */
+  #rebuild(why: string): void {
+    for (const read of this.#turns.abandonBatch()) this.#afterRebuild.push(read.lost);
+    this.#rebuilding = true;
+    this.#ports.rebuild(why);
+  }
+
+  #halt(why: Error): void {
+    this.#halted = true;
+    this.#turns.halt();
+    for (const { done } of this.#inbox.drain()) done(stopped(why));
+    this.#ports.halt(why);
+  }
+}
+
+function stopped(why?: Error): Refusal {
+  const reason = why === undefined ? "" : `: ${why.message}`;
+  return refuse("not_leading", `This master has stopped${reason}.`);
+}

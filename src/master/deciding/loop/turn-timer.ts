@@ -1,0 +1,68 @@
+// Schedules the loop's next turn: soon, after a delay, or after a back-off.
+
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+
+/** The longest back-off. A full journal is retried this often. */
+const backOffMsMax = 2_000;
+/** The loop turns at least once a minute, because retirement and retention have no timers. */
+const sleepMsMax = 60_000;
+
+export class TurnTimer {
+  readonly #clock: Clock;
+  readonly #defer: (fire: () => void) => void;
+  readonly #turn: () => void;
+  #scheduled = false;
+  #stopped = false;
+  #backingOff = false;
+  /** The number of back-offs in a row. Each one doubles the delay. */
+  #backOffs = 0;
+  #cancelTimer: CancelTimer = () => {};
+
+  constructor(clock: Clock, defer: (fire: () => void) => void, turn: () => void) {
+    this.#clock = clock;
+    this.#defer = defer;
+    this.#turn = turn;
+  }
+
+  /** Schedules one turn after the pending events. */
+  soon(): void {
+    if (this.#scheduled || this.#stopped) return;
+    this.#scheduled = true;
+    this.#defer(() => {
+      this.#scheduled = false;
+      if (!this.#backingOff && !this.#stopped) this.#turn();
+    });
+  }
+
+  /** Schedules a turn in `ms`, replacing the previous timer. */
+  sleep(ms: number): void {
+    this.cancelSleep();
+    const delay = Math.min(Math.max(1, ms), sleepMsMax);
+    this.#cancelTimer = this.#clock.after(delay, () => this.soon());
+  }
+
+  /** Cancels the timer. */
+  cancelSleep(): void {
+    this.#cancelTimer();
+  }
+
+  /** Suspends turns for a while. */
+  backOff(): void {
+    this.#backingOff = true;
+    const backOffMs = Math.min(backOffMsMax, 10 * 2 ** this.#backOffs++);
+    this.#clock.after(backOffMs, () => {
+      this.#backingOff = false;
+      this.soon();
+    });
+  }
+
+  /** Resets the back-off after a successful append. */
+  resetBackOff(): void {
+    this.#backOffs = 0;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#cancelTimer();
+  }
+}

@@ -1,0 +1,223 @@
+// Bootstraps a new master (A6). If the journal begins after its newest snapshot, it copies the snapshot,
+// archive and history from another master before opening any of them. It logs whatever it cannot get.
+//
+// - A file gets its final name only when it is complete, verified and fsynced, so a crash changes nothing.
+// - A snapshot is verified by loading it, and an archive by opening it. The history drops torn records when
+//   it opens.
+// - Only missing files are copied. An existing archive or history stays, and reports its own gaps.
+
+import { existsSync } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { asError } from "../../../lib/as-error.ts";
+import { delay } from "../../../lib/abort.ts";
+import { renameDurably } from "../../../lib/files/whole-file.ts";
+import type { Journal } from "../../../journal/journal.ts";
+import type { Log } from "../../../lib/log.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { openArchive } from "../../storage/archive/sqlite/sqlite-archive.ts";
+import { listSegments } from "../../storage/history/history-folder.ts";
+import { isKeptName } from "../../storage/history/kept-snapshots.ts";
+import { openFromPeer, peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
+import { PeerDownload } from "./peer-download.ts";
+import type { HistoryFile } from "./peer-files.ts";
+import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
+import { latestUsableFile, readSnapshot, snapshotName } from "../../storage/snapshots/snapshots.ts";
+
+export interface CatchUpOptions extends PeerAccess {
+  /** The master's own directory; nothing in it is open but the journal. */
+  readonly dir: string;
+  readonly journal: Pick<Journal, "journalId" | "trimmed">;
+  /** The addresses of other masters. Called in every round, because they may be starting too. */
+  readonly addresses: () => readonly string[];
+  readonly log: Log;
+  /** How long to keep trying. */
+  readonly tryMs?: number | undefined;
+}
+
+export interface CaughtUp {
+  /** Whether anything had to be copied. */
+  readonly needed: boolean;
+  /** Descriptions of what could not be copied. */
+  readonly lacks: readonly string[];
+}
+
+const nothing: CaughtUp = { needed: false, lacks: [] };
+const retryMs = 300;
+
+/** Does not reject if no master answers. Loading the state decides whether what is missing is fatal. */
+export async function catchUp(options: CatchUpOptions): Promise<CaughtUp> {
+  const { journal, log, dir } = options;
+  const trimmed = await journal.trimmed();
+  if (trimmed === 0) return nothing;
+  if ((await newestSnapshot(options)) >= trimmed) return nothing;
+  if (options.addresses().length === 0) return lacking(options, trimmed, ["the state"]);
+  log.info("this master is new to its journal: it copies from another one", { trimmed });
+  const lacks: string[] = [];
+  const download = await PeerDownload.open(join(dir, "incoming"));
+  try {
+    const took = async (what: string, copy: (address: string) => Promise<void>) => {
+      if (!(await fromAny(options, what, copy))) lacks.push(what);
+    };
+    await took("the state", (address) => takeSnapshot(options, download, address, trimmed));
+    if (existsSync(archiveFile(dir))) {
+      log.info("keeping the existing archive, which will report its gaps", { dir });
+    } else await took("the archive", (address) => takeArchive(options, download, address));
+    await took("the history", (address) => takeHistory(options, download, address));
+  } finally {
+    await download.close();
+  }
+  return lacking(options, trimmed, lacks);
+}
+
+/** Copies a snapshot for a running master that a trim has overtaken. Rejects if no master has one. */
+export async function copySnapshot(options: CatchUpOptions): Promise<void> {
+  const trimmed = await options.journal.trimmed();
+  const download = await PeerDownload.open(join(options.dir, "incoming"));
+  try {
+    const take = (address: string) => takeSnapshot(options, download, address, trimmed);
+    if (await fromAny(options, "the state", take)) return;
+  } finally {
+    await download.close();
+  }
+  throw new Error(`no other master gave a snapshot at ${trimmed} or later`);
+}
+
+function lacking({ log }: CatchUpOptions, trimmed: number, lacks: readonly string[]): CaughtUp {
+  for (const what of lacks) {
+    log.warn("a new master could not copy what it needs", { what, before: trimmed + 1 });
+  }
+  return { needed: true, lacks };
+}
+
+async function newestSnapshot({ dir, journal }: CatchUpOptions): Promise<number> {
+  const { journalId } = journal;
+  const found = await latestUsableFile(join(dir, "snapshots"), { journalId });
+  return found?.index ?? 0;
+}
+
+/** Tries each master in turn until one succeeds or the time is up. */
+async function fromAny(
+  { addresses, log, tryMs = limits.catchUpMs }: CatchUpOptions,
+  what: string,
+  copy: (address: string) => Promise<void>,
+): Promise<boolean> {
+  const until = performance.now() + tryMs;
+  for (;;) {
+    if (addresses().length === 0) return false;
+    for (const address of addresses()) {
+      try {
+        await copy(address);
+        log.info("copied from another master", { what, from: address });
+        return true;
+      } catch (error) {
+        const why = asError(error).message;
+        log.warn("a copy from another master failed", { what, from: address, why });
+      }
+    }
+    if (performance.now() >= until) return false;
+    await delay(retryMs);
+  }
+}
+
+// ── snapshot ─────────────────────────────────────────────────────────────────────────────
+
+async function takeSnapshot(
+  { dir, journal, token, dialer }: CatchUpOptions,
+  download: PeerDownload,
+  address: string,
+  trimmed: number,
+): Promise<void> {
+  const file = await download.get(address, peerFilePaths.snapshot, { token, dialer, resume: true });
+  const snapshot = await readSnapshot(file).catch(async (error: unknown) => {
+    await download.discard(file); // otherwise the next try would resume it
+    throw error;
+  });
+  if (snapshot.journalId !== journal.journalId) {
+    throw new Error(`its snapshot belongs to journal ${snapshot.journalId}`);
+  }
+  if (snapshot.index < trimmed) {
+    throw new Error(`its snapshot is at ${snapshot.index}, the journal begins after ${trimmed}`);
+  }
+  decodeSnapshot(snapshot); // throws if it is damaged
+  await keep(file, join(dir, "snapshots"), snapshotName(snapshot.index));
+}
+
+// ── archive ──────────────────────────────────────────────────────────────────────────────
+
+function archiveFile(dir: string): string {
+  return join(dir, "archive.db");
+}
+
+/** The other master copies its whole archive before it sends the first byte. */
+const archiveBeginMs = 10 * 60_000;
+
+async function takeArchive(
+  { dir, journal, token, dialer }: CatchUpOptions,
+  download: PeerDownload,
+  address: string,
+): Promise<void> {
+  const get = { token, dialer, resume: false, beginMs: archiveBeginMs };
+  const path = await download.get(address, peerFilePaths.archive, get);
+  // Opening verifies that the file is an intact archive of this journal.
+  const archive = await openArchive({ path, journalId: journal.journalId });
+  await archive[Symbol.asyncDispose]();
+  await keep(path, dir, "archive.db");
+}
+
+// ── history ──────────────────────────────────────────────────────────────────────────────
+
+async function takeHistory(
+  { dir, token, dialer }: CatchUpOptions,
+  download: PeerDownload,
+  address: string,
+): Promise<void> {
+  const folder = join(dir, "history");
+  const own = await listSegments(folder);
+  const { files, snapshots } = await historyOf(address, { token, dialer });
+  const segments = files.filter(
+    ({ first, last }) => !own.some((segment) => segment.first <= last && segment.last >= first),
+  );
+  const kept = snapshots.filter((name) => !existsSync(join(folder, name)));
+  for (const name of [...segments.map((segment) => segment.name), ...kept]) {
+    const path = `${peerFilePaths.history}/${name}`;
+    const file = await download.get(address, path, { token, dialer, resume: true });
+    await keep(file, folder, name);
+  }
+}
+
+interface HistoryList {
+  readonly files: readonly HistoryFile[];
+  readonly snapshots: readonly string[];
+}
+
+async function historyOf(address: string, access: PeerAccess): Promise<HistoryList> {
+  const body = await openFromPeer(address, peerFilePaths.history, access);
+  const pieces: Uint8Array[] = [];
+  for await (const piece of body) pieces.push(piece as Uint8Array); // a stream without an encoding
+  const list = JSON.parse(Buffer.concat(pieces).toString()) as Record<string, unknown>;
+  const { files, snapshots } = list;
+  if (!Array.isArray(files) || !files.every(isHistoryFile)) {
+    throw new Error("its list of history files cannot be read");
+  }
+  // An earlier version lists no snapshots, and a later one may list kinds that this one cannot read.
+  return {
+    files,
+    snapshots: Array.isArray(snapshots) ? snapshots.map(String).filter(isKeptName) : [],
+  };
+}
+
+/** The names become local file names, so only segment names are accepted. */
+function isHistoryFile(file: unknown): file is HistoryFile {
+  if (typeof file !== "object" || file === null || !("name" in file)) return false;
+  const { name, first, last } = file as Partial<HistoryFile>;
+  return /^[\d-]+\.(gz|plain)$/.test(String(name)) && Number(first) <= Number(last);
+}
+
+/** Gives a verified file its final name. */
+async function keep(file: string, folder: string, name: string): Promise<void> {
+  await mkdir(folder, { recursive: true });
+  const to = join(folder, name);
+  await rm(to, { force: true });
+  await renameDurably(file, to);
+}

@@ -1,0 +1,115 @@
+// Checks at startup that no other master continues this journal elsewhere. The data directory may be a copy
+// or an old backup of a cluster that is still running, and two leaders would then decide under one journal
+// id.
+//
+// - Only a response counts. If nobody responds, this master starts, whatever names and addresses it finds.
+// - A responding master shares this journal if its newest batch is in it. The journal is read again first,
+//   because it may have grown.
+// - If another process shares the journal and has this master's id, this one refuses to start.
+// - Masters that were given up for lost may only have been cut off. Their addresses are asked again and again.
+
+import { containsPosition } from "../../../core/masters/elections.ts";
+import type { State } from "../../../core/state.ts";
+import type { Journal } from "../../../journal/journal.ts";
+import { delay } from "../../../lib/abort.ts";
+import type { JournalPosition } from "../../../protocol/model.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { Loop } from "../loop/loop.ts";
+import {
+  positionAt,
+  whoAnswers,
+  type Answering,
+  type Asks,
+} from "../../masters/peers/who-answers.ts";
+
+export interface DuplicateCheckOptions extends Asks {
+  readonly journal: Pick<Journal, "head">;
+  readonly loop: Pick<Loop, "appliedIndex" | "peek">;
+  /** Makes the tail read the journal. */
+  readonly look: () => void;
+  /** Addresses to check in addition to those in the state. */
+  readonly others: readonly string[];
+}
+
+const followMs = 5_000;
+const lookMs = 20;
+const formerMs = 5_000;
+
+/** Returns the other masters that answered. @throws SkeinError `conflict`, which names the other master */
+export async function checkNobodyElse(
+  options: DuplicateCheckOptions,
+): Promise<readonly Answering[]> {
+  const { loop, others } = options;
+  const addresses = loop.peek(({ leader, masters }) =>
+    [...(leader ? [leader] : []), ...masters.values()].flatMap((master) => master.addresses),
+  );
+  return checkAt([...addresses, ...others], options);
+}
+
+/** Halts this master if a former one turns out to work on (M3). Resolves when the signal is aborted. */
+export async function watchFormerMasters(
+  former: readonly string[],
+  options: DuplicateCheckOptions,
+  { halt, signal }: { readonly halt: (why: Error) => void; readonly signal: AbortSignal },
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      await delay(formerMs, signal);
+      await checkAt(former, options);
+    } catch (error) {
+      // Any other error proves nothing about them.
+      if (signal.aborted || !(error instanceof SkeinError && error.code === "conflict")) continue;
+      return halt(new Error(`${error.message} ${error.hint}`, { cause: error }));
+    }
+  }
+}
+
+async function checkAt(addresses: readonly string[], options: DuplicateCheckOptions) {
+  const { loop, identity } = options;
+  const running = await whoAnswers(addresses, options);
+  for (const found of running) {
+    const position = (await positionAt(found.address, options)) ?? positionOfOlder(found, loop);
+    if (!(await isOurs(position, options))) throw goesOnElsewhere(found, position.index);
+    if (found.master.id === identity.id) throw sameId(found);
+  }
+  return running;
+}
+
+/** Masters of version 0.1.0 report no incarnation, so assume the one that led that term in this journal. */
+function positionOfOlder({ journal, master }: Answering, loop: DuplicateCheckOptions["loop"]) {
+  const { term } = master;
+  const here = loop.peek(({ elections }) => elections.find((election) => election.term === term));
+  return { term, incarnation: here?.incarnation ?? "", index: journal.index };
+}
+
+/** Whether this journal contains the position. */
+async function isOurs(position: JournalPosition, options: DuplicateCheckOptions): Promise<boolean> {
+  const { journal, loop, look } = options;
+  if ((await journal.head()).index < position.index) return false;
+  const until = performance.now() + followMs;
+  while (loop.appliedIndex < position.index && performance.now() < until) {
+    look();
+    await delay(lookMs);
+  }
+  return loop.peek((state: State) => containsPosition(state, position));
+}
+
+function goesOnElsewhere({ master, address }: Answering, index: number): SkeinError {
+  const what = `Master ${master.id} at ${address} (process ${master.pid}) works for this cluster`;
+  const why = `its newest batch, ${index}, is not in the journal here`;
+  const message = `${what}, and ${why}: this data directory is a copy of that master's, or an older backup, or one of the two was given up for lost.`;
+  const hint =
+    "Stop that master first if this directory is to take its place. For a second cluster with the same jobs use `skein backup` and `skein restore`.";
+  return new SkeinError("conflict", message, { hint });
+}
+
+function sameId({ master, address }: Answering): SkeinError {
+  const where = `at ${address}, process ${master.pid}, with a data directory of its own`;
+  return new SkeinError(
+    "conflict",
+    `Another master ${master.id} works for this cluster: ${where}.`,
+    {
+      hint: "Give this one another --id, or stop that one first.",
+    },
+  );
+}

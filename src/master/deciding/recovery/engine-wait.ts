@@ -1,0 +1,42 @@
+// Waits for the journal's engine at startup, because machines start in any order after a power failure. Any
+// error other than `EngineUnavailable` is permanent and fails the start at once.
+
+import { EngineUnavailable } from "../../../journal/unavailable.ts";
+import { delay } from "../../../lib/abort.ts";
+import type { Log } from "../../../lib/log.ts";
+
+export interface EngineWait {
+  readonly log: Log;
+  /** Aborted if the master is told to stop before it has started. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+const againMs = 1_000;
+/** How often the log repeats that the master is still waiting. */
+const sayMs = 30_000;
+
+/** Retries `ask` until the engine answers. @throws any other error, or the signal's reason */
+export async function onceEngineAnswers<T>(
+  ask: () => Promise<T>,
+  { log, signal }: EngineWait,
+): Promise<T> {
+  let saidAt = -Infinity;
+  for (;;) {
+    signal?.throwIfAborted();
+    try {
+      const answer = await ask();
+      if (saidAt > -Infinity) log.info("the journal is available; this master continues");
+      return answer;
+    } catch (error) {
+      if (!(error instanceof EngineUnavailable)) throw error;
+      const now = performance.now();
+      if (now - saidAt >= sayMs) {
+        saidAt = now;
+        log.warn("the journal does not answer yet: this master waits for it", {
+          why: error.message,
+        });
+      }
+    }
+    await delay(againMs, signal);
+  }
+}

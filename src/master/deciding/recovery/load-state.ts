@@ -1,0 +1,116 @@
+// Loads the state at the journal's head from a snapshot and the batches after it. On the way, it adds missing
+// batches to the archive and the history.
+
+import { createState, type State } from "../../../core/state.ts";
+import { JournalHalt } from "../../../journal/halt.ts";
+import { zeroHash, type Journal } from "../../../journal/journal.ts";
+import type { Log } from "../../../lib/log.ts";
+import type { PayloadStore } from "../../../payloads/payload-store.ts";
+import type { Archive } from "../../storage/archive/archive.ts";
+import { feedArchive } from "../../wiring/feed.ts";
+import type { History } from "../../storage/history/history.ts";
+import { DigestWitness, foldBatch, type Difference } from "../state-machine/replay.ts";
+import type { LoadedState } from "../state-machine/replica.ts";
+
+export interface LoadStateOptions {
+  readonly journal: Journal;
+  readonly archive: Archive;
+  readonly history: History;
+  /** Used to delete the payloads that were freed while this master was away. */
+  readonly payloads?: Pick<PayloadStore, "delete">;
+  readonly log: Log;
+  /** The newest usable snapshot up to an index, if there is one. */
+  readonly snapshot: (indexMax: number) => Promise<State | undefined>;
+  /** This master's incarnation. A wrong last digest halts it only if it is alone or wrote that digest (L10). */
+  readonly incarnation: string;
+}
+
+export async function loadState(options: LoadStateOptions): Promise<LoadedState> {
+  for (;;) {
+    const before = await options.journal.trimmed();
+    try {
+      return await loadOnce(options, before);
+    } catch (error) {
+      // A trim during the read is not fatal: this or another master then has a newer snapshot.
+      const overtaken = error instanceof JournalHalt && error.kind === "trimmed";
+      if (!overtaken || (await options.journal.trimmed()) <= before) throw error;
+      options.log.info("the journal was trimmed while it was read; starting over", { before });
+    }
+  }
+}
+
+async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<LoadedState> {
+  const { journal, archive, history, payloads, log } = options;
+  // Prefer a snapshot no later than the archive's end, so that the archive gets every missing batch.
+  let loaded = await options.snapshot(archive.added);
+  if ((loaded?.index ?? 0) < trimmed) loaded = await options.snapshot(Infinity);
+  const state = loaded ?? createState(journal.journalId);
+  if (state.index < trimmed) {
+    throw new JournalHalt("trimmed", {
+      what: `the journal begins at batch ${trimmed + 1}, the newest usable snapshot is at ${state.index}`,
+      why: "the batches between them are no longer available",
+      todo: "restore a newer snapshot into the data directory, or restore from a backup",
+    });
+  }
+  const from = state.index;
+  // Batches that were trimmed before the archive got them are gone. The archive records the gap (A6).
+  if (archive.added < from) {
+    const [first, last] = [archive.added + 1, from];
+    log.warn("the archive lacks what was recorded before the snapshot", { first, last });
+    archive.skipTo(from);
+  }
+  const witness = new DigestWitness((difference) => {
+    log.error("the journal's digest is not what folding it gives", { ...difference });
+  });
+  const freed: string[] = [];
+  let hash = zeroHash;
+  for (;;) {
+    // Ask for the head, because a read may lag behind it, and a leader whose batch was refused must continue
+    // from its own last batch. The head's hash applies only if the state is at the head.
+    const head = await journal.head();
+    checkHead(head.index, "snapshot is at", from);
+    checkHead(head.index, "archive is at", archive.added);
+    if (hash === zeroHash && head.index === state.index) hash = head.hash;
+    if (head.index <= state.index) break;
+    for (const batch of await journal.readAfter(state.index)) {
+      hash = batch.hash;
+      if (batch.index > history.added) history.add(batch.index, batch.wall, batch.encoded);
+      foldBatch(state, batch, witness.check, (effects) => {
+        if (batch.index <= archive.added) return;
+        for (const one of effects) if (one.kind === "payloadsFreed") freed.push(...one.hashes);
+        feedArchive(state, { index: batch.index, wall: batch.wall, effects }, archive);
+      });
+    }
+  }
+  await payloads?.delete(freed.filter((hash) => !state.payloads.has(hash)));
+  log.info("state is at the head of the journal", {
+    index: state.index,
+    term: state.term,
+    jobs: state.jobs.size,
+    snapshot: from,
+  });
+  const { last } = witness;
+  // Other masters can settle a dispute, unless there are none or this master wrote the digest. The last
+  // digest is always the current leader's, because every election carries one.
+  const own = state.leader?.incarnation === options.incarnation;
+  if (last && (own || state.masters.size < 2)) throw contradicted(last);
+  return { state, hash, doubts: last?.index ?? 0 };
+}
+
+function contradicted({ index, own, recorded }: Difference): JournalHalt {
+  return new JournalHalt("corrupt", {
+    what: `the state before batch ${index} has digest ${own}, the journal says ${recorded}`,
+    why: "replaying must give the same state everywhere",
+    todo: "keep all files and report this; do not delete the journal",
+  });
+}
+
+/** Halts if the journal ends before an index that was once durable (J5). */
+function checkHead(head: number, what: string, index: number): void {
+  if (head >= index) return;
+  throw new JournalHalt("head_went_back", {
+    what: `the journal ends at batch ${head}, the ${what} ${index}`,
+    why: "the journal has lost what was acknowledged",
+    todo: "put back the newest copy of the journal, or start over from a backup with `skein restore`",
+  });
+}

@@ -1,0 +1,346 @@
+// Says what to do about a finding. The advice depends on the cluster as it is now, because a report may be
+// read long after: nobody should cordon a worker that has recovered, or start a master that runs.
+// Each piece of advice has an action. A guess only says why that action is worth it.
+
+import { listed } from "../../../core/explain/explain.ts";
+import type { ReportView } from "../../../protocol/past/incident-routes.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { counted } from "../../storage/archive/timeline/timeline-words.ts";
+import type { SpanFacts } from "../../past/incident-facts.ts";
+import { sizeText } from "../../data/relay/words.ts";
+import { goesOn, type Finding } from "./finding.ts";
+
+export type Advice = ReportView["todo"][number];
+
+/** What the advice needs to know of the present. */
+export interface Now {
+  readonly wall: number;
+  /** The master that answers. Only a leader sees all masters, and the troubles that have just stopped. */
+  readonly own: string;
+  readonly journal: { readonly engine: string; readonly bytes: number };
+  /** The free space on the disk of the master that answers. */
+  readonly freeBytes: number | undefined;
+  /** The state of each worker that the cluster knows. */
+  readonly workers: ReadonlyMap<string, string>;
+  /** The masters that are known to run. */
+  readonly masters: ReadonlySet<string>;
+  /** Those that are known not to run. */
+  readonly down: ReadonlySet<string>;
+  readonly leader: string | null;
+  readonly pausedQueues: ReadonlySet<string>;
+  /** The jobs that the report names, by their short ids. One that is absent has ended. */
+  readonly jobs: ReadonlyMap<string, "unfinished" | "retried">;
+  /** For each task that fits no worker, the changes that `skein why` suggests. */
+  readonly remedies: ReadonlyMap<string, readonly Advice[]>;
+}
+
+export function adviceFor(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
+  const { kind, about } = finding;
+  switch (kind) {
+    case "LeaderLost":
+    case "LeaderSilent":
+      return aboutLeader(finding, now);
+    case "WorkerLost":
+      return [...removal(about, now), say(lossText(finding))];
+    case "WorkerFailing":
+      return about.flatMap((id) => aboutFailing(id, finding, now, facts));
+    case "TaskFailing":
+      return aboutTask(finding, now, facts);
+    case "MasterAway":
+      return startAgain(
+        about.filter((id) => now.down.has(id) || isForgotten(id, finding, now)),
+        now,
+      );
+    default: {
+      const lost = kind === "WorkersSilent" ? removal(about, now) : [];
+      return [
+        ...whereToLook(finding, now),
+        ...lost,
+        ...(goesOn(finding) ? remedy(finding, now) : []),
+      ];
+    }
+  }
+}
+
+function say(text: string, command: string | null = null): Advice {
+  return { text, command };
+}
+
+function lookAtMachine(ids: readonly string[]): string {
+  return `Look in the system log of ${listed(ids)} for swapping, sleep, overload or a network failure. Probably one of these caused the silence.`;
+}
+
+/** The search for a cause is worth it even when the trouble is over. */
+function whereToLook({ kind, about }: Finding, { journal }: Now): Advice[] {
+  const who = listed(about);
+  switch (kind) {
+    case "WorkersSilent":
+      return [
+        say(
+          "Check the network and the power where these workers are. Probably one of the two failed.",
+        ),
+      ];
+    case "WorkerSilent":
+      return [say(lookAtMachine(about))];
+    case "EventLoopLag":
+      return [
+        say(
+          `Check the load and the memory of the machine of ${who}. Probably it was too busy, or it swapped.`,
+        ),
+      ];
+    case "JournalSlow":
+      return [
+        say(
+          journal.engine === "etcd"
+            ? `Check the disks of etcd, which holds the journal, and the network from ${who} to etcd. Probably one of them was slow.`
+            : `Look for what else writes to the disk of ${who} that holds the journal's SQLite file. Probably that disk was busy.`,
+        ),
+      ];
+    default:
+      return [];
+  }
+}
+
+/** Work stops when the reserve is gone, or when the journal takes too much of the room that it could have. */
+function aboutSpace({ about, said = "" }: Finding, { own, journal, freeBytes }: Now): string {
+  const isEtcd = journal.engine === "etcd";
+  if (isEtcd && said.startsWith("The journal")) {
+    return `Raise etcd's quota with --quota-backend-bytes, until the journal takes less than ${pastLimits.diskFullShare * 100} % of it.`;
+  }
+  const forJournal = isEtcd ? 0 : journal.bytes * (1 / pastLimits.diskFullShare - 1);
+  const needed = Math.max(limits.diskReserveBytes, forJournal);
+  const isShort = freeBytes !== undefined && freeBytes < needed && about.includes(own);
+  const more = isShort ? `, which is ${sizeText(needed - freeBytes)} more than ${own} has now` : "";
+  return `Free space on the disk with the data directory of ${listed(about)}. Skein needs ${sizeText(needed)} free${more}.`;
+}
+
+function remedy(finding: Finding, now: Now): Advice[] {
+  const { kind, about, hint = null } = finding;
+  const canHandOver = now.masters.size > 1 && about.length === 1 && about[0] === now.leader;
+  const stepDown = canHandOver
+    ? [say("Let another master lead meanwhile.", "skein master step-down")]
+    : [];
+  switch (kind) {
+    case "DiskFull":
+      return [
+        say(`${aboutSpace(finding, now)} Results are kept, and work then goes on by itself.`),
+      ];
+    case "ArchiveTrouble":
+      return [
+        say(`Free or repair the disk of ${listed(about)}. The master tries again by itself.`),
+        ...stepDown,
+      ];
+    case "EventLoopLag":
+      return stepDown;
+    case "JournalSlow":
+      return [];
+    case "QueuePaused":
+      return about
+        .filter((queue) => now.pausedQueues.has(queue))
+        .map((queue) =>
+          say(
+            "Resume the queue, if the reason for the pause has passed.",
+            `skein queue resume ${queue}`,
+          ),
+        );
+    case "NothingFits":
+      return about.flatMap((task) => now.remedies.get(task) ?? []);
+    case "NoGateway":
+      return [say("Start a gateway.", "skein gateway")];
+    case "ResultsWait":
+      return [say("Free space on the disks of the masters. The results are then stored.")];
+    case "DataUnreadable":
+      return [
+        say("Keep the disks of the workers that are away. To see which to start:", "skein status"),
+      ];
+    case "ClockSkew":
+      return [say("Run NTP on the machine of every master.")];
+    case "NoWorker":
+      return [...now.workers.values()].includes("active")
+        ? []
+        : [say("Give the tasks a worker.", hint ?? "skein worker")];
+    case "ServiceShort":
+      return about.map((service) => say("Ask why replicas are missing.", `skein why ${service}`));
+    case "ScheduleStopped":
+      return [say("Let the schedule make its runs again.", hint)];
+    case "TokenEnding":
+      return [say(`Make a new token for ${listed(about)}.`, hint)];
+    case "WorkerAiling":
+      return about
+        .slice(0, 3)
+        .map((id) =>
+          say(
+            `Log in to the machine of ${id}, and mend what keeps it from starting tasks. To see its reason:`,
+            `skein worker get ${id}`,
+          ),
+        );
+    case "WorkerSilent":
+    case "WorkersSilent": {
+      const isAnySilent = about.some((id) => now.workers.get(id) === "suspect");
+      return isAnySilent ? [say("See which workers are still silent.", "skein worker list")] : [];
+    }
+    default:
+      return [say("See whether it still goes on.", hint ?? "skein status")];
+  }
+}
+
+function aboutLeader(finding: Finding, now: Now): Advice[] {
+  const { about, alsoDown = [], fate, back, since, noStandby } = finding;
+  const [old = ""] = about;
+  if (fate === "silent") {
+    return [
+      ...startAgain(
+        about.filter((id) => now.down.has(id)),
+        now,
+      ),
+      say(lookAtMachine(about)),
+    ];
+  }
+  if (fate === "journal") {
+    const text =
+      now.journal.engine === "etcd"
+        ? "Read the logs of etcd, which holds the journal. Probably it had no majority, or was out of reach."
+        : `Look in the system log of ${old} for errors of the disk with the journal's SQLite file. Probably that disk hung.`;
+    return [say(text)];
+  }
+  const from = sentenceTime(since - 60_000)
+    .replace("T", " ")
+    .replace("Z", " UTC");
+  const log = say(
+    `Read the log of ${old} for the reason. \`skein up\` prints it. With systemd, on its machine:`,
+    `journalctl -u skein-master --since "${from}"`,
+  );
+  const isAway = back === null && !now.masters.has(old);
+  const away = [...(isAway ? [old] : []), ...alsoDown.filter((id) => now.down.has(id))];
+  const shared =
+    fate === "all"
+      ? [
+          say(
+            "Look for a machine, a power supply or a script that the masters share. Probably it ended them all.",
+          ),
+        ]
+      : [];
+  const isStillAlone = noStandby === "before" && now.masters.size + now.down.size === 1;
+  const standby = isStillAlone
+    ? [say("Start a second master as a standby. It takes over when the leader dies.")]
+    : [];
+  return [...startAgain(away, now), ...shared, log, ...standby];
+}
+
+function isForgotten(id: string, { fate }: Finding, now: Now): boolean {
+  return fate === "gone" && !now.masters.has(id);
+}
+
+function startAgain(ids: readonly string[], { own, leader, masters }: Now): Advice[] {
+  if (ids.length === 0) return [];
+  const risk =
+    own === leader && masters.size === 1
+      ? `No master stands by now, so the cluster stops if ${own} fails. `
+      : "";
+  const text = `${risk}Start ${listed(ids)} again. To see who runs:`;
+  return [say(text, "skein master list")];
+}
+
+function removal(ids: readonly string[], now: Now): Advice[] {
+  const lost = ids.filter((id) => now.workers.get(id) === "lost");
+  if (lost.length === 0) return [];
+  const text = `Start ${listed(lost)} again. If ${lost.length === 1 ? "it is" : "they are"} gone for good:`;
+  return [say(text, `skein worker remove ${lost.slice(0, 20).join(" ")}`)];
+}
+
+function lossText({ about, fate }: Finding): string {
+  const who = listed(about);
+  if (fate === "silent") return lookAtMachine(about);
+  if (fate !== "died")
+    return `See whether you can reach the machine of ${who}. Probably it is off or hangs, or its network failed.`;
+  return `Read the log of ${who}. If the log ends without an error, the process was killed, perhaps for lack of memory.`;
+}
+
+function aboutFailing(
+  id: string,
+  finding: Finding,
+  now: Now,
+  facts: SpanFacts | undefined,
+): Advice[] {
+  const state = now.workers.get(id);
+  if (state === undefined || state === "gone") return [];
+  // The errors of several suspects are counted together.
+  const isOnly = facts?.ends.every(({ worker, failed }) => worker === id || failed === 0);
+  const error = isOnly ? facts?.blamed.errors[0]?.message : undefined;
+  const what = error === undefined ? "its errors" : `its commonest error, ${JSON.stringify(error)}`;
+  const look = say(`Look on the machine of ${id} for the cause of ${what}.`);
+  if (state === "draining" || state === "drained") {
+    return [
+      look,
+      say(`${id} takes no work now. When it is repaired:`, `skein worker uncordon ${id}`),
+    ];
+  }
+  if (state === "lost") return [look];
+  if (!goesOn(finding))
+    return [say(`${look.text} The failures have stopped, so ${id} needs no cordon now.`)];
+  const isCompared = !finding.text.startsWith("Task");
+  const text = isCompared
+    ? `Keep tasks away from ${id}.`
+    : `Cordon ${id}. If the task then works, it was ${id}.`;
+  return [say(text, `skein worker cordon ${id}`), look];
+}
+
+/** The short id of the job with which a task began to fail. The trouble's hint names it. */
+export function firstFailingJob({ kind, hint }: Finding): string | undefined {
+  return kind === "TaskFailing" ? hint?.split(" ").at(-1) : undefined;
+}
+
+export function hasNewCode({ kind, text }: Finding): boolean {
+  return kind === "TaskFailing" && text.includes("brought new code");
+}
+
+function aboutTask(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
+  const job = firstFailingJob(finding);
+  if (!hasNewCode(finding)) {
+    const text =
+      "Check the task's inputs, and what it needs from outside. Probably one of them has changed.";
+    const failed = facts?.blamed.jobs.find(({ task }) => finding.about.includes(task));
+    const shown = failed?.id.slice(0, 8) ?? job;
+    return [say(text, shown === undefined ? null : `skein why ${shown}`)];
+  }
+  const probably = "Probably the new code is at fault.";
+  const submit = "submit the failed work again with the old code or with a fix.";
+  return job !== undefined && now.jobs.get(job) === "unfinished"
+    ? [say(`${probably} Cancel the job, and ${submit}`, `skein job cancel ${job}`)]
+    : [say(`${probably} A retry would run the same code, so ${submit}`)];
+}
+
+/** Retries of the jobs that the incident made fail. A retry has the same code, so it cannot mend a bad deploy. */
+export function retries(
+  findings: readonly Finding[],
+  now: Now,
+  facts: SpanFacts | undefined,
+): Advice[] {
+  const broken = findings.filter(hasNewCode).flatMap(({ about }) => about);
+  const { jobs = [], jobCount = 0 } = facts?.blamed ?? {};
+  const ids = jobs.filter(({ task }) => !broken.includes(task)).map(({ id }) => id.slice(0, 8));
+  const ended = ids.filter((id) => !now.jobs.has(id));
+  const unfinished = ids.filter((id) => now.jobs.get(id) === "unfinished");
+  const stillFails = findings.some(
+    (one) => goesOn(one) && one.kind.endsWith("Failing") && !hasNewCode(one),
+  );
+  const retry = (start: string, some: readonly string[]) =>
+    some.length === 0
+      ? []
+      : [
+          say(
+            `${start} the failed tasks of ${counted(some.length, "job")}.`,
+            `skein job retry ${some.join(" ")}`,
+          ),
+        ];
+  const left = ids.length > 0 ? jobCount - jobs.length : 0;
+  const rest = `Find the ${counted(left, "other job")} with failed tasks among these:`;
+  const runs = unfinished.length === 1 ? "it has" : "they have";
+  return [
+    ...retry(stillFails ? "When the failures have stopped, retry" : "Retry", ended),
+    ...retry(`When ${runs} ended, retry`, unfinished),
+    ...(left > 0 ? [say(rest, "skein job list --filter state:failed")] : []),
+  ];
+}

@@ -1,0 +1,65 @@
+// Counts failed attempts by their error, and failed tasks by their job.
+
+import type { Job } from "../../../core/state.ts";
+import { endReason } from "../../../protocol/model.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { errorHead, withoutParticulars } from "../../storage/archive/pictures/codes-and-errors.ts";
+import type { ErrorCount, FailedJob, Failures } from "../../past/incident-facts.ts";
+
+export interface Failure {
+  readonly code: number;
+  readonly error: Uint8Array | null;
+  /** The task has failed for good. */
+  readonly isLast: boolean;
+}
+
+/** The jobs and the errors that are told apart, and how many errors a report names. */
+const keptMax = 10_000;
+const shownMax = 5;
+const lineMax = 200;
+
+export class FailureCount {
+  readonly #jobs = new Map<string, FailedJob>();
+  readonly #errors = new Map<string, ErrorCount>();
+  #attempts = 0;
+  #tasks = 0;
+
+  get attempts(): number {
+    return this.#attempts;
+  }
+
+  add({ id, spec, createdWall: wall }: Job, end: Failure): void {
+    const reason = endReason(end.code);
+    if (reason.charged) this.#attempts++;
+    const message = (end.error && messageOf(end.error)) || reason.text;
+    const alike = withoutParticulars(message);
+    const error = this.#errors.get(alike) ?? { message, count: 0 };
+    if (error.count++ === 0 && this.#errors.size < keptMax) this.#errors.set(alike, error);
+    if (!end.isLast) return;
+    this.#tasks++;
+    const job = this.#jobs.get(id) ?? { id, task: spec.task, wall, failed: 0 };
+    if (job.failed++ === 0 && this.#jobs.size < keptMax) this.#jobs.set(id, job);
+  }
+
+  result(): Failures {
+    return {
+      attempts: this.#attempts,
+      tasks: this.#tasks,
+      jobs: [...this.#jobs.values()]
+        .toSorted((a, b) => b.failed - a.failed)
+        .slice(0, pastLimits.reportJobsMax),
+      jobCount: this.#jobs.size,
+      errors: [...this.#errors.values()].toSorted((a, b) => b.count - a.count).slice(0, shownMax),
+    };
+  }
+}
+
+/** A command's message is only its exit code, so the last line of its output is added. */
+function messageOf(error: Uint8Array): string | undefined {
+  const head = errorHead(error);
+  if (head === undefined) return undefined;
+  // `errorHead` has found a message, so this is the JSON of an object.
+  const { tail } = JSON.parse(new TextDecoder().decode(error)) as { tail?: unknown };
+  const last = typeof tail === "string" ? tail.trimEnd().split("\n").at(-1) : undefined;
+  return last ? `${head}: ${last.slice(0, lineMax)}` : head;
+}

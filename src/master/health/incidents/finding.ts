@@ -1,0 +1,77 @@
+// A finding is one thing that went wrong: a leader that ended, lost workers, or a trouble.
+
+import { listed } from "../../../core/explain/explain.ts";
+import type { Position } from "../../../protocol/outcome-stream.ts";
+
+export interface Finding {
+  /** A trouble's name, or WorkerLost, LeaderLost or LeaderSilent. */
+  readonly kind: string;
+  readonly about: readonly string[];
+  readonly text: string;
+  readonly since: number;
+  /** Null while it goes on. */
+  readonly until: number | null;
+  /** When it was last seen, if it has stopped and its end is not recorded yet. */
+  readonly stopped?: number | undefined;
+  /** The time in which it began, for grouping. It is a span if the journal was silent meanwhile. */
+  readonly began: readonly [first: number, last: number];
+  /** The rows that recorded it, and those of everything that it has absorbed. */
+  readonly rows: readonly Position[];
+  /** When the last of its beginnings was recorded. */
+  readonly recorded: number;
+  readonly proof: readonly string[];
+  /** The words of a trouble, and the command that `skein status` suggested for it. */
+  readonly said?: string;
+  readonly hint?: string | null;
+  /** What became of a leader or a worker. */
+  readonly fate?: Fate;
+  /** The standbys that went down with a leader. */
+  readonly alsoDown?: readonly string[];
+  /** When that leader or worker was back, or null if it is not. */
+  readonly back?: number | null;
+  /** No master stood by: when this leader died, or while this master was away. */
+  readonly noStandby?: "before" | "meanwhile";
+}
+
+/**
+ * `died`: its process ended. `silent`: it gave no sign, and its process lives. `gone`: either of the two.
+ * `all`: every master's process ended. `journal`: masters were alive, and none of them could write.
+ */
+export type Fate = "died" | "silent" | "gone" | "all" | "journal";
+
+/** Makes `others` a part of `root`, which then goes on as long as any of them. */
+export function absorb(root: Finding, others: readonly Finding[]): Finding {
+  const all = [root, ...others];
+  return {
+    ...root,
+    since: Math.min(...all.map(({ since }) => since)),
+    until: endOf(all),
+    stopped: stopOf(all),
+    began: [Math.min(...all.map(({ began }) => began[0])), root.began[1]],
+    rows: all.flatMap(({ rows }) => rows),
+    recorded: Math.max(...all.map(({ recorded }) => recorded)),
+    proof: all.flatMap(({ proof }) => proof),
+  };
+}
+
+export function endOf(findings: readonly Finding[]): number | null {
+  const end = Math.max(...findings.map(({ until }) => until ?? Infinity));
+  return end === Infinity ? null : end;
+}
+
+/** When the last of them stopped, or undefined if one goes on. */
+export function stopOf(findings: readonly Finding[]): number | undefined {
+  const end = Math.max(...findings.map(({ until, stopped }) => until ?? stopped ?? Infinity));
+  return end === Infinity ? undefined : end;
+}
+
+export function goesOn({ until, stopped }: Finding): boolean {
+  return until === null && stopped === undefined;
+}
+
+/** "Worker w3", or "3 workers (w1, w2, w3)". */
+export function named(what: "Worker" | "Master", ids: readonly string[]): string {
+  return ids.length === 1
+    ? `${what} ${listed(ids)}`
+    : `${ids.length} ${what.toLowerCase()}s (${listed(ids)})`;
+}

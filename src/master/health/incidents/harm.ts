@@ -1,0 +1,114 @@
+// Puts the counts of a span into words: the harm that was done, and the numbers that prove a finding.
+
+import { listed } from "../../../core/explain/explain.ts";
+import { took } from "../../../protocol/past/took.ts";
+import { counted } from "../../storage/archive/timeline/timeline-words.ts";
+import type { Ends, Failures, SpanFacts, Suspects } from "../../past/incident-facts.ts";
+import { goesOn, type Finding } from "./finding.ts";
+
+/** Findings of these kinds keep tasks waiting. With any other, a queue is normal (X13). */
+const blocking = ["DiskFull", "ArchiveTrouble", "NoWorker", "QueuePaused", "WorkersSilent"];
+/** A shorter span says nothing about the pace. */
+const paceSpanMs = 10_000;
+export const jobsNamed = 10;
+
+export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefined): string[] {
+  const harm = [...findings.flatMap(withoutLeader), ...new Set(findings.flatMap(withoutStandby))];
+  if (!facts) return harm;
+  const { lost, blamed, others, waitingMax } = facts;
+  const attemptsLost = lost.reduce((sum, [, attempts]) => sum + attempts, 0);
+  if (attemptsLost > 0) {
+    const were = attemptsLost === 1 ? "was" : "were";
+    const where = listed(lost.map(([worker]) => worker));
+    harm.push(
+      `${counted(attemptsLost, "attempt")} ${were} lost on ${where}, and had to start again.`,
+    );
+  }
+  const hasBlamed = blamed.attempts + blamed.tasks > 0;
+  if (hasBlamed) harm.push(failuresText(blamed));
+  if (waitingMax > 0 && findings.some(({ kind }) => blocking.includes(kind))) {
+    harm.push(`Up to ${counted(waitingMax, "task")} waited.`);
+  }
+  if (findings.some(({ kind }) => !kind.startsWith("Leader"))) harm.push(...slowdown(facts));
+  if (others.attempts + others.tasks > 0) {
+    const apart = hasBlamed ? "Apart from that, " : "In the same time, ";
+    harm.push(
+      findings.length > 0 || hasBlamed ? apart + failuresText(others) : failuresText(others),
+    );
+  } else if (!hasBlamed && findings.length > 0 && facts.cut === null) harm.push("No task failed.");
+  return harm;
+}
+
+function withoutLeader({ kind, since, recorded, rows, began }: Finding): string[] {
+  if (!kind.startsWith("Leader") || rows.length === 0) return [];
+  const gap = Math.min(recorded, began[1]) - since;
+  if (gap <= 0) return [];
+  const most = began[0] === began[1] ? "up to " : "";
+  return [`No work was accepted or started for ${most}${took(gap)}.`];
+}
+
+function withoutStandby(finding: Finding): string[] {
+  if (finding.noStandby !== "meanwhile") return [];
+  const away = listed(finding.about);
+  return goesOn(finding)
+    ? [`No master has stood by since ${away} went away.`]
+    : [
+        `No master stood by while ${away} was away. One more failure would have stopped the cluster.`,
+      ];
+}
+
+function failuresText({ attempts, tasks, jobs, jobCount }: Failures): string {
+  const failed = attempts === 0 ? "" : `${counted(attempts, "attempt")} failed. `;
+  if (tasks === 0) return `${failed}No task failed for good.`;
+  const shown = jobs.slice(0, jobsNamed);
+  const names = [...new Set(shown.map(({ task }) => task))]
+    .map((task) => {
+      const ids = shown.filter((job) => job.task === task).map(({ id }) => id.slice(0, 8));
+      return `${ids.join(", ")} (${task})`;
+    })
+    .join("; ");
+  const whose = jobCount === 1 ? `job ${names}` : counted(jobCount, "job");
+  const most = jobCount === 1 ? "" : `${jobCount > shown.length ? ", among them" : ":"} ${names}`;
+  return `${failed}${counted(tasks, "task")} of ${whose} failed for good${most}.`;
+}
+
+/** A cluster that has finished its work is not slow, so only the time with a backlog counts. */
+function slowdown({ backlog: { ms, succeeded }, paceBefore }: SpanFacts): string[] {
+  if (paceBefore === null || ms < paceSpanMs) return [];
+  const pace = succeeded / (ms / 1_000);
+  if (pace > paceBefore / 2) return [];
+  const [now, before] = [pace, paceBefore].map((one) => counted(Math.round(one * 60), "task"));
+  return [
+    `While work waited for ${took(ms)}, ${now} a minute succeeded. Before, ${before} a minute did.`,
+  ];
+}
+
+/** Compares each suspect with the rest of the cluster. */
+export function comparisons({ workers, tasks }: Suspects, ends: readonly Ends[]): string[] {
+  const ofWorkers = workers.flatMap((worker) => {
+    const own = ends.filter((one) => one.worker === worker);
+    const failing = new Set(own.filter(({ failed }) => failed > 0).map(({ task }) => task));
+    if (failing.size === 0) return [];
+    const rest = ends.filter((one) => !workers.includes(one.worker) && failing.has(one.task));
+    const compared =
+      rest.length === 0
+        ? "No other worker ran these tasks"
+        : `Other workers failed ${share(rest)} of the same tasks`;
+    return [`${worker} failed ${share(own)}. ${compared}.`];
+  });
+  const ofTasks = tasks.flatMap((task) => {
+    const own = ends.filter((one) => one.task === task);
+    const where = own.filter(({ failed }) => failed > 0).map(({ worker }) => worker);
+    if (where.length === 0) return [];
+    const rest = ends.filter((one) => !tasks.includes(one.task) && where.includes(one.worker));
+    const compared = rest.length === 0 ? "" : ` Other tasks failed ${share(rest)} there.`;
+    return [`Task ${task} failed ${share(own)}, on ${listed(where.toSorted())}.${compared}`];
+  });
+  return [...ofWorkers, ...ofTasks];
+}
+
+function share(ends: readonly Ends[]): string {
+  const failed = ends.reduce((sum, one) => sum + one.failed, 0);
+  const ended = ends.reduce((sum, one) => sum + one.ended, 0);
+  return `${failed.toLocaleString("en-US")} of ${counted(ended, "attempt")}`;
+}

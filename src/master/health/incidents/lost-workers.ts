@@ -1,0 +1,109 @@
+// Finds the workers that were lost, apart from those whose loss was planned (X16).
+
+import { isDrillWorker } from "../../../protocol/model.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import type { TimelineRow } from "../../storage/archive/archive.ts";
+import { absorb, named, type Fate, type Finding } from "./finding.ts";
+
+/** The end of the row's text, which timeline-words.ts writes. */
+const lossPattern = / is lost: (.*?)(; it held .*)?$/s;
+
+/** `rows` are those about workers and masters, oldest first. `leaders` are the findings about leaders. */
+export function lostWorkersIn(
+  rows: readonly TimelineRow[],
+  leaders: readonly Finding[],
+): Finding[] {
+  const failovers = new Set(leaders.map(({ recorded }) => recorded));
+  const restarts = restartsIn(rows).filter((wall) => !failovers.has(wall));
+  const ownRows = new Map<string, TimelineRow[]>();
+  for (const row of rows) {
+    if (!row.kind.startsWith("worker.") || row.worker === "" || isDrillWorker(row.worker)) continue;
+    const own = ownRows.get(row.worker);
+    if (own) own.push(row);
+    else ownRows.set(row.worker, [row]);
+  }
+  return [...ownRows.values()].flatMap((own) =>
+    own.flatMap((row, i) => {
+      if (row.kind !== "worker.lost" || isPlanned(row, own[i - 1], restarts)) return [];
+      return [lossOf(row, own[i - 1], own[i + 1])];
+    }),
+  );
+}
+
+/** The times at which a master led again after the whole cluster had been stopped. */
+function restartsIn(rows: readonly TimelineRow[]): number[] {
+  const terms = rows.filter(({ kind }) => kind === "master.elected" || kind === "master.resigned");
+  return terms.flatMap((row, i) => {
+    const before = terms[i - 1];
+    if (row.kind !== "master.elected" || !before) return [];
+    const hasStoodStill = row.wall - before.wall > pastLimits.troubleAfterMs;
+    const isRestart = before.master === row.master || (before.kind !== row.kind && hasStoodStill);
+    return isRestart ? [row.wall] : [];
+  });
+}
+
+function isPlanned(row: TimelineRow, before: TimelineRow | undefined, restarts: number[]): boolean {
+  const [, reason = "", held] = lossPattern.exec(row.text) ?? [];
+  // People drain a machine in order to switch it off.
+  if (before?.kind === "worker.draining" && !held) return true;
+  // A worker that was stopped while no master ran had nobody to say goodbye to.
+  const restart = restarts.findLast((wall) => wall <= row.wall) ?? -Infinity;
+  const hasJoinedSince = before?.kind === "worker.joined" && before.wall >= restart;
+  if (row.wall - restart > pastLimits.incidentJoinMs || hasJoinedSince) return false;
+  return /started anew|no open session/.test(reason) || (reason.includes("silent") && !held);
+}
+
+function lossOf(row: TimelineRow, before?: TimelineRow, after?: TimelineRow): Finding {
+  const [, reason = ""] = lossPattern.exec(row.text) ?? [];
+  const isBack = after?.kind === "worker.back" || after?.kind === "worker.joined";
+  const since = before?.kind === "worker.suspect" ? before.wall : row.wall;
+  const wasSilent = reason.includes("silent") && after?.kind !== "worker.joined";
+  const finding: Finding = {
+    kind: "WorkerLost",
+    about: [row.worker],
+    text: "",
+    since,
+    until: row.wall,
+    began: [since, since],
+    rows: [row],
+    recorded: row.wall,
+    proof: [`${sentenceTime(row.wall)} ${row.text}.`],
+    fate: wasSilent ? (isBack ? "silent" : "gone") : "died",
+    back: isBack ? after.wall : null,
+  };
+  return { ...finding, text: lossText(finding, 1) };
+}
+
+/** Makes one finding of several losses: those of one worker, or of workers that were lost at once. */
+export function mergeLosses(first: Finding, others: readonly Finding[]): Finding {
+  const all = [first, ...others];
+  const lastOf = new Map(all.map((one) => [one.about.join(), one.back ?? Infinity]));
+  const back = Math.max(...lastOf.values());
+  const isAlike = others.every(({ fate }) => fate === first.fate);
+  const merged: Finding = {
+    ...absorb(first, others),
+    about: [...lastOf.keys()].toSorted(),
+    fate: isAlike ? (first.fate ?? "gone") : "gone",
+    back: back === Infinity ? null : back,
+  };
+  return { ...merged, text: lossText(merged, all.length) };
+}
+
+function lossText(
+  { about, recorded, fate = "gone", back = null }: Finding,
+  losses: number,
+): string {
+  const isOne = about.length === 1;
+  const times = losses > about.length ? ` ${losses} times, last` : "";
+  const lost = `${named("Worker", about)} ${isOne ? "was" : "were"} lost${times}`;
+  const [it, its] = isOne ? ["It", "its process"] : ["They", "their processes"];
+  const whys: Partial<Record<Fate, string>> = {
+    died: `${its} ended`,
+    silent: `${it.toLowerCase()} fell silent, but ${its} stayed alive`,
+  };
+  const why = whys[fate] ?? `${it.toLowerCase()} stopped answering`;
+  const notBack = isOne ? "It has not come back" : "Not all of them are back";
+  const end = back === null ? notBack : `${it} came back at ${sentenceTime(back)}`;
+  return `${lost} at ${sentenceTime(recorded)}: ${why}. ${end}.`;
+}

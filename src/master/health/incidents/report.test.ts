@@ -1,0 +1,198 @@
+// What a report says to somebody who does not know the fault.
+
+import { describe, expect, test } from "vitest";
+import type { ReportView } from "../../../protocol/past/incident-routes.ts";
+import { took } from "../../../protocol/past/took.ts";
+import { none, reportOn } from "./report.fixture.ts";
+import { incidentView } from "./report.ts";
+import { noon, Story } from "./story.fixture.ts";
+
+const iso = (second: number) => new Date(noon + second * 1_000).toISOString();
+const advice = ({ todo }: ReportView) => todo.map(({ text }) => text).join("\n");
+const w3 = { workers: new Map([["w3", "active"]]) };
+const failing = () => new Story().at(110).trouble("WorkerFailing", "w3", { since: 100 });
+const fullDisk = (
+  text = "The disk of m2 is 85 % full, so no task starts. Skein takes 2.5 MB, others 223 MB.",
+) => new Story("m2").at(110).trouble("DiskFull", "m2", { since: 100, text });
+
+function silentLeader(): Story {
+  const text = "Master m1 is away: it died or was cut off. No other master stands by.";
+  const story = new Story("m1", "m2").at(102).elected("m2", { gap: 2 });
+  return story.at(123).trouble("MasterAway", "m1", { since: 103, text });
+}
+
+describe("what is unknown", () => {
+  test("names the finding that nothing explains, and leaves out the one that new code explains", async () => {
+    const text =
+      "Task encode has failed on both workers since job 4f2a0011, which brought new code.";
+    const story = new Story()
+      .at(100)
+      .lost("w1")
+      .at(120)
+      .trouble("TaskFailing", "encode", { since: 108, text });
+    expect((await reportOn(story)).unknown).toEqual([
+      "Nothing in the history explains why w1 ended.",
+    ]);
+  });
+
+  test("of a full disk is only whether a submit came, and only if submits were refused", async () => {
+    expect((await reportOn(fullDisk())).unknown).toEqual([
+      expect.stringMatching(/^The master refused any submit/),
+    ]);
+    expect((await reportOn(fullDisk("The disk of m2 is 72 % full."))).unknown).toEqual([]);
+  });
+
+  test("on a standby includes whether a trouble has just stopped", async () => {
+    expect((await reportOn(failing(), { own: "m3" })).unknown.at(-1)).toMatch(/^m3 does not lead/);
+  });
+});
+
+describe("a trouble that has stopped, but is still open,", () => {
+  test("is told in the past with its reason, and needs no repair", async () => {
+    const text = "Worker w3 can start nothing now: /bin/node is gone; start the worker again.";
+    const story = new Story().at(110).trouble("WorkerAiling", "w3", { since: 100, text });
+    expect(advice(await reportOn(story, w3))).toMatch(/^Log in to the machine of w3/);
+    story.stopped = { WorkerAiling: 128 };
+    expect(await reportOn(story)).toMatchObject({
+      text: "Worker w3 was unable to start anything for 28 s. It reported: /bin/node is gone.",
+      todo: [],
+    });
+    expect((await story.incidents()).map(incidentView)).toMatchObject([
+      { until: null, stopped: iso(128), findings: [{ until: null, stopped: iso(128) }] },
+    ]);
+  });
+
+  test("does not stop an incident in which another goes on", async () => {
+    const story = failing().trouble("JournalSlow", "m1", { since: 100 });
+    story.stopped = { WorkerFailing: 128 };
+    const [view] = (await story.incidents()).map(incidentView);
+    expect([view?.stopped, view?.findings.map(({ stopped }) => stopped)]).toEqual([
+      undefined,
+      [iso(128), undefined],
+    ]);
+  });
+
+  test("is known by a worker's successes, if they are recent and no mere pause", async () => {
+    const ends = (second: number) => [
+      {
+        task: "render",
+        wall: 0,
+        worker: "w3",
+        ended: 40,
+        failed: 20,
+        calm: 9,
+        failedAt: noon + second * 1_000,
+      },
+    ];
+    expect((await reportOn(failing(), w3, { ends: ends(140) })).text).toMatch(
+      /was failing .* for 40 s/,
+    );
+    expect((await reportOn(failing(), w3, { ends: ends(598) })).text).toMatch(/is failing/);
+    const later = { ...w3, wall: noon + 900_000 };
+    expect((await reportOn(failing(), later, { ends: ends(140) })).text).toMatch(/is failing/);
+  });
+});
+
+describe("a leader", () => {
+  test("that was silent is said to be back, and no proof says that it may have died", async () => {
+    const story = silentLeader();
+    story.running = { m1: 1, m2: 1 };
+    expect((await reportOn(story)).text).toMatch(/stayed alive.* m1 came back\.$/);
+    story.stopped = { MasterAway: 140 };
+    const { text, proof, harm } = await reportOn(story);
+    expect(text).toMatch(/m1 came back at 12:02:20\.$/);
+    expect(proof).toEqual([
+      "m1 neither handed over nor shut down cleanly. m2 was elected at 12:01:42. m1 was not restarted.",
+      "m1 was out of touch from 12:01:43 to 12:02:20.",
+    ]);
+    expect(harm.join()).toContain("No master stood by while m1 was away.");
+  });
+
+  test("that leaves no standby makes that the first thing to mend", async () => {
+    expect(advice(await reportOn(silentLeader()))).toMatch(
+      /^No master stands by now, .* Start m1 again/,
+    );
+    const three = { masters: new Set(["m2", "m3"]) };
+    expect(advice(await reportOn(silentLeader(), three))).toMatch(/^Start m1 again/);
+  });
+
+  test("that was alone gets the advice to add a standby, until it has one", async () => {
+    const story = new Story("m2").at(141.3).elected("m2", { gap: 41.3, process: 2 });
+    const report = await reportOn(story);
+    expect(report.harm[0]).toBe("No work was accepted or started for up to 41 s.");
+    expect(report.proof[0]).toContain("It began a new term at 12:02:21.");
+    expect(advice(report)).toContain("Start a second master");
+    expect(advice(await reportOn(story, { masters: new Set(["m1", "m2"]) }))).not.toContain(
+      "second master",
+    );
+  });
+});
+
+describe("advice", () => {
+  test.each([
+    ["sqlite", /^Look for .* SQLite file\. Probably/],
+    ["etcd", /^Check the disks of etcd.* Probably/],
+  ])(
+    "on a slow journal in %s names the engine, and an action before its guess",
+    async (engine, words) => {
+      const story = new Story().trouble("JournalSlow", "m1", { since: 0 });
+      expect(advice(await reportOn(story, { journal: { engine, bytes: 0 } }))).toMatch(words);
+    },
+  );
+
+  test("on a full disk says how much must be free, and on a full etcd what to raise", async () => {
+    expect(advice(await reportOn(fullDisk(), { freeBytes: 40e6 }))).toContain(
+      "needs 67 MB free, which is 27 MB more",
+    );
+    const large = { journal: { engine: "sqlite", bytes: 7e9 } };
+    expect(advice(await reportOn(fullDisk(), large))).toContain("needs 3 GB free.");
+    const quota = fullDisk("The journal of m2 is 85 % full, so submits are refused.");
+    expect(advice(await reportOn(quota, { journal: { engine: "etcd", bytes: 2e9 } }))).toMatch(
+      /^Raise etcd's quota .* 70 % of it/,
+    );
+  });
+
+  test("retries all jobs with one command, and points to a worker's commonest error", async () => {
+    const ids = Array.from({ length: 8 }, (_, i) => `4f2a000${i}`);
+    const jobs = ids.map((id) => ({ id, task: "render", wall: 0, failed: 1 }));
+    const blamed = {
+      ...none,
+      tasks: 8,
+      jobs,
+      jobCount: 8,
+      errors: [{ count: 8, message: "ENOSPC" }],
+    };
+    const report = await reportOn(failing(), w3, { blamed });
+    expect(report.todo.map(({ command }) => command)).toEqual([
+      "skein worker cordon w3",
+      null,
+      `skein job retry ${ids.join(" ")}`,
+    ]);
+    expect(advice(report)).toContain('w3 for the cause of its commonest error, "ENOSPC".');
+    expect(report.harm).toEqual([`8 tasks of 8 jobs failed for good: ${ids.join(", ")} (render).`]);
+    const more = await reportOn(failing(), w3, { blamed: { ...blamed, jobCount: 11 } });
+    expect(advice(more)).toContain("3 other jobs");
+  });
+});
+
+test("a queue that was only created is no change, but one that came with settings is", async () => {
+  const story = failing();
+  const [row] = story.rows;
+  for (const text of ["Queue default was created", "Queue film was created, was paused"]) {
+    if (row) story.rows.push({ ...row, kind: "queue.changed", text });
+  }
+  expect((await reportOn(story)).before.map(({ text }) => text)).toEqual([
+    "Queue film was created, was paused.",
+  ]);
+});
+
+test("durations are rounded, not raised", () => {
+  expect([40, 9_960, 41_300, 60_000, 130_000, 7_260_000].map(took)).toEqual([
+    "0.1 s",
+    "10 s",
+    "41 s",
+    "1m",
+    "2m 10s",
+    "2h 1m",
+  ]);
+});

@@ -1,0 +1,190 @@
+// Writes the report on an incident or a span. The first line says what the history shows, a conclusion begins
+// with "Probably", and what cannot be known is said to be unknown (X18).
+
+import type { IncidentView, ReportView } from "../../../protocol/past/incident-routes.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import type { TimelineRow } from "../../storage/archive/archive.ts";
+import { counted } from "../../storage/archive/timeline/timeline-words.ts";
+import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
+import { adviceFor, retries, type Advice, type Now } from "./advice.ts";
+import { changesOf, type Change } from "./changes.ts";
+import { goesOn, stopOf, type Finding } from "./finding.ts";
+import type { Incident } from "./group.ts";
+import { comparisons, harmOf, jobsNamed } from "./harm.ts";
+import { inWords } from "./trouble-findings.ts";
+import { unknownsOf } from "./unknowns.ts";
+
+export interface ReportSources {
+  readonly since: number;
+  readonly until: number;
+  readonly findings: readonly Finding[];
+  /** The rows of changes, from ten minutes before the span to its end. */
+  readonly rows: readonly TimelineRow[];
+  /** The counts, or the sentence that says why there are none. */
+  readonly facts: SpanFacts | string;
+  readonly now: Now;
+}
+
+const findingsMax = 50;
+const proofsEach = 3;
+const changesMax = 10;
+/** A worker has recovered after this many successes and this much time since its last failure. */
+const calmMin = 5;
+const calmMs = 10_000;
+
+export function incidentView({ id, since, until, findings }: Incident): IncidentView {
+  const views = findings.slice(0, findingsMax).map(findingView);
+  return {
+    id,
+    since: iso(since),
+    until: until === null ? null : iso(until),
+    ...stoppedView(until, stopOf(findings)),
+    text: views[0]?.text ?? "",
+    findings: views,
+  };
+}
+
+export function suspectsOf(findings: readonly Finding[]): Suspects {
+  const of = (...kinds: string[]) => [
+    ...new Set(findings.filter(({ kind }) => kinds.includes(kind)).flatMap(({ about }) => about)),
+  ];
+  return { workers: of("WorkerFailing"), tasks: of("TaskFailing"), queues: of("QueuePaused") };
+}
+
+export function reportOf(sources: ReportSources): ReportView {
+  const { since, until, now } = sources;
+  const facts = typeof sources.facts === "string" ? undefined : sources.facts;
+  const findings = sources.findings
+    .slice(0, findingsMax)
+    .map((one) => withRecovery(one, facts, now));
+  const suspects = suspectsOf(findings);
+  const changes = changesOf(sources.rows, facts, suspects.tasks);
+  const began = Math.max(since, findings[0]?.since ?? since);
+  const before = changes.filter(({ wall }) => wall < began);
+  const todo = [
+    ...findings.flatMap((one) => adviceFor(one, now, facts)),
+    ...retries(findings, now, facts),
+  ];
+  const isBlamed = facts && facts.blamed.errors.length > 0;
+  return {
+    since: iso(since),
+    until: iso(until),
+    text: findings[0]?.text ?? quietText(sources, facts),
+    findings: findings.map(findingView),
+    todo: withoutRepeats(todo),
+    harm: harmOf(findings, facts),
+    jobs: [facts?.blamed, facts?.others]
+      .flatMap((failures) => failures?.jobs.slice(0, jobsNamed) ?? [])
+      .map(({ id, wall }) => ({ id, created: iso(wall) })),
+    proof: proofOf(findings, comparisons(suspects, facts?.ends ?? [])),
+    errors: [...((isBlamed ? facts.blamed : facts?.others)?.errors ?? [])],
+    before: shown(before, findings),
+    during: shown(
+      changes.filter(({ wall }) => wall >= began),
+      findings,
+    ),
+    unknown: [...missing(sources), ...unknownsOf(findings, facts, now)],
+  };
+}
+
+/** The counts show a worker's recovery sooner than its trouble does, if they reach up to the present. */
+function withRecovery(finding: Finding, facts: SpanFacts | undefined, { wall }: Now): Finding {
+  if (finding.kind !== "WorkerFailing" || !goesOn(finding) || !facts) return finding;
+  const failing = facts.ends.filter(
+    ({ worker, failed }) => failed > 0 && finding.about.includes(worker),
+  );
+  const stopped = Math.max(finding.since, ...failing.map(({ failedAt }) => failedAt));
+  const isCalm = failing.length > 0 && failing.every(({ calm }) => calm >= calmMin);
+  const isRecovered = isCalm && facts.until - stopped >= calmMs && wall - facts.until < calmMs;
+  return isRecovered ? inWords({ ...finding, stopped }) : finding;
+}
+
+function stoppedView(until: number | null, stopped: number | undefined): { stopped?: string } {
+  return until === null && stopped !== undefined ? { stopped: iso(stopped) } : {};
+}
+
+function findingView({
+  kind,
+  about,
+  text,
+  since,
+  until,
+  stopped,
+}: Finding): ReportView["findings"][number] {
+  return {
+    kind,
+    about: [...about],
+    text,
+    since: iso(since),
+    until: until === null ? null : iso(until),
+    ...stoppedView(until, stopped),
+  };
+}
+
+function quietText({ since, until }: ReportSources, facts: SpanFacts | undefined): string {
+  const quiet = `No incident was recorded from ${sentenceTime(since)} to ${sentenceTime(until)}.`;
+  if (!facts) return quiet;
+  const { submitted, succeeded, blamed, others, waitingMax } = facts;
+  const failed = blamed.tasks + others.tasks;
+  const waited = waitingMax === 0 ? "" : ` Up to ${counted(waitingMax, "task")} waited at once.`;
+  if (submitted + succeeded + failed === 0)
+    return `${quiet} No job came, and no task ended.${waited}`;
+  const came = `${counted(submitted, "job")} came, ${counted(succeeded, "task")} succeeded`;
+  return `${quiet} ${came}, and ${failed === 0 ? "none" : failed.toLocaleString("en-US")} failed.${waited}`;
+}
+
+/** The counts of the whole span replace the numbers that a trouble had when it was recorded. */
+function proofOf(findings: readonly Finding[], counts: readonly string[]): string[] {
+  const isCounted = ({ kind }: Finding) => counts.length > 0 && kind.endsWith("Failing");
+  const own = findings
+    .filter((one) => !isCounted(one))
+    .flatMap(({ proof, text, said }) =>
+      proof.slice(said && text.startsWith(said) ? 1 : 0, proofsEach),
+    );
+  return [...counts, ...own];
+}
+
+function withoutRepeats(todo: readonly Advice[]): Advice[] {
+  return [...new Map(todo.map((one) => [one.command ?? one.text, one])).values()];
+}
+
+/** Of many changes, those about what went wrong are kept first, and then the latest. */
+function shown(changes: readonly Change[], findings: readonly Finding[]): ReportView["before"] {
+  const subjects = new Set(findings.flatMap(({ about }) => about));
+  const isNear = ({ about }: Change) => Number(about.some((name) => subjects.has(name)));
+  const kept = new Set(changes.toSorted((a, b) => isNear(a) - isNear(b)).slice(-changesMax));
+  const lines = changes.filter((one) => kept.has(one));
+  const left = changes.filter((one) => !kept.has(one));
+  const more = left.slice(0, 1).map(({ wall }) => ({
+    wall,
+    text: `${counted(left.length, "more change")}, which \`skein events\` lists.`,
+  }));
+  return [...more, ...lines]
+    .toSorted((a, b) => a.wall - b.wall)
+    .map(({ wall, text }) => ({ at: iso(wall), text }));
+}
+
+function missing({ since, facts, findings }: ReportSources): string[] {
+  const more = findings.length - findingsMax;
+  const said =
+    more > 0 ? [`${counted(more, "more finding")} would not fit. Ask for a shorter span.`] : [];
+  if (typeof facts === "string") {
+    return [...said, `Harm, errors, new code and versions were not counted. ${facts}`];
+  }
+  if (facts.since > since) {
+    said.push(
+      `The history begins at ${sentenceTime(facts.since)}, so nothing before that is counted.`,
+    );
+  }
+  if (facts.cut) {
+    const why = facts.cut === "gap" ? "the history has a gap there" : "counting took too long";
+    said.push(
+      `Nothing after ${sentenceTime(facts.until)} is counted, because ${why}. Ask again from a later time.`,
+    );
+  }
+  return said;
+}
+
+function iso(wall: number): string {
+  return new Date(wall).toISOString();
+}

@@ -1,0 +1,84 @@
+// Says what the history cannot show about the findings (X18). Each sentence names the finding that it means.
+
+import { listed } from "../../../core/explain/explain.ts";
+import type { SpanFacts } from "../../past/incident-facts.ts";
+import { hasNewCode, type Now } from "./advice.ts";
+import { goesOn, type Finding } from "./finding.ts";
+
+const unexplainedMax = 5;
+
+/** What happened, for the kinds whose own words give no reason. */
+const riddles: Readonly<Record<string, (who: string, finding: Finding) => string>> = {
+  LeaderLost: (who, { fate }) =>
+    fate === "all" ? "all masters were down" : `${who} ${fate === "died" ? "died" : "went away"}`,
+  LeaderSilent: (who, { fate }) =>
+    fate === "journal" ? "no master could write" : `${who} fell silent`,
+  WorkerLost: (who, { fate }) => (fate === "died" ? `${who} ended` : `${who} fell silent`),
+  WorkerSilent: (who) => `${who} fell silent`,
+  WorkersSilent: () => "the workers fell silent",
+  WorkerFailing: (who) => `tasks failed on ${who}`,
+  TaskFailing: (who) => `task ${who} failed`,
+  MasterAway: (who) => `${who} went away`,
+  JournalSlow: (who) => `the journal of ${who} was slow`,
+  EventLoopLag: (who) => `${who} responded late`,
+  FolderDeleted: (who) => `the folder of ${who} was deleted`,
+  NoGateway: () => "no gateway was in touch",
+};
+
+export function unknownsOf(
+  findings: readonly Finding[],
+  facts: SpanFacts | undefined,
+  now: Now,
+): string[] {
+  if (findings.length === 0) {
+    const hasFailures = facts && facts.others.attempts + facts.blamed.tasks > 0;
+    return hasFailures
+      ? ["Nothing in the history explains the failures, apart from their errors."]
+      : [];
+  }
+  const hasErrors = facts !== undefined && facts.blamed.errors.length > 0;
+  const unexplained = findings.flatMap((finding, i) => {
+    const what = riddles[finding.kind]?.(listed(finding.about), finding);
+    if (what === undefined || isExplained(finding, findings.slice(0, i))) return [];
+    return hasErrors && finding.kind.endsWith("Failing")
+      ? [`Only the errors can tell why ${what}.`]
+      : [`Nothing in the history explains why ${what}.`];
+  });
+  const isLate = now.own !== now.leader && findings.some(goesOn);
+  return [
+    ...[...new Set(unexplained)].slice(0, unexplainedMax),
+    ...unrecorded(findings),
+    ...(isLate
+      ? [`${now.own} does not lead, so it learns a minute late that something has stopped.`]
+      : []),
+  ];
+}
+
+/** `earlier` are the likelier roots. A slow journal or loop comes before a leader only if it can cost a term. */
+function isExplained(finding: Finding, earlier: readonly Finding[]): boolean {
+  const { kind, about, said = "" } = finding;
+  if (kind === "MasterAway") return said.includes(" was stopped");
+  if (kind !== "LeaderSilent") return hasNewCode(finding);
+  return earlier.some(
+    (one) =>
+      ["JournalSlow", "EventLoopLag"].includes(one.kind) &&
+      one.about.some((id) => about.includes(id)),
+  );
+}
+
+function unrecorded(findings: readonly Finding[]): string[] {
+  const refuses = ({ kind, said = "" }: Finding) =>
+    (kind === "DiskFull" && /so no task starts|so submits are refused/.test(said)) ||
+    (kind === "ArchiveTrouble" && said.includes("cannot be written"));
+  const isLeaderless = findings.some(({ kind }) => kind.startsWith("Leader"));
+  const whether = "Only your programs' logs show whether one came.";
+  return [
+    ...(findings.some(refuses)
+      ? [`The master refused any submit in that time, and kept no count. ${whether}`]
+      : []),
+    ...(isLeaderless ? [`While no master led, any submit had to wait or failed. ${whether}`] : []),
+    ...(findings.some(({ kind }) => kind === "ServiceShort")
+      ? ["Calls of services that failed are not recorded."]
+      : []),
+  ];
+}

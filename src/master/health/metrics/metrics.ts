@@ -1,0 +1,213 @@
+// The metrics that a master counts as events happen. state-gauges.ts has those that are read at scrape time.
+//
+// To keep the hot path fast at 200,000 tasks a second, nothing is done per task: only per batch, per range of
+// tasks that start together, or per block of outcomes. Counts are exact. So are run times, except in large
+// blocks of successes, where a sample of sixteen stands for all.
+//
+// Only the leader counts tasks, waits and retries, so the sum over all masters is the cluster's total. If a
+// leader dies between an append and the count, that batch is not counted. Replicas have metrics of their own.
+
+import { partOf } from "../../../core/tasks.ts";
+import type { Effect } from "../../../core/effect.ts";
+import type { Job, State } from "../../../core/state.ts";
+import type { AppendResult } from "../../../journal/journal.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { endReason } from "../../../protocol/model.ts";
+import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import type { Durable, LoopPorts } from "../../deciding/loop/loop-ports.ts";
+import { BoundedNames, other } from "./bounded-names.ts";
+import { Registry } from "./registry.ts";
+import { Slowness } from "./slowness.ts";
+import type { Histogram } from "./histogram.ts";
+
+/** Bucket bounds in seconds, from a millisecond to an hour. */
+const longBounds = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 600, 1800, 3600];
+/** Bucket bounds in seconds, for disk, event loop and request latencies. */
+const shortBounds = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30];
+const lagMs = 100;
+
+const byQueue = `At most ${limits.queuesShownMax} queues are named; the rest are counted as "${other}".`;
+const byLeader = "Counted by the leader: sum over all masters.";
+
+export class Metrics {
+  readonly registry = new Registry();
+  readonly queues = new BoundedNames(limits.queuesShownMax);
+  readonly #ended = this.registry.counter({
+    name: "skein_tasks_total",
+    help: `Tasks that have ended, by queue and outcome. ${byLeader} ${byQueue}`,
+    labels: ["queue", "outcome"],
+  });
+  readonly #wait = this.registry.histogram(
+    {
+      name: "skein_task_queue_wait_seconds",
+      help: `Time from a task becoming ready to its first assignment, excluding tasks with dependencies. ${byLeader} ${byQueue}`,
+      labels: ["queue"],
+    },
+    longBounds,
+  );
+  readonly #run = this.registry.histogram(
+    {
+      name: "skein_task_run_seconds",
+      help: `Run time of attempts that were their task's outcome, by the worker's clock; large blocks are estimated from a sample of sixteen. ${byLeader}`,
+    },
+    longBounds,
+  );
+  readonly #dispatch = this.registry.histogram(
+    {
+      name: "skein_dispatch_latency_seconds",
+      help: `Time from a task's assignment until its order is sent, including the append. ${byLeader}`,
+    },
+    shortBounds,
+  );
+  readonly #retries = this.registry.counter({
+    name: "skein_task_retries_total",
+    help: `Attempts that ended without being their task's outcome, by reason. ${byLeader}`,
+    labels: ["reason"],
+  });
+  readonly #append = this.registry.histogram(
+    {
+      name: "skein_journal_append_seconds",
+      help: "Time that the journal's engine takes to append a batch, including the fsync.",
+    },
+    shortBounds,
+  );
+  readonly #failedAppends = this.registry.counter({
+    name: "skein_journal_append_failures_total",
+    help: "Appends that were not confirmed, by the engine's result.",
+    labels: ["result"],
+  });
+  readonly #batches = this.registry.counter({
+    name: "skein_journal_batches_total",
+    help: "Batches that this master has appended or followed.",
+  });
+  readonly #requests: Histogram = this.registry.histogram(
+    {
+      name: "skein_http_request_duration_seconds",
+      help: "Duration of admitted requests, from their headers to the end of the response, including streams and waits.",
+      labels: ["route", "method", "code"],
+    },
+    shortBounds,
+  );
+  readonly #refused = this.registry.counter({
+    name: "skein_auth_failures_total",
+    help: "Requests and sessions rejected by the access checks, by reason.",
+    labels: ["reason"],
+  });
+  readonly #lag = this.registry.histogram(
+    {
+      name: "skein_event_loop_lag_seconds",
+      help: `How late a timer of ${lagMs} ms fires, which is how long a request waits for this process.`,
+    },
+    shortBounds,
+  );
+  readonly #lagTimer: NodeJS.Timeout;
+  readonly slowAppends = new Slowness(pastLimits.journalSlowMs);
+  readonly slowLoop = new Slowness(pastLimits.eventLoopLagMs);
+  #appendAt = 0;
+  #isAppending = false;
+  #snapshotIndex = 0;
+  /** When this master saw the newest snapshot in the journal, or when it started. */
+  snapshotSeenAt = performance.now();
+
+  constructor() {
+    let due = performance.now() + lagMs;
+    const row = this.#lag.at();
+    this.#lagTimer = setInterval(() => {
+      const now = performance.now();
+      row.observe(Math.max(0, now - due) / 1_000);
+      this.slowLoop.waited(Math.max(0, now - due));
+      due = now + lagMs;
+    }, lagMs).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#lagTimer);
+  }
+
+  /** Wraps the loop's `append` to measure it. */
+  timed(append: LoopPorts["append"]): LoopPorts["append"] {
+    const took = this.#append.at();
+    return (expected, batch, done) => {
+      const since = (this.#appendAt = performance.now());
+      this.#isAppending = true;
+      append(expected, batch, (result: AppendResult) => {
+        const ms = performance.now() - since;
+        took.observe(ms / 1_000);
+        this.slowAppends.waited(ms);
+        this.#isAppending = false;
+        if (result.kind !== "appended") this.#failedAppends.add(1, result.kind);
+        done(result);
+      });
+    };
+  }
+
+  /** Call this once a second. */
+  lookAtSpeed(): void {
+    const now = performance.now();
+    this.slowAppends.look(now, this.#isAppending ? now - this.#appendAt : 0);
+    this.slowLoop.look(now);
+  }
+
+  /** Counts a batch after it has been performed. */
+  performed(state: State, durable: Durable, leads: boolean): void {
+    if (durable.bytes.length === 0) return;
+    this.#batches.add(1);
+    if (state.snapshotIndex !== this.#snapshotIndex) {
+      this.#snapshotIndex = state.snapshotIndex;
+      this.snapshotSeenAt = performance.now();
+    }
+    if (!leads) return;
+    let assigned = 0;
+    for (const effect of durable.effects) {
+      if (effect.kind === "start") {
+        assigned += effect.count;
+        this.#assigned(state, effect);
+      } else if (effect.kind === "outcomes") this.#outcomes(state, effect);
+      else if (effect.kind === "attempt" && !state.jobs.get(effect.job)?.spec.serves) {
+        this.#retries.add(1, endReason(effect.reason).name);
+      }
+    }
+    if (assigned === 0) return;
+    this.#dispatch.at().observe((performance.now() - this.#appendAt) / 1_000, assigned);
+  }
+
+  answered(route: string, method: string, code: number, seconds: number): void {
+    this.#requests.at(route, method, String(code)).observe(seconds);
+  }
+
+  turnedAway(reason: string): void {
+    this.#refused.add(1, reason);
+  }
+
+  /** The tasks of a range became ready together, so they waited equally long. */
+  #assigned(state: State, { job: number, first, count, attempt }: Of<"start">): void {
+    const job = state.jobs.get(number);
+    if (!job || attempt !== 1 || job.spec.serves) return;
+    if (job.pairedWith.length > 0 || job.spec.after.length > 0) return;
+    const waited = Math.max(0, state.time - readyTime(job, first));
+    this.#wait.at(this.queues.of(job.spec.queue)).observe(waited / 1_000, count);
+  }
+
+  #outcomes(state: State, { job, block }: Of<"outcomes">): void {
+    const spec = state.jobs.get(job)?.spec;
+    if (spec?.serves) return;
+    const queue = this.queues.of(spec?.queue ?? other);
+    const run = this.#run.at();
+    const counts = { succeeded: 0, failed: 0, cancelled: 0 };
+    countEnds(block, (code, micros, times) => {
+      if (code === 0) counts.succeeded += times;
+      else counts[endReason(code & ~storedBit).state] += times;
+      run.observe(micros / 1e6, times);
+    });
+    for (const [outcome, count] of Object.entries(counts)) {
+      if (count > 0) this.#ended.add(count, queue, outcome);
+    }
+  }
+}
+
+type Of<Kind extends Effect["kind"]> = Extract<Effect, { readonly kind: Kind }>;
+
+function readyTime(job: Job, task: number): number {
+  return Math.max(partOf(job, task)?.createdTime ?? job.createdTime, job.wakeTime);
+}

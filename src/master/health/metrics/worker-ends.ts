@@ -1,0 +1,167 @@
+// Counts how attempts ended on each worker in the last hour, to find a worker that fails tasks that succeed
+// elsewhere. Every master counts durable batches in memory, so a restarted master begins at zero.
+//
+// Workers are compared only on tasks of the same name, so one that got nothing but a broken job is not
+// blamed.
+
+import type { Effect } from "../../../core/effect.ts";
+import type { State } from "../../../core/state.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { JobNumber, WorkerNumber } from "../../../protocol/ids.ts";
+import { endReason } from "../../../protocol/model.ts";
+import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
+import { BoundedNames } from "./bounded-names.ts";
+
+interface Ends {
+  ended: number;
+  failed: number;
+}
+
+export interface WorkerHour {
+  readonly lastHour: Readonly<Ends>;
+  /** A description of the worker's fault, worded to follow its name. Null if none is known. */
+  readonly fault: string | null;
+}
+
+type EndsByTask = Map<string, Map<WorkerNumber, Ends>>;
+
+interface Slice {
+  readonly begun: number;
+  readonly names: BoundedNames;
+  readonly ends: EndsByTask;
+}
+
+const sliceMs = 600_000;
+const slicesKept = 6;
+const namesMax = 20;
+/** How long a computed result is reused. */
+const sharedMs = 500;
+
+/** A faulty worker reaches all three: this many failures, this share, and this multiple of the expected. */
+const failuresMin = 5;
+const shareMin = 0.1;
+const timesExpected = 4;
+/** With fewer ends elsewhere there is nothing to compare with. */
+const elsewhereMin = 10;
+
+const nothing: WorkerHour = { lastHour: { ended: 0, failed: 0 }, fault: null };
+
+export class WorkerEnds {
+  readonly #clock: Clock;
+  #slices: readonly Slice[] = [];
+  #judged: ReadonlyMap<WorkerNumber, WorkerHour> = new Map();
+  #judgedAt = -Infinity;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Counts the attempts that a durable batch ended, except canceled and returned ones. */
+  performed(state: State, effects: readonly Effect[]): void {
+    for (const effect of effects) {
+      if (effect.kind === "attempt" && effect.charged) {
+        const ends = this.#endsOf(state, effect.job, effect.worker);
+        ends.ended++;
+        ends.failed++;
+      } else if (effect.kind === "outcomes" && effect.worker !== 0) {
+        const ends = this.#endsOf(state, effect.job, effect.worker);
+        countEnds(effect.block, (code, _micros, times) => {
+          const reason = endReason(code & ~storedBit);
+          if (reason.state === "cancelled") return;
+          ends.ended += times;
+          if (reason.charged) ends.failed += times;
+        });
+      }
+    }
+  }
+
+  of(worker: WorkerNumber): WorkerHour {
+    const now = this.#clock.now();
+    if (now - this.#judgedAt >= sharedMs) {
+      this.#judgedAt = now;
+      this.#judged = judge(
+        sum(this.#slices.filter(({ begun }) => now - begun < sliceMs * slicesKept)),
+      );
+    }
+    return this.#judged.get(worker) ?? nothing;
+  }
+
+  #endsOf(state: State, job: JobNumber, worker: WorkerNumber): Ends {
+    const { names, ends } = this.#slice();
+    return endsIn(ends, names.of(state.jobs.get(job)?.spec.task ?? ""), worker);
+  }
+
+  #slice(): Slice {
+    const now = this.#clock.now();
+    const last = this.#slices.at(-1);
+    if (last && now - last.begun < sliceMs) return last;
+    const next = { begun: now, names: new BoundedNames(namesMax), ends: new Map() };
+    this.#slices = [...this.#slices.slice(1 - slicesKept), next];
+    return next;
+  }
+}
+
+function endsIn(all: EndsByTask, task: string, worker: WorkerNumber): Ends {
+  let workers = all.get(task);
+  if (!workers) all.set(task, (workers = new Map()));
+  let ends = workers.get(worker);
+  if (!ends) workers.set(worker, (ends = { ended: 0, failed: 0 }));
+  return ends;
+}
+
+function sum(slices: readonly Slice[]): EndsByTask {
+  const all: EndsByTask = new Map();
+  for (const { ends } of slices) {
+    for (const [task, workers] of ends) {
+      for (const [worker, more] of workers) add(endsIn(all, task, worker), more);
+    }
+  }
+  return all;
+}
+
+function add(to: Ends, { ended, failed }: Readonly<Ends>): void {
+  to.ended += ended;
+  to.failed += failed;
+}
+
+interface Compared {
+  /** `all` counts every end on the worker, and `own` only those of tasks that others ran too. */
+  readonly all: Ends;
+  readonly own: Ends;
+  readonly elsewhere: Ends;
+  /** The failures that the worker would have at the others' failure rate for each task. */
+  expected: number;
+}
+
+function judge(ends: EndsByTask): Map<WorkerNumber, WorkerHour> {
+  const compared = new Map<WorkerNumber, Compared>();
+  for (const workers of ends.values()) {
+    const total = { ended: 0, failed: 0 };
+    for (const own of workers.values()) add(total, own);
+    for (const [worker, own] of workers) {
+      const one = compared.get(worker) ?? newCompared();
+      compared.set(worker, one);
+      add(one.all, own);
+      const elsewhere = { ended: total.ended - own.ended, failed: total.failed - own.failed };
+      if (elsewhere.ended < elsewhereMin) continue;
+      add(one.own, own);
+      add(one.elsewhere, elsewhere);
+      one.expected += (own.ended * elsewhere.failed) / elsewhere.ended;
+    }
+  }
+  return new Map(
+    [...compared].map(([worker, one]) => [worker, { lastHour: one.all, fault: faultOf(one) }]),
+  );
+}
+
+function newCompared(): Compared {
+  const none = () => ({ ended: 0, failed: 0 });
+  return { all: none(), own: none(), elsewhere: none(), expected: 0 };
+}
+
+function faultOf({ own, elsewhere, expected }: Compared): string | null {
+  const isFew = own.failed < failuresMin || own.failed < own.ended * shareMin;
+  if (isFew || own.failed < expected * timesExpected) return null;
+  const here = `failed ${own.failed} of ${own.ended} attempts in the last hour`;
+  return `${here}; elsewhere ${elsewhere.failed} of ${elsewhere.ended} of the same tasks failed`;
+}

@@ -1,0 +1,73 @@
+// Measures the disk of a master's data directory, and how much of it Skein takes. Adding up Skein's files is slow,
+// so that happens only while the disk is a trouble, and at most once a minute.
+
+import { lstat, opendir, statfs } from "node:fs/promises";
+import { join } from "node:path";
+import type { Clock } from "../../../lib/clock.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+
+export interface Space {
+  readonly usedBytes: number;
+  readonly freeBytes: number;
+  /** Absent until Skein's files have been added up, and if they are too many. */
+  readonly ownBytes?: number | undefined;
+}
+
+const addUpMs = 60_000;
+
+export class DiskSpace {
+  readonly #dir: string;
+  readonly #clock: Clock;
+  #disk: Space | undefined;
+  #ownBytes: number | undefined;
+  #isLooking = false;
+  #addedUpAt = -Infinity;
+
+  constructor(dir: string, clock: Clock) {
+    this.#dir = dir;
+    this.#clock = clock;
+  }
+
+  /** Undefined before the first measurement. */
+  get space(): Space | undefined {
+    return this.#disk && { ...this.#disk, ownBytes: this.#ownBytes };
+  }
+
+  /** Starts a measurement, unless one is under way. */
+  look(isTrouble: boolean): void {
+    if (this.#isLooking) return;
+    this.#isLooking = true;
+    void this.#measure(isTrouble)
+      // A folder that is gone is a trouble of its own, so the last numbers simply stay.
+      .catch(() => {})
+      .finally(() => (this.#isLooking = false));
+  }
+
+  async #measure(isTrouble: boolean): Promise<void> {
+    const { blocks, bfree, bavail, bsize } = await statfs(this.#dir);
+    // Some file systems do not tell their size.
+    if (blocks === 0) return;
+    this.#disk = { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize };
+    if (!isTrouble || this.#clock.now() - this.#addedUpAt < addUpMs) return;
+    this.#ownBytes = await bytesUnder(this.#dir);
+    this.#addedUpAt = this.#clock.now();
+  }
+}
+
+/** Follows no links, and stays on the folder's disk. Files may be deleted meanwhile. */
+async function bytesUnder(root: string): Promise<number | undefined> {
+  const { dev } = await lstat(join(root, "./"));
+  const folders = [root];
+  let [bytes, files] = [0, 0];
+  for (const folder of folders) {
+    for await (const { name } of await opendir(folder).catch(() => [])) {
+      if (++files > pastLimits.troubleFilesMax) return undefined;
+      const path = join(folder, name);
+      const found = await lstat(path).catch(() => undefined);
+      if (found?.dev !== dev) continue;
+      if (found.isDirectory()) folders.push(path);
+      else bytes += (found.blocks * 512) / found.nlink;
+    }
+  }
+  return bytes;
+}

@@ -1,0 +1,220 @@
+// Decides from the streaks of failures whether a task or a worker is to blame (X13). A task that has never worked,
+// one bad input, and a task that fails now and then everywhere are no trouble: their owner sees them.
+
+import { listed } from "../../../core/explain/explain.ts";
+import { couldEverRun } from "../../../core/placement/filters.ts";
+import type { Job, State, Worker } from "../../../core/state.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { numberText } from "../../data/relay/words.ts";
+import { asTrouble, placeOf, shortId, warn, type Ages, type Problem } from "./problem.ts";
+import { tasksMin } from "./recent-attempts.ts";
+import type { Ends, Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
+
+/** The failures that a task needs to be blamed, and those that a worker needs. */
+const taskFailuresMin = 10;
+const workerFailuresMin = 5;
+/** A worker that cannot be compared with another needs more. */
+const lonelyFailuresMin = 20;
+/** A task fails everywhere if it fails on this share of the workers that run it. */
+const everywhereShare = 0.8;
+/** A streak with this share of failures fails nearly always. */
+const alwaysShare = 0.9;
+/** Among a thousand workers one is always unlucky. So chance must be a billion times less likely than a fault. */
+const evidenceMin = Math.log(1e9);
+
+/** The failures of one task on a worker that is to blame for them. */
+interface Charge {
+  readonly task: string;
+  readonly streak: WorkerStreak;
+  readonly elsewhere: Ends;
+}
+
+export function ofFailures(
+  state: State,
+  failing: readonly (readonly [name: string, record: TaskRecord])[],
+  now: number,
+): Problem[] {
+  const problems: Problem[] = [];
+  const charges = new Map<Worker, Charge[]>();
+  for (const [task, record] of failing) {
+    const workers = failingEverywhere(state, record, now);
+    if (workers && record.streak) {
+      if (isTaskTrouble(state, record, record.streak)) {
+        problems.push(taskProblem(state, task, record.streak, workers, now));
+      }
+      if (workers.failing.length > 1 || record.streak.newCode) continue;
+    }
+    for (const [worker, charge] of chargesOf(state, task, record)) {
+      charges.set(worker, [...(charges.get(worker) ?? []), charge]);
+    }
+  }
+  return [...[...charges].map(([worker, own]) => workerProblem(worker, own, now)), ...problems];
+}
+
+// ── tasks ────────────────────────────────────────────────────────────────────────────────
+
+interface Spread {
+  readonly failing: readonly string[];
+  /** The number of workers that run the task, with those on which it does not fail. */
+  readonly all: number;
+}
+
+/** A worker whose attempts have not ended yet counts against the task's guilt: they may well succeed. */
+function failingEverywhere(state: State, record: TaskRecord, now: number): Spread | undefined {
+  const { streak, workers } = record;
+  if (!streak) return undefined;
+  // A bad deploy stays one after its job has failed within seconds. But a new command line is seldom a deploy.
+  const isDeploy = streak.newCode !== undefined && record.worked?.kind === "function";
+  if (!hasLasted(isDeploy ? { ...streak, lastAt: now } : streak, taskFailuresMin)) return undefined;
+  const failing: string[] = [];
+  let all = 0;
+  for (const { number, info, active } of state.workers.values()) {
+    const own = workers.get(number);
+    const fails = own !== undefined && own.failed >= own.succeeded;
+    if (fails) failing.push(info.id);
+    if (fails || streak.sound.has(number) || runs(state, active, streak)) all++;
+  }
+  return failing.length > 0 && failing.length >= all * everywhereShare
+    ? { failing, all }
+    : undefined;
+}
+
+/** Whether one of these jobs has the failing task, and is not from before its new code. */
+function runs(
+  { jobs }: State,
+  active: Worker["active"],
+  { lastJob, newCode }: TaskStreak,
+): boolean {
+  const task = jobs.get(lastJob)?.spec.task;
+  for (const number of active.keys()) {
+    if (number >= (newCode?.number ?? 0) && jobs.get(number)?.spec.task === task) return true;
+  }
+  return false;
+}
+
+/** With the code that worked, a single failing job most likely has bad inputs (X16). */
+function isTaskTrouble({ jobs }: State, { worked }: TaskRecord, streak: TaskStreak): boolean {
+  if (streak.newCode) return true;
+  const isOneJob = jobs.get(streak.lastJob)?.id === streak.firstJob;
+  return worked !== undefined && !isOneJob && shareOf(streak) >= alwaysShare;
+}
+
+function taskProblem(
+  { jobs }: State,
+  task: string,
+  streak: TaskStreak,
+  { failing, all }: Spread,
+  now: number,
+): Problem {
+  const id = streak.newCode?.id ?? streak.firstJob;
+  const every = all === 2 ? "both workers" : `all ${all} workers`;
+  const many = failing.length === all ? every : `${failing.length} of ${all} workers`;
+  const where = all === 1 ? `${listed(failing)}, the only worker that ran it,` : many;
+  const code = streak.newCode ? "which brought new code" : "although its code has not changed";
+  const since = `since job ${shortId(id)}, ${code}`;
+  const text = `Task ${task} has failed on ${where} ${since}. ${ratioText(untilLastFailure(streak))} attempts failed.`;
+  const cancels = streak.newCode && jobs.get(streak.newCode.number)?.ended === "";
+  const problem = warn(
+    text,
+    `skein job ${cancels ? "cancel" : "get"} ${shortId(id)}`,
+    `/jobs/${id}`,
+  );
+  return asTrouble(problem, { name: "TaskFailing", about: task, ages: agesOf([streak], now) });
+}
+
+// ── workers ──────────────────────────────────────────────────────────────────────────────
+
+function* chargesOf(state: State, task: string, record: TaskRecord): Generator<[Worker, Charge]> {
+  const lasting = [...record.workers].filter(([, one]) => hasLasted(one, workerFailuresMin));
+  const broken = lasting.filter(([, one]) => isBroken(one));
+  const brokenFailed = broken.reduce((sum, [, { failed }]) => sum + failed, 0);
+  for (const [number, streak] of lasting) {
+    const worker = state.workers.get(number);
+    if (worker?.state !== "active" && worker?.state !== "suspect") continue;
+    const succeeded = record.succeeded - streak.before.succeeded - streak.succeeded;
+    const failed = record.failed - streak.before.failed - streak.failed;
+    // Two broken workers must not excuse each other.
+    const excused = isBroken(streak) ? brokenFailed - streak.failed : 0;
+    const elsewhere = { succeeded, failed: Math.max(0, failed - excused) };
+    const isToBlame =
+      succeeded > 0 ? isWorse(streak, elsewhere) : isLonelyFault(state, record, worker, streak);
+    if (isToBlame) yield [worker, { task, streak, elsewhere }];
+  }
+}
+
+function isBroken(streak: Streak): boolean {
+  return streak.failed >= taskFailuresMin && shareOf(streak) >= alwaysShare;
+}
+
+/** A likelihood-ratio test of the worker's own rate of failures against that of the others. */
+function isWorse(own: Ends, elsewhere: Ends): boolean {
+  const rate = shareOf(own);
+  if (rate < 2 * shareOf(elsewhere)) return false;
+  // One success and one failure are added, so that a few successes do not prove a rate of zero.
+  const usual = shareOf({ succeeded: elsewhere.succeeded + 1, failed: elsewhere.failed + 1 });
+  const forIt = own.failed * Math.log(rate / usual);
+  const against = own.succeeded && own.succeeded * Math.log((1 - rate) / (1 - usual));
+  return rate > usual && forIt + against >= evidenceMin;
+}
+
+/**
+ * A worker that fails at once is always free, so it gets all tasks while the others are busy. If another worker
+ * is idle, the tasks only happen to go to this one, and nothing speaks against it. Neither does a task that
+ * has never worked, unless it keeps running on another worker.
+ */
+function isLonelyFault(state: State, record: TaskRecord, worker: Worker, streak: Streak): boolean {
+  if (record.workers.size > 1 || streak.succeeded > 0) return false;
+  const job: Job | undefined = state.jobs.get(streak.lastJob);
+  if (!job || streak.failed < lonelyFailuresMin) return false;
+  const others = [...state.workers.values()].filter(
+    (other) => other !== worker && other.state === "active" && couldEverRun(state, job, other),
+  );
+  if (others.length === 0 || others.some(({ activeCount }) => activeCount === 0)) return false;
+  const isOfTask = (number: number) => state.jobs.get(number)?.spec.task === job.spec.task;
+  return (
+    record.worked !== undefined || others.some(({ active }) => [...active.keys()].some(isOfTask))
+  );
+}
+
+function workerProblem({ info: { id } }: Worker, all: readonly Charge[], now: number): Problem {
+  const compared = all.filter(({ elsewhere }) => elsewhere.succeeded > 0);
+  const streaks = (compared.length > 0 ? compared : all).map(({ streak }) => streak);
+  const own = sum(streaks.map(untilLastFailure));
+  const tasks = `${all.length === 1 ? "Task" : "Tasks"} ${listed(all.map(({ task }) => task))}`;
+  const text =
+    compared.length > 0
+      ? `Worker ${id} is failing tasks that other workers finish. It failed ${ratioText(own)} attempts. ` +
+        `Other workers failed ${ratioText(sum(compared.map(({ elsewhere }) => elsewhere)))} of the same tasks.`
+      : `${tasks} failed ${numberText(own.failed)} times, always on ${id}. No other worker has finished one since.`;
+  const problem = warn(text, `skein worker cordon ${id}`, placeOf([id]));
+  return asTrouble(problem, { name: "WorkerFailing", about: id, ages: agesOf(streaks, now) });
+}
+
+// ── numbers ──────────────────────────────────────────────────────────────────────────────
+
+function hasLasted({ failed, tasks, firstAt, lastAt }: Streak, failuresMin: number): boolean {
+  const isLong = lastAt - firstAt >= pastLimits.troubleAfterMs;
+  return isLong && failed >= failuresMin && tasks.size >= tasksMin;
+}
+
+function agesOf(streaks: readonly Streak[], now: number): Ages {
+  const firstMs = now - Math.min(...streaks.map(({ firstAt }) => firstAt));
+  return { firstMs, lastMs: now - Math.max(...streaks.map(({ lastAt }) => lastAt)) };
+}
+
+function untilLastFailure({ succeeded, failed, calm }: Streak): Ends {
+  return { succeeded: succeeded - calm, failed };
+}
+
+function sum(all: readonly Ends[]): Ends {
+  const total = (field: keyof Ends) => all.reduce((count, one) => count + one[field], 0);
+  return { succeeded: total("succeeded"), failed: total("failed") };
+}
+
+function shareOf({ succeeded, failed }: Ends): number {
+  return failed / (succeeded + failed);
+}
+
+function ratioText({ succeeded, failed }: Ends): string {
+  return `${numberText(failed)} of ${numberText(succeeded + failed)}`;
+}

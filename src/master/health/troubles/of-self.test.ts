@@ -1,0 +1,85 @@
+// What a master says about its own disk, archive and speed.
+
+import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { randomBytes } from "node:crypto";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { systemClock } from "../../../lib/clock.ts";
+import { StoreTrouble } from "../../storage/archive/trouble.ts";
+import { Slowness } from "../metrics/slowness.ts";
+import { DiskSpace } from "./disk-space.ts";
+import { ofSelf, type SelfFacts } from "./of-self.ts";
+
+const archive = { trouble: undefined, watermark: 100, queuedBytes: 0 };
+const roomy = { usedBytes: 10e9, freeBytes: 90e9 };
+
+function troubles(facts: Partial<SelfFacts>): string[] {
+  const nothing = {
+    folderTrouble: undefined,
+    slowAppends: undefined,
+    lag: undefined,
+    warnings: [],
+  };
+  const well = { id: "m1", leads: true, now: 0, index: 100, archive, share: 0, space: roomy };
+  const found = ofSelf({ ...well, ...nothing, ...facts }).flatMap((one) => one.troubles ?? []);
+  return found.map(({ name, level, text }) => `${name} ${level}: ${text}`);
+}
+
+test("a full disk is told with Skein's bytes and those of others", () => {
+  const space = { usedBytes: 224e9, freeBytes: 1e6, ownBytes: 14e9 };
+  expect(troubles({ share: 1, space })).toEqual([
+    "DiskFull bad: The disk of m1 is 99 % full, so no task starts. Skein takes 14 GB, others 210 GB.",
+  ]);
+  // On etcd, each master has a disk of its own, and the journal is elsewhere.
+  expect(troubles({ leads: false, space })).toEqual([
+    expect.stringMatching(/^DiskFull bad: The disk of m1 is 99 % full\. /),
+  ]);
+});
+
+test("a quota that runs out is not blamed on the disk, and only the leader tells of it", () => {
+  expect(troubles({ share: 0.7 })).toEqual([]);
+  expect(troubles({ share: 0.75 })).toEqual(["DiskFull warn: The journal of m1 is 75 % full."]);
+  expect(troubles({ share: 0.85, leads: false })).toEqual([]);
+});
+
+test("an archive that is broken or behind is not called a full disk", () => {
+  const trouble = new StoreTrouble("failed", { what: "It failed", why: "I/O error", todo: "Look" });
+  expect(troubles({ share: 1, archive: { ...archive, trouble } })).toEqual([
+    expect.stringMatching(/^ArchiveTrouble bad: The archive of m1 cannot be written: It failed/),
+  ]);
+  expect(troubles({ index: 20_100, archive: { ...archive, queuedBytes: 5e6 } })).toEqual([
+    "ArchiveTrouble warn: The archive of m1 is 20,000 batches behind, and 5 MB wait for its disk.",
+  ]);
+});
+
+test("an append that never ends makes the journal slow, unless the master itself lags", () => {
+  const [appends, loop] = [new Slowness(50), new Slowness(200)];
+  for (let now = 1_000; now <= 25_000; now += 1_000) {
+    appends.look(now, now);
+    loop.waited(400);
+    loop.look(now);
+  }
+  expect(troubles({ slowAppends: appends.spell })).toEqual([
+    "JournalSlow warn: The journal of m1 is slow: appends take up to 25,000 ms.",
+  ]);
+  expect(troubles({ slowAppends: appends.spell, lag: loop.spell })).toEqual([
+    "EventLoopLag warn: Master m1 responds late: its event loop lags by about 400 ms, and up to 400 ms.",
+  ]);
+});
+
+test("Skein's files are added up only for a trouble, and links are not followed", async () => {
+  const dir = await mkdtemp(join(tmpdir(), "skein-space-"));
+  onTestFinished(() => rm(dir, { recursive: true }));
+  await mkdir(join(dir, "deep"));
+  await writeFile(join(dir, "deep", "file"), randomBytes(1e6), { flush: true });
+  await symlink(join(dir, "deep"), join(dir, "link"));
+  const disk = new DiskSpace(dir, systemClock);
+  const look = (isTrouble: boolean) => {
+    disk.look(isTrouble);
+    return disk.space;
+  };
+  await expect.poll(() => look(false)?.freeBytes).toBeGreaterThan(0);
+  expect(disk.space?.ownBytes).toBeUndefined();
+  await expect.poll(() => Math.round((look(true)?.ownBytes ?? 0) / 1e6)).toBe(1);
+});

@@ -1,0 +1,124 @@
+// Finds the problems that only a master's own process can see: those of its files, its journal and its speed. Each
+// trouble names the master, because a standby sends these to the leader.
+
+import type { Journal } from "../../../journal/journal.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import type { Archive } from "../../storage/archive/archive.ts";
+import { archiveShare } from "../../storage/disk/usage-watch.ts";
+import type { SlowSpell } from "../metrics/slowness.ts";
+import { numberText, sizeText } from "../../data/relay/words.ts";
+import type { Space } from "./disk-space.ts";
+import { asTrouble, bad, patient, warn, type Problem } from "./problem.ts";
+
+export interface SelfFacts {
+  readonly id: string;
+  readonly leads: boolean;
+  readonly now: number;
+  /** The index of the state. */
+  readonly index: number;
+  readonly folderTrouble: string | undefined;
+  readonly archive: Pick<Archive, "trouble" | "watermark" | "queuedBytes">;
+  readonly warnings: NonNullable<Journal["warnings"]>;
+  /** How full the journal, its disk or the archive's queue is, from 0 to 1. */
+  readonly share: number;
+  readonly space: Space | undefined;
+  readonly slowAppends: SlowSpell | undefined;
+  readonly lag: SlowSpell | undefined;
+}
+
+const link = "/masters";
+
+export function ofSelf(facts: SelfFacts): Problem[] {
+  const { id, folderTrouble } = facts;
+  const deleted = folderTrouble === undefined ? [] : [bad(folderTrouble, null, link)];
+  return [
+    ...deleted.map((problem) => {
+      const text = `Master ${id} has lost its folder. ${problem.text}`;
+      return asTrouble(problem, { name: "FolderDeleted", about: id, text });
+    }),
+    ...ofDisk(facts),
+    ...ofArchive(facts),
+    ...ofEngine(facts),
+    ...ofSpeed(facts),
+  ];
+}
+
+function ofDisk({ id, leads, share, space, archive }: SelfFacts): Problem[] {
+  const hasNoReserve = space !== undefined && space.freeBytes < limits.diskReserveBytes;
+  if (share <= pastLimits.diskFullShare && !hasNoReserve) return [];
+  const diskShare = space ? space.usedBytes / (space.usedBytes + space.freeBytes) : 0;
+  const isArchive = archiveShare(archive) >= share;
+  // Otherwise the engine's quota is what runs out.
+  const isDisk = hasNoReserve || (!isArchive && diskShare >= share);
+  const what = isDisk ? `The disk of ${id}` : `The journal of ${id}`;
+  const full = `${what} is ${percent(isDisk ? diskShare : share)} % full${consequence(share)}.`;
+  const sizes = isDisk ? sizesText(space) : "";
+  const text = `${full}${sizes}`;
+  const stopped = share >= limits.stopDispatchAt ? ", and nothing is started" : "";
+  const refuses = `The journal or its disk is ${percent(share)} % full: submits are refused${stopped}.`;
+  const problem =
+    share >= limits.refuseSubmitsAt
+      ? bad(`${refuses}${sizes} Free space.`, null, link)
+      : (hasNoReserve ? bad : warn)(`${text} Free space.`, null, link);
+  if (isArchive && !hasNoReserve) return share >= limits.refuseSubmitsAt ? [problem] : [];
+  // All masters share the journal, so the leader speaks for them.
+  const isShared = !isArchive && share > pastLimits.diskFullShare;
+  if (isShared && !leads) return [problem];
+  return [asTrouble(problem, { name: "DiskFull", about: id, text, size: share })];
+}
+
+function consequence(share: number): string {
+  if (share >= limits.stopDispatchAt) return ", so no task starts";
+  return share >= limits.refuseSubmitsAt ? ", so submits are refused" : "";
+}
+
+function percent(share: number): number {
+  return Math.min(100, Math.floor(share * 100));
+}
+
+function sizesText(space: Space | undefined): string {
+  if (space?.ownBytes === undefined) return "";
+  const others = Math.max(0, space.usedBytes - space.ownBytes);
+  return ` Skein takes ${sizeText(space.ownBytes)}, others ${sizeText(others)}.`;
+}
+
+function ofArchive({ id, archive, index }: SelfFacts): Problem[] {
+  const trouble = { name: "ArchiveTrouble", about: id } as const;
+  if (archive.trouble) {
+    const why = `cannot be written: ${archive.trouble.message}.`;
+    const text = `The archive of ${id} ${why}`;
+    return [asTrouble(bad(`The archive ${why}`), { ...trouble, text })];
+  }
+  const behind = index - archive.watermark;
+  const isQueued = archiveShare(archive) > pastLimits.diskFullShare;
+  if (behind <= pastLimits.archiveBehindBatches && !isQueued) return [];
+  const queued = `${sizeText(archive.queuedBytes)} wait for its disk`;
+  const text = `The archive of ${id} is ${numberText(behind)} batches behind, and ${queued}.`;
+  const patienceMs = pastLimits.troubleReturnMs;
+  return [asTrouble(patient(warn(text, null, link)), { ...trouble, patienceMs, size: behind })];
+}
+
+/** Warnings from a journal engine that still works. */
+function ofEngine({ id, leads, warnings }: SelfFacts): Problem[] {
+  return warnings.map(({ text, todo }) => {
+    const problem = warn(`${text} ${todo}`, null, link);
+    const said = `The journal of ${id} needs attention. ${problem.text}`;
+    return leads ? asTrouble(problem, { name: "JournalEngine", about: id, text: said }) : problem;
+  });
+}
+
+/** A process that lags sees its appends end late, so the journal is then not blamed. */
+function ofSpeed({ id, now, lag, slowAppends }: SelfFacts): Problem[] {
+  const spell = lag ?? slowAppends;
+  if (!spell) return [];
+  const { count, totalMs, longestMs, firstAt, lastAt } = spell;
+  const longest = `up to ${numberText(Math.round(longestMs))} ms`;
+  const usual = count === 0 ? "" : `about ${numberText(Math.round(totalMs / count))} ms, and `;
+  const text = lag
+    ? `Master ${id} responds late: its event loop lags by ${usual}${longest}.`
+    : `The journal of ${id} is slow: appends take ${usual}${longest}.`;
+  const ages = { firstMs: now - firstAt, lastMs: now - lastAt };
+  const name = lag ? "EventLoopLag" : "JournalSlow";
+  return [asTrouble(warn(text, null, link), { name, about: id, ages })];
+}

@@ -1,0 +1,63 @@
+// Finds what a leader knows about the other masters: who is away, whose clock is off, and the troubles that they
+// have sent.
+
+import { lasting } from "../../../core/explain/forecast.ts";
+import type { State } from "../../../core/state.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { isTroubleName } from "../../../protocol/past/troubles.ts";
+import type { Standby } from "../../masters/peers/peers.ts";
+import { asTrouble, patient, warn, type Problem } from "./problem.ts";
+
+const link = "/masters";
+
+/** Why a master may be away for minutes: somebody stopped it, as for an upgrade, or may have done so. */
+export type Excuse = "stopped" | "maybeStopped";
+
+export function ofStandbys(
+  { masters, leader }: State,
+  live: readonly Standby[],
+  excuseOf: (id: string) => Excuse | undefined,
+): Problem[] {
+  const here = new Set([leader?.id, ...live.map(({ id }) => id)]);
+  const away = [...masters.keys()].filter((id) => !here.has(id));
+  const left = here.size === 1 ? "No other master stands by" : `${here.size} masters are left`;
+  const absences = away.map((about) => {
+    const excuse = excuseOf(about);
+    // The leader cannot tell a master that died from one that hangs or is cut off.
+    const what =
+      excuse === "stopped"
+        ? "was stopped, and has not come back"
+        : "is away: the leader does not hear from it";
+    const problem = warn(`Master ${about} ${what}. ${left}.`, "skein master list", link);
+    const patienceMs = excuse ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
+    return asTrouble(patient(problem), { name: "MasterAway", about, patienceMs });
+  });
+  return [...live.flatMap(sentBy), ...absences, ...ofClocks(leader?.id ?? "", live)];
+}
+
+function sentBy({ id: about, troubles = [] }: Standby): Problem[] {
+  return troubles.flatMap(({ name, level, text, hint, firstMs, lastMs }) => {
+    if (!isTroubleName(name)) return [];
+    const ages = { firstMs, lastMs };
+    return asTrouble({ level, text, hint, link }, { name, about, ages });
+  });
+}
+
+/** If two or more standbys agree with each other and all differ from the leader, the leader's clock is off. */
+function ofClocks(leader: string, live: readonly Standby[]): Problem[] {
+  const off = live.filter(({ clockMs }) => Math.abs(clockMs) > limits.clockSkewMs);
+  const offsets = off.map(({ clockMs }) => clockMs);
+  const agree = Math.max(...offsets) - Math.min(...offsets) <= limits.clockSkewMs;
+  if (off.length >= 2 && off.length === live.length && agree) {
+    return [skew(leader, -(offsets[0] ?? 0), "those of the other masters")];
+  }
+  return off.map(({ id, clockMs }) => skew(id, clockMs, `that of ${leader}`));
+}
+
+function skew(about: string, ms: number, other: string): Problem {
+  const side = ms > 0 ? "ahead of" : "behind";
+  const rounded = Math.round(Math.abs(ms) / 1_000) * 1_000;
+  const text = `The clock of ${about} is ${lasting(rounded)} ${side} ${other}. Set all clocks by NTP.`;
+  return asTrouble(patient(warn(text, null, link)), { name: "ClockSkew", about });
+}

@@ -1,0 +1,116 @@
+// Finds the problems of workers: none takes work, or some are silent, lost or unable to start anything. The
+// workers of a drill are killed on purpose, so they do not count.
+
+import { mayHoldData } from "../../../core/data/holders.ts";
+import { listed } from "../../../core/explain/explain.ts";
+import { brakeText, silenceOf } from "../../../core/explain/silence.ts";
+import { regularWorkers } from "../../../core/on-worker.ts";
+import type { State, Worker } from "../../../core/state.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { drillQueue, isDrillWorker, servicesQueue } from "../../../protocol/model.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { inQueues } from "../metrics/series.ts";
+import { asTrouble, bad, placeOf, tasksWait, warn } from "./problem.ts";
+import type { Problem, Sighting } from "./problem.ts";
+
+/** `isScaled` says that an autoscaler may be starting machines. */
+export function ofWorkers(state: State, time: number, isScaled = false): Problem[] {
+  const problems: Problem[] = [];
+  const braked = brakeText(state, time);
+  if (braked !== undefined) problems.push(bad(braked, null, "/workers"));
+  const workers = regularWorkers(state);
+  const idsOf = (...names: Worker["state"][]) =>
+    workers.filter((worker) => names.includes(worker.state)).map(({ info }) => info.id);
+  if (idsOf("active").length === 0) {
+    problems.push(...ofNone(state, idsOf("draining", "drained"), isScaled));
+  }
+  const silent = idsOf("suspect");
+  if (silent.length > 0) {
+    const text = `${beingWorkers(silent)} silent${braked === undefined ? " for a few seconds" : ""}.`;
+    const troubles = silences(state, silent, braked !== undefined);
+    problems.push({ ...warn(text, null, placeOf(silent)), troubles });
+  }
+  const lost = idsOf("lost");
+  if (lost.length > 0) {
+    const text = `${beingWorkers(lost)} lost: unfinished tasks restart elsewhere.`;
+    const spare = workers.filter((one) => one.state === "lost" && !mayHoldData(state, one));
+    const ids = spare.slice(0, 5).map(({ info }) => info.id);
+    const hint = ids.length === 0 ? "skein worker list" : `skein worker remove ${ids.join(" ")}`;
+    problems.push(warn(text, hint, placeOf(lost)));
+  }
+  return problems;
+}
+
+/** Reports that no worker is active. `resting` lists the workers that are draining or drained. */
+function ofNone(state: State, resting: readonly string[], isScaled: boolean): Problem[] {
+  const { waiting } = inQueues(state);
+  const wait = tasksWait(waiting);
+  let problem = bad(
+    `No worker is active, and ${wait}. Start one: "skein worker".`,
+    "skein worker",
+    "/workers",
+  );
+  if (resting.length > 0) {
+    const takes = resting.length === 1 ? "takes" : "take";
+    const text = `No worker takes work: ${listed(resting)} ${takes} nothing new`;
+    const hint = `skein worker uncordon ${resting.slice(0, 5).join(" ")}`;
+    if (waiting === 0) return [warn(`${text}.`, hint, placeOf(resting))];
+    problem = bad(`${text}, and ${wait}.`, hint, placeOf(resting));
+  }
+  if (waiting === 0) return [];
+  if (!needsWorker(state)) return [problem];
+  const isPlanned = resting.length > 0 || isScaled;
+  const patienceMs = isPlanned ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
+  return [asTrouble(problem, { name: "NoWorker", about: "", patienceMs })];
+}
+
+/** A task that waits for its time, or in a paused queue, does not miss a worker yet. */
+function needsWorker({ classes, queues }: State): boolean {
+  for (const { queue } of classes.values()) {
+    if (queue !== servicesQueue && queue !== drillQueue && !queues.get(queue)?.paused) return true;
+  }
+  return false;
+}
+
+/** Many silent workers have one cause, so they are one trouble. */
+function silences(state: State, silent: readonly string[], isBraked: boolean): Sighting[] {
+  const hint = "skein worker list";
+  if (!isBraked && silent.length < limits.brakeWorkersMin) {
+    return silent.map((about) => {
+      const text = `Worker ${about} is silent, and gets no new work.`;
+      return { name: "WorkerSilent", about, level: "warn", text, hint };
+    });
+  }
+  const { live, where } = silenceOf(state);
+  const text = `${silent.length} of ${live} workers fell silent at once${where && `, ${where}`}: ${listed(silent)}.`;
+  const level = isBraked ? "bad" : "warn";
+  return [{ name: "WorkersSilent", about: "", level, text, hint, size: silent.length }];
+}
+
+/** Reports workers that cannot start anything, grouped by cause. */
+export function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Problem[] {
+  const alike = new Map<string, string[]>();
+  for (const [number, why] of ailing) {
+    const id = state.workers.get(number)?.info.id;
+    if (id === undefined || isDrillWorker(id)) continue;
+    const ids = alike.get(why) ?? [];
+    alike.set(why, ids);
+    ids.push(id);
+  }
+  return [...alike].map(([why, ids]) => {
+    const cannot = `can start nothing now: ${why}.`;
+    const who =
+      ids.length === 1 ? `Worker ${listed(ids)}` : `${ids.length} workers (${listed(ids)})`;
+    const troubles = ids.map((about): Sighting => {
+      const [text, hint] = [`Worker ${about} ${cannot}`, `skein worker get ${about}`];
+      return { name: "WorkerAiling", about, level: "bad", text, hint };
+    });
+    return { ...bad(`${who} ${cannot}`, null, placeOf(ids)), troubles };
+  });
+}
+
+function beingWorkers(ids: readonly string[]): string {
+  return ids.length === 1
+    ? `Worker ${listed(ids)} is`
+    : `${ids.length} workers (${listed(ids)}) are`;
+}

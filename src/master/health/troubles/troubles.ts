@@ -1,0 +1,55 @@
+// The parts of a master that find and record troubles (X11).
+
+import type { State } from "../../../core/state.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { Metrics } from "../metrics/metrics.ts";
+import type { Standby } from "../../masters/peers/peers.ts";
+import { DiskSpace } from "./disk-space.ts";
+import { Evidence } from "./evidence.ts";
+import { HeldTasks } from "./held-tasks.ts";
+import type { Problem } from "./problem.ts";
+import { Stalls } from "./stalls.ts";
+import { TroubleWatch, type WatchPorts } from "./watch.ts";
+
+export interface Troubles {
+  readonly watch: TroubleWatch;
+  readonly evidence: Evidence;
+  readonly disk: DiskSpace;
+  readonly stalls: Stalls;
+  readonly held: HeldTasks;
+  stop(): void;
+}
+
+export interface TroublesOptions extends Pick<WatchPorts, "loop" | "log" | "own"> {
+  readonly clock: Clock;
+  readonly dataDir: string;
+  readonly metrics: Pick<Metrics, "lookAtSpeed">;
+  readonly live: () => readonly Standby[];
+  /** The problems that may be troubles. `skein status` shows the same ones. */
+  readonly problems: (state: State) => readonly Problem[];
+}
+
+export function watchTroubles(options: TroublesOptions): Troubles {
+  const { clock, loop, log, own, metrics, live, problems } = options;
+  const evidence = loop.peek((state) => new Evidence(clock, state));
+  const stalls = new Stalls({ clock, loop, own, countsSleep: process.platform !== "linux" });
+  const continued = () => stalls.continued();
+  process.on("SIGCONT", continued);
+  const disk = new DiskSpace(options.dataDir, clock);
+  const find = (state: State) => {
+    metrics.lookAtSpeed();
+    evidence.standBy(live());
+    const found = problems(state).flatMap(({ troubles = [] }) => troubles);
+    disk.look(found.some(({ name, about }) => name === "DiskFull" && about === own));
+    return [...found, ...stalls.found(state)];
+  };
+  const isUndecided: WatchPorts["isUndecided"] = (state, trouble) =>
+    evidence.isUndecided(state, trouble, live());
+  const watch = new TroubleWatch({ clock, loop, log, own, find, isUndecided });
+  const stop = () => {
+    process.off("SIGCONT", continued);
+    stalls.stop();
+    watch.stop();
+  };
+  return { watch, evidence, disk, stalls, held: new HeldTasks(clock), stop };
+}

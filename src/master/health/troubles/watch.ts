@@ -1,0 +1,241 @@
+// Looks for troubles once a second, and has the journal record those that last (X11).
+//
+// Owns: since when each trouble has been seen, and the requests that begin and end it.
+// Does not own: what a trouble is (the of-*.ts files), or which troubles are open (the state).
+//
+// - Each look compares what has been seen with the state. So a request that was refused or lost is simply made
+//   again, with the same times (X12), and a new leader continues the open troubles.
+// - After an election or a sleep, workers and standbys need time to come back. Nothing that a look finds begins in
+//   that time, and nothing ends for a minute.
+// - A standby watches only itself. It offers its troubles to the leader until the journal has them.
+
+import { pastLevel } from "../../../core/masters/feature-level.ts";
+import type { State } from "../../../core/state.ts";
+import { troubleKey, type Trouble } from "../../../core/troubles/trouble.ts";
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { isStall, subjectOf } from "../../../protocol/past/troubles.ts";
+import type { PeerTrouble } from "../../../protocol/peer-messages.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import { truncateText } from "../../access/sockets/message-fields.ts";
+import type { Sighting } from "./problem.ts";
+
+export interface WatchPorts {
+  readonly clock: Clock;
+  readonly loop: Pick<Loop, "leads" | "rebuilding" | "peek" | "request">;
+  readonly log: Log;
+  readonly own: string;
+  /** The troubles of this moment. A standby finds only its own. */
+  readonly find: (state: State) => readonly Sighting[];
+  /** Whether this master knows too little to say that a trouble of an earlier leader is over. */
+  readonly isUndecided: (state: State, trouble: Trouble) => boolean;
+}
+
+interface Seen {
+  trouble: Trouble;
+  size: number;
+  readonly firstAt: number;
+  /** When its last evidence came, and when a look last found it. The latter is null for an earlier leader's. */
+  lastAt: number;
+  lastWall: number;
+  foundAt: number | null;
+  hasLasted: boolean;
+  /** This standby has seen it in the journal. */
+  isRecorded: boolean;
+  /** Its end has been requested. */
+  isEnding: boolean;
+  /** No request is made before this time. */
+  askAt: number;
+}
+
+const lookMs = 1_000;
+/** A trouble that has not lasted yet survives a pause of this length. */
+const flickerMs = 3_000;
+/** A look that is this late follows a sleep, a stall, or a step of the clock. */
+const gapMs = 5_000;
+/** A batch that the journal refuses makes the master rebuild its state, so retries are rare. */
+const retryMs = 15_000;
+
+export class TroubleWatch {
+  readonly #ports: WatchPorts;
+  readonly #seen = new Map<string, Seen>();
+  #looked: { readonly at: number; readonly wall: number };
+  /** The term in which this master leads, or 0. */
+  #term = 0;
+  /** When this master was elected, or woke up. */
+  #wokeAt = -Infinity;
+  #isFailing = false;
+  #cancel: CancelTimer;
+
+  constructor(ports: WatchPorts) {
+    this.#ports = ports;
+    this.#looked = { at: ports.clock.now(), wall: ports.clock.wall() };
+    this.#cancel = ports.clock.after(lookMs, () => this.#tick());
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+
+  /** Whether the trouble has lasted long enough for the journal, even if the journal cannot take it. */
+  hasLasted(trouble: Pick<Trouble, "name" | "about">): boolean {
+    return this.#seen.get(troubleKey(trouble))?.hasLasted ?? false;
+  }
+
+  /** When an open trouble was last seen, if this leader finds it no longer. The journal learns that a minute later. */
+  stoppedAt(trouble: Pick<Trouble, "name" | "about">): number | undefined {
+    const { loop } = this.#ports;
+    const seen = this.#seen.get(troubleKey(trouble));
+    if (!seen || seen.foundAt === null || !loop.leads || loop.rebuilding || this.#isFailing)
+      return undefined;
+    return this.#looked.at - seen.foundAt >= flickerMs ? seen.lastWall : undefined;
+  }
+
+  /** What this master sends to the leader while it stands by. */
+  offered(): PeerTrouble[] {
+    const now = this.#ports.clock.now();
+    return [...this.#seen.values()]
+      .filter((seen) => seen.hasLasted && this.#isOwn(seen.trouble))
+      .map(({ trouble: { name, level, text, hint }, firstAt, lastAt }) => {
+        const ages = { firstMs: Math.round(now - firstAt), lastMs: Math.round(now - lastAt) };
+        return { name, level, text, hint, ...ages };
+      });
+  }
+
+  #tick(): void {
+    const { clock, loop, log } = this.#ports;
+    this.#cancel = clock.after(lookMs, () => this.#tick());
+    const [now, wall] = [clock.now(), Math.floor(clock.wall())];
+    // Some systems stop the monotonic clock while they sleep, so both clocks are read.
+    const passed = [now - this.#looked.at, wall - this.#looked.wall];
+    this.#looked = { at: now, wall };
+    if (passed.some((ms) => Math.abs(ms - lookMs) > gapMs)) {
+      this.#wokeAt = now;
+      for (const [key, { hasLasted }] of this.#seen) if (!hasLasted) this.#seen.delete(key);
+    }
+    if (loop.rebuilding) return;
+    try {
+      loop.peek((state) => this.#look(state, now));
+      this.#isFailing = false;
+    } catch (error) {
+      // A look only reads. If a state made it end this master, that state would end each next leader too.
+      if (!this.#isFailing) log.error("looking for troubles failed", { error });
+      this.#isFailing = true;
+    }
+  }
+
+  #look(state: State, now: number): void {
+    const { loop, find } = this.#ports;
+    const term = loop.leads ? state.term : 0;
+    if (term !== this.#term && term !== 0) this.#wokeAt = now;
+    this.#term = term;
+    if (loop.leads) this.#inherit(state, now);
+    const counts = new Map<string, number>();
+    for (const { trouble } of this.#seen.values()) addOne(counts, trouble.name);
+    for (const sighting of find(state)) {
+      const isNew = !this.#seen.has(troubleKey(sighting));
+      // A thousand workers with a full disk must leave room for other troubles.
+      if (isNew && addOne(counts, sighting.name) > pastLimits.troublesEachMax) continue;
+      this.#found(sighting, now);
+    }
+    for (const [key, seen] of this.#seen) {
+      if (!seen.hasLasted) {
+        if (now - (seen.foundAt ?? now) >= flickerMs) this.#seen.delete(key);
+      } else if (loop.leads) this.#record(state, key, seen, now);
+      else this.#keepOffering(state, key, seen, now);
+    }
+  }
+
+  #inherit({ troubles, leader }: State, now: number): void {
+    for (const [key, trouble] of troubles) {
+      const seen = this.#seen.get(key);
+      if (seen) seen.hasLasted = true;
+      else {
+        const first = newSeen(trouble, now);
+        const lastWall = leader?.electedWall ?? this.#looked.wall;
+        this.#seen.set(key, { ...first, lastWall, hasLasted: true });
+      }
+    }
+  }
+
+  #found(sighting: Sighting, now: number): void {
+    const { name, about, level, ages, size = 0 } = sighting;
+    const { firstMs = 0, lastMs = 0 } = ages ?? {};
+    const { wall } = this.#looked;
+    const text = truncateText(sighting.text, pastLimits.troubleTextMax);
+    const hint = sighting.hint && truncateText(sighting.hint, pastLimits.troubleTextMax);
+    const trouble = { name, about, level, text, hint, since: Math.round(wall - firstMs) };
+    const key = troubleKey(trouble);
+    const seen = this.#seen.get(key) ?? newSeen(trouble, now - firstMs);
+    this.#seen.set(key, seen);
+    // Two findings may be the same trouble, and the first is the worse.
+    if (seen.foundAt === now) return;
+    if (size >= seen.size)
+      Object.assign(seen, { size, trouble: { ...trouble, since: seen.trouble.since } });
+    Object.assign(seen, {
+      foundAt: now,
+      lastAt: now - lastMs,
+      lastWall: Math.round(wall - lastMs),
+    });
+    const isSettled = now - this.#wokeAt >= pastLimits.troubleReturnMs;
+    const { patienceMs = pastLimits.troubleAfterMs } = sighting;
+    if (ages || (isSettled && now - seen.firstAt >= patienceMs)) seen.hasLasted = true;
+  }
+
+  #record(state: State, key: string, seen: Seen, now: number): void {
+    if (now < seen.askAt) return;
+    const open = state.troubles.get(key);
+    if (open) {
+      if (this.#isOver(state, seen, now)) this.#ask(key, seen, seen.lastWall);
+    } else if (seen.isEnding) this.#seen.delete(key);
+    else if (state.featureLevel < pastLevel) {
+      if (this.#isOver(state, seen, now)) this.#seen.delete(key);
+    } else if (state.troubles.size < limits.troublesMax) this.#ask(key, seen, null);
+  }
+
+  #isOver(state: State, seen: Seen, now: number): boolean {
+    if (isStall(seen.trouble.name)) return seen.foundAt !== now;
+    const goneMs = now - Math.max(seen.lastAt, this.#wokeAt);
+    if (seen.foundAt === now || goneMs < pastLimits.troubleGoneMs) return false;
+    if (seen.foundAt !== null || goneMs >= pastLimits.troubleUndecidedMs) return true;
+    if (!this.#ports.isUndecided(state, seen.trouble)) return true;
+    seen.lastWall = this.#looked.wall;
+    return false;
+  }
+
+  #ask(key: string, seen: Seen, until: number | null): void {
+    const { clock, loop } = this.#ports;
+    const { trouble } = seen;
+    seen.askAt = Infinity;
+    seen.isEnding = until !== null;
+    loop.request({ kind: "setTrouble", trouble, until }, 256 + trouble.text.length, (answer) => {
+      seen.askAt = answer.ok ? 0 : clock.now() + retryMs;
+      if (answer.ok && until !== null && this.#seen.get(key) === seen) this.#seen.delete(key);
+    });
+  }
+
+  /** The leader sees for itself what is not about this master. */
+  #keepOffering(state: State, key: string, seen: Seen, now: number): void {
+    seen.isRecorded ||= state.troubles.has(key);
+    const isDone = seen.isRecorded || seen.isEnding || state.featureLevel < pastLevel;
+    if (seen.foundAt !== now && (isDone || !this.#isOwn(seen.trouble))) this.#seen.delete(key);
+  }
+
+  #isOwn({ name, about }: Trouble): boolean {
+    return about === this.#ports.own && subjectOf(name) === "master";
+  }
+}
+
+function newSeen(trouble: Trouble, firstAt: number): Seen {
+  const times = { firstAt, lastAt: firstAt, lastWall: trouble.since, foundAt: null, askAt: 0 };
+  return { trouble, size: 0, ...times, hasLasted: false, isRecorded: false, isEnding: false };
+}
+
+/** Returns the new count. */
+function addOne(counts: Map<string, number>, name: string): number {
+  const count = (counts.get(name) ?? 0) + 1;
+  counts.set(name, count);
+  return count;
+}

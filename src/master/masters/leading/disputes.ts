@@ -1,0 +1,79 @@
+// Settles who is right when a standby's digest differs from the leader's even after a rebuild (L10).
+//
+// - The true state is the fold of the journal. A recorded digest only reflects its writer's memory, so the
+//   leader folds again from its own disk and compares the result with the digest it wrote.
+// - A leader that cannot reproduce its digest has corrupt memory. It halts, and another master takes over.
+// - A leader that can reproduce it continues: the standby's version or disk is at fault. But the leader halts
+//   if a majority of the masters, counted with itself, disputes the digest.
+// - Only the digests of the current term are this leader's. It ignores doubts about earlier ones.
+
+import type { Log } from "../../../lib/log.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import type { Standby } from "../peers/peers.ts";
+
+/** Two digests of the state before a batch: one recomputed from disk, and one recorded in the batch. */
+export interface Refolded {
+  readonly own: string;
+  readonly recorded: string;
+}
+
+export interface DisputesPorts {
+  readonly log: Log;
+  loop(): Pick<Loop, "leads" | "electedIndex">;
+  live(): readonly Pick<Standby, "id" | "doubts">[];
+  /** Folds from disk up to a batch that contains a digest. */
+  refold(index: number, done: (found: Refolded | Error) => void): void;
+  readonly halt: (why: Error) => void;
+}
+
+export class Disputes {
+  readonly #ports: DisputesPorts;
+  #folding = false;
+  /** Index of the last batch whose digest this leader has reproduced. */
+  #upheld = 0;
+
+  constructor(ports: DisputesPorts) {
+    this.#ports = ports;
+  }
+
+  /** Called when a standby reports its progress. */
+  heard(): void {
+    const { halt } = this.#ports;
+    const loop = this.#ports.loop();
+    if (!loop.leads) return;
+    const live = this.#ports.live();
+    const doubting = live.filter(({ doubts }) => doubts >= loop.electedIndex);
+    if (doubting.length === 0) return;
+    const who = doubting.map(({ id }) => id).join(", ");
+    if (doubting.length * 2 > live.length + 1) {
+      return halt(new Error(`most masters have another state than this leader (${who}): it stops`));
+    }
+    const index = Math.max(...doubting.map(({ doubts }) => doubts));
+    if (this.#folding || index <= this.#upheld) return;
+    this.#folding = true;
+    this.#ports.refold(index, (found) => {
+      this.#folding = false;
+      this.#judge(index, who, found);
+    });
+  }
+
+  #judge(index: number, who: string, found: Refolded | Error): void {
+    const { log, halt } = this.#ports;
+    const loop = this.#ports.loop();
+    if (!loop.leads || index < loop.electedIndex) return;
+    if (found instanceof Error) {
+      return log.warn("a digest is disputed, and could not be folded anew", {
+        index,
+        error: found,
+      });
+    }
+    const { own, recorded } = found;
+    if (own !== recorded) {
+      const what = `this leader's digest in batch ${index} is ${recorded}, its journal gives ${own}`;
+      return halt(new Error(`${what}: its memory is corrupt, it stops`));
+    }
+    this.#upheld = index;
+    const words = "a standby folds the journal to another digest: compare its version and its disk";
+    log.error(words, { standby: who, index, digest: own });
+  }
+}

@@ -1,0 +1,354 @@
+// Decides when this master stands for election and when it hands over (L3, L4, L6). See
+// docs/internals/protocol-of-masters.md.
+//
+// Owns: a standby's election timeout, its evidence that the leader is gone, and the start and end of
+// candidacies.
+// Does not own: whether this master leads (the journal decides, see loop.ts), connections between masters
+// (peers.ts).
+//
+// - Only an applied batch counts as news. A message from a leader that appends nothing proves nothing.
+// - A stall of this process is not silence of the leader, so it extends every deadline (L7). Before standing
+//   because of silence, a standby reads the journal once more.
+// - Evidence that the leader has exited counts once per term, and not at the very start of a term. Otherwise
+//   a flapping listener would cause endless elections. One batch may still land after the evidence, because
+//   one append was in flight. A second batch proves that the leader is alive.
+// - Actions follow from the state, not from having seen it change. A master that starts or rebuilds its state
+//   reaches the same conclusion.
+// - A master that doubts the leader's digest may be right or wrong. It stands only because of silence, and
+//   later than any master without doubts.
+// - No name, process id, boot id, host or address proves that another process is alive. The process must
+//   answer, or append something that it could not have known before this process started.
+
+import type { Asker } from "../../../core/audit.ts";
+import type { Effect } from "../../../core/effect.ts";
+import { refuse, type Refusal } from "../../../core/refusal.ts";
+import type { Leader, State } from "../../../core/state.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import type { Standby } from "../peers/peers.ts";
+import type { MasterIdentity } from "../../deciding/state-machine/replica.ts";
+
+export interface LeadershipPorts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly loop: Loop;
+  readonly identity: MasterIdentity;
+  /** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
+  look(done: (answered: boolean) => void): void;
+  /** When the tail last found nothing more in the journal. */
+  headAt(): number;
+  /** Time since the connection to the leader was cut. Infinity while it is open, or if it never was. */
+  leaderCutMs(): number;
+  /** Live standbys of this leader. */
+  live(): readonly Standby[];
+  /** Asks whether another process with this master's id answers at the leader's addresses. */
+  readonly askNamesake: (leader: Leader, done: (answers: boolean) => void) => void;
+  readonly halt: (why: Error) => void;
+  /** Called when this master stands, to start looking for a process that blocks the journal. */
+  standing(): void;
+  /** Whether the others could take over from this process if it were stopped, but not dead. */
+  survivesStopped(): boolean;
+}
+
+/** The reason for a candidacy. One caused by silence is withdrawn as soon as there is news. */
+type Cause = "silence" | "gone" | "resigned" | "own" | "nobody";
+
+const tickMs = 50;
+
+export class Leadership {
+  readonly #ports: LeadershipPorts;
+  #newsAt: number;
+  #tickAt: number;
+  #cause: Cause | null = null;
+  /** The term whose leader was found gone, and how many of its batches have arrived since. */
+  #goneIn = 0;
+  #afterGone = 0;
+  /** When the term began, by this process's clock. */
+  #termAt: number;
+  /** When the leader resigned, and how long this master waits before it stands. */
+  #resigned: { readonly at: number; readonly waitMs: number } | null = null;
+  #looking = false;
+  /** This master never stands before `start`, which derives from the state what to do. */
+  #started = false;
+  #stopped = false;
+  #refused = false;
+  /** This master is shutting down and will not stand again. */
+  #leaving = false;
+  /** This process has been elected at least once. */
+  #wasElected = false;
+  /** The incarnation that `askNamesake` is currently checking. */
+  #asking = "";
+
+  constructor(ports: LeadershipPorts) {
+    this.#ports = ports;
+    this.#newsAt = ports.clock.now();
+    this.#tickAt = ports.clock.now();
+    this.#termAt = ports.clock.now();
+  }
+
+  /** Allows this master to stand. The state must be at the journal's head. */
+  start(): void {
+    const { loop, identity } = this.#ports;
+    this.#started = true;
+    loop.peek((state) => {
+      if (state.leader?.id === identity.id) this.#electedAsThis(state.leader);
+      else this.rebuilt(state);
+    });
+    this.#tick();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  // ── events ─────────────────────────────────────────────────────────────────────────────
+
+  /** Called for every applied batch, whichever master appended it. */
+  applied(state: State, effects: readonly Effect[]): void {
+    this.#newsAt = this.#ports.clock.now();
+    if (this.#cause === "silence") this.#giveUp("there is news");
+    if (this.#cause === "gone" && ++this.#afterGone > 1) this.#giveUp("the leader lives");
+    for (const effect of effects) {
+      if (effect.kind === "elected") this.#elected(state);
+      else if (effect.kind === "resigned") this.#hasResigned(state, effect);
+    }
+  }
+
+  /** Called with a state that was loaded up to the journal's head. */
+  rebuilt(state: State): void {
+    const { identity, clock } = this.#ports;
+    this.#newsAt = clock.now();
+    this.#termAt = clock.now();
+    if (state.leader === null && state.term === 0) this.#stand("nobody");
+    else if (state.leader === null && this.#ledBeforeRestart(state)) this.#stand("own");
+    else if (state.leader === null) this.#wait(state, "");
+    else if (state.leader.id === identity.id) this.#electedAsThis(state.leader);
+  }
+
+  /** Whether the last leader was an earlier process of this master. */
+  #ledBeforeRestart({ masters, elections }: State): boolean {
+    const { id, incarnation } = this.#ports.identity;
+    const last = elections.at(-1)?.incarnation;
+    return last !== undefined && last !== incarnation && last === masters.get(id)?.incarnation;
+  }
+
+  /** The leader of this term has exited or no longer leads. */
+  gone(term: number): void {
+    const { loop, log } = this.#ports;
+    if (loop.leads || this.#goneIn >= term) return;
+    if (loop.peek((state) => state.term) !== term) return;
+    if (this.#ports.clock.now() - this.#termAt < limits.termMinMs) return;
+    this.#goneIn = term;
+    // Catch up first: batches that the leader appended before it went do not prove that it is alive.
+    this.#ports.look((answered) => {
+      // If the leader resigned, the successor that it named goes first.
+      const leads = loop.peek((state) => state.term === term && state.leader !== null);
+      if (!answered || !leads) return;
+      log.warn("the leader is gone", { term });
+      this.#afterGone = 0;
+      this.#stand("gone");
+    });
+  }
+
+  #elected({ term, leader, index }: State): void {
+    this.#resigned = null;
+    this.#termAt = this.#ports.clock.now();
+    if (this.#cause !== null) this.#giveUp(`term ${term} has begun`);
+    this.#ports.log.info("a leader is elected", { term, leader: leader?.id, index });
+    if (leader?.id === this.#ports.identity.id) this.#electedAsThis(leader);
+  }
+
+  /**
+   * Handles a leader with this master's id. If it is not this process, it is usually an earlier incarnation,
+   * which has exited because this process holds the folder's lock. But a process with another folder may have
+   * been given the same id, and the two would depose each other forever. This one gives way if the other
+   * proves to be alive.
+   */
+  #electedAsThis(leader: Leader): void {
+    const { identity, loop, askNamesake } = this.#ports;
+    if (leader.incarnation === identity.incarnation) {
+      this.#wasElected = true;
+      return;
+    }
+    // A candidate has read the whole journal, so that process saw this one's election and deposed it.
+    if (this.#wasElected) return this.#giveWay(leader, "was elected after this one");
+    if (!this.#started || this.#asking === leader.incarnation) return;
+    this.#asking = leader.incarnation;
+    askNamesake(leader, (answers) => {
+      if (this.#stopped || this.#asking !== leader.incarnation) return;
+      this.#asking = "";
+      if (answers) return this.#giveWay(leader, "answers there");
+      if (loop.peek((state) => state.leader?.incarnation) === leader.incarnation)
+        this.#stand("own");
+    });
+  }
+
+  #giveWay(other: Leader, how: string): void {
+    const { identity, halt } = this.#ports;
+    const both = `this one at ${placeOf(identity)}, and another at ${placeOf(other)}, which ${how}`;
+    const todo = "Give one of the two another --id";
+    halt(new Error(`two processes run as master ${identity.id}: ${both}. ${todo}`));
+  }
+
+  #hasResigned(state: State, { from, to }: Extract<Effect, { kind: "resigned" }>): void {
+    const { identity, log } = this.#ports;
+    log.info("the leader has resigned", { from, to });
+    if (to === identity.id) this.#stand("resigned");
+    else if (from !== identity.id) this.#wait(state, from);
+    // The master that resigned stands again only after silence, that is, if no other master does.
+  }
+
+  #wait(state: State, from: string): void {
+    const waitMs = limits.resignedMs * (this.#rank(state, from) + 1);
+    this.#resigned = { at: this.#ports.clock.now(), waitMs };
+  }
+
+  #stand(cause: Cause): void {
+    const { loop, log } = this.#ports;
+    if (!this.#started || this.#cause !== null || this.#leaving || loop.leads) return;
+    if (!this.#mayLead()) return;
+    // A master with doubts waits for the silence timeout.
+    if (loop.doubts > 0 && cause !== "silence") return;
+    this.#cause = cause;
+    log.info("this master stands for election", { why: cause });
+    loop.campaign();
+    this.#ports.standing();
+  }
+
+  /** A master must not lead if the leader refused it or it does not support the feature level (L11). */
+  #mayLead(): boolean {
+    if (this.#refused) return false;
+    const [min, max] = this.#ports.identity.levels;
+    const level = this.#ports.loop.peek(({ featureLevel }) => featureLevel);
+    return min <= level && level <= max;
+  }
+
+  /** The master at the leader's address has refused this one, for example because of its version. */
+  refused(code: string): void {
+    // This journal names the leader, so a master of another journal has only been given its address.
+    if (code !== "foreign_journal") this.#refused = true;
+  }
+
+  #giveUp(why: string): void {
+    this.#cause = null;
+    if (!this.#ports.loop.stands) return;
+    this.#ports.log.info("this master does not stand any more", { why });
+    this.#ports.loop.withdraw();
+  }
+
+  // ── time ───────────────────────────────────────────────────────────────────────────────
+
+  #tick(): void {
+    if (this.#stopped) return;
+    const { clock, loop } = this.#ports;
+    const now = clock.now();
+    const stall = now - this.#tickAt - tickMs;
+    this.#tickAt = now;
+    if (stall > tickMs) this.#stalled(stall);
+    if (!loop.leads && !loop.rebuilding && this.#cause === null) this.#look(now);
+    clock.after(tickMs, () => this.#tick());
+  }
+
+  #stalled(stall: number): void {
+    this.#newsAt += stall;
+    if (this.#resigned) this.#resigned = { ...this.#resigned, at: this.#resigned.at + stall };
+  }
+
+  #look(now: number): void {
+    if (this.#resigned && now - this.#resigned.at >= this.#resigned.waitMs) {
+      this.#resigned = null;
+      return this.#stand("resigned");
+    }
+    const { loop } = this.#ports;
+    const turnMs = loop.peek(
+      (state) => limits.standAfterMs + limits.rankMs * this.#rank(state, state.leader?.id ?? ""),
+    );
+    const waitMs = loop.doubts > 0 ? turnMs + limits.doubtMs : turnMs;
+    if (now - this.#newsAt < waitMs || this.#looking) return;
+    this.#looking = true;
+    const newsAt = this.#newsAt;
+    this.#ports.look((answered) => {
+      this.#looking = false;
+      if (answered && this.#newsAt === newsAt) this.#stand("silence");
+    });
+  }
+
+  /** This master's position among the known masters, not counting the last leader. */
+  #rank(state: State, led: string): number {
+    const { id } = this.#ports.identity;
+    const ids = [...state.masters.keys()].filter((other) => other !== led && other !== id);
+    return ids.filter((other) => other < id).length;
+  }
+
+  // ── handing over ───────────────────────────────────────────────────────────────────────
+
+  /** Hands over to a live standby: the named one, or the one that has applied the most. */
+  stepDown(
+    to: string | null,
+    done: (answer: { readonly ok: true } | Refusal) => void,
+    asker?: Asker,
+  ): void {
+    const { loop } = this.#ports;
+    if (!loop.leads) return done(refuse("not_leading", "This master does not lead."));
+    const live = this.#ports.live().filter(({ doubts }) => doubts === 0);
+    const best = live.toSorted((a, b) => b.applied - a.applied || (a.id < b.id ? -1 : 1));
+    const found = to === null ? best[0] : live.find(({ id }) => id === to);
+    if (!found) {
+      const what = to === null ? "There is no standby" : `${to} is no standby`;
+      const hint = "`skein master list` shows who stands by.";
+      return done(refuse("conflict", `${what} that could lead now.`, { hint }));
+    }
+    const answer = (resigned: boolean) =>
+      done(resigned ? { ok: true } : refuse("conflict", "This master could not resign now."));
+    loop.resign(found.id, answer, asker);
+  }
+
+  /**
+   * Prepares for shutdown: hands over if there is a standby, and never stands again. Without a standby it
+   * resigns all the same, so that the history tells a stop from a crash (X16).
+   */
+  leave(done: () => void): void {
+    const { loop } = this.#ports;
+    this.#leaving = true;
+    loop.withdraw();
+    const hasStandby = this.#ports.live().some(({ doubts }) => doubts === 0);
+    if (loop.leads && !hasStandby) loop.resign(null, () => done());
+    else this.stepDown(null, () => done());
+  }
+
+  // ── queries ────────────────────────────────────────────────────────────────────────────
+
+  /** How old the state may be: the time since a read reached the head, or since a successful append. */
+  newsAgeMs(): number {
+    const { clock, loop } = this.#ports;
+    const asOf = loop.leads ? loop.goodAt : this.#ports.headAt();
+    return Math.max(0, Math.floor(clock.now() - asOf));
+  }
+
+  /** The time since the last batch, not counting stalls of this process. */
+  silentMs(): number {
+    return this.#ports.clock.now() - this.#newsAt;
+  }
+
+  survivesStopped(): boolean {
+    return this.#ports.survivesStopped();
+  }
+
+  /** The leader's address, or undefined unless another master leads and there is fresh news of it. */
+  leaderElsewhere(): string | undefined {
+    const { loop, clock } = this.#ports;
+    if (loop.leads || loop.rebuilding || this.#cause !== null) return undefined;
+    if (clock.now() - this.#newsAt > limits.leaseMs) return undefined;
+    // The leader may have just died. Requests are held for the moment it takes to find out.
+    if (this.#ports.leaderCutMs() < limits.peerDialMs) return undefined;
+    return loop.peek(({ leader }) => leader?.addresses[0]);
+  }
+}
+
+/** Includes the process id, because two containers may have the same address. */
+function placeOf({ addresses, process }: Pick<Leader, "addresses"> & Partial<Leader>): string {
+  const where = addresses.join(", ") || "an unknown address";
+  return process ? `${where} (process ${process.pid})` : where;
+}

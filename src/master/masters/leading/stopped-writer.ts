@@ -1,0 +1,124 @@
+// SQLite only: kills a master that is stopped inside a transaction. Such a process keeps the file lock, and
+// no candidate can append until it resumes. docs/internals/protocol-of-masters.md explains the risks. The conditions
+// are:
+//
+// - The process is identified beyond doubt: the journal names its pid, start time and boot, and the kernel
+//   names it as the lock's holder.
+// - It is stopped, not busy: two checks in a row find it in the same stop.
+// - A lease has passed without a batch, and the journal was read between the two checks.
+//
+// Where the kernel does not report lock holders, a further lease without a response from the journal is the
+// proof.
+
+import type { Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import type { ProcessName } from "../../../lib/own-process.ts";
+import { limits } from "../../../protocol/limits.ts";
+
+export interface StoppedWriterPorts {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Whether this master is standing for election. */
+  stands(): boolean;
+  /** Whether this master could lead now: its state is loaded and not in doubt. */
+  ready(): boolean;
+  /** The time since the last batch, by this process's clock. */
+  silentMs(): number;
+  /** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
+  look(done: (answered: boolean) => void): void;
+  /** The other masters whose process the journal names. */
+  others(): readonly { readonly id: string; readonly process: ProcessName }[];
+  /** The pids that hold the write lock, or undefined if the kernel does not report them. */
+  lockedBy(): readonly number[] | undefined;
+  /** Identifies a process's current stop, if any. Two equal values mean that it has not run in between. */
+  stopOf(process: ProcessName): string | undefined;
+  kill(pid: number): void;
+}
+
+interface Stopped {
+  readonly id: string;
+  readonly pid: number;
+  /** Unique to this process and this stop. */
+  readonly stop: string;
+}
+
+export class StoppedWriters {
+  readonly #ports: StoppedWriterPorts;
+  #looks = false;
+  /** The stop that the last check found. */
+  #seen = "";
+  #signalled = new Set<string>();
+  #told = "";
+
+  constructor(ports: StoppedWriterPorts) {
+    this.#ports = ports;
+  }
+
+  /** Starts checking, for as long as this master stands for election. */
+  standing(): void {
+    if (this.#looks) return;
+    this.#looks = true;
+    this.#seen = "";
+    this.#later();
+  }
+
+  /** The append of this master's `elected` has had no response for a lease. */
+  stuck(): void {
+    const holders = this.#ports.lockedBy();
+    if (holders === undefined) {
+      for (const found of this.#stopped()) this.#kill(found);
+    } else if (holders.join() !== this.#told) {
+      this.#told = holders.join();
+      this.#ports.log.warn("the journal is locked", { pids: holders });
+    }
+  }
+
+  #later(): void {
+    this.#ports.clock.after(limits.stoppedLookMs, () => {
+      if (!this.#stillStands()) return;
+      this.#ports.look((answered) => {
+        if (!this.#stillStands()) return;
+        this.#judge(answered);
+        this.#later();
+      });
+    });
+  }
+
+  #stillStands(): boolean {
+    this.#looks = this.#ports.stands();
+    return this.#looks;
+  }
+
+  #judge(answered: boolean): void {
+    const ports = this.#ports;
+    const may = answered && ports.ready() && ports.silentMs() >= limits.leaseMs;
+    const holders = may ? ports.lockedBy() : undefined;
+    const found = holders && this.#stopped().find(({ pid }) => holders.includes(pid));
+    if (found && found.stop === this.#seen) this.#kill(found);
+    this.#seen = found?.stop ?? "";
+  }
+
+  #stopped(): Stopped[] {
+    return this.#ports.others().flatMap(({ id, process }) => {
+      const stop = this.#ports.stopOf(process);
+      const { pid, started } = process;
+      return stop === undefined ? [] : [{ id, pid, stop: `${pid} ${started} ${stop}` }];
+    });
+  }
+
+  /** Tries once per stop, so that a process that cannot be killed does not flood the log. */
+  #kill({ id, pid, stop }: Stopped): void {
+    const { log } = this.#ports;
+    if (this.#signalled.has(stop)) return;
+    try {
+      this.#ports.kill(pid);
+      log.error("a stopped master holds the journal: it is killed", { id, pid });
+    } catch (error) {
+      const why = "this process may not kill it: kill or resume it by hand";
+      log.error(why, { id, pid, error });
+    }
+    this.#signalled = new Set([...this.#signalled, stop].slice(-signalledMax));
+  }
+}
+
+const signalledMax = 16;

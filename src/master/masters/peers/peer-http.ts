@@ -1,0 +1,113 @@
+// HTTP reads from one master to another: payloads, logs, and the files that a new master starts from.
+
+import type { Readable } from "node:stream";
+import type { Agent } from "undici";
+import type { Dialer } from "../../../lib/tls/dialer.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+
+/** With this header a master answers from its own disk only, and asks nobody else. */
+export const fromPeerHeader = "skein-from-master";
+/** With this value of the header, a leader also reads from workers. */
+export const relayedRead = "relayed";
+/** A leader may wait for one silent worker, and then for another one that restarts. */
+const relayedIdleMs = 30_000;
+/** After this long without a byte, the other master is taken to be stopped or cut off. */
+const idleMs = 5_000;
+
+export interface PeerAnswer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
+  /** Consume it or destroy it. */
+  readonly body: Readable;
+}
+
+/** A token, and the dialer that knows to whom it may be sent (D5). */
+export interface PeerAccess {
+  readonly token: string;
+  readonly dialer: Dialer;
+}
+
+export interface PeerGet extends PeerAccess {
+  readonly signal?: AbortSignal | undefined;
+  readonly range?: { readonly start: number; readonly end?: number } | undefined;
+  readonly relayed?: boolean | undefined;
+  /** The timeout for the headers, for a file that must be prepared first. */
+  readonly beginMs?: number | undefined;
+}
+
+/** Rejects if there is no response. An error status does not reject. */
+export async function getFromPeer(
+  address: string,
+  path: string,
+  { token, dialer, signal, range, relayed, beginMs }: PeerGet,
+): Promise<PeerAnswer> {
+  // Imported lazily, because it is a hundred files that a lone master never needs.
+  const { Agent, request } = await import("undici");
+  const pool = pools.get(dialer) ?? new Agent({ connect: dialer.connector() });
+  pools.set(dialer, pool);
+  const silenceMs = relayed ? relayedIdleMs : idleMs;
+  const { statusCode, headers, body } = await request(new URL(path, address), {
+    headers: {
+      authorization: `Bearer ${token}`,
+      [fromPeerHeader]: relayed ? relayedRead : "1",
+      ...(range && {
+        range: `bytes=${range.start}-${range.end === undefined ? "" : range.end - 1}`,
+      }),
+    },
+    dispatcher: pool,
+    headersTimeout: beginMs ?? silenceMs,
+    bodyTimeout: silenceMs,
+    ...(signal && { signal }),
+  });
+  return { status: statusCode, headers, body };
+}
+
+/** A pool needs no closing: its idle connections time out, and keep no process alive. */
+const pools = new WeakMap<Dialer, Agent>();
+
+/** Returns the body of a successful response, and throws on any other status. */
+export async function openFromPeer(address: string, path: string, get: PeerGet): Promise<Readable> {
+  return (await fetchFromPeer(address, path, get)).body;
+}
+
+/** Closes a body whose rest is not needed. */
+export function drop(body: Readable): void {
+  body.on("error", () => {}).destroy();
+}
+
+/** As `openFromPeer`, with the headers. */
+export async function fetchFromPeer(
+  address: string,
+  path: string,
+  get: PeerGet,
+): Promise<PeerAnswer> {
+  const answer = await getFromPeer(address, path, get);
+  const { status, body } = answer;
+  if (status === 200 || status === 206) return answer;
+  drop(body);
+  const code = status === 404 ? "not_found" : "unreachable";
+  throw new SkeinError(code, `The master at ${address} answered ${path} with ${status}.`);
+}
+
+/** The routes from which a new master copies its files. */
+export const peerFilePaths = {
+  snapshot: "/v1/peer/snapshot",
+  archive: "/v1/peer/archive",
+  history: "/v1/peer/history",
+} as const;
+
+/** Returns a master's newest batch as `{position}`, which is null before the first election. */
+export const peerPositionPath = "/v1/peer/position";
+
+/** Lists the blobs on a master's own disk, as lines of hash and size. */
+export const peerBlobsPath = "/v1/peer/blobs";
+
+/** Names the file in a response, so that an interrupted download resumes only the same file. */
+export const fileNameHeader = "skein-file";
+
+/** The routes for reading another master's stored logs. `?ask=` holds a query of the log store. */
+export const peerLogPaths = {
+  bytes: "/v1/peer/logs",
+  lines: "/v1/peer/log-lines",
+  given: "/v1/peer/given-log-lines",
+} as const;

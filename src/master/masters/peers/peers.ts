@@ -1,0 +1,111 @@
+// The connections between masters: a standby's link to the leader (leader-link.ts) and a leader's standbys
+// (standbys.ts). The simulator runs this same code. See docs/internals/protocol-of-masters.md.
+//
+// Owns: which masters are connected and live, and the progress that each reported.
+// Does not own: when to stand (leadership.ts), sockets (peer-server.ts, peer-link.ts), payloads
+// (payload-spread.ts).
+//
+// - No message here decides anything. It notifies, gives evidence, or unblocks a trim or a payload.
+// - A standby dials only the leader of the last applied `elected`.
+// - A standby is live while it has a session and was heard within `suspectAfterMs`.
+// - A stall of this process extends its timeouts (L7).
+
+import type { Leader } from "../../../core/state.ts";
+import type { CancelTimer } from "../../../lib/clock.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { FromStandby, ToStandby } from "../../../protocol/peer-messages.ts";
+import { LeaderLink } from "./leader-link.ts";
+import type { PeerConnection, PeersPorts, Standby, WorkersHeard } from "./peer-ports.ts";
+import { Standbys } from "./standbys.ts";
+
+export type { Standby, StandbyProgress } from "./peer-ports.ts";
+
+export class Peers {
+  readonly #ports: PeersPorts;
+  readonly #link: LeaderLink;
+  readonly #standbys: Standbys;
+  #cancelTick: CancelTimer;
+  #lastTick: number;
+
+  constructor(ports: PeersPorts) {
+    this.#ports = ports;
+    this.#link = new LeaderLink(ports);
+    this.#standbys = new Standbys(ports);
+    this.#lastTick = ports.clock.now();
+    this.#cancelTick = ports.clock.after(peerTickMs, () => this.#tick());
+  }
+
+  /** Points the link at the state's current leader, which may be this master or null. */
+  followed(leader: Leader | null): void {
+    this.#link.followed(leader);
+    this.#standbys.leadsAgain();
+  }
+
+  /** Notifies the standbys that the journal has grown to this index. */
+  appended(index: number): void {
+    this.#standbys.ring(index);
+  }
+
+  /** This leader's live standbys, sorted by id. Empty on a standby. */
+  live(): readonly Standby[] {
+    return this.#standbys.live();
+  }
+
+  /**
+   * Asks a standby to copy payloads once it has applied `after`. It confirms through `onHave`. Returns false
+   * if the standby has no session.
+   */
+  fetch(standby: string, hashes: readonly string[], after: number): boolean {
+    return this.#standbys.fetch(standby, hashes, after);
+  }
+
+  /** Asks the standbys which of these workers they hear. Reports what arrives within half a second. */
+  whoHears(workers: readonly number[], done: (heard: WorkersHeard) => void): void {
+    this.#standbys.whoHears(workers, done);
+  }
+
+  /** Time since the connection to the leader was cut. Infinity while it is open, or if it never was. */
+  leaderCutMs(): number {
+    return this.#link.cutMs();
+  }
+
+  /** Time since the leader was last heard. Infinity without a connection. */
+  leaderHeardMs(): number {
+    return this.#link.heardMs();
+  }
+
+  // ── incoming connections ───────────────────────────────────────────────────────────────
+
+  opened(connection: PeerConnection<ToStandby>): void {
+    this.#standbys.opened(connection);
+  }
+
+  /** Called once per frame. A ping has no messages. */
+  received(connection: PeerConnection<ToStandby>, messages: readonly FromStandby[]): void {
+    this.#standbys.received(connection, messages);
+  }
+
+  closed(connection: PeerConnection<ToStandby>): void {
+    this.#standbys.closed(connection);
+  }
+
+  /** Sends goodbye on every connection and closes it. */
+  stop(reason: string): void {
+    this.#cancelTick();
+    this.#link.stop(reason);
+    this.#standbys.stop(reason);
+  }
+
+  #tick(): void {
+    const now = this.#ports.clock.now();
+    const late = now - this.#lastTick - peerTickMs;
+    this.#lastTick = now;
+    const stall = late > peerTickMs ? late : 0;
+    this.#cancelTick = this.#ports.clock.after(peerTickMs, () => this.#tick());
+    this.#link.tick(stall);
+    this.#standbys.tick(stall);
+  }
+}
+
+/** How often timeouts and progress are checked. */
+const peerTickMs = limits.peerBeatMs / 2;

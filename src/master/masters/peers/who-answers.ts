@@ -1,0 +1,100 @@
+// Finds out which master answers at an address. Apart from a kernel lock, a response is the only proof that
+// another master is alive. The probe uses `/v1/status`, which every version serves.
+
+import { connect } from "node:net";
+import type { JournalPosition } from "../../../protocol/model.ts";
+import type { StatusView } from "../../../protocol/views.ts";
+import type { MasterIdentity } from "../../deciding/state-machine/replica.ts";
+import { openFromPeer, peerPositionPath, type PeerGet, type PeerAccess } from "./peer-http.ts";
+
+export interface Asks extends PeerAccess {
+  /** Masters of other journals are ignored. */
+  readonly journalId: string;
+  /** The asking process. An address may lead back to it, from a container or through a proxy. */
+  readonly identity: Pick<MasterIdentity, "id" | "incarnation">;
+}
+
+export interface Answering extends Pick<StatusView, "journal" | "master"> {
+  readonly address: string;
+}
+
+/** Addresses are probed in parallel, so dead ones cost this long in total. */
+const connectMs = 500;
+/** A master that listens may be busy, so it gets longer to respond. */
+const answerMs = 3_000;
+
+/** Returns the other masters of this journal that answer at these addresses. */
+export async function whoAnswers(
+  addresses: readonly string[],
+  { token, dialer, journalId, identity }: Asks,
+): Promise<readonly Answering[]> {
+  const asked = [...new Set(addresses)].map((address) =>
+    ask(address, { token, dialer }).catch(() => undefined),
+  );
+  return (await Promise.all(asked)).filter(
+    (found) =>
+      found !== undefined &&
+      found.journal.id === journalId &&
+      found.master.incarnation !== identity.incarnation,
+  ) as readonly Answering[]; // undefined is left out
+}
+
+/** Whether another process answers at one of these addresses by this master's id. */
+export async function namesakeAnswers(addresses: readonly string[], asks: Asks): Promise<boolean> {
+  const found = await whoAnswers(addresses, asks);
+  return found.some(({ master }) => master.id === asks.identity.id);
+}
+
+/** Returns the newest batch of the master at this address, or undefined if its version is too old. */
+export async function positionAt(
+  address: string,
+  { token, dialer }: PeerAccess,
+): Promise<JournalPosition | undefined> {
+  try {
+    const signal = AbortSignal.timeout(answerMs);
+    const { position } = (await readJson(address, peerPositionPath, { token, dialer, signal })) as {
+      readonly position?: JournalPosition | null;
+    };
+    return position ?? undefined;
+  } catch {
+    return undefined; // the caller falls back on the status that it already has
+  }
+}
+
+async function ask(address: string, { token, dialer }: PeerAccess): Promise<Answering | undefined> {
+  if (!(await listens(new URL(address)))) return undefined;
+  const signal = AbortSignal.timeout(answerMs);
+  const status = (await readJson(address, "/v1/status", {
+    token,
+    dialer,
+    signal,
+  })) as Partial<StatusView>;
+  const { journal, master } = status;
+  if (typeof journal?.id !== "string" || typeof master?.incarnation !== "string") {
+    throw new Error(`${address} is not a Skein master`);
+  }
+  return { address, journal, master };
+}
+
+function listens({ hostname, port, protocol }: URL): Promise<boolean> {
+  const host = hostname.replace(/^\[|\]$/g, "");
+  const known = port === "" ? (protocol === "https:" ? 443 : 80) : Number(port);
+  const socket = connect({ host, port: known, timeout: connectMs });
+  return new Promise((resolve) => {
+    const tell = (found: boolean) => {
+      socket.destroy();
+      resolve(found);
+    };
+    socket.on("connect", () => tell(true));
+    socket.on("timeout", () => tell(false));
+    socket.on("error", () => tell(false));
+  });
+}
+
+async function readJson(address: string, path: string, get: PeerGet): Promise<object> {
+  const pieces: Uint8Array[] = [];
+  for await (const piece of await openFromPeer(address, path, get)) {
+    pieces.push(piece as Uint8Array); // a stream without an encoding
+  }
+  return JSON.parse(Buffer.concat(pieces).toString()) as object;
+}

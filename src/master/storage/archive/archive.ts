@@ -1,0 +1,441 @@
+// The contract of a master's archive, which keeps on disk what happened to jobs (A2).
+//
+//     loop ──add(index, wall, events)──▶ archive ──watermark──▶ loop (snapshots, trims wait for it)
+//     API  ──blocks, results, task, jobs …──▶ archive
+//
+// Results leave the heap as soon as they are applied, and are read from here afterward. Each master feeds its
+// own archive in journal order, and never reads another master's.
+//
+// - Every index is added once and in order, even if it has no events. Indexes up to `added` are ignored, so a
+//   restarted master can add everything that it replays.
+// - Everything up to `watermark` survives a power failure. The watermark never falls.
+// - `add` never waits, and never throws because of the disk. `queuedBytes` shows the memory that this costs.
+// - A read sees everything that was added before the read was requested.
+// - Blocks, input lines and JSON come back byte for byte as they were added.
+// - Totals are exact, and a page reports what it leaves out.
+//
+// sqlite-archive.ts is the implementation. Tests compare it with a reference implementation in memory.
+
+import type { Term } from "../../../protocol/filter.ts";
+import type { JobId, JobNumber, TaskNumber } from "../../../protocol/ids.ts";
+import type { EndState, Labels } from "../../../protocol/model.ts";
+import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
+import type { Position } from "../../../protocol/outcome-stream.ts";
+import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
+import type { StoreTrouble } from "./trouble.ts";
+import type { RanTask } from "./ran-tasks.ts";
+import type { EventKind, EventLevel } from "../../../protocol/event.ts";
+import type { EventView } from "../../../protocol/views.ts";
+
+export interface Archive extends ArchiveReads {
+  add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
+  /** Continues after `index` without the batches in between. `lacks` records the gap permanently. */
+  skipTo(index: number): void;
+  /** The ranges of batches that were skipped. */
+  readonly lacks: readonly IndexRange[];
+  readonly added: number;
+  readonly watermark: number;
+  /** Bytes in memory that are not on the disk yet. */
+  readonly queuedBytes: number;
+  /** The archive recovers from a full disk by itself. After any other trouble it must be reopened. */
+  readonly trouble: StoreTrouble | undefined;
+  /** Both methods return a function that unsubscribes. */
+  onWatermark(listener: (watermark: number) => void): () => void;
+  onTrouble(listener: (trouble: StoreTrouble | undefined) => void): () => void;
+  /** Resolves when everything that was added before the call is durable. */
+  flush(): Promise<void>;
+  /** Works in slices, so other calls are not blocked. Never deletes a job that is not retired. */
+  prune(query: PruneQuery): Promise<Pruned>;
+  /** Writes everything added so far to a new file, for another master. An archive in memory lacks this. */
+  copyTo?(path: string): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** Every read. The archive's thread serves them, and sends `results` as one block (sqlite/wire.ts). */
+export interface ArchiveReads {
+  /** The blocks after a position, in recorded order. The first is returned even if it exceeds `bytesMax`. */
+  blocks(job: JobNumber, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]>;
+  results(job: JobNumber, query: ResultsQuery): Promise<ResultsPage>;
+  task(job: JobNumber, task: TaskNumber): Promise<TaskRecord>;
+  /** Input lines, verbatim. Returns fewer than `count` if they exceed 8 MiB or are missing. */
+  inputs(job: JobNumber, first: TaskNumber, count: number): Promise<InputLines>;
+  /** Ended tasks in recorded order. */
+  endedTasks(job: JobNumber, query: EndedTasksQuery): Promise<EndedTasks>;
+  /** Ended tasks in the order of their numbers. */
+  endedInOrder(job: JobNumber, query: EndedInOrderQuery): Promise<EndedInOrder>;
+  /** Where and how long these tasks ran, in any order. Tasks without an outcome are left out. */
+  ranTasks(job: JobNumber, tasks: readonly TaskNumber[]): Promise<readonly RanTask[]>;
+  /** The job's task stream, as the JSON of a `StreamView`. */
+  stream(job: JobNumber, query: StreamQuery): Promise<Uint8Array>;
+  /** One byte for each task: the code of its end reason, or `noCode`. */
+  codes(job: JobNumber, count: number): Promise<Uint8Array>;
+  /** Groups up to `lookMax` failures by their error. */
+  errors(job: JobNumber, lookMax: number): Promise<ErrorGroups>;
+  /** Up to `limit` timeline rows after a position. */
+  timelineAfter(after: Position, limit: number): Promise<TimelineSpan>;
+  timeline(query: TimelineQuery): Promise<TimelinePage>;
+  /** The ended attempts of a job or a worker, newest first. */
+  endedAttempts(query: AttemptsQuery): Promise<EndedAttempts>;
+  /** Finds jobs by number, id or id prefix. Returns at most 11 matches. */
+  job(ref: JobNumber | string): Promise<readonly JobRow[]>;
+  jobs(query: JobsQuery): Promise<JobsPage>;
+  usage(): Promise<ArchiveUsage>;
+}
+
+export const archiveLimits = {
+  resultsMax: 4_096,
+  resultsBytesDefault: 4 * 1024 * 1024,
+  inputsBytesMax: 8 * 1024 * 1024,
+  jobsMatchedMax: 11,
+} as const;
+
+/** Returns false if the index was already added. Throws if an earlier one is missing, which is a bug. */
+export function isNewIndex(added: number, index: number): boolean {
+  if (index <= added) return false;
+  if (index === added + 1) return true;
+  throw new RangeError(
+    `index ${index} was added after ${added}: those between are missing (see skipTo)`,
+  );
+}
+
+// ── what is added ────────────────────────────────────────────────────────────────────────
+
+export interface AddedBatch {
+  readonly index: number;
+  readonly wall: number;
+  readonly events: readonly ArchiveEvent[];
+}
+
+export type ArchiveEvent =
+  | JobAdded
+  | InputsAdded
+  | OutcomesRecorded
+  | AttemptEnded
+  | JobEnded
+  | JobRetired
+  | Noted;
+
+export interface JobAdded {
+  readonly kind: "job";
+  readonly number: JobNumber;
+  readonly id: JobId;
+  readonly queue: string;
+  readonly labels: Labels;
+  readonly task: string;
+  readonly by: string;
+  /** The cluster tells its users apart, so the job's row in the timeline names `by`. */
+  readonly audited?: boolean;
+  readonly created: number;
+  /** The job's JSON at the time of its creation. See job-json.ts. */
+  readonly json: string;
+}
+
+/** The input lines of tasks first … first + count - 1, verbatim. */
+export interface InputsAdded {
+  readonly kind: "inputs";
+  readonly job: JobNumber;
+  readonly first: TaskNumber;
+  readonly count: number;
+  readonly bytes: Uint8Array;
+}
+
+/** A block of outcomes, recorded as effect `n` of the batch. Each task appears in one block. */
+export interface OutcomesRecorded {
+  readonly kind: "outcomes";
+  readonly job: JobNumber;
+  readonly n: number;
+  /** Empty if no worker was involved. */
+  readonly worker: string;
+  readonly block: Uint8Array;
+}
+
+/** An attempt that ended without being its task's outcome. */
+export interface AttemptEnded {
+  readonly kind: "attempt";
+  readonly job: JobNumber;
+  readonly task: TaskNumber;
+  readonly attempt: number;
+  readonly worker: string;
+  /** An end reason's code. */
+  readonly code: number;
+  readonly charged: boolean;
+  /** Wall clock time. 0 if the attempt never started or the time is unknown. */
+  readonly started: number;
+  readonly micros: number;
+  readonly logBytes: number;
+  readonly error: Uint8Array | null;
+  /** The task now asks what to do. Only the timeline keeps this. */
+  readonly asks?: boolean;
+}
+
+export interface JobEnded {
+  readonly kind: "jobEnded";
+  readonly job: JobNumber;
+  readonly state: EndState;
+  /** The job's final JSON. */
+  readonly json: string;
+}
+
+export interface JobRetired {
+  readonly kind: "retired";
+  readonly job: JobNumber;
+}
+
+/** A timeline row that cannot be derived from the other events. See docs/events.md. */
+export interface Noted extends Omit<TimelineEvent, "kind"> {
+  readonly kind: "note";
+  readonly about: EventKind;
+}
+
+// ── what is read ─────────────────────────────────────────────────────────────────────────
+
+export interface RecordedBlock extends Position {
+  readonly block: Uint8Array;
+}
+
+export interface TaskSpan {
+  readonly first: TaskNumber;
+  readonly count: number;
+}
+
+export interface ResultsQuery {
+  readonly from: TaskNumber;
+  /** The number of tasks. One read covers at most 4,096. */
+  readonly count: number;
+  /** The limit on the values' total size. The first item is returned even if it is larger. */
+  readonly bytesMax?: number;
+  /** False leaves values out. */
+  readonly values?: boolean;
+}
+
+/** Covers tasks from … next - 1. `items` are the outcomes in task order, and `missing` the tasks without one. */
+export interface ResultsPage {
+  readonly items: readonly OutcomeItem[];
+  readonly missing: readonly TaskSpan[];
+  readonly next: TaskNumber;
+}
+
+export interface RecordedOutcome extends OutcomeItem, Position {
+  readonly worker: string;
+  /** Wall clock time of the batch that recorded the outcome. */
+  readonly wall: number;
+}
+
+export interface AttemptRecord extends Omit<AttemptEnded, "kind" | "job" | "task" | "asks"> {
+  /** Wall clock of the batch that recorded its end. */
+  readonly ended: number;
+}
+
+export interface TaskRecord {
+  readonly outcome: RecordedOutcome | undefined;
+  /** The attempts in recorded order, except the one that produced `outcome`. */
+  readonly attempts: readonly AttemptRecord[];
+}
+
+export interface InputLines extends TaskSpan {
+  readonly bytes: Uint8Array;
+}
+
+export interface EndedTasksQuery {
+  readonly states: readonly EndState[];
+  /** Where the previous page ended. Omit it to start at the beginning. */
+  readonly after?: Position;
+  /** A page ends with the block that brings it to this many tasks. */
+  readonly limit: number;
+}
+
+export interface EndedTask {
+  readonly task: TaskNumber;
+  readonly attempt: number;
+  readonly code: number;
+}
+
+export interface EndedTasks {
+  readonly tasks: readonly EndedTask[];
+  /** Undefined on the last page. */
+  readonly next: Position | undefined;
+}
+
+export interface EndedInOrderQuery {
+  /** The end reason codes to match. */
+  readonly codes: readonly number[];
+  /** Filter terms on the worker. All must match. */
+  readonly workers: readonly Term[];
+  readonly from: TaskNumber;
+  readonly limit: number;
+}
+
+/** An ended task with its worker and run time. `code` does not include the stored bit. */
+export interface EndedRun extends EndedTask, RanTask {}
+
+export interface EndedInOrder {
+  readonly tasks: readonly EndedRun[];
+  /** The first matching task after this page. */
+  readonly next: TaskNumber | undefined;
+  /** The number of matches on all pages. */
+  readonly total: number;
+}
+
+/** Times are wall clock ms. */
+export interface StreamQuery {
+  readonly from: number;
+  readonly to: number;
+  /** With more attempts than this, the picture has cells instead of bars. */
+  readonly barsMax: number;
+  /** The running attempts, which the archive does not know about. */
+  readonly live: readonly LiveRun[];
+  readonly now: number;
+  /** How many attempts of this job a worker runs at once, where that is known. */
+  readonly slots: ReadonlyMap<string, number>;
+}
+
+export interface LiveRun {
+  readonly worker: string;
+  readonly task: number;
+  readonly attempt: number;
+  readonly start: number;
+}
+
+export interface ErrorGroup {
+  /** Equal for errors that differ by numbers, ids and quoted names only. */
+  readonly fingerprint: string;
+  readonly reason: string;
+  readonly message: string;
+  readonly count: number;
+  /** The first recorded occurrence. */
+  readonly first: {
+    readonly task: number;
+    readonly attempt: number;
+    readonly worker: string;
+    readonly at: number;
+  };
+}
+
+export interface ErrorGroups {
+  /** The largest first. */
+  readonly groups: readonly ErrorGroup[];
+  /** The number of failures examined. There may be more unless `complete` is true. */
+  readonly looked: number;
+  readonly complete: boolean;
+}
+
+export interface JobRow {
+  readonly number: JobNumber;
+  readonly id: JobId;
+  readonly queue: string;
+  readonly labels: Labels;
+  readonly task: string;
+  readonly by: string;
+  /** Null until the job has ended. */
+  readonly state: EndState | null;
+  readonly created: number;
+  readonly ended: number | null;
+  /** The index of the batch that ended the job. */
+  readonly endedIndex: number | null;
+  readonly retired: boolean;
+  /** The job's JSON as created, replaced by the final JSON when the job ends. */
+  readonly json: string;
+}
+
+export interface JobsQuery {
+  readonly limit: number;
+  readonly order: "newest" | "oldest";
+  /** Returns only the jobs that follow this one in `order`. */
+  readonly beyond?: JobNumber;
+  /** The states to match. Omit it to match every state. */
+  readonly states?: readonly (EndState | "unfinished")[];
+  /** Filter terms on queue, task, label.*, by, created, ended and those of job-traits.ts. All must match. */
+  readonly terms: readonly Term[];
+}
+
+export interface JobsPage {
+  readonly items: readonly JobRow[];
+  /** The number of matches on all pages. */
+  readonly total: number;
+}
+
+/** A timeline row without its position and time. */
+export interface TimelineEvent {
+  readonly kind: EventKind;
+  readonly level: EventLevel;
+  readonly text: string;
+  /** This id and the next three are empty where they do not apply. */
+  readonly job: string;
+  readonly worker: string;
+  readonly queue: string;
+  readonly master: string;
+  /** The name of the token that asked for it. Rows that have it are the audit (D8). */
+  readonly by?: string;
+  readonly trouble?: NonNullable<EventView["trouble"]>;
+}
+
+/** `n` counts the rows of a batch from 1. */
+export interface TimelineRow extends Position, TimelineEvent {
+  readonly wall: number;
+}
+
+export interface TimelineQuery {
+  /** Rows before this position only. */
+  readonly before?: Position;
+  readonly limit: number;
+  /** Filter terms on kind, job (an id prefix), worker, queue, master and at. All must match. */
+  readonly terms: readonly Term[];
+}
+
+export interface TimelinePage {
+  /** Newest first. */
+  readonly rows: readonly TimelineRow[];
+  /** The number of matches on all pages. */
+  readonly total: number;
+  readonly floor: Position;
+}
+
+export interface TimelineSpan {
+  /** Oldest first. */
+  readonly rows: readonly TimelineRow[];
+  /** Every row up to this position has been returned or is missing. */
+  readonly through: Position;
+  /** Rows up to here may be missing. */
+  readonly floor: Position;
+}
+
+export interface PruneQuery {
+  /** The number of timeline rows to keep. Each group of events gets this many. */
+  readonly rowsMax?: number;
+  /** Deletes retired jobs that ended before this wall clock time. */
+  readonly endedBefore?: number;
+  /** Deletes further retired jobs, earliest end first, until the archive is no larger than this. */
+  readonly bytesMax?: number;
+}
+
+export interface Pruned {
+  readonly jobs: number;
+  readonly bytes: number;
+}
+
+export interface ArchiveUsage {
+  readonly jobs: number;
+  /** The size of everything that was added and not pruned. */
+  readonly bytes: number;
+  readonly fileBytes: number;
+}
+
+/** The cluster's state at the last batch on which an archive and its journal agree. */
+export interface Agreed {
+  readonly index: number;
+  readonly wall: number;
+  /** The number that the next job will get. */
+  readonly nextJob: number;
+  /** Jobs in the state, with how many tasks each has. */
+  readonly jobs: readonly {
+    readonly number: number;
+    readonly tasks: number;
+    readonly hasEnded: boolean;
+  }[];
+}
+
+/** Indexes first … last. */
+export interface IndexRange {
+  readonly first: number;
+  readonly last: number;
+}

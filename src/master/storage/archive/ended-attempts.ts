@@ -1,0 +1,169 @@
+// Pages of the ended attempts of a job or a worker, newest first. Attempts that became their task's outcome
+// are stored in blocks, and the others in rows. This file merges the two by the wall clock time of their
+// batches, and filters them. It does no I/O.
+
+import { holds, type Term } from "../../../protocol/filter.ts";
+import { endReason, endReasons, type EndState } from "../../../protocol/model.ts";
+import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
+import type { OutcomeColumns } from "../../../protocol/outcome-block.ts";
+
+export interface AttemptsQuery {
+  readonly of: { readonly job: number } | { readonly worker: string };
+  /** Filter terms on state, worker and reason. All must match. */
+  readonly terms: readonly Term[];
+  readonly limit: number;
+  /** Where the previous page ended. */
+  readonly before?: AttemptsPlace | undefined;
+}
+
+/** A cursor. Earlier pages covered this block from `item` on, all later blocks, and the rows from `seq` on. */
+export interface AttemptsPlace {
+  readonly index: number;
+  readonly n: number;
+  readonly item: number;
+  readonly seq: number;
+}
+
+export interface EndedAttempt {
+  readonly job: number;
+  readonly task: number;
+  readonly attempt: number;
+  readonly worker: string;
+  /** An end reason's code. */
+  readonly code: number;
+  readonly charged: boolean;
+  /** Wall clock time. 0 if the attempt never started or the time is unknown. */
+  readonly started: number;
+  readonly ended: number;
+  readonly micros: number;
+  readonly logBytes: number;
+  /** JSON of the error, where there is one. */
+  readonly error: Uint8Array | null;
+}
+
+export interface EndedAttempts {
+  readonly items: readonly EndedAttempt[];
+  /** Undefined on the last page. */
+  readonly next: AttemptsPlace | undefined;
+}
+
+export interface AttemptBlock {
+  readonly index: number;
+  readonly n: number;
+  readonly job: number;
+  readonly wall: number;
+  readonly worker: string;
+  readonly block: Uint8Array;
+}
+
+export interface AttemptRow extends EndedAttempt {
+  readonly seq: number;
+}
+
+/** Both iterators start at the cursor and run from newest to oldest. */
+export interface AttemptSources {
+  readonly blocks: Iterator<AttemptBlock>;
+  readonly rows: Iterator<AttemptRow>;
+}
+
+/** One page examines at most this many attempts, even if few of them match. */
+const lookedMax = 50_000;
+
+export const newestPlace: AttemptsPlace = {
+  index: Number.MAX_SAFE_INTEGER,
+  n: 0,
+  item: 0,
+  seq: Number.MAX_SAFE_INTEGER,
+};
+
+export function pageOfAttempts(query: AttemptsQuery, sources: AttemptSources): EndedAttempts {
+  const { terms, limit, before = newestPlace } = query;
+  const outcomes = outcomesDown(sources.blocks, before);
+  const items: EndedAttempt[] = [];
+  let place = before;
+  let outcome = next(outcomes);
+  let row = next(sources.rows);
+  for (let looked = 0; outcome !== undefined || row !== undefined; looked++) {
+    if (items.length >= limit || looked >= lookedMax) return { items, next: place };
+    const isRow = outcome === undefined || (row !== undefined && row.ended > outcome.item.ended);
+    const item = isRow ? row : outcome?.item;
+    if (isRow && row !== undefined) {
+      place = { ...place, seq: row.seq };
+      row = next(sources.rows);
+    } else if (outcome !== undefined) {
+      place = { ...place, ...outcome.place };
+      outcome = next(outcomes);
+    }
+    if (item && holds(terms, (field) => valueOf(item, field))) items.push(plain(item));
+  }
+  return { items, next: undefined };
+}
+
+function next<T>(from: Iterator<T>): T | undefined {
+  const { done, value } = from.next();
+  return done ? undefined : value;
+}
+
+interface PlacedOutcome {
+  readonly item: EndedAttempt;
+  readonly place: Omit<AttemptsPlace, "seq">;
+}
+
+function* outcomesDown(
+  blocks: Iterator<AttemptBlock>,
+  before: AttemptsPlace,
+): Generator<PlacedOutcome, undefined> {
+  for (let found = next(blocks); found !== undefined; found = next(blocks)) {
+    const { index, n, block } = found;
+    const columns = decodeOutcomes(block);
+    const isFirst = index === before.index && n === before.n;
+    for (let item = (isFirst ? before.item : columns.count) - 1; item >= 0; item--) {
+      // Attempt 0 means that the master ended the task without an attempt.
+      if ((columns.attempts[item] ?? 0) === 0) continue;
+      yield { item: fromOutcome(found, columns, item), place: { index, n, item } };
+    }
+  }
+}
+
+function fromOutcome(
+  { job, wall, worker }: AttemptBlock,
+  columns: OutcomeColumns,
+  place: number,
+): EndedAttempt {
+  const { task, attempt, code: raw, micros, logBytes, value } = outcomeItem(columns, place);
+  const code = raw & ~storedBit;
+  const { state, charged } = endReason(code);
+  const failed = state !== "succeeded" && raw === code && value.length > 0;
+  return {
+    job,
+    task,
+    attempt,
+    worker,
+    code,
+    charged,
+    started: Math.round(wall - micros / 1_000),
+    ended: wall,
+    micros,
+    logBytes,
+    // Copy the value, so that it does not carry the whole block along.
+    error: failed ? value.slice() : null,
+  };
+}
+
+/** The state of an ended attempt. Unlike a task, an attempt can also be lost or given back. */
+export function attemptStateOf(code: number): EndState | "lost" | "given_back" {
+  if (code === endReasons.workerLost.code) return "lost";
+  if (code === endReasons.givenBack.code || code === endReasons.drained.code) return "given_back";
+  return endReason(code).state;
+}
+
+function valueOf({ code, worker }: EndedAttempt, field: string): string | null {
+  if (field === "state") return attemptStateOf(code);
+  if (field === "worker") return worker;
+  return code === endReasons.succeeded.code ? null : endReason(code).name;
+}
+
+function plain(item: EndedAttempt): EndedAttempt {
+  const { seq: _, ...rest } = item as AttemptRow;
+  return rest;
+}

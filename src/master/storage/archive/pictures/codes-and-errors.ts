@@ -1,0 +1,88 @@
+// Two summaries of a job's attempts: how each task ended, and which errors occurred.
+
+import { endReason } from "../../../../protocol/model.ts";
+import { decodeOutcomes, outcomeItem, storedBit } from "../../../../protocol/outcome-block.ts";
+import type { ErrorGroup, ErrorGroups } from "../archive.ts";
+import { attemptStateOf } from "../ended-attempts.ts";
+import { errorMessage, firstLine } from "../error-message.ts";
+import type { EndRows, PictureBuilder } from "./ends.ts";
+
+function plain(code: number): number {
+  return code & ~storedBit;
+}
+
+// ── how each task ended ──────────────────────────────────────────────────────────────────
+
+export const noCode = 255;
+
+/** An end reason's code for each of the tasks 0 … count - 1; `noCode` where none is recorded. */
+export function codesPicture(count: number): PictureBuilder<Uint8Array> {
+  const codes = new Uint8Array(count).fill(noCode);
+  return {
+    take(_worker, task, _attempt, _start, _end, code, isOutcome) {
+      // The outcome that was recorded first wins.
+      if (isOutcome && codes[task] === noCode) codes[task] = code;
+    },
+    done: () => codes,
+  };
+}
+
+// ── which errors occurred ────────────────────────────────────────────────────────────────
+
+/** Beyond this many groups, new errors are counted under "(others)". */
+const groupsMax = 200;
+
+/** Groups failed and lost attempts by error, including those that were retried. */
+export function errorsOf(rows: EndRows, lookMax: number): ErrorGroups {
+  const groups = new Map<string, ErrorGroup & { count: number }>();
+  let looked = 0;
+  const take = (code: number, value: Uint8Array, first: ErrorGroup["first"]): boolean => {
+    const state = attemptStateOf(plain(code));
+    // Canceled and returned attempts are not errors.
+    if (state !== "failed" && state !== "lost") return true;
+    const { name, text } = endReason(plain(code));
+    if (looked === lookMax) return false;
+    looked++;
+    const message = errorHead(value) ?? text;
+    const full = `${name}: ${withoutParticulars(message)}`;
+    const fingerprint = groups.has(full) || groups.size < groupsMax ? full : `${name}: (others)`;
+    const group = groups.get(fingerprint);
+    if (group) group.count++;
+    else groups.set(fingerprint, { fingerprint, reason: name, message, count: 1, first });
+    return true;
+  };
+  const done = () => ({
+    groups: [...groups.values()].sort((a, b) => b.count - a.count),
+    looked,
+    complete: looked < lookMax,
+  });
+  for (const { wall, worker, block } of rows.blocks()) {
+    const columns = decodeOutcomes(block);
+    for (let i = 0; i < columns.count; i++) {
+      if (plain(columns.codes[i] ?? 0) === 0) continue;
+      const { task, attempt, code, value } = outcomeItem(columns, i);
+      if (!take(code, value, { task, attempt, worker, at: wall })) return done();
+    }
+  }
+  for (const { task, attempt, worker, code, error, ended } of rows.attempts()) {
+    if (!take(code, error ?? nothing, { task, attempt, worker, at: ended })) return done();
+  }
+  return done();
+}
+
+const nothing = new Uint8Array(0);
+
+const messageMax = 300;
+
+export function errorHead(value: Uint8Array): string | undefined {
+  const message = errorMessage(value);
+  const head = message === undefined ? undefined : firstLine(message);
+  return head !== undefined && head.length > messageMax ? `${head.slice(0, messageMax)}…` : head;
+}
+
+export function withoutParticulars(message: string): string {
+  return message
+    .replace(/"[^"]*"|'[^']*'|`[^`]*`/g, "…")
+    .replace(/\b[0-9a-f]{8,}\b|\d+/gi, "#")
+    .slice(0, 200);
+}

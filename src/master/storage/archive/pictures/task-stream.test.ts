@@ -1,0 +1,56 @@
+import { expect, test } from "vitest";
+import { pictureStates } from "../../../../protocol/picture-states.ts";
+import type { StreamView } from "../../../../protocol/picture-views.ts";
+import type { StreamQuery } from "../archive.ts";
+import { drawn, type Ends } from "./ends.ts";
+import { taskStreamPicture } from "./task-stream.ts";
+
+/** Each worker runs one-second attempts in sequence, and its eighth attempt fails. */
+function crowded(workers: number, seconds: number): Ends {
+  return {
+    each(take) {
+      for (let worker = 1; worker <= workers; worker++) {
+        for (let i = 0; i < seconds; i++) {
+          const code = i === 7 ? 1 : 0;
+          take(`w${worker}`, i, 1, (i + 1) * 1_000, (i + 2) * 1_000, code, true);
+        }
+      }
+    },
+  };
+}
+
+function look(ends: Ends, query: Partial<StreamQuery> = {}): StreamView {
+  const whole = { from: 1_000, to: 41_000, barsMax: 10, live: [], now: 41_000, slots: new Map() };
+  const bytes = drawn(ends, taskStreamPicture({ ...whole, ...query }));
+  return JSON.parse(Buffer.from(bytes).toString()) as StreamView;
+}
+
+const statesOf = (states: readonly number[] = []) => states.map((state) => pictureStates[state]);
+
+test("a picture of many workers has wider cells, and loses neither run time nor failures", () => {
+  const { cells, total, verdict, lanes } = look(crowded(1_000, 40));
+  expect([total, lanes.length, cells?.ms, cells?.cell.length]).toEqual([
+    40_000, 1_000, 1_000, 40_000,
+  ]);
+  expect(cells?.running.every((running) => running === 1)).toBe(true);
+  expect(statesOf(cells?.state).filter((state) => state === "failed").length).toBe(1_000);
+  expect(verdict).toBe("0 % idle, relative to each worker's peak.");
+  expect(look(crowded(2, 40)).cells?.ms).toBe(100);
+});
+
+test("what runs now stands beside what has ended, as a bar and in cells", () => {
+  const live = [{ worker: "w1", task: 50, attempt: 2, start: 30_000 }];
+  const bars = look(crowded(1, 5), { live });
+  expect([bars.total, bars.bars?.task.at(-1), bars.bars?.end.at(-1)]).toEqual([6, 50, 40_000]);
+  expect(statesOf(bars.bars?.state).at(-1)).toBe("running");
+  const { cells } = look(crowded(1, 5), { live, barsMax: 5 });
+  const running = statesOf(cells?.state).filter((state) => state === "running");
+  expect(running).toHaveLength(110);
+});
+
+test("a part of the time has its own bars, where the whole has too many", () => {
+  const part = look(crowded(2, 40), { from: 8_100, to: 9_900 });
+  expect(part.bars?.task).toEqual([7, 8, 7, 8]);
+  expect(part.bars?.start.slice(0, 2)).toEqual([-100, 900]);
+  expect(part.verdict).toMatch(/^0 % idle/);
+});

@@ -1,0 +1,197 @@
+// Opens the archive's database: checks its owner, configures it, and migrates its tables.
+//
+// - The `DatabaseSync` must live as long as its statements. @photostructure/sqlite does not keep it alive for
+//   them, and using a statement of a collected database crashes the process.
+// - Only one process opens the file. The exclusive lock also lets the WAL work without shared memory.
+
+import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { checkJournalId } from "../../../../journal/batch.ts";
+import {
+  isSqliteNoSpace,
+  sqliteCode,
+  sqliteCodes,
+  sqliteExtendedCode,
+} from "../../../../lib/files/sqlite-code.ts";
+import type { Agreed } from "../archive.ts";
+import { auditColumn, layouts, troubleColumn } from "./layouts.ts";
+import { describeCause, StoreTrouble } from "../trouble.ts";
+
+export interface ArchiveConnection {
+  readonly db: DatabaseSyncInstance;
+  readonly path: string;
+}
+
+export interface ArchiveOptions {
+  /** The database file, which is created if it is missing. */
+  readonly path: string;
+  readonly journalId: string;
+  /** For tests: SQLite reports a full disk beyond this many pages. */
+  readonly pagesMax?: number;
+  /** Discards everything after this point, because the journal has diverged from the archive. */
+  readonly takeBack?: Agreed;
+}
+
+const applicationId = 0x534b4152; // "SKAR"
+/** Measured CPU per 1,100-byte block: 5.1 µs at 4 KiB, 3.5 at 16 KiB, 3.3 at 64 KiB (which writes more). */
+const pageBytes = 16_384;
+
+export function openArchiveConnection(options: ArchiveOptions): ArchiveConnection {
+  let db: DatabaseSyncInstance | undefined;
+  try {
+    db = new DatabaseSync(options.path, { timeout: 1000 });
+    checkOwner(db, options.path);
+    configure(db, options);
+    createOrCheck(db, options);
+    return { db, path: options.path };
+  } catch (cause) {
+    if (db?.isOpen) db.close();
+    throw archiveTrouble(cause, `The archive ${options.path} cannot be opened`, options.path);
+  }
+}
+
+function checkOwner(db: DatabaseSyncInstance, path: string): void {
+  const owner = Number(single(db, "PRAGMA application_id"));
+  const tables = Number(single(db, "SELECT count(*) FROM sqlite_schema"));
+  if (owner !== applicationId && tables > 0) {
+    throw new StoreTrouble("foreign", {
+      what: `${path} cannot be opened as an archive`,
+      why: "it is a different kind of database",
+      todo: "Choose another path; nothing was changed",
+    });
+  }
+  const version = Number(single(db, "PRAGMA user_version"));
+  if (version > layouts.length) {
+    throw new StoreTrouble("version", {
+      what: `The archive ${path} cannot be opened`,
+      why: `its layout ${version} is newer than ${layouts.length}`,
+      todo: "Run the version of Skein that wrote it, or a newer one",
+    });
+  }
+}
+
+function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void {
+  db.exec(`PRAGMA page_size = ${pageBytes}`);
+  db.exec("PRAGMA auto_vacuum = INCREMENTAL"); // Like page_size, this must precede the first table.
+  db.exec("PRAGMA locking_mode = EXCLUSIVE");
+  db.exec("PRAGMA journal_mode = WAL");
+  db.exec("PRAGMA synchronous = FULL"); // The watermark relies on an fsync at every commit.
+  db.exec("PRAGMA fullfsync = ON");
+  db.exec("PRAGMA checkpoint_fullfsync = ON");
+  db.exec("PRAGMA wal_autocheckpoint = 1000"); // 16 MiB
+  db.exec("PRAGMA journal_size_limit = 67108864");
+  db.exec("PRAGMA cache_size = -8192"); // 8 MiB holds a transaction. The system caches the rest.
+  // Read the settings back, because some SQLite builds default to weaker ones.
+  const settings = [single(db, "PRAGMA journal_mode"), single(db, "PRAGMA synchronous")];
+  if (settings.join() !== "wal,2") {
+    throw new StoreTrouble("failed", {
+      what: "The archive cannot guarantee durable writes",
+      why: `journal_mode and synchronous are ${settings.join()} instead of wal,2`,
+      todo: "Put it on a local disk, and use the packaged SQLite",
+    });
+  }
+  if (pagesMax !== undefined) db.exec(`PRAGMA max_page_count = ${pagesMax}`);
+}
+
+function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOptions): void {
+  db.exec("BEGIN IMMEDIATE");
+  try {
+    const version = Number(single(db, "PRAGMA user_version"));
+    for (const [place, sql] of layouts.entries()) {
+      if (place < version) continue;
+      db.exec(sql);
+      // Later layouts read the rows of `meta`, so insert them now.
+      if (place === 0) begin(db, journalId);
+    }
+    if (version < layouts.length) db.exec(`PRAGMA user_version = ${layouts.length}`);
+    const hasAudit = single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'timeline_principal'");
+    if (!hasAudit) db.exec(auditColumn);
+    const hasTrouble = single(
+      db,
+      "SELECT 1 FROM pragma_table_info('timeline') WHERE name = 'trouble'",
+    );
+    if (!hasTrouble) db.exec(troubleColumn);
+    db.exec("COMMIT");
+  } catch (error) {
+    if (db.isTransaction) db.exec("ROLLBACK");
+    throw error;
+  }
+  const owner = String(single(db, "SELECT value FROM meta WHERE key = 'journal_id'"));
+  if (owner === journalId) return;
+  throw new StoreTrouble("foreign", {
+    what: `The archive ${path} cannot be opened`,
+    why: `it belongs to journal ${owner}, not to ${journalId}`,
+    todo: "Give this master its own data directory, or move the old archive away",
+  });
+}
+
+function begin(db: DatabaseSyncInstance, journalId: string): void {
+  db.exec(`PRAGMA application_id = ${applicationId}`);
+  const insert = db.prepare("INSERT INTO meta (key, value) VALUES (?, ?)");
+  insert.run("journal_id", journalId);
+  insert.run("watermark", 0);
+  insert.run("bytes", 0);
+}
+
+/** The single value of a pragma or a query with one row. */
+export function single(db: DatabaseSyncInstance, sql: string): unknown {
+  const row: unknown = db.prepare(sql).get();
+  return typeof row === "object" && row !== null ? Object.values(row)[0] : undefined;
+}
+
+/** Translates an SQLite error on the archive at `path` into a StoreTrouble. */
+export function archiveTrouble(cause: unknown, what: string, path: string): StoreTrouble {
+  if (cause instanceof StoreTrouble) return cause;
+  const code = sqliteExtendedCode(cause);
+  const why = describeCause(cause);
+  if (isSqliteNoSpace(cause, path)) {
+    const todo = "Free space on this master's disk";
+    return new StoreTrouble("full", { what, why, todo, cause });
+  }
+  switch (sqliteCode(cause)) {
+    case sqliteCodes.busy:
+      return new StoreTrouble("in_use", {
+        what,
+        why: "another process has it open",
+        todo: "Stop the other master that uses this data directory",
+        cause,
+      });
+    case sqliteCodes.corrupt:
+    case sqliteCodes.notADatabase:
+      return new StoreTrouble("corrupt", {
+        what,
+        why: `its file is damaged (${why})`,
+        todo:
+          "Check the disk, move the file away and restart: this master then archives from its " +
+          "snapshot on; copy the rest from another master",
+        cause,
+      });
+    default:
+      return new StoreTrouble("failed", {
+        what,
+        why: code === 0 ? why : `${why}, code ${code}`,
+        todo: "Check this master's disk, then restart it: the missing data is in the journal",
+        cause,
+      });
+  }
+}
+
+/**
+ * Reassigns a closed archive to another journal, when a cluster is restored under a new id. An archive of a
+ * third journal is left unchanged, so opening it later fails.
+ */
+export function reassignArchive(
+  path: string,
+  { from, to }: { readonly from: string; readonly to: string },
+): void {
+  for (const id of [from, to]) {
+    checkJournalId(id);
+    if (/['\\]/.test(id)) throw new TypeError(`a journal id with a quote: ${id}`);
+  }
+  const db = new DatabaseSync(path, { timeout: 0 });
+  try {
+    // No prepared statement here: it would keep the file open until it is garbage collected.
+    db.exec(`UPDATE meta SET value = '${to}' WHERE key = 'journal_id' AND value = '${from}'`);
+  } finally {
+    db.close();
+  }
+}

@@ -1,0 +1,201 @@
+// The main thread's side of the archive, which runs SQLite in a thread of its own. This file starts the
+// thread, encodes added batches, and tracks the watermark and the queued bytes. archive.ts has the contract.
+
+import { mkdirSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import type { Worker } from "node:worker_threads";
+import { ThreadCaller, type ArgsOf, type ResultOf } from "../../../../lib/thread-calls.ts";
+import { startThread } from "../../../../lib/thread.ts";
+import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.ts";
+import { ByteWriter } from "../../../../protocol/varint.ts";
+import type { Archive, ArchiveEvent, IndexRange, ResultsPage, ResultsQuery } from "../archive.ts";
+import { isNewIndex } from "../archive.ts";
+import { fromPlain, StoreTrouble, type PlainTrouble } from "../trouble.ts";
+import type { ArchiveOptions } from "./connection.ts";
+import { writeAdded, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
+
+export async function openArchive(options: ArchiveOptions): Promise<Archive> {
+  const path = resolve(options.path);
+  mkdirSync(dirname(path), { recursive: true });
+  const url = new URL("./archive-thread.ts", import.meta.url);
+  const archive = new SqliteArchive(startThread(url, { name: "archive" }));
+  try {
+    await archive.open({ ...options, path });
+    return archive;
+  } catch (error) {
+    await archive[Symbol.asyncDispose]();
+    throw error;
+  }
+}
+
+/** The buffer is sent to the thread as soon as it reaches this size. */
+const packBytesMax = 1024 * 1024;
+/** A smaller buffer waits this long for more, because waking the thread costs more than a small batch. */
+const gatherMs = 5;
+
+class SqliteArchive implements Archive {
+  readonly #thread: ThreadCaller<ArchiveCalls, PlainTrouble, ArchiveNotice>;
+  readonly #onWatermark = new Set<(watermark: number) => void>();
+  readonly #onTrouble = new Set<(trouble: StoreTrouble | undefined) => void>();
+  #packed = new ByteWriter(4_096);
+  #sending: NodeJS.Timeout | undefined;
+  #sentBytes = 0;
+  #closing: Promise<void> | undefined;
+  lacks: readonly IndexRange[] = [];
+  added = 0;
+  watermark = 0;
+  trouble: StoreTrouble | undefined;
+
+  readonly blocks = this.#remote("blocks");
+  readonly task = this.#remote("task");
+  readonly inputs = this.#remote("inputs");
+  readonly endedTasks = this.#remote("endedTasks");
+  readonly endedInOrder = this.#remote("endedInOrder");
+  readonly ranTasks = this.#remote("ranTasks");
+  readonly stream = this.#remote("stream");
+  readonly codes = this.#remote("codes");
+  readonly errors = this.#remote("errors");
+  readonly timelineAfter = this.#remote("timelineAfter");
+  readonly timeline = this.#remote("timeline");
+  readonly endedAttempts = this.#remote("endedAttempts");
+  readonly job = this.#remote("job");
+  readonly jobs = this.#remote("jobs");
+  readonly usage = this.#remote("usage");
+  readonly flush = this.#remote("flush");
+  readonly prune = this.#remote("prune");
+  readonly copyTo = this.#remote("copyTo");
+
+  constructor(thread: Worker) {
+    this.#thread = new ThreadCaller(thread, {
+      decodeError: fromPlain,
+      onNotice: (notice) => this.#receive(notice),
+      onDeath: (cause) => this.#die(cause),
+    });
+  }
+
+  async open(options: ArchiveOptions): Promise<void> {
+    const { watermark, lacks } = await this.#call("open", options);
+    this.added = this.watermark = watermark;
+    this.lacks = lacks;
+  }
+
+  get queuedBytes(): number {
+    return this.#sentBytes + this.#packed.length;
+  }
+
+  add(index: number, wall: number, events: readonly ArchiveEvent[]): void {
+    if (!isNewIndex(this.added, index)) return;
+    this.added = index;
+    if (this.#isDead()) return;
+    writeAdded(this.#packed, { index, wall, events });
+    if (this.#packed.length >= packBytesMax) this.#send();
+    else this.#sending ??= setTimeout(() => this.#send(), gatherMs);
+  }
+
+  skipTo(index: number): void {
+    if (index <= this.added) return;
+    const range = { first: this.added + 1, last: index };
+    this.#send();
+    this.added = index;
+    this.lacks = [...this.lacks, range];
+    if (!this.#isDead()) this.#thread.send("skip", [range]);
+  }
+
+  /** Any trouble but a full disk requires reopening the archive. Batches added until then are dropped. */
+  #isDead(): boolean {
+    return this.trouble !== undefined && this.trouble.trouble !== "full";
+  }
+
+  #send(): void {
+    clearTimeout(this.#sending);
+    this.#sending = undefined;
+    if (this.#packed.length === 0) return;
+    const bytes = this.#packed.done();
+    // Starting at the previous size avoids growing the buffer step by step.
+    this.#packed = new ByteWriter(Math.min(packBytesMax, Math.max(4_096, bytes.length)));
+    this.#sentBytes += bytes.length;
+    this.#thread.send("add", [bytes], [bytes.buffer as ArrayBuffer]);
+  }
+
+  /** Returns a method that forwards to the thread's handler of the same name. */
+  #remote<K extends keyof ArchiveCalls>(method: K) {
+    return (...args: ArgsOf<ArchiveCalls[K]>) => this.#call(method, ...args);
+  }
+
+  #call<K extends keyof ArchiveCalls>(
+    method: K,
+    ...args: ArgsOf<ArchiveCalls[K]>
+  ): Promise<ResultOf<ArchiveCalls[K]>> {
+    if (this.#isDead() && method !== "close") return Promise.reject(this.trouble);
+    this.#send(); // A read must see everything that was added before it.
+    return this.#thread.call(method, ...args);
+  }
+
+  #receive(notice: ArchiveNotice): void {
+    if (notice.kind === "trouble") {
+      return this.#setTrouble(notice.trouble && fromPlain(notice.trouble));
+    }
+    this.#sentBytes -= notice.bytes;
+    if (notice.watermark <= this.watermark) return;
+    this.watermark = notice.watermark;
+    for (const listener of this.#onWatermark) listener(this.watermark);
+  }
+
+  #setTrouble(trouble: StoreTrouble | undefined): void {
+    this.trouble = trouble;
+    for (const listener of this.#onTrouble) listener(trouble);
+  }
+
+  #die(cause: Error): StoreTrouble {
+    const why = this.#closing ? closed() : threadGone(cause);
+    if (!this.#closing && !this.#isDead()) this.#setTrouble(why);
+    this.trouble ??= why;
+    return why;
+  }
+
+  onWatermark(listener: (watermark: number) => void): () => void {
+    this.#onWatermark.add(listener);
+    return () => this.#onWatermark.delete(listener);
+  }
+
+  onTrouble(listener: (trouble: StoreTrouble | undefined) => void): () => void {
+    this.#onTrouble.add(listener);
+    return () => this.#onTrouble.delete(listener);
+  }
+
+  async results(job: number, query: ResultsQuery): Promise<ResultsPage> {
+    const { bytes, missing, next } = await this.#call("results", job, query);
+    const columns = decodeOutcomes(bytes);
+    const items = Array.from({ length: columns.count }, (_, i) => outcomeItem(columns, i));
+    return { items, missing, next };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing ??= this.#close();
+    await this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    await this.#call("close").catch(() => {
+      // The archive is already dead or never opened, so only the thread is left to stop.
+    });
+    await this.#thread[Symbol.asyncDispose]();
+  }
+}
+
+function closed(): StoreTrouble {
+  return new StoreTrouble("closed", {
+    what: "The archive is closed",
+    why: "its master is stopping",
+    todo: "Ask another master, or this one once it runs again",
+  });
+}
+
+function threadGone(cause: Error): StoreTrouble {
+  return new StoreTrouble("failed", {
+    what: "The archive stopped",
+    why: cause.message,
+    todo: "Restart this master: the missing data is in the journal",
+    cause,
+  });
+}

@@ -1,0 +1,94 @@
+// The texts of the timeline rows that say who did something: requests, changes of data, and tokens.
+
+import type { Asked } from "../../../../core/entry.ts";
+import type { DataNote } from "../../../../core/note.ts";
+import type { Token } from "../../../../core/state.ts";
+import { whom } from "../../../../protocol/access/whom.ts";
+import { ownTokenName } from "../../../../protocol/model.ts";
+
+/** For each action, its words and the field of the row that names its object. */
+const actions = {
+  cancelJob: ["cancelled job", "job"],
+  cancelTask: ["cancelled task", "job"],
+  closeJob: ["closed job", "job"],
+  answer: ["retried what asked in", "job"],
+  setQueue: ["changed queue", "queue"],
+  pauseQueue: ["paused queue", "queue"],
+  resumeQueue: ["resumed queue", "queue"],
+  drain: ["drained worker", "worker"],
+  cordon: ["cordoned worker", "worker"],
+  uncordon: ["uncordoned worker", "worker"],
+  forgetWorker: ["removed worker", "worker"],
+  stepDown: ["asked for the step-down of master", "master"],
+} as const satisfies Record<Asked["what"], readonly [string, string]>;
+
+export function askedWords({ by, what, on }: Pick<Asked, "by" | "what" | "on">) {
+  const [did, field] = actions[what];
+  // A task's row belongs to its job.
+  return { text: `${subject(by)} ${did} ${on}`, by, [field]: on.replace(/\/\d+$/, "") };
+}
+
+export function dataWords(note: DataNote) {
+  const { by } = note;
+  const who = by && ` by ${whom(by)}`;
+  if (note.about === "data.freed") {
+    const text = `The stored inputs and results of job ${note.id} were freed`;
+    if (note.why === "asked") return { text: text + who, job: note.id, ...(by && { by }) };
+    return {
+      text: `${text}, because the workers' disks were full`,
+      job: note.id,
+      level: "warn" as const,
+    };
+  }
+  const name = JSON.stringify(note.name);
+  const until = note.untilWall === 0 ? "" : `, until ${dateOf(note.untilWall)}`;
+  const texts = {
+    kept: `A value was kept under the name ${name}`,
+    replaced: `The value of the name ${name} was replaced`,
+    removed: `The name ${name} was removed`,
+    expired: `The name ${name} has expired`,
+  };
+  return { text: texts[note.what] + who + until, ...(by && { by }) };
+}
+
+export function tokenMadeWords(token: Token) {
+  return { text: madeText(token), by: token.by, ...machineOf(token) };
+}
+
+function madeText(token: Token): string {
+  const { name, role, by, invitation, untilWall } = token;
+  if (token.from !== null) {
+    return `${name} joined as ${role}${placeOf(token)}, invited by ${whom(by)}`;
+  }
+  const until = untilWall === 0 ? "" : `, until ${dateOf(untilWall)}`;
+  if (!invitation) return `${subject(by)} made a token for ${name}: ${role}${until}`;
+  const uses = invitation.uses === 1 ? "1 use" : `${invitation.uses || "any number of"} uses`;
+  return `${subject(by)} ${invitation.named ? "invited" : "made"} ${name}: ${role}, ${uses}${until}`;
+}
+
+export function tokenEndedWords(token: Token, by: string) {
+  const { name, invitation } = token;
+  const invited = invitation?.named ? `the invitation for ${name}` : name;
+  const what = invitation ? invited : `the token of ${name}${placeOf(token)}`;
+  const did = token.ended?.why === "replaced" ? "A new token replaced" : `${subject(by)} ended`;
+  return { text: `${did} ${what}`, by, ...machineOf(token) };
+}
+
+function subject(by: string): string {
+  return by === ownTokenName ? "The cluster's own token" : by;
+}
+
+/** The machine that joins names its place, so the text must not reach a terminal as it is. */
+function placeOf({ on }: Token): string {
+  return on === "" ? "" : ` on ${on.replaceAll(/\p{Cc}/gu, "?")}`;
+}
+
+/** Every master writes this row while it applies the journal, so no date may throw. */
+function dateOf(wall: number): string {
+  const iso = new Date(Math.min(wall, Date.UTC(9999, 11, 31))).toISOString();
+  return `${iso.slice(0, 10)} ${iso.slice(11, 16)} UTC`;
+}
+
+function machineOf({ name, role, invitation }: Token) {
+  return !invitation && (role === "worker" || role === "master") ? { [role]: name } : {};
+}

@@ -1,0 +1,58 @@
+// The timeline's sentences about schedules. A run that starts needs none, because its job has a row.
+
+import type { ScheduleChange, ScheduleNote } from "../../../../core/schedules/schedule.ts";
+import { whom } from "../../../../protocol/access/whom.ts";
+import type { EventLevel } from "../../../../protocol/event.ts";
+
+interface Words {
+  readonly text: string;
+  readonly level: EventLevel;
+  readonly by?: string;
+}
+
+export function scheduleWords(note: ScheduleNote): Words {
+  const subject = `Schedule ${note.name}`;
+  if (note.about === "schedule.missed") {
+    const times = `from ${timeOf(note.fromWall)} until before ${timeOf(note.wall)}`;
+    return { text: `${subject} missed its runs ${times}`, level: "warn" };
+  }
+  if (note.about === "schedule.skipped") {
+    const { wall, kind, why } = note.skip;
+    const text = `${subject} skipped its run of ${timeOf(wall)}. ${why.replace(/\.$/, "")}`;
+    return { text, level: kind === "refused" ? "bad" : "warn" };
+  }
+  const { change, by } = note;
+  const reason = change.kind === "paused" && change.reason ? `: ${change.reason}` : "";
+  const text = `${subject} ${whatHappened(change)}${by && `, as ${whom(by)} asked`}${reason}`;
+  return { text, level: change.kind === "replanned" ? "warn" : "info", ...(by && { by }) };
+}
+
+function whatHappened(change: ScheduleChange): string {
+  switch (change.kind) {
+    case "set": {
+      const { timing, spec } = change.settings;
+      if (timing.kind === "every")
+        return `is set to run ${spec.task} every ${timing.everyMs / 1_000} s`;
+      return `is set to run ${spec.task} at "${timing.cron}" in ${timing.timezone}`;
+    }
+    case "paused":
+      return "is paused";
+    case "resumed":
+      return "is resumed";
+    case "replanned":
+      return `waits for ${timeOf(change.nextWall)} now, because the leader's clock stepped back`;
+    case "ran":
+      return `runs outside its plan, in job ${change.job}`;
+    case "removed":
+      return "is removed";
+    default:
+      return change satisfies never;
+  }
+}
+
+function timeOf(wall: number): string {
+  return new Date(wall)
+    .toISOString()
+    .replace("T", " ")
+    .replace(/\.\d+Z/, " UTC");
+}

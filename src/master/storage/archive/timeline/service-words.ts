@@ -1,0 +1,54 @@
+// The timeline's sentence for each change of a service.
+
+import type { ServiceNote } from "../../../../core/note.ts";
+import { whom } from "../../../../protocol/access/whom.ts";
+import type { EventLevel } from "../../../../protocol/event.ts";
+
+interface Words {
+  readonly text: string;
+  readonly level: EventLevel;
+  readonly by?: string;
+}
+
+export function serviceWords(note: ServiceNote): Words {
+  const { record, change, audited } = note;
+  const by = audited && "by" in change ? change.by : "";
+  const text = `Service ${record.name} ${whatHappened(note)}${by && `, as ${whom(by)} asked`}`;
+  const isWorrying = change.kind === "rolledBack" || change.kind === "replacing";
+  const level = change.kind === "failed" ? "bad" : isWorrying ? "warn" : "info";
+  return { text, level, ...(by && { by }) };
+}
+
+function whatHappened({ record, change }: ServiceNote): string {
+  const { min, max, wanted } = record.replicas;
+  switch (change.kind) {
+    case "deployed":
+      return `deploys v${change.version}`;
+    case "rolledBack":
+      return `goes back to v${change.version}`;
+    case "promoted":
+      return `has v${change.version} as its current version`;
+    case "failed": {
+      const why = record.versions.find(({ number }) => number === change.version)?.failure?.text;
+      const rest = record.current === 0 ? "" : `; it stays at v${record.current}`;
+      return `gives up v${change.version}: ${why ?? "it did not start"}${rest}`;
+    }
+    case "set": {
+      const routes = record.routes.map(({ host, path }) => host + path).join(" ");
+      const count = min === max ? `${min}` : `${min} to ${max}`;
+      return `has ${count} ${max === 1 ? "replica" : "replicas"} and ${routes ? `answers at ${routes}` : "no route"}`;
+    }
+    case "scaled":
+      return `scales from ${change.from} to ${wanted} ${wanted === 1 ? "replica" : "replicas"}: ${change.why}`;
+    case "replacing":
+      return `replaces replica ${change.task} of v${change.version}, which is sick`;
+    case "removing":
+      return "is being removed";
+    case "removed":
+      return "is gone";
+    case "noted":
+      return "is unchanged";
+    default:
+      return change satisfies never;
+  }
+}

@@ -1,0 +1,258 @@
+// The texts of timeline rows. The functions are pure, so every master writes the same text.
+
+import { rateWords } from "../../../../core/explain/rates.ts";
+import type { Note, QueueFacts } from "../../../../core/note.ts";
+import { silenceText } from "../../../../core/explain/silence.ts";
+import { stoppedText } from "../../../../core/explain/stopped.ts";
+import type { EventKind, EventLevel } from "../../../../protocol/event.ts";
+import { isDrillWorker, endReason, type EndState } from "../../../../protocol/model.ts";
+import type { TimelineEvent } from "../archive.ts";
+import { decodeJob, type JobRecord } from "../job-json.ts";
+import { whom } from "../../../../protocol/access/whom.ts";
+import { askedWords, dataWords, tokenEndedWords, tokenMadeWords } from "./audit-words.ts";
+import { scheduleWords } from "./schedule-words.ts";
+import { serviceWords } from "./service-words.ts";
+import { troubleWords } from "./trouble-words.ts";
+
+const nobody = { job: "", worker: "", queue: "", master: "" };
+
+// ── notes ────────────────────────────────────────────────────────────────────────────────
+
+/** `job` is the job that the note is about. Its fields are empty if there is none. */
+export function noteWords(
+  note: Note,
+  job: { readonly id: string; readonly queue: string },
+): TimelineEvent {
+  const kind = note.about;
+  switch (note.about) {
+    case "worker.joined":
+      return ofWorker(note.worker, kind, "info", "has joined");
+    case "worker.back":
+      return ofWorker(note.worker, kind, "info", "is back and takes work");
+    case "worker.suspect":
+      return ofWorker(note.worker, kind, "warn", "is not responding and gets no new work");
+    case "worker.draining": {
+      const why = note.reason === "" ? "" : `: ${note.reason}`;
+      const text = note.done ? "is drained and has no tasks left" : `is draining${why}`;
+      return ofWorker(note.worker, kind, "info", text);
+    }
+    case "worker.gone":
+      return ofWorker(note.worker, kind, "info", `has left${held(note.tasks)}`);
+    case "worker.lost":
+      return ofWorker(note.worker, kind, "bad", `is lost: ${note.reason}${held(note.tasks)}`);
+    case "job.cancelled": {
+      const text = `Job ${job.id} is stopped: ${stoppedText(note)}`;
+      return { ...nobody, kind, level: "warn", text, job: job.id, queue: job.queue };
+    }
+    case "queue.changed":
+      return queueWords(note.queue, note.before, note.after);
+    case "master.elected":
+      return ofMaster(note.master, kind, "info", `leads in term ${note.term}`);
+    case "master.joined":
+      return ofMaster(note.master, kind, "info", "stands by");
+    case "master.left":
+      return ofMaster(
+        note.master,
+        kind,
+        "warn",
+        "has been away so long that the cluster no longer waits for it",
+      );
+    case "master.resigned": {
+      const text =
+        note.to === null
+          ? "stops, with no standby to take over"
+          : `hands over leadership to ${note.to}`;
+      return ofMaster(note.master, kind, "info", text);
+    }
+    case "cluster.braked":
+      return { ...nobody, kind, level: "bad", text: silenceText(note) };
+    case "data.named":
+    case "data.freed":
+      return { ...nobody, kind, level: "info", ...dataWords(note) };
+    case "service.changed":
+      return { ...nobody, kind, ...serviceWords(note) };
+    case "schedule.changed":
+    case "schedule.skipped":
+    case "schedule.missed":
+      return { ...nobody, kind, ...scheduleWords(note) };
+    case "trouble.began":
+    case "trouble.ended":
+      return { ...nobody, kind, ...troubleWords(note) };
+    default:
+      return { ...nobody, kind, level: "info", ...fleetWords(note) };
+  }
+}
+
+type FleetKind = "token.made" | "token.ended" | "user.asked" | "cluster.keyed" | "journal.moved";
+
+function fleetWords(
+  note: Extract<Note, { about: FleetKind | "snapshot.taken" }>,
+): Partial<TimelineEvent> & { text: string } {
+  switch (note.about) {
+    case "snapshot.taken":
+      return { text: `A snapshot was taken at batch ${note.index}` };
+    case "token.made":
+      return tokenMadeWords(note.token);
+    case "token.ended":
+      return tokenEndedWords(note.token, note.by);
+    case "user.asked":
+      return askedWords(note);
+    case "cluster.keyed": {
+      const text = `The cluster has a new key with the pin ${note.pin}`;
+      if (note.tokens === 0) return { text };
+      return { level: "warn", text: `${text}, which ends ${counted(note.tokens, "token")}` };
+    }
+    case "journal.moved":
+      return {
+        text: `The journal has moved to ${note.prefix} in the etcd cluster ${note.cluster}`,
+      };
+    default:
+      return note satisfies never;
+  }
+}
+
+function ofWorker(worker: string, kind: EventKind, level: EventLevel, text: string): TimelineEvent {
+  // A drill kills its worker on purpose.
+  const shown = isDrillWorker(worker) ? "info" : level;
+  return { ...nobody, kind, level: shown, text: `Worker ${worker} ${text}`, worker };
+}
+
+function ofMaster(master: string, kind: EventKind, level: EventLevel, text: string): TimelineEvent {
+  return { ...nobody, kind, level, text: `Master ${master} ${text}`, master };
+}
+
+function held(tasks: number): string {
+  return tasks === 0 ? "" : `; it held ${counted(tasks, "task")}`;
+}
+
+function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): TimelineEvent {
+  const changes =
+    before === null
+      ? ["was created", ...changesOf({ ...after, paused: false, rate: undefined }, after)]
+      : changesOf(before, after);
+  const text = `Queue ${queue} ${changes.length === 0 ? "is unchanged" : changes.join(", ")}`;
+  const pausedNow = after.paused && !before?.paused;
+  return { ...nobody, kind: "queue.changed", level: pausedNow ? "warn" : "info", text, queue };
+}
+
+function changesOf(before: QueueFacts, after: QueueFacts): string[] {
+  const changes: string[] = [];
+  if (after.paused && !before.paused) {
+    changes.push(after.pausedReason === "" ? "is paused" : `is paused (${after.pausedReason})`);
+  }
+  if (before.paused && !after.paused) changes.push("is resumed");
+  if (after.weight !== before.weight) changes.push(`has weight ${after.weight}`);
+  if (after.runningMax !== before.runningMax) changes.push(`runs ${atMost(after.runningMax)}`);
+  if (after.queuedMax !== before.queuedMax) changes.push(`holds ${atMost(after.queuedMax)}`);
+  if (starts(after) !== starts(before)) changes.push(starts(after));
+  return changes;
+}
+
+function starts({ rate }: QueueFacts): string {
+  return rate ? `starts ${rateWords(rate)}` : "has no rate";
+}
+
+function atMost(limit: number): string {
+  return limit === 0 ? "any number of tasks" : `at most ${counted(limit, "task")}`;
+}
+
+// ── jobs and attempts ────────────────────────────────────────────────────────────────────
+
+/** `by` is empty in a cluster that keeps no audit. */
+export function createdWords(id: string, queue: string, json: string, by: string): TimelineEvent {
+  const record: Partial<JobRecord> = decodeJob(json);
+  const many = record.open ? "open for more tasks" : counted(record.tasks ?? 0, "task");
+  const again = record.retryOf ? `, a retry of ${record.retryOf}` : "";
+  const text = `Job ${id} "${record.task ?? ""}" was submitted${by && ` by ${whom(by)}`}: ${many}${again}`;
+  return { ...nobody, kind: "job.created", level: "info", text, job: id, queue, ...(by && { by }) };
+}
+
+export function endedWords(
+  id: string,
+  queue: string,
+  state: EndState,
+  json: string,
+): TimelineEvent {
+  const record: Partial<JobRecord> = decodeJob(json);
+  const { counts, tasks = 0 } = record;
+  const parts = [
+    counts && counts.failed > 0 ? `${counts.failed} failed` : "",
+    counts && counts.cancelled > 0 ? `${counts.cancelled} cancelled` : "",
+  ].filter((part) => part !== "");
+  const more = parts.length === 0 ? "" : `, ${parts.join(", ")}`;
+  const text = `Job ${id} ${state === "cancelled" ? "is cancelled" : state}: ${counted(tasks, "task")}${more}`;
+  const level = state === "succeeded" ? "info" : state === "failed" ? "bad" : "warn";
+  return { ...nobody, kind: "job.ended", level, text, job: id, queue };
+}
+
+export interface FailedAttempt {
+  readonly task: number;
+  readonly attempt: number;
+  readonly code: number;
+  readonly worker: string;
+  /** A TaskError as JSON. */
+  readonly error: Uint8Array | null;
+  /** True if the task has failed, and false if it will be retried. */
+  readonly last: boolean;
+  readonly asks?: boolean;
+}
+
+export function failedWords(id: string, queue: string, failed: FailedAttempt): TimelineEvent {
+  const { task, attempt, code, worker, error, last } = failed;
+  const where = worker === "" ? "" : ` on ${worker}`;
+  const what = messageOf(error);
+  const why = `${endReason(code).text}${what === "" ? "" : `: ${what}`}`;
+  const then = last ? "" : failed.asks ? "; it asks what to do" : "; it will be retried";
+  const text = `${id}/${task} failed in attempt ${attempt}${where}: ${why}${then}`;
+  const level = last || failed.asks ? "bad" : "warn";
+  return { ...nobody, kind: "attempt.failed", level, text, job: id, worker, queue };
+}
+
+const messageMax = 200;
+
+/** The first line of an error's message. */
+function messageOf(error: Uint8Array | null): string {
+  if (error === null || error.length === 0) return "";
+  try {
+    const { message } = JSON.parse(new TextDecoder().decode(error)) as { message?: unknown };
+    const line = typeof message === "string" ? (message.split("\n", 1)[0] ?? "") : "";
+    return line.length > messageMax ? `${line.slice(0, messageMax)}…` : line;
+  } catch {
+    return ""; // The worker sent something unparsable. The task's page shows it verbatim.
+  }
+}
+
+// ── what is left out ─────────────────────────────────────────────────────────────────────
+
+const names: Partial<Record<EventKind, string>> = {
+  "job.created": "jobs were submitted",
+  "job.ended": "jobs ended",
+  "job.cancelled": "jobs were stopped",
+  "attempt.failed": "attempts failed",
+  "data.named": "names were changed",
+};
+
+export function manyWords(
+  kind: EventKind,
+  most: number,
+  seconds: number,
+  by: string,
+): TimelineEvent {
+  const what = omitted(kind, by);
+  const text = `More than ${most} ${what} within ${seconds} s: the rest are left out`;
+  return { ...nobody, kind, level: "info", text, ...(by && { by }) };
+}
+
+export function leftWords(kind: EventKind, left: number, by: string): TimelineEvent {
+  const what = omitted(kind, by);
+  const text = `${left.toLocaleString("en-US")} more ${what} and ${left === 1 ? "is" : "are"} left out here`;
+  return { ...nobody, kind, level: "info", text, ...(by && { by }) };
+}
+
+function omitted(kind: EventKind, by: string): string {
+  return (names[kind] ?? `"${kind}" events occurred`) + (by && ` by ${whom(by)}`);
+}
+
+export function counted(count: number, what: string): string {
+  return count === 1 ? `1 ${what}` : `${count.toLocaleString("en-US")} ${what}s`;
+}

@@ -1,0 +1,28 @@
+// The timeline's rows about troubles.
+
+import type { TroubleNote } from "../../../../core/troubles/trouble.ts";
+import { took } from "../../../../protocol/past/took.ts";
+import { subjectOf } from "../../../../protocol/past/troubles.ts";
+import type { TimelineEvent } from "../archive.ts";
+
+type Words = Partial<TimelineEvent> & Pick<TimelineEvent, "level" | "text">;
+
+export function troubleWords({ trouble, until }: TroubleNote): Words {
+  const { name, about, level, text, hint, since } = trouble;
+  const subject = subjectOf(name);
+  const times = { since: isoOf(since), until: until === null ? null : isoOf(until) };
+  // No row of the timeline ends with a full stop.
+  const said = text.replace(/\.$/, "");
+  return {
+    level: until === null ? level : "info",
+    text: until === null ? said : `This ended after ${took(until - since)}: ${said}`,
+    worker: subject === "worker" ? about : "",
+    queue: subject === "queue" ? about : "",
+    master: subject === "master" ? about : "",
+    trouble: { name, about, text, hint, ...times },
+  };
+}
+
+function isoOf(wall: number): string {
+  return new Date(wall).toISOString();
+}

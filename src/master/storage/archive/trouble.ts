@@ -1,0 +1,83 @@
+// Errors in the files that a master keeps for itself: archive, history and snapshots. Each message states
+// what happened, why, and what to do.
+
+import { asError } from "../../../lib/as-error.ts";
+import { isNoSpace } from "../../../lib/files/no-space.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+
+export type TroubleKind =
+  /** The bytes differ from those that were written. */
+  | "corrupt"
+  /** The files belong to another journal, or to another program. */
+  | "foreign"
+  /** A newer version of Skein wrote them. */
+  | "version"
+  /** Another process has them open. */
+  | "in_use"
+  /** The disk is full. The store resumes by itself when there is space. */
+  | "full"
+  /** The disk or the writing thread failed. Reopen the store and replay the journal. */
+  | "failed"
+  /** This process closed the store. */
+  | "closed"
+  /** The requested data was pruned or was never stored here. */
+  | "gone";
+
+export interface TroubleReason {
+  readonly what: string;
+  readonly why: string;
+  readonly todo: string;
+  readonly cause?: unknown;
+}
+
+export class StoreTrouble extends SkeinError {
+  readonly trouble: TroubleKind;
+  readonly reason: TroubleReason;
+
+  constructor(trouble: TroubleKind, reason: TroubleReason) {
+    const { what, why, todo, cause } = reason;
+    super(codes[trouble], `${what}: ${why}`, {
+      hint: `${todo}.`,
+      ...(cause === undefined ? {} : { cause }),
+    });
+    this.trouble = trouble;
+    this.reason = reason;
+  }
+}
+
+const codes = {
+  corrupt: "data_unusable",
+  foreign: "data_unusable",
+  version: "data_unusable",
+  in_use: "data_unusable",
+  full: "journal_full",
+  failed: "internal",
+  closed: "internal",
+  gone: "not_found",
+} as const satisfies Record<TroubleKind, string>;
+
+/** A StoreTrouble as plain data, which can be sent between threads. */
+export interface PlainTrouble extends TroubleReason {
+  readonly trouble: TroubleKind;
+}
+
+export function plainTrouble({ trouble, reason }: StoreTrouble): PlainTrouble {
+  return { trouble, what: reason.what, why: reason.why, todo: reason.todo };
+}
+
+export function fromPlain({ trouble, ...reason }: PlainTrouble): StoreTrouble {
+  return new StoreTrouble(trouble, reason);
+}
+
+export function describeCause(cause: unknown): string {
+  return asError(cause).message;
+}
+
+/** Translates a file system error into a StoreTrouble. */
+export function diskTrouble(cause: unknown, what: string): StoreTrouble {
+  if (cause instanceof StoreTrouble) return cause;
+  const why = describeCause(cause);
+  return isNoSpace(cause)
+    ? new StoreTrouble("full", { what, why, todo: "Free space on this master's disk", cause })
+    : new StoreTrouble("failed", { what, why, todo: "Check this master's disk", cause });
+}

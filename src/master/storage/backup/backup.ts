@@ -1,0 +1,306 @@
+// Backs up a running cluster from any master. A backup holds that master's newest snapshot, its archive, its
+// history, and the payloads that the final state needs (blobs.ts). Folding the history verifies it.
+//
+// Files are fetched in that order, so the archive is never behind the snapshot, and the history is never
+// behind the archive.
+//
+// A backup that lacks needed payloads is written all the same, because the rest of it may be the only rescue.
+
+import { existsSync } from "node:fs";
+import { mkdir, open, rm, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Readable } from "node:stream";
+import { json } from "node:stream/consumers";
+import type { State } from "../../../core/state.ts";
+import { asError } from "../../../lib/as-error.ts";
+import { delay } from "../../../lib/abort.ts";
+import { version } from "../../../lib/version.ts";
+import { fromProblem, SkeinError, type ErrorCode, type Problem } from "../../../protocol/errors.ts";
+import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
+import type { HistoryFile } from "../../deciding/recovery/peer-files.ts";
+import {
+  drop,
+  getFromPeer,
+  openFromPeer,
+  peerFilePaths,
+  type PeerAccess,
+} from "../../masters/peers/peer-http.ts";
+import { readSnapshot } from "../snapshots/snapshots.ts";
+import { gapsOf, neededPayloads, optionalBlobs, type Gap } from "./blobs.ts";
+import { foldAll } from "./fold.ts";
+import { pack } from "./pack.ts";
+
+export interface BackupOptions extends PeerAccess {
+  readonly file: string;
+  /** The masters' addresses. The first that can supplies all files. Payloads may come from any of them. */
+  readonly addresses: readonly string[];
+  readonly journalId: string;
+  /** The limit for blobs that only ended jobs use. By default there is none. */
+  readonly endedBytesMax?: number;
+  readonly onStep?: (what: string) => void;
+}
+
+/** The metadata at the end of a backup file. */
+export interface BackupEnd {
+  readonly format: 1;
+  readonly journalId: string;
+  readonly index: number;
+  readonly term: number;
+  readonly wall: number;
+  readonly version: string;
+  readonly payloads: number;
+  /** The first hashes of the payloads that are missing, then of those that are left out. */
+  readonly lacks: readonly string[];
+  /** The number of payloads that nobody could send. Absent if there are none. */
+  readonly missing?: number;
+  /** The number of blobs of ended jobs that did not fit. Absent if there are none. */
+  readonly leftOut?: number;
+}
+
+export interface BackedUp extends BackupEnd {
+  /** This differs from the given file if that exists and the backup is incomplete. */
+  readonly file: string;
+  readonly bytes: number;
+  /** What makes the backup incomplete. Absent if it is complete. */
+  readonly gaps?: readonly Gap[];
+}
+
+/** The master copies its whole archive before it starts to respond. */
+const archiveBeginMs = 10 * 60_000;
+/** The metadata must stay below a megabyte, or no restore could read it. */
+const lacksMax = 10_000;
+const historyTries = 100;
+const historyMs = 100;
+
+export async function backUp(options: BackupOptions): Promise<BackedUp> {
+  const work = `${options.file}.parts`;
+  const failures: SkeinError[] = [];
+  try {
+    for (const source of options.addresses) {
+      await rm(work, { recursive: true, force: true });
+      await mkdir(join(work, "history"), { recursive: true, mode: 0o700 });
+      try {
+        return await collect({ ...options, source }, work);
+      } catch (error) {
+        // Files from two masters do not fit together, so start over with the next master.
+        if (!(error instanceof SkeinError && another.has(error.code))) throw error;
+        failures.push(error);
+      }
+    }
+  } finally {
+    await rm(work, { recursive: true, force: true });
+  }
+  const [first] = failures;
+  if (failures.length === 1 && first) throw first;
+  const message = `No master could supply its files: ${failures.map(({ message }) => message).join("; ")}`;
+  throw new SkeinError("unreachable", message, { hint: lookAtMasters });
+}
+
+/** The errors after which another master is tried. */
+const another: ReadonlySet<ErrorCode> = new Set(["unreachable", "stalled"]);
+const lookAtMasters = "`skein master list` shows which masters are running.";
+
+interface Source extends BackupOptions {
+  /** The address of the master that supplies the files. */
+  readonly source: string;
+  readonly relayed?: boolean;
+  /** A larger file is refused with `too_large`. */
+  readonly bytesMax?: number;
+}
+
+async function collect(options: Source, work: string): Promise<BackedUp> {
+  const { journalId, onStep = () => {} } = options;
+  const files = new Map<string, string>();
+  onStep("state");
+  const snapshot = join(work, "snapshot.skein");
+  const hasSnapshot = await fetchTo(options, peerFilePaths.snapshot, snapshot);
+  if (hasSnapshot) files.set("snapshot.skein", snapshot);
+  onStep("archive");
+  const path = join(work, "archive.db");
+  await fetchTo(options, peerFilePaths.archive, path, archiveBeginMs);
+  const archive = await openArchive({ path, journalId });
+  const { added } = archive;
+  await archive[Symbol.asyncDispose]();
+  files.set("archive.db", path);
+  onStep("history");
+  const from = hasSnapshot ? (await readSnapshot(snapshot)).index : 1;
+  for (const name of await takeHistory(options, join(work, "history"), from, added)) {
+    files.set(`history/${name}`, join(work, "history", name));
+  }
+  const { state, last } = await foldAll({
+    snapshot: hasSnapshot ? snapshot : undefined,
+    history: join(work, "history"),
+    journalId,
+  });
+  onStep("payloads");
+  const before = files.size;
+  const { missing, leftOut } = await takePayloads(options, state, join(work, "payloads"), files);
+  const { index, term, wall } = last;
+  const end: BackupEnd = {
+    format: 1,
+    journalId,
+    index,
+    term,
+    wall,
+    version,
+    payloads: files.size - before,
+    lacks: [...missing, ...leftOut].slice(0, lacksMax),
+    ...(missing.length > 0 && { missing: missing.length }),
+    ...(leftOut.length > 0 && { leftOut: leftOut.length }),
+  };
+  const gaps = gapsOf(state, (hash) => files.has(`payloads/${hash}`));
+  // The file that is there may have the last copy of what this backup lacks.
+  const file = options.file + (gaps.length > 0 && existsSync(options.file) ? ".incomplete" : "");
+  return { file, ...end, bytes: await pack(file, files, end), ...(gaps.length > 0 && { gaps }) };
+}
+
+/** Fetches the segments from the snapshot's index up to at least the archive's. */
+async function takeHistory(
+  options: Source,
+  folder: string,
+  from: number,
+  upTo: number,
+): Promise<string[]> {
+  for (let tries = 0; tries < historyTries; tries++) {
+    const listed = (await historyOf(options)).filter(({ last }) => last >= from);
+    // Sealing renames a segment. If that happens during the copy, list the segments again.
+    if ((listed.at(-1)?.last ?? 0) >= upTo && (await takeSegments(options, folder, listed))) {
+      return listed.map(({ name }) => name);
+    }
+    await delay(historyMs);
+  }
+  throw new SkeinError("stalled", `The master's history does not reach batch ${upTo}.`);
+}
+
+async function takeSegments(
+  options: Source,
+  folder: string,
+  listed: readonly HistoryFile[],
+): Promise<boolean> {
+  await rm(folder, { recursive: true, force: true });
+  for (const { name } of listed) {
+    const path = `${peerFilePaths.history}/${name}`;
+    if (!(await fetchTo(options, path, join(folder, name)))) return false;
+  }
+  return true;
+}
+
+async function historyOf({ source, token, dialer }: Source): Promise<readonly HistoryFile[]> {
+  const { history } = peerFilePaths;
+  const body = await openFromPeer(source, history, { token, dialer }).catch(gone(source));
+  const pieces: Uint8Array[] = [];
+  for await (const piece of piecesOf(body, source)) pieces.push(piece);
+  const { files } = JSON.parse(Buffer.concat(pieces).toString()) as { files: HistoryFile[] };
+  const safe = files.filter(({ name }) => /^[\d-]+\.(gz|plain)$/.test(name));
+  return safe.toSorted((a, b) => a.first - b.first);
+}
+
+async function takePayloads(
+  options: BackupOptions,
+  state: State,
+  folder: string,
+  files: Map<string, string>,
+): Promise<{ missing: string[]; leftOut: string[] }> {
+  const missing: string[] = [];
+  const leftOut: string[] = [];
+  const take = async (hash: string, bytesMax: number): Promise<number> => {
+    const path = join(folder, hash);
+    const got =
+      bytesMax > 0 ? await fetchPayload({ ...options, bytesMax }, hash, path) : "too large";
+    if (got === "fetched") files.set(`payloads/${hash}`, path);
+    else (got === "missing" ? missing : leftOut).push(hash);
+    return got === "fetched" ? (await stat(path)).size : got === "missing" ? 0 : bytesMax;
+  };
+  const optional = optionalBlobs(state);
+  for (const hash of new Set([...neededPayloads(state), ...state.payloads.keys()])) {
+    if (!optional.has(hash)) await take(hash, Infinity);
+  }
+  let leftBytes = options.endedBytesMax ?? Infinity;
+  for (const hash of [...optional].toReversed()) {
+    if ((state.payloads.get(hash)?.uses ?? 0) > 0) leftBytes -= await take(hash, leftBytes);
+  }
+  return { missing, leftOut };
+}
+
+async function fetchPayload(
+  options: Omit<Source, "source">,
+  hash: string,
+  path: string,
+): Promise<"fetched" | "missing" | "too large"> {
+  for (const source of options.addresses) {
+    try {
+      const from = { ...options, source, relayed: true };
+      if (await fetchTo(from, `/v1/payloads/${hash}`, path)) return "fetched";
+    } catch (error) {
+      if (error instanceof SkeinError && error.code === "too_large") return "too large";
+      if (!(error instanceof SkeinError && another.has(error.code))) throw error;
+    }
+  }
+  return "missing";
+}
+
+/** Returns false if the master has no such file. Rejects if the download is cut short. */
+async function fetchTo(
+  { source, token, dialer, relayed, bytesMax = Infinity }: Source,
+  path: string,
+  to: string,
+  beginMs?: number,
+): Promise<boolean> {
+  const get = { token, dialer, relayed, ...(beginMs === undefined ? {} : { beginMs }) };
+  const answer = await getFromPeer(source, path, get).catch(gone(source));
+  const { status, headers, body } = answer;
+  if (status === 401 || status === 403) throw await refusalIn(body, source);
+  if (status !== 200) {
+    drop(body);
+    if (status === 404 || status === 503) return false;
+    throw new SkeinError("unreachable", `${source} answered ${path} with ${status}.`);
+  }
+  if (Number(headers["content-length"]) > bytesMax) {
+    drop(body);
+    throw new SkeinError("too_large", `${path} has more than ${bytesMax} bytes.`);
+  }
+  await mkdir(dirname(to), { recursive: true });
+  const handle = await open(to, "w", 0o600);
+  try {
+    let bytes = 0;
+    for await (const piece of piecesOf(body, source)) {
+      await handle.appendFile(piece);
+      bytes += piece.length;
+    }
+    if (bytes === Number(headers["content-length"] ?? bytes)) return true;
+    throw new SkeinError("unreachable", `${path} was cut off after ${bytes} bytes.`);
+  } finally {
+    await handle.close();
+  }
+}
+
+/** A 401 may come from a stranger at a stale address, so only a 403 keeps the next master from being tried. */
+async function refusalIn(body: Readable, source: string): Promise<SkeinError> {
+  // `fromProblem` expects that fields are missing.
+  const refusal = fromProblem((await json(body).catch(() => ({}))) as Partial<Problem>);
+  if (refusal.code === "forbidden") return refusal;
+  return new SkeinError("unreachable", `${source} refused the request: ${refusal.message}`);
+}
+
+/** Wraps connection errors, so that they are not mistaken for errors of the local disk. */
+function gone(source: string): (cause: unknown) => never {
+  return (cause) => {
+    if (cause instanceof SkeinError) throw cause;
+    const why = asError(cause).message;
+    const message = `The master at ${source} does not answer: ${why}`;
+    throw new SkeinError("unreachable", message, { cause, hint: lookAtMasters });
+  };
+}
+
+async function* piecesOf(body: Readable, source: string): AsyncGenerator<Uint8Array> {
+  const pieces = body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>; // The stream has no encoding.
+  try {
+    for (;;) {
+      const next = await pieces.next().catch(gone(source));
+      if (next.done) return;
+      yield next.value;
+    }
+  } finally {
+    body.destroy();
+  }
+}

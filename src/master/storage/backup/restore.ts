@@ -1,0 +1,218 @@
+// Restores a backup into the data directory of a new cluster, which continues under a new journal id. The old
+// cluster's workers may still be running its tasks, and are refused because their hello names the old
+// journal. If the old cluster comes back, the two can never mix.
+//
+// - The directory must be empty or missing, and a failed restore leaves it empty.
+// - The journal is created last, so its presence means that everything else is in place.
+// - The result is verified by loading it the way a master does.
+
+import { createReadStream, existsSync, readdirSync } from "node:fs";
+import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { tokenStatus } from "../../../core/tokens/token-table.ts";
+import { createDigestMemory, digest } from "../../../core/digest.ts";
+import { pauseAll } from "../../../core/schedules/records.ts";
+import { decodeState, encodeState } from "../../../core/snapshot.ts";
+import type { State } from "../../../core/state.ts";
+import { encodeBatch, newBatchId, newJournalId } from "../../../journal/batch.ts";
+import { JournalHalt } from "../../../journal/halt.ts";
+import type { StoredBatch } from "../../../journal/journal.ts";
+import { openJournal } from "../../../journal/engines.ts";
+import { beginSqliteJournal } from "../../../journal/sqlite/begin.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { makeDir } from "../../../lib/files/make-dir.ts";
+import { mastersDir } from "../../../lib/master-addresses.ts";
+import { openPayloadStore, type PayloadStore } from "../../../payloads/payload-store.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { ownTokenName } from "../../../protocol/model.ts";
+import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
+import { reassignArchive } from "../archive/sqlite/connection.ts";
+import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
+import { loadState } from "../../deciding/recovery/load-state.ts";
+import { encodeSnapshot, decodeSnapshot } from "../snapshots/snapshot-state.ts";
+import { latestUsable, writeSnapshot } from "../snapshots/snapshots.ts";
+import type { BackupEnd } from "./backup.ts";
+import { freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
+import { foldAll } from "./fold.ts";
+import { unpack } from "./pack.ts";
+
+export interface RestoreOptions {
+  readonly file: string;
+  readonly dataDir: string;
+  /** The id of the first master that will start in the directory. */
+  readonly id: string;
+  readonly onStep?: (what: string) => void;
+}
+
+export interface Restored {
+  readonly from: BackupEnd;
+  readonly journalId: string;
+  readonly jobs: number;
+  /** The number of valid tokens and invitations that the restore has dropped. Absent if there were none. */
+  readonly droppedTokens?: number;
+  /** The number of schedules that the restore has paused. Absent if there were none. */
+  readonly pausedSchedules?: number;
+  /** What the cluster needs and the backup lacks. Absent if the backup is complete. */
+  readonly gaps?: readonly Gap[];
+  /** The names without a token in which unfinished jobs, schedules or services act. Absent if there are none. */
+  readonly owners?: readonly string[];
+}
+
+export async function restore(options: RestoreOptions): Promise<Restored> {
+  const { dataDir, id } = options;
+  if (existsSync(dataDir) && readdirSync(dataDir).length > 0) {
+    throw new SkeinError("conflict", `${dataDir} is not empty.`, {
+      hint: "Name a new or empty directory. A restore never overwrites existing data.",
+    });
+  }
+  makeDir(dataDir, 0o700);
+  try {
+    return await restoreTo(options, join(mastersDir(dataDir), id));
+  } catch (error) {
+    for (const name of await readdir(dataDir)) {
+      await rm(join(dataDir, name), { recursive: true, force: true });
+    }
+    throw error;
+  }
+}
+
+async function restoreTo(options: RestoreOptions, own: string): Promise<Restored> {
+  const { file, dataDir, onStep = () => {} } = options;
+  const parts = join(dataDir, "parts");
+  onStep("files");
+  const from = checkEnd(await unpack(file, parts), file);
+  onStep("state");
+  const journalId = newJournalId();
+  await mkdir(own, { recursive: true, mode: 0o700 });
+  const path = join(own, "archive.db");
+  await rename(join(parts, "archive.db"), path);
+  reassignArchive(path, { from: from.journalId, to: journalId });
+  const snapshot = join(parts, "snapshot.skein");
+  const archive = await openArchive({ path, journalId });
+  let droppedTokens: number;
+  let pausedSchedules: number;
+  let gaps: Gap[];
+  let owners: string[];
+  try {
+    const { state, last } = await foldAll({
+      snapshot: existsSync(snapshot) ? snapshot : undefined,
+      history: join(parts, "history"),
+      journalId: from.journalId,
+      archive,
+    });
+    await archive.flush();
+    if (last.index !== from.index || archive.added !== from.index) throw incomplete(from, last);
+    onStep("payloads");
+    const store = await putPayloads(join(parts, "payloads"), join(own, "payloads"));
+    gaps = gapsOf(state, (hash) => store.has(hash));
+    owners = ownersOf(state);
+    freeLeftOut(state, (hash) => store.has(hash));
+    await rm(parts, { recursive: true });
+    onStep("journal");
+    droppedTokens = [...state.tokens.values()].filter(
+      (token) => tokenStatus(token, state.wall) === "valid",
+    ).length;
+    // The old cluster may still run them.
+    pausedSchedules = pauseAll(state, restoredReason);
+    await keepSnapshot(renamed(state, journalId), join(own, "snapshots"));
+    beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
+  } finally {
+    await archive[Symbol.asyncDispose]();
+  }
+  onStep("check");
+  return {
+    from,
+    journalId,
+    jobs: await verified(dataDir, own),
+    ...(droppedTokens > 0 && { droppedTokens }),
+    ...(pausedSchedules > 0 && { pausedSchedules }),
+    ...(gaps.length > 0 && { gaps }),
+    ...(owners.length > 0 && { owners }),
+  };
+}
+
+function ownersOf({ jobs, schedules }: State): string[] {
+  const owners = new Set([...schedules.values()].map(({ settings }) => settings.spec.by));
+  for (const { ended, spec } of jobs.values()) if (ended === "") owners.add(spec.by);
+  owners.delete(ownTokenName);
+  return [...owners].toSorted();
+}
+
+function checkEnd(end: unknown, file: string): BackupEnd {
+  const { format } = (end ?? {}) as Partial<BackupEnd>;
+  if (format === 1) return end as BackupEnd; // The hash matched, so backup.ts wrote this.
+  throw new SkeinError(
+    "data_unusable",
+    `The backup ${file} has the unknown format ${String(format)}.`,
+    {
+      hint: "Use the version of Skein that made it, or a newer one.",
+    },
+  );
+}
+
+function incomplete({ index }: BackupEnd, last: StoredBatch): SkeinError {
+  const message = `The backup should end at batch ${index}, but its data ends at ${last.index}.`;
+  return new SkeinError("data_unusable", message, { hint: "Use another backup." });
+}
+
+/**
+ * Copies the state under a new journal id, with no leader and no masters. It drops all tokens, or those that
+ * ended after the backup would work again. The key is not in a backup, and the new journal is in SQLite.
+ */
+function renamed(state: State, journalId: string): State {
+  const encoded = encodeState(state) as Record<string, never>; // An encoded state is an object.
+  const { index } = state;
+  const begun = { snapshotIndex: index, trimIndex: index };
+  const dropped = { leader: null, masters: [], tokens: [], pin: null, moved: null };
+  return decodeState({ ...encoded, journalId, ...dropped, ...begun });
+}
+
+async function keepSnapshot(state: State, dir: string): Promise<void> {
+  const { journalId, index, term, time, wall } = state;
+  const header = { journalId, index, term, time, wall };
+  const sum = digest(state, createDigestMemory());
+  await writeSnapshot(dir, { ...header, digest: sum, bytes: encodeSnapshot(state) });
+}
+
+function firstBatch(last: StoredBatch, journalId: string) {
+  const { hash: _, ...batch } = last;
+  return encodeBatch({ ...batch, journalId, batchId: newBatchId() });
+}
+
+/** The master keeps the blobs too, and workers get their copies from it. */
+async function putPayloads(from: string, to: string): Promise<PayloadStore> {
+  const store = await openPayloadStore({ dir: to });
+  const hashes = existsSync(from) ? await readdir(from) : [];
+  for (const hash of hashes) {
+    await store.put(hash, createReadStream(join(from, hash)), { maxBytes: Infinity });
+    await rm(join(from, hash));
+  }
+  return store;
+}
+
+/** Loads the restored directory as a master would, and returns the number of jobs in its state. */
+async function verified(dataDir: string, own: string): Promise<number> {
+  await using journal = await openJournal(`sqlite:${join(dataDir, "journal.db")}`);
+  const { journalId } = journal;
+  await journal.verify();
+  await using archive = await openArchive({ path: join(own, "archive.db"), journalId });
+  const { state, doubts } = await loadState({
+    journal,
+    archive,
+    history: { added: Infinity } as never, // The first master starts a new history.
+    log: silentLog,
+    incarnation: "",
+    snapshot: async (indexMax) => {
+      const { found } = await latestUsable(join(own, "snapshots"), { journalId, indexMax });
+      return found && decodeSnapshot(found.snapshot);
+    },
+  });
+  if (doubts > 0) {
+    throw new JournalHalt("corrupt", {
+      what: `the digest in batch ${doubts} of the backup does not match the state`,
+      why: "the master that wrote it had corrupt memory, or the backup is damaged",
+      todo: "restore an older backup, and keep this one to report it",
+    });
+  }
+  return state.jobs.size;
+}

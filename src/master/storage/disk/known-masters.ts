@@ -1,0 +1,43 @@
+// The file `peers` in a master's folder: where the other masters last were. A master that was off while the
+// journal was trimmed must copy a snapshot before it has a state that could name them. Beside a journal
+// in SQLite, it names the masters that were given up when the journal came back from etcd (M3).
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { writeWholeSync } from "../../../lib/files/whole-file.ts";
+import type { Log } from "../../../lib/log.ts";
+
+const lookMs = 500;
+
+export function knownMasters(dir: string): readonly string[] {
+  try {
+    const lines = readFileSync(join(dir, "peers"), "utf8").split("\n");
+    return lines.filter((line) => URL.canParse(line));
+  } catch {
+    return []; // This master has never known one on another machine.
+  }
+}
+
+export function writeKnownMasters(dir: string, addresses: readonly string[]): void {
+  writeWholeSync(join(dir, "peers"), addresses.map((address) => `${address}\n`).join(""));
+}
+
+/** Keeps the file current, and returns a function that stops. The last addresses outlast their masters' absence. */
+export function keepKnownMasters(
+  dir: string,
+  addresses: () => readonly string[],
+  log: Log,
+): () => void {
+  let written = knownMasters(dir).join("\n");
+  const timer = setInterval(() => {
+    const text = addresses().join("\n");
+    if (text === "" || text === written) return;
+    written = text;
+    try {
+      writeKnownMasters(dir, addresses());
+    } catch (error) {
+      log.warn("the addresses of the other masters could not be saved", { error });
+    }
+  }, lookMs);
+  return () => clearInterval(timer);
+}

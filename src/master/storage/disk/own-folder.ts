@@ -1,0 +1,103 @@
+// Watches a running master's folder, which may be deleted or become read-only. Open files keep working, so
+// the damage would otherwise go unnoticed until the next start.
+//
+// - A deleted folder is recreated with what this process still has: the open archive, and the state as a
+//   snapshot. Payloads and logs are lost.
+// - The archive keeps writing to its deleted file, so a clean shutdown saves it again.
+
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { takeFileLock, type FileLock } from "../../../lib/files/file-lock.ts";
+import { renameDurably } from "../../../lib/files/whole-file.ts";
+import { makeDir } from "../../../lib/files/make-dir.ts";
+import type { Log } from "../../../lib/log.ts";
+import { makePlaces } from "../../../payloads/payload-files.ts";
+import type { Archive } from "../archive/archive.ts";
+
+export interface OwnFolderOptions {
+  readonly dir: string;
+  readonly archive: Pick<Archive, "copyTo" | "trouble">;
+  readonly snapshots: { lost(): Promise<void> };
+  readonly log: Log;
+  /** Publishes this master's address again. */
+  readonly publish: () => void;
+  readonly halt: (why: Error) => void;
+}
+
+const lookMs = 1_000;
+
+export class OwnFolder {
+  readonly #options: OwnFolderOptions;
+  readonly #timer: NodeJS.Timeout;
+  #lock: FileLock | undefined;
+  #mending: Promise<void> | undefined;
+  /** A description of the problem, or undefined if there is none. */
+  trouble: string | undefined;
+
+  constructor(options: OwnFolderOptions) {
+    this.#options = options;
+    this.#timer = setInterval(() => this.look(), lookMs).unref();
+  }
+
+  look(): void {
+    const { dir, log, archive, halt } = this.#options;
+    // A failed archive makes the master refuse submits, so no append would find out that the disk is read-only.
+    if (archive.trouble && isReadOnly(dir)) return halt(archive.trouble);
+    // The lock file always exists. Inode numbers are no help, because some file systems change them.
+    if (this.#mending || existsSync(join(dir, "lock.db"))) return;
+    this.trouble =
+      `The folder ${dir} was deleted while this master ran: payloads and logs that were only there are lost. ` +
+      "Restart this master soon: until then it writes into deleted files.";
+    log.error("this master's folder was deleted: recreating it from memory and open files", {
+      dir,
+    });
+    this.#mending = this.#mend()
+      .catch((error: unknown) => log.error("the folder could not be recreated", { error }))
+      .finally(() => (this.#mending = undefined));
+  }
+
+  async #mend(): Promise<void> {
+    const { dir, snapshots, publish, halt } = this.#options;
+    makeDir(dir, 0o700);
+    const lock = takeFileLock(join(dir, "lock"));
+    if (!lock.taken) {
+      return halt(new Error(`the folder ${dir} was deleted, and ${lock.by} has recreated it`));
+    }
+    this.#lock?.release();
+    this.#lock = lock;
+    for (const name of ["history", "logs"]) mkdirSync(join(dir, name), { recursive: true });
+    await makePlaces(join(dir, "payloads"));
+    publish();
+    await this.#saveArchive();
+    await snapshots.lost();
+  }
+
+  async #saveArchive(): Promise<void> {
+    const { dir, archive } = this.#options;
+    const draft = join(dir, "archive.db.saved");
+    await rm(draft, { force: true });
+    await archive.copyTo?.(draft);
+    await renameDurably(draft, join(dir, "archive.db"));
+  }
+
+  /** Must be called before the archive is closed. */
+  async stop(): Promise<void> {
+    clearInterval(this.#timer);
+    await this.#mending;
+    if (this.trouble !== undefined) await this.#saveArchive();
+    this.#lock?.release();
+  }
+}
+
+/** Whether the folder's file system is read-only, as after a disk error. A full disk does not count. */
+export function isReadOnly(dir: string): boolean {
+  const file = join(dir, `.write-test-${process.pid}`);
+  try {
+    writeFileSync(file, "");
+    rmSync(file);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "EROFS";
+  }
+}

@@ -1,0 +1,101 @@
+// Periodically deletes retired jobs from the archive, old logs, and payloads that no entry ever named. The
+// core's own timers free the payloads that entries did name.
+
+import type { State } from "../../../core/state.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import type { PayloadStore } from "../../../payloads/payload-store.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Archive } from "../archive/archive.ts";
+import { ask, look } from "../../deciding/loop/ask.ts";
+import type { LogStore } from "../logs/log-store.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import type { PayloadCopies } from "../../masters/payloads/payload-copies.ts";
+
+export interface RetentionOptions {
+  readonly loop: Loop;
+  readonly archive: Archive;
+  readonly payloads: Pick<PayloadStore, "hashes">;
+  readonly copies: Pick<PayloadCopies, "wantedSince" | "forgetWanted">;
+  readonly logs: Pick<LogStore, "prune">;
+  readonly clock: Clock;
+  readonly retentionClock: Pick<Clock, "wall">;
+  readonly log: Log;
+}
+
+const everyMs = 10 * 60_000;
+/** An upload becomes an orphan when it has been neither named nor requested for this long. */
+const orphanMs = 60 * 60_000;
+/** The most hashes in one entry. */
+const freedAtOnce = 5_000;
+/** The size of one hash in an entry. */
+const hashBytes = 70;
+
+export class MasterRetention {
+  readonly #options: RetentionOptions;
+  /** When an unnamed payload was first seen. */
+  readonly #orphans = new Map<string, number>();
+  #stopped = false;
+
+  constructor(options: RetentionOptions) {
+    this.#options = options;
+    this.#later();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  #later(): void {
+    const { clock, log } = this.#options;
+    clock.after(everyMs, () => {
+      if (this.#stopped) return;
+      this.run()
+        .catch((error: unknown) => log.warn("old data could not be deleted", { error }))
+        .finally(() => this.#later());
+    });
+  }
+
+  async run(): Promise<void> {
+    const { archive, clock, log, logs, loop, retentionClock } = this.#options;
+    const endedBefore = retentionClock.wall() - limits.archiveMs;
+    const pruned = await archive.prune({
+      endedBefore,
+      bytesMax: limits.archiveBytesMax,
+      rowsMax: limits.timelineKeptRows,
+    });
+    if (pruned.jobs > 0) log.info("old jobs were removed from the archive", { ...pruned });
+    await logs.prune();
+    if (loop.leads) await this.#freeOrphans();
+    this.#options.copies.forgetWanted(clock.now() - orphanMs);
+  }
+
+  async #freeOrphans(): Promise<void> {
+    const { payloads, clock, copies, loop } = this.#options;
+    const stored = [...payloads.hashes()];
+    const unnamed = await look({ loop }, (state) =>
+      stored.filter((hash) => !state.payloads.has(hash)),
+    );
+    const now = clock.now();
+    const due: string[] = [];
+    const still = new Set(unnamed);
+    for (const hash of this.#orphans.keys()) if (!still.has(hash)) this.#orphans.delete(hash);
+    for (const hash of unnamed) {
+      const wanted = copies.wantedSince(hash, now - orphanMs);
+      const since = wanted ? now : (this.#orphans.get(hash) ?? now);
+      this.#orphans.set(hash, since);
+      if (now - since >= orphanMs) due.push(hash);
+    }
+    for (let from = 0; from < due.length; from += freedAtOnce) {
+      const hashes = due.slice(from, from + freedAtOnce);
+      // oxlint-disable-next-line no-await-in-loop -- all at once would be one batch, and too large
+      await ask({ loop }, { kind: "freePayloads", hashes }, hashes.length * hashBytes);
+    }
+  }
+}
+
+/** The time that the journal has certainly reached, if it has begun. Its leader's clock may have jumped in the term. */
+export function lastKnownWall({ index, wall, time, leader }: State): number | undefined {
+  if (index === 0) return undefined;
+  return leader ? Math.min(wall, leader.electedWall + time - leader.electedAt) : wall;
+}

@@ -1,0 +1,122 @@
+// Polls once a second how full the journal and its disk are. Submits and dispatch are throttled by the result
+// (J7).
+
+import type { Journal, JournalUsage, EngineWarning } from "../../../journal/journal.ts";
+import { EngineUnavailable } from "../../../journal/unavailable.ts";
+import type { Log } from "../../../lib/log.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Archive } from "../archive/archive.ts";
+
+/** An archive backlog of this size counts as a full disk. */
+const archiveQueueMax = 256 * 1024 * 1024;
+/** The most tasks assigned in one turn, which keeps turns short. */
+const dispatchPerTurn = 20_000;
+
+/** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
+export function shareOf({ bytes, bytesMax, diskFree }: JournalUsage): number {
+  // The disk counts as full when what is left would not hold a reserve for outcomes and trims.
+  const ofDisk = diskFree < limits.diskReserveBytes ? 1 : bytes / (bytes + diskFree);
+  return Math.max(bytes / bytesMax, ofDisk);
+}
+
+/** An archive that is behind or broken holds work back in the same way as a full disk. */
+export function archiveShare({
+  queuedBytes,
+  trouble,
+}: Pick<Archive, "queuedBytes" | "trouble">): number {
+  return Math.max(queuedBytes / archiveQueueMax, trouble === undefined ? 0 : 1);
+}
+
+export interface Usage {
+  readonly journalBytes: number;
+  /** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
+  readonly share: number;
+}
+
+export interface UsageListeners {
+  readonly onError: (error: unknown) => void;
+  /** Called after each poll, when the engine's warnings are up to date. */
+  readonly onLook: () => void;
+}
+
+export class UsageWatch {
+  #usage: Usage = { journalBytes: 0, share: 0 };
+  readonly #journal: Journal;
+  readonly #archive: Archive;
+  readonly #timer: NodeJS.Timeout;
+  readonly #onLook: () => void;
+  /** The lowest dispatch limit handed out since the last poll. */
+  #given = dispatchPerTurn;
+  #onRoom = () => {};
+
+  constructor(journal: Journal, archive: Archive, { onError, onLook }: UsageListeners) {
+    this.#journal = journal;
+    this.#archive = archive;
+    this.#onLook = onLook;
+    const look = () => void this.look().catch(onError);
+    this.#timer = setInterval(look, 1_000).unref();
+    look();
+  }
+
+  get usage(): Usage {
+    return { ...this.#usage, share: Math.max(this.#usage.share, archiveShare(this.#archive)) };
+  }
+
+  /** Tasks that may be assigned in the next turn. */
+  dispatchMax(): number {
+    const { share } = this.usage;
+    const max =
+      share >= limits.stopDispatchAt ? 0 : share >= limits.slowDispatchAt ? 64 : dispatchPerTurn;
+    this.#given = Math.min(this.#given, max);
+    return max;
+  }
+
+  /** Calls `listener` when the dispatch limit rises again, because nothing else would wake the loop. */
+  onRoom(listener: () => void): void {
+    this.#onRoom = listener;
+  }
+
+  async look(): Promise<void> {
+    const usage = await this.#journal.usage().catch((error: unknown) => {
+      // Nothing is appended while the engine is unavailable, so the last value still holds.
+      if (error instanceof EngineUnavailable) return undefined;
+      throw error;
+    });
+    this.#onLook();
+    if (!usage) return;
+    this.#usage = { journalBytes: usage.bytes, share: shareOf(usage) };
+    const given = this.#given;
+    this.#given = dispatchPerTurn;
+    if (this.dispatchMax() > given) this.#onRoom();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+}
+
+/** Logs each warning of the engine when it appears and when it clears. */
+export class EngineWarnings {
+  readonly #journal: Pick<Journal, "warnings">;
+  readonly #log: Log;
+  #told: readonly EngineWarning["kind"][] = [];
+
+  constructor(journal: Pick<Journal, "warnings">, log: Log) {
+    this.#journal = journal;
+    this.#log = log;
+  }
+
+  /** Call this after each poll of the journal's usage. */
+  tell(): void {
+    const warnings = this.#journal.warnings ?? [];
+    for (const { kind, text, todo } of warnings) {
+      if (!this.#told.includes(kind)) this.#log.warn(text, { kind, todo });
+    }
+    const kinds = warnings.map(({ kind }) => kind);
+    for (const kind of this.#told) {
+      if (!kinds.includes(kind))
+        this.#log.info("a warning about the journal has cleared", { kind });
+    }
+    this.#told = kinds;
+  }
+}

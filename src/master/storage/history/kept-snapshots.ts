@@ -1,0 +1,109 @@
+// The compressed snapshots in a history folder, from which old moments are rebuilt (X3).
+//
+//     snapshot-<index>-<wall>-<size>.gz    the gzip of a snapshot file that has <size> bytes
+//
+// A snapshot is copied here while it is still one of the master's two newest. So a crash or a full disk costs
+// nothing: the next try starts from the same file. Earlier versions ignore these names.
+
+import { rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { writeWhole } from "../../../lib/files/whole-file.ts";
+import type { Log } from "../../../lib/log.ts";
+import { namesIn } from "./history-folder.ts";
+import { padded, zipInSlices } from "./segment.ts";
+
+export interface KeptSnapshot {
+  readonly file: string;
+  readonly index: number;
+  readonly wall: number;
+  /** The size of the snapshot before it was compressed. */
+  readonly size: number;
+  /** The size of this file. */
+  readonly bytes: number;
+}
+
+/** One of the snapshots from which the master starts. */
+export interface RecentSnapshot extends Omit<KeptSnapshot, "bytes"> {
+  /** Reads the whole file, and says whether it is an intact snapshot of this journal. */
+  readonly isSound: () => Promise<boolean>;
+}
+
+const namePattern = /^snapshot-(\d{16})-(\d{1,16})-(\d{1,16})\.gz$/;
+
+export function isKeptName(name: string): boolean {
+  return namePattern.test(name);
+}
+
+/** Lists the kept snapshots oldest first, without verifying them. */
+export async function listKept(dir: string): Promise<KeptSnapshot[]> {
+  const kept: KeptSnapshot[] = [];
+  for (const name of await namesIn(dir)) {
+    const [, index, wall, size] = namePattern.exec(name) ?? [];
+    if (size === undefined) continue;
+    const file = join(dir, name);
+    // The file may have been pruned since the folder was listed.
+    const bytes = (await stat(file).catch(() => undefined))?.size;
+    if (bytes === undefined) continue;
+    kept.push({ file, index: Number(index), wall: Number(wall), size: Number(size), bytes });
+  }
+  return kept.sort((a, b) => a.index - b.index);
+}
+
+/** Adds and removes the kept snapshots of one folder. */
+export class KeptSnapshots {
+  readonly #dir: string;
+  readonly #log: Log;
+  readonly #ending = new AbortController();
+  /** How well the last snapshot compressed. It spares the tries that would fail. */
+  #ratio: number;
+  /** Oldest first. */
+  all: readonly KeptSnapshot[];
+
+  constructor(dir: string, all: readonly KeptSnapshot[], log: Log) {
+    this.#dir = dir;
+    this.#log = log;
+    this.all = all;
+    const newest = all.at(-1);
+    this.#ratio = newest ? newest.bytes / newest.size : 0;
+  }
+
+  /** Keeps a compressed copy, unless it needs more than `bytesMax`. Never rejects. */
+  async add(snapshot: RecentSnapshot, bytesMax: number): Promise<void> {
+    const { index, wall, size } = snapshot;
+    if (size * this.#ratio >= bytesMax || this.#ending.signal.aborted) return;
+    const file = join(this.#dir, `snapshot-${padded(index)}-${wall}-${size}.gz`);
+    try {
+      if (!(await snapshot.isSound())) return;
+      await writeWhole(file, this.#zip(snapshot, bytesMax));
+      this.all = [...this.all, { file, index, wall, size, bytes: (await stat(file)).size }];
+    } catch (error) {
+      if (error instanceof TooLarge || this.#ending.signal.aborted) return;
+      // Older moments stay within reach, because the batches before this snapshot stay too.
+      this.#log.warn("history: a snapshot could not be kept", { index, error });
+    }
+  }
+
+  async *#zip({ file, size }: RecentSnapshot, bytesMax: number): AsyncIterable<Uint8Array> {
+    let bytes = 0;
+    for await (const piece of zipInSlices({ file, bytes: size })) {
+      this.#ending.signal.throwIfAborted();
+      bytes += piece.length;
+      // A piece of the file tells too little, so the rest is compressed only to be measured.
+      if (bytes <= bytesMax) yield piece;
+    }
+    this.#ratio = bytes / size;
+    if (bytes > bytesMax) throw new TooLarge();
+  }
+
+  async remove(snapshots: readonly KeptSnapshot[]): Promise<void> {
+    this.all = this.all.filter((each) => !snapshots.includes(each));
+    for (const { file } of snapshots) await rm(file, { force: true });
+  }
+
+  /** Gives up the copy that is being made, so that the master stops at once. */
+  stop(): void {
+    this.#ending.abort();
+  }
+}
+
+class TooLarge extends Error {}

@@ -1,0 +1,209 @@
+// The file format of history segments: a sequence of records, plain while it grows and gzipped once sealed.
+//
+//     record   u32 length n, u32 CRC-32 of what follows, u64 index, u64 wall, n bytes (big-endian)
+//     plain    <first>.plain
+//     sealed   <first>-<last>-<wallMin>-<wallMax>.gz
+//
+// A sealed segment's name describes its contents, so opening a history reads only the plain segments.
+
+import { open, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { crc32, gunzip, gzip } from "node:zlib";
+import { asError } from "../../../lib/as-error.ts";
+import { writeWhole } from "../../../lib/files/whole-file.ts";
+import { StoreTrouble } from "../archive/trouble.ts";
+
+export interface HistoryRecord {
+  readonly index: number;
+  readonly wall: number;
+  /** The batch, as it was encoded. */
+  readonly bytes: Uint8Array;
+}
+
+export interface Segment {
+  readonly file: string;
+  readonly sealed: boolean;
+  readonly first: number;
+  readonly last: number;
+  readonly wallMin: number;
+  readonly wallMax: number;
+  /** The number of bytes written to the file so far. */
+  readonly bytes: number;
+}
+
+type Span = Pick<Segment, "first" | "last" | "wallMin" | "wallMax">;
+
+export const headerBytes = 24;
+const twoTo32 = 0x1_0000_0000;
+const zip = promisify(gzip);
+const unzip = promisify(gunzip);
+/** zlib's output buffer. It takes fewer event loop turns than the default of 16 KiB. */
+const chunkSize = 512 * 1024;
+
+export function recordHeader({ index, wall, bytes }: HistoryRecord): Buffer {
+  const header = Buffer.allocUnsafe(headerBytes);
+  header.writeUInt32BE(bytes.length, 0);
+  writeU64(header, index, 8);
+  writeU64(header, wall, 16);
+  header.writeUInt32BE(crc32(bytes, crc32(header.subarray(8))), 4);
+  return header;
+}
+
+export interface Scan {
+  readonly records: HistoryRecord[];
+  /** Where the last whole record ends. */
+  readonly length: number;
+}
+
+/** Reads records up to the first one that is truncated, damaged or out of sequence. */
+export function scanRecords(raw: Uint8Array): Scan {
+  const bytes = Buffer.from(raw.buffer, raw.byteOffset, raw.byteLength);
+  const records: HistoryRecord[] = [];
+  let length = 0;
+  while (length + headerBytes <= bytes.length) {
+    const end = length + headerBytes + bytes.readUInt32BE(length);
+    if (end > bytes.length) break;
+    if (crc32(bytes.subarray(length + 8, end)) !== bytes.readUInt32BE(length + 4)) break;
+    const index = readU64(bytes, length + 8);
+    const before = records.at(-1);
+    if (before && index !== before.index + 1) break;
+    const wall = readU64(bytes, length + 16);
+    records.push({ index, wall, bytes: raw.subarray(length + headerBytes, end) });
+    length = end;
+  }
+  return { records, length };
+}
+
+/** The index and time range of these records. Undefined if there are none. */
+export function spanOf(records: readonly HistoryRecord[]): Span | undefined {
+  const [first] = records;
+  const last = records.at(-1);
+  if (!first || !last) return undefined;
+  let wallMin = first.wall;
+  let wallMax = first.wall;
+  for (const { wall } of records) {
+    wallMin = Math.min(wallMin, wall);
+    wallMax = Math.max(wallMax, wall);
+  }
+  return { first: first.index, last: last.index, wallMin, wallMax };
+}
+
+const plainPattern = /^(\d{16})\.plain$/;
+const sealedPattern = /^(\d{16})-(\d{16})-(\d{1,16})-(\d{1,16})\.gz$/;
+
+export function plainName(first: number): string {
+  return `${padded(first)}.plain`;
+}
+
+export function isPlainName(name: string): boolean {
+  return plainPattern.test(name);
+}
+
+export async function sealedFromName(dir: string, name: string): Promise<Segment | undefined> {
+  const span = sealedSpan(name);
+  const file = join(dir, name);
+  return span && { file, sealed: true, ...span, bytes: (await stat(file)).size };
+}
+
+/** What the name of a sealed segment says. Undefined for all other names. */
+export function sealedSpan(name: string): Span | undefined {
+  const [, first, last, wallMin, wallMax] = sealedPattern.exec(name) ?? [];
+  if (wallMax === undefined) return undefined;
+  return {
+    first: Number(first),
+    last: Number(last),
+    wallMin: Number(wallMin),
+    wallMax: Number(wallMax),
+  };
+}
+
+/** Compresses a plain segment, and deletes it once the sealed copy is durable. */
+export async function seal(dir: string, plain: Segment): Promise<Segment> {
+  const { first, last, wallMin, wallMax } = plain;
+  const name = `${padded(first)}-${padded(last)}-${wallMin}-${wallMax}.gz`;
+  const file = join(dir, name);
+  await writeWhole(file, zipInSlices(plain));
+  const { size } = await stat(file);
+  await rm(plain.file, { force: true });
+  return { ...plain, file, sealed: true, bytes: size };
+}
+
+/**
+ * Yields one gzip member for each slice, which gunzip reads as a single file. Buffers for a whole segment would
+ * live long enough to stay until a full garbage collection.
+ */
+export async function* zipInSlices({
+  file,
+  bytes,
+}: Pick<Segment, "file" | "bytes">): AsyncIterable<Uint8Array> {
+  await using handle = await open(file, "r");
+  const slice = Buffer.allocUnsafeSlow(chunkSize);
+  for (let at = 0; at < bytes;) {
+    const { bytesRead } = await handle.read(slice, 0, Math.min(chunkSize, bytes - at), at);
+    if (bytesRead === 0) return;
+    yield await zip(slice.subarray(0, bytesRead), { level: 1, chunkSize });
+    at += bytesRead;
+  }
+}
+
+/** Throws StoreTrouble if the segment is damaged. File system errors, including ENOENT, pass through. */
+export async function readSegment(segment: Segment): Promise<HistoryRecord[]> {
+  const raw = segment.sealed ? await readSealed(segment) : await readPlain(segment);
+  const { records, length } = scanRecords(raw);
+  if (length === raw.length && records.at(-1)?.index === segment.last) return records;
+  throw damaged(segment, `it holds whole records up to ${records.at(-1)?.index ?? "none"} only`);
+}
+
+async function readSealed(segment: Segment): Promise<Buffer> {
+  const handle = await open(segment.file, "r");
+  let packed: Buffer;
+  try {
+    packed = await handle.readFile();
+  } finally {
+    await handle.close();
+  }
+  try {
+    return await unzip(packed, { chunkSize });
+  } catch (cause) {
+    throw damaged(segment, asError(cause).message, cause);
+  }
+}
+
+async function readPlain({ file, bytes }: Segment): Promise<Buffer> {
+  const handle = await open(file, "r");
+  try {
+    const raw = Buffer.allocUnsafeSlow(bytes);
+    let length = 0;
+    while (length < bytes) {
+      const { bytesRead } = await handle.read(raw, length, bytes - length, length);
+      if (bytesRead === 0) break;
+      length += bytesRead;
+    }
+    return raw.subarray(0, length);
+  } finally {
+    await handle.close();
+  }
+}
+
+function damaged({ file }: Segment, why: string, cause?: unknown): StoreTrouble {
+  return new StoreTrouble("corrupt", {
+    what: `The history segment ${file} is damaged`,
+    why,
+    todo: "Check the disk; copy this segment from another master, or remove it",
+    cause,
+  });
+}
+
+export function padded(index: number): string {
+  return String(index).padStart(16, "0");
+}
+
+function writeU64(bytes: Buffer, value: number, at: number): void {
+  bytes.writeUInt32BE(Math.floor(value / twoTo32), at);
+  bytes.writeUInt32BE(value % twoTo32, at + 4);
+}
+
+function readU64(bytes: Buffer, at: number): number {
+  return bytes.readUInt32BE(at) * twoTo32 + bytes.readUInt32BE(at + 4);
+}

@@ -1,0 +1,169 @@
+// Prepares a move: wins an election in the old engine, brings every master's folder up to that batch, and
+// composes the first batch of the new one. Masters of any version can still continue from what this writes.
+//
+// The new engine gets none of the earlier batches, so each folder needs a snapshot and a complete archive. The
+// snapshot stops before the last batch, so every master that starts from it must understand `moved`.
+
+import { randomBytes } from "node:crypto";
+import { basename, join } from "node:path";
+import { featureLevels as levels, levelRaise } from "../../../core/masters/feature-level.ts";
+import { decide, openTurn } from "../../../core/machine.ts";
+import type { State } from "../../../core/state.ts";
+import { emit } from "../../../core/turn.ts";
+import { decodeBatch, newBatchId } from "../../../journal/batch.ts";
+import { openJournal } from "../../../journal/engines.ts";
+import { JournalHalt } from "../../../journal/halt.ts";
+import type { AppendResult, EncodedBatch, Journal } from "../../../journal/journal.ts";
+import { systemClock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import { mastersDir } from "../../../lib/master-addresses.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
+import { openHistory } from "../history/history.ts";
+import { toError } from "../../deciding/loop/ask.ts";
+import { loadState } from "../../deciding/recovery/load-state.ts";
+import { reconcileFolder } from "../../deciding/recovery/reconcile-folder.ts";
+import { Replica } from "../../deciding/state-machine/replica.ts";
+import { decodeSnapshot, encodeSnapshot } from "../snapshots/snapshot-state.ts";
+import { latestUsable, readSnapshot, recentSnapshots } from "../snapshots/snapshots.ts";
+import { snapshotName, writeSnapshot } from "../snapshots/snapshots.ts";
+
+export interface LastBatchOptions {
+  readonly dataDir: string;
+  /** The journal that ends. */
+  readonly url: string;
+  /** The masters of the directory. The caller holds their locks. */
+  readonly ids: readonly string[];
+  /** The place in etcd. Without it, the journal moves to SQLite. */
+  readonly to?: { readonly cluster: string; readonly prefix: string };
+  /** May refuse the move before its election. `id` is the master that will remain on record. */
+  readonly check?: (state: State, id: string) => Promise<void>;
+  readonly log: Log;
+}
+
+export async function prepareLastBatch(options: LastBatchOptions): Promise<EncodedBatch> {
+  const { dataDir, url, ids, log } = options;
+  await using journal = await openJournal(url);
+  const dirs = ids.map((id) => join(mastersDir(dataDir), id));
+  // Any folder may have acknowledged batches that the journal has lost. They must precede the election.
+  for (const dir of dirs) {
+    await using _archive = await reconcileFolder({ dir, journal, log });
+  }
+  const usable = await thoseThatReach(journal, dirs);
+  const [first] = usable;
+  const replica = await catchUpFolder(first, journal, log);
+  await options.check?.(replica.state, basename(first));
+  await elect(replica, basename(first), journal);
+  for (const dir of usable) await keepSnapshot(dir, await catchUpFolder(dir, journal, log));
+  return lastBatch(replica, basename(first), options.to);
+}
+
+/** Leaves out the folders that a trim has overtaken. Their masters copy from another when they start. */
+async function thoseThatReach(
+  journal: Journal,
+  dirs: readonly string[],
+): Promise<readonly [string, ...string[]]> {
+  const trimmed = await journal.trimmed();
+  const usable: string[] = [];
+  for (const dir of dirs) {
+    const { found } = await latestUsable(join(dir, "snapshots"), { journalId: journal.journalId });
+    if ((found?.file.index ?? 0) >= trimmed) usable.push(dir);
+  }
+  const [first, ...others] = usable;
+  if (first !== undefined) return [first, ...others];
+  throw new JournalHalt("trimmed", {
+    what: `the journal begins at batch ${trimmed + 1}, and no master here has a snapshot that reaches it`,
+    why: "the state cannot be built",
+    todo: "Start this master beside another, from which it copies one. Without another, restore a backup",
+  });
+}
+
+/** Loads the state as the folder's master would, and makes its archive and history durable up to the head. */
+async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<Replica> {
+  const { journalId } = journal;
+  const snapshots = join(dir, "snapshots");
+  await using archive = await openArchive({ path: join(dir, "archive.db"), journalId });
+  await using history = await openHistory({
+    dir: join(dir, "history"),
+    journalId,
+    // Only the master knows how much history it was told to keep.
+    retain: { ms: Infinity, bytes: Infinity },
+    snapshots: () => recentSnapshots(snapshots, journalId),
+    log,
+  });
+  const snapshot = async (indexMax: number) => {
+    const { found } = await latestUsable(snapshots, { journalId, indexMax });
+    return found && decodeSnapshot(found.snapshot);
+  };
+  const loaded = await loadState({ journal, archive, history, log, snapshot, incarnation: "" });
+  if (loaded.doubts > 0) {
+    throw new JournalHalt("corrupt", {
+      what: `the state of master ${basename(dir)} differs from the digest in batch ${loaded.doubts}`,
+      why: "a move would make that state the only one",
+      todo: "Start all masters so that they settle it, then move the journal",
+    });
+  }
+  await Promise.all([archive.flush(), history.flush()]);
+  // The snapshot that the move adds displaces an older one.
+  await history.keepSnapshots();
+  return new Replica(loaded, systemClock, log);
+}
+
+async function elect(replica: Replica, id: string, journal: Journal): Promise<void> {
+  const { masters, index, term, time } = replica.state;
+  // The last addresses stay, so that a master that starts from a copy still finds the original (M2).
+  const addresses = masters.get(id)?.addresses ?? [];
+  const identity = { id, incarnation: randomBytes(8).toString("hex"), addresses, levels };
+  const at = { index: index + 1, term: term + 1, time, wall: Math.floor(systemClock.wall()) };
+  // Unlike a master's election, this one leaves the feature level as it is. The last batch raises it.
+  const who = { ...identity, term: at.term, digest: replica.digest() };
+  // After an interrupted move, version 0.1.0 would take a leader of its own name for a running process. The
+  // term and the index fence the last batch, so it needs no leader.
+  const resigned = { kind: "resigned", v: 1, to: null, digest: "" } as const;
+  const elected = replica.encode(at, [{ kind: "elected", v: 1, ...who }, resigned], newBatchId());
+  checkAppended(
+    await journal.append(index, elected),
+    journal.engine === "etcd" ? "etcd" : "SQLite",
+  );
+  replica.fold(decodeBatch(elected.bytes));
+}
+
+async function keepSnapshot(dir: string, replica: Replica): Promise<void> {
+  const { journalId, index, term, time, wall } = replica.state;
+  const header = { journalId, index, term, time, wall, digest: replica.digest() };
+  const bytes = encodeSnapshot(replica.state);
+  const { file } = await writeSnapshot(join(dir, "snapshots"), { ...header, bytes });
+  decodeSnapshot(await readSnapshot(file)); // Throws unless it gives the same state (A4).
+}
+
+function lastBatch(replica: Replica, own: string, to: LastBatchOptions["to"]): EncodedBatch {
+  const { masters, index, term, time, wall } = replica.state;
+  const others = [...masters.keys()].filter((id) => id !== own);
+  const requests = [
+    // The other masters are stopped, and may be on record with an old version. Each joins when it starts.
+    ...others.map((id) => ({ kind: "forgetMaster", id }) as const),
+    { kind: "noteSnapshot", index, digest: replica.digest(), file: snapshotName(index) },
+    { kind: "trim", below: index + 1 },
+    ...(to ? [{ kind: "moveJournal", ...to } as const] : []),
+  ] as const;
+  const turn = openTurn(replica.state, term, time, wall);
+  for (const entry of levelRaise(replica.state)) emit(turn, entry);
+  for (const request of requests) {
+    const answer = decide(turn, request);
+    if (!answer.ok) throw toError(answer);
+  }
+  return replica.encode(turn, turn.entries, newBatchId());
+}
+
+export function checkAppended(result: AppendResult, engine: "SQLite" | "etcd"): void {
+  if (result.kind === "appended") return;
+  if (result.kind === "conflict") {
+    throw new SkeinError("conflict", `A master is writing to the journal in ${engine}.`, {
+      hint: "Stop all masters, also those of other data directories, then run this command again.",
+    });
+  }
+  const why = result.kind === "refused" ? result.why : result.cause.message;
+  throw new SkeinError("data_unusable", `The journal in ${engine} cannot be written: ${why}.`, {
+    hint: "Check the disk and its free space, then run this command again.",
+  });
+}

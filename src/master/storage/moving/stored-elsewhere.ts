@@ -1,0 +1,67 @@
+// Checks what would stay behind on other machines when the masters of one data directory go on alone (M3).
+// The journal does not say where a blob is, only which workers hold any (B14). So a blob that is not here passes if
+// workers that still run may have it. It does not pass if only the other masters or a stopped worker can have it.
+
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { mayHoldData } from "../../../core/data/holders.ts";
+import { isAway } from "../../../core/workers/worker.ts";
+import { listed } from "../../../core/explain/explain.ts";
+import type { State } from "../../../core/state.ts";
+import type { Log } from "../../../lib/log.ts";
+import { mastersDir } from "../../../lib/master-addresses.ts";
+import { listBlobFiles } from "../../../payloads/blobs/blob-files.ts";
+import { openPayloadStore } from "../../../payloads/payload-store.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { namePattern } from "../../../protocol/ids.ts";
+
+export interface StoredOptions {
+  readonly dataDir: string;
+  /** The master that stays. */
+  readonly master: string;
+  /** Passes although this machine lacks stored values. */
+  readonly force?: boolean | undefined;
+  readonly log: Log;
+}
+
+const orForce = "If those are gone for good, add --force.";
+
+/** Returns the number of needed blobs that are not on this machine. @throws SkeinError `conflict` */
+export async function checkStored(state: State, options: StoredOptions): Promise<number> {
+  const { dataDir, master, force, log } = options;
+  const store = await openPayloadStore({ dir: join(mastersDir(dataDir), master, "payloads"), log });
+  const own = await ownWorkers(join(dataDir, "workers"));
+  let [values, blobs] = [0, 0];
+  for (const [hash, { copies, uses }] of state.payloads) {
+    if (store.has(hash)) continue;
+    if (copies === undefined) values++;
+    else if (uses > 0 && !own.hashes.has(hash)) blobs++;
+  }
+  if (force) {
+    if (values > 0) log.warn("stored values stay behind on the other masters", { count: values });
+    return blobs;
+  }
+  const holders = [...state.workers.values()].filter(
+    (worker) => mayHoldData(state, worker) && !own.ids.includes(worker.info.id),
+  );
+  // A new value is on two masters, and this one may not have been among them.
+  const withMasters = values + (holders.length === 0 ? blobs : 0);
+  if (withMasters > 0) {
+    const message = `This machine lacks ${withMasters} of the stored inputs, results, files and bundles.`;
+    const hint = `Run it beside the other masters for a minute, so that it copies them. ${orForce}`;
+    throw new SkeinError("conflict", message, { hint });
+  }
+  const stopped = holders.filter(isAway).map(({ info }) => info.id);
+  if (blobs === 0 || stopped.length === 0) return blobs;
+  const message = `This machine lacks ${blobs} of the needed blobs, and the last copies may be on stopped workers: ${listed(stopped)}.`;
+  const hint = `Start the masters and those workers again, and run \`skein worker drain ID --wait\` for each that goes. ${orForce}`;
+  throw new SkeinError("conflict", message, { hint });
+}
+
+async function ownWorkers(dir: string): Promise<{ ids: string[]; hashes: Set<string> }> {
+  // The folder is missing until the first worker starts.
+  const ids = (await readdir(dir).catch(() => [])).filter((name) => namePattern.test(name));
+  // A worker that keeps no blobs has no folder for them.
+  const lists = ids.map((id) => listBlobFiles(join(dir, id, "blobs")).catch(() => []));
+  return { ids, hashes: new Set((await Promise.all(lists)).flat().map(({ hash }) => hash)) };
+}

@@ -1,0 +1,304 @@
+// Decides when to take a snapshot and when to trim the journal (A4, A5). Every master takes its own
+// snapshots. Only the leader records them in the journal and requests trims.
+//
+// - A snapshot is due after the bytes or batches that limits.ts sets, and a trim is tried after each one.
+// - A snapshot is recorded only after it has been written, reloaded and compared.
+// - A trim stops at the older of the two newest snapshots, so one damaged file is survivable. It never passes
+//   the archive's watermark.
+// - A trim waits for the history only while the journal has room. No guarantee depends on the history, and an
+//   untrimmed journal eventually refuses submits.
+// - A trim affects all masters. If others are known, a live one must have verified a snapshot at or past the
+//   trim point, and all live archives must have passed it. This also applies only while there is room. A
+//   master that is left behind copies from another when it returns.
+// - A master whose snapshots all precede the journal's start could not restart, so it gets a new one at once.
+//   It copies another master's or, failing that, encodes its own memory, which stalls the loop once.
+// - The history can also request a snapshot, because a quiet cluster's few batches still expire.
+
+import { join } from "node:path";
+import type { State } from "../../../core/state.ts";
+import { readBytesDefault, type Journal, type StoredBatch } from "../../../journal/journal.ts";
+import type { Log } from "../../../lib/log.ts";
+import { ThreadCaller } from "../../../lib/thread-calls.ts";
+import { startThread } from "../../../lib/thread.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Archive } from "../archive/archive.ts";
+import { decodeEntries } from "../../deciding/state-machine/codec.ts";
+import { ask } from "../../deciding/loop/ask.ts";
+import type { Refolded } from "../../masters/leading/disputes.ts";
+import type { History } from "../history/history.ts";
+import type { Durable } from "../../deciding/loop/loop-ports.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import type { StandbyProgress } from "../../masters/peers/peer-ports.ts";
+import { decodeSnapshot, encodeSnapshot } from "./snapshot-state.ts";
+import type { SnapshotCalls } from "./snapshot-thread.ts";
+import { latestUsable, latestUsableFile, type SnapshotFile } from "./snapshots.ts";
+import { trimLimit } from "./trim-limit.ts";
+import { shareOf } from "../disk/usage-watch.ts";
+
+export interface SnapshotKeeperOptions {
+  readonly dir: string;
+  readonly journal: Journal;
+  readonly archive: Archive;
+  readonly history: Pick<History, "durable" | "trouble" | "wantsSnapshot" | "prune">;
+  readonly log: Log;
+  /** Journal bytes and batches after which a snapshot is made. */
+  readonly everyBytes?: number | undefined;
+  readonly everyBatches?: number | undefined;
+  /** Copies another master's snapshot here. Used if the journal starts after all local snapshots. */
+  readonly copy?: ((addresses: readonly string[]) => Promise<void>) | undefined;
+}
+
+export interface OtherMasters {
+  /** The leader's live standbys. */
+  readonly live: () => readonly Pick<StandbyProgress, "snapshot" | "watermark">[];
+  /** The addresses of the other masters. */
+  readonly addresses: () => readonly string[];
+}
+
+const nobody: OtherMasters = { live: () => [], addresses: () => [] };
+
+/** A postponed trim or a missing snapshot is retried after this many batches. */
+const reviewBatches = 64;
+/** About this many batches pass through the main thread at a time, because requests wait meanwhile. */
+const foldBatches = 64;
+
+export class SnapshotKeeper implements AsyncDisposable {
+  readonly #options: SnapshotKeeperOptions;
+  readonly #dir: string;
+  #loop: Loop | undefined;
+  #others = nobody;
+  #bytes = 0;
+  #batches = 0;
+  #making: Promise<void> | undefined;
+  /** The trim point that local snapshots allow, though standbys may not yet. 0 if no trim is pending. */
+  #trimUpTo = 0;
+  #trimming = false;
+  /** The index of the newest verified snapshot, or 0. Standbys report it to the leader. */
+  newest = 0;
+  #closed = false;
+  readonly #ending = new AbortController();
+  /** The index at which the last snapshot was started. */
+  #triedAt = -reviewBatches;
+
+  constructor(options: SnapshotKeeperOptions) {
+    this.#options = options;
+    this.#dir = join(options.dir, "snapshots");
+  }
+
+  /**
+   * Loads the newest usable snapshot up to `indexMax`, and logs unusable ones. Without a limit, it first
+   * copies a snapshot from another master if the journal starts after all local ones.
+   */
+  async load(indexMax: number): Promise<State | undefined> {
+    const { journal, log } = this.#options;
+    const { journalId } = journal;
+    if (indexMax === Infinity) {
+      await this.#start().catch((error: unknown) => log.warn("no snapshot was copied", { error }));
+    }
+    const { found, problems } = await latestUsable(this.#dir, { journalId, indexMax });
+    for (const problem of problems)
+      log.warn("a snapshot cannot be used", { problem: problem.message });
+    if (!found) return undefined;
+    const state = decodeSnapshot(found.snapshot);
+    this.newest = Math.max(this.newest, state.index);
+    return state;
+  }
+
+  serve(loop: Loop, others: OtherMasters = nobody): void {
+    this.#loop = loop;
+    this.#others = others;
+  }
+
+  appended(durable: Durable): void {
+    if (durable.index % reviewBatches === 0) this.standbysMoved();
+    this.#bytes += durable.bytes.length;
+    this.#batches++;
+    const { everyBytes = limits.snapshotBytes, everyBatches = limits.snapshotBatches } =
+      this.#options;
+    const due = this.#bytes >= everyBytes || this.#batches >= everyBatches;
+    if (due || this.#lacksAny(durable.index)) this.#begin(durable.index);
+  }
+
+  /** Takes a new snapshot after the files were deleted. A trimmed journal cannot be replayed without one. */
+  async lost(): Promise<void> {
+    await this.#making; // It may have written into the deleted folder.
+    this.newest = 0;
+    if (this.#loop) this.#begin(this.#loop.durableIndex);
+    await this.#making;
+  }
+
+  #begin(index: number): void {
+    if (this.#making !== undefined || this.#closed) return;
+    this.#triedAt = index;
+    this.#bytes = 0;
+    this.#batches = 0;
+    this.#making = this.#make(index)
+      .catch((error: unknown) => this.#options.log.error("no snapshot could be made", { error }))
+      .finally(() => {
+        this.#making = undefined;
+      });
+  }
+
+  /** Retries a pending trim, which a standby's progress may now allow. */
+  standbysMoved(): void {
+    if (this.#trimUpTo === 0 || this.#trimming || this.#closed || !this.#loop?.leads) return;
+    this.#trimming = true;
+    this.#trim()
+      .catch((error: unknown) => this.#options.log.warn("the journal is not trimmed", { error }))
+      .finally(() => {
+        this.#trimming = false;
+      });
+  }
+
+  /** Whether a restart or the history needs a snapshot. Rate-limited, because a try can be slow and fail. */
+  #lacksAny(index: number): boolean {
+    if (index - this.#triedAt < reviewBatches) return false;
+    const trimmed = this.#loop?.peek(({ trimIndex }) => trimIndex) ?? 0;
+    return trimmed > this.newest || this.#options.history.wantsSnapshot;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closed = true;
+    this.#ending.abort(new Error("the master is stopping"));
+    await this.#making;
+  }
+
+  async #make(upTo: number): Promise<void> {
+    const { journal, archive, log } = this.#options;
+    const loop = this.#loop;
+    if (!loop) return;
+    const thread = startSnapshotThread("snapshot");
+    let madeIndex = 0;
+    try {
+      // Start from a verified snapshot, never from a damaged file.
+      const from = await this.#start().catch((error: unknown) => {
+        log.warn("no snapshot was copied", { error });
+        return undefined;
+      });
+      let index = await thread.call("begin", journal.journalId, from?.file);
+      if (index < (await journal.trimmed())) index = await this.#giveMemory(thread, loop);
+      await this.#fold(thread, index, upTo);
+      if (this.#closed) return;
+      const made = await thread.call("finish", this.#dir);
+      await archive.flush();
+      madeIndex = this.newest = made.index;
+      log.info("snapshot taken", { index: made.index, digest: made.digest });
+      if (loop.leads) await ask({ loop }, { kind: "noteSnapshot", ...made });
+    } finally {
+      await thread[Symbol.asyncDispose]();
+    }
+    // Standbys do this too, because they may become the leader before their next snapshot.
+    const older = await this.#usable(madeIndex - 1);
+    this.#trimUpTo = older?.index ?? 0;
+    this.standbysMoved();
+    await this.#options.history.prune();
+  }
+
+  /** Returns the digest recorded in this batch, and the digest of the prior state rebuilt from disk (L10). */
+  async refold(index: number): Promise<Refolded> {
+    const { journal } = this.#options;
+    await using thread = startSnapshotThread("refold");
+    const from = await this.#usable(index - 1);
+    const at = await thread.call("begin", journal.journalId, from?.file);
+    await this.#fold(thread, at, index - 1);
+    this.#ending.signal.throwIfAborted();
+    const own = await thread.call("digest");
+    return { own, recorded: digestIn(await journal.read(index)) };
+  }
+
+  /** Feeds the thread the batches after `from`, until it reaches `upTo` or the master stops. */
+  async #fold(thread: SnapshotThread, from: number, upTo: number): Promise<void> {
+    const { journal } = this.#options;
+    let batchBytes = 1024;
+    for (let at = from; at < upTo && !this.#closed;) {
+      const limitBytes = Math.min(readBytesDefault, foldBatches * batchBytes);
+      const read = await journal.readAfter(at, limitBytes);
+      const batches = read.filter((batch) => batch.index <= upTo);
+      if (batches.length === 0) {
+        if ((await journal.head()).index > at) continue; // A read may lag behind the head.
+        throw new Error(`the journal has no batch ${at + 1}`);
+      }
+      batchBytes = Math.ceil(
+        read.reduce((sum, { encoded }) => sum + encoded.length, 0) / read.length,
+      );
+      at = await thread.call("fold", batches);
+    }
+  }
+
+  /** Sends the in-memory state to the thread, as a last resort when no snapshot reaches the journal. */
+  async #giveMemory(thread: SnapshotThread, loop: Loop): Promise<number> {
+    if (loop.doubts > 0) throw new Error("this master's state is in doubt, and it has no other");
+    this.#options.log.warn("no snapshot reaches the journal: taking one from this master's memory");
+    const { signal } = this.#ending;
+    const bytes = await new Promise<Uint8Array>((resolve, reject) => {
+      // A stopped loop never runs the read.
+      signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
+      loop.read(encodeSnapshot, resolve);
+    });
+    return thread.call("replace", bytes);
+  }
+
+  /** Returns the snapshot to build on. Copies another master's if the journal starts after the local one. */
+  async #start(): Promise<SnapshotFile | undefined> {
+    const { journal, copy } = this.#options;
+    const own = await this.#usable(Infinity);
+    if ((own?.index ?? 0) >= (await journal.trimmed()) || !copy) return own;
+    await copy(this.#others.addresses());
+    return this.#usable(Infinity);
+  }
+
+  /** Returns how far the other masters allow a trim to go, or 0 for not at all. */
+  async #allowed(loop: Loop): Promise<number> {
+    const others = loop.peek((state) => state.masters.size > 1);
+    if (!others || shareOf(await this.#options.journal.usage()) >= limits.trimAnywayAt) {
+      return this.#trimUpTo;
+    }
+    return trimLimit(this.#trimUpTo, others, this.#others.live());
+  }
+
+  async #trim(): Promise<void> {
+    const { journal, archive } = this.#options;
+    const loop = this.#loop;
+    const upTo = loop ? await this.#allowed(loop) : 0;
+    const useful = upTo > (await journal.trimmed()) && upTo <= archive.watermark;
+    if (!loop || !useful || !(await this.#mayTrim(upTo))) return;
+    if (upTo >= this.#trimUpTo) this.#trimUpTo = 0;
+    await ask({ loop }, { kind: "trim", below: upTo + 1 });
+  }
+
+  /** The newest snapshot up to an index that verifies. */
+  #usable(indexMax: number): Promise<SnapshotFile | undefined> {
+    const { journalId } = this.#options.journal;
+    return latestUsableFile(this.#dir, { journalId, indexMax });
+  }
+
+  /** Whether the history has these batches, or the journal is too full to wait for it. */
+  async #mayTrim(upTo: number): Promise<boolean> {
+    const { journal, history, log } = this.#options;
+    const { durable, trouble } = history;
+    if (durable >= upTo) return true;
+    const why = trouble?.message ?? "it is behind";
+    if (shareOf(await journal.usage()) < limits.trimAnywayAt) {
+      log.warn("the journal is not trimmed: it waits for the history", { upTo, durable, why });
+      return false;
+    }
+    const [first, last] = [durable + 1, upTo];
+    log.error("the journal is trimmed although the history lacks batches", { first, last, why });
+    return true;
+  }
+}
+
+function digestIn(batch: StoredBatch | undefined): string {
+  if (!batch) throw new Error("the journal does not have that batch");
+  for (const entry of decodeEntries(batch.bytes, batch.format)) {
+    if ("digest" in entry && entry.kind !== "snapshotTaken") return entry.digest;
+  }
+  throw new Error(`there is no digest in batch ${batch.index}`);
+}
+
+type SnapshotThread = ThreadCaller<SnapshotCalls, string>;
+
+function startSnapshotThread(name: string): SnapshotThread {
+  const thread = startThread(new URL("./snapshot-thread.ts", import.meta.url), { name });
+  return new ThreadCaller(thread, { decodeError: (why: string) => new Error(why) });
+}

@@ -1,0 +1,101 @@
+// Decides which key a starting master uses: the one in its data directory, a first one, or a replacement. The
+// state is loaded by then, so a refused start leaves no key behind.
+
+import { checkFleetLevel, fleetLevel } from "../../core/masters/feature-level.ts";
+import { tokenStatus } from "../../core/tokens/token-table.ts";
+import type { State } from "../../core/state.ts";
+import { delay } from "../../lib/abort.ts";
+import { newKey } from "../../lib/tls/certificate.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import {
+  keyAdvice,
+  keyFile,
+  makeKeyFiles,
+  readKeyFiles,
+  writeKeyFiles,
+} from "../storage/disk/key-files.ts";
+import { newOwnToken, otherRunning } from "../storage/disk/token.ts";
+import { KeyWatch } from "../masters/leading/key-watch.ts";
+import type { Master } from "./parts.ts";
+import type { Answering } from "../masters/peers/who-answers.ts";
+
+export interface Starting {
+  readonly master: Master;
+  readonly dir: { readonly root: string };
+  /** The other masters that answered. */
+  readonly running: readonly Answering[];
+  readonly halt: (why: Error) => void;
+}
+
+/** A master that is alone leads within seconds. */
+const notedMs = 30_000;
+const lookMs = 20;
+const stopAll = "Stop all masters, then start one with --new-key.";
+
+/** Sets `master.tls` and `master.keyWatch`. A cluster that has never listened gets neither. */
+export function takeKey(starting: Starting, wanted: { hasTls: boolean; isNew: boolean }): void {
+  const { master, dir, halt } = starting;
+  const { loop } = master;
+  const file = keyFile(dir.root);
+  const noted = loop.peek(({ pin }) => pin);
+  if (noted === null && !wanted.hasTls && !wanted.isNew) return;
+  if (wanted.hasTls) checkNoneIsOld(starting);
+  const key = readKeyFiles(dir.root) ?? (noted === null ? makeKeyFiles(dir.root) : undefined);
+  if (!key) {
+    if (!wanted.hasTls) return;
+    const message = `This cluster's tokens expect its key, but ${file} is missing.`;
+    throw new SkeinError("data_unusable", message, { hint: keyAdvice });
+  }
+  if (noted !== null && noted !== key.pin && !wanted.isNew) {
+    const why = "It is an earlier key or another cluster's, or --new-key was interrupted.";
+    const message = `The key in ${file} is not the one that the journal names. ${why}`;
+    throw new SkeinError("data_unusable", message, { hint: keyAdvice });
+  }
+  const todo = "Copy tls.key and token from the leader's data directory, then start this master";
+  const onOtherKey = () => halt(new Error(`the cluster has a new key, not ${file}. ${todo}`));
+  master.keyWatch = new KeyWatch({ loop, pin: key.pin, replace: wanted.isNew, onOtherKey });
+  if (wanted.hasTls) master.tls = key;
+}
+
+/** An old master could not dial this one, so it would get no payloads. One that is stopped does no harm. */
+function checkNoneIsOld({ master: { loop }, running }: Starting): void {
+  const refusal = loop.peek((state) => {
+    const runs = ([id]: [string, unknown]) => running.some(({ master }) => master.id === id);
+    const old = [...state.masters].filter(runs).filter(([, { levels }]) => levels[1] < fleetLevel);
+    const masters = new Map(old);
+    return old.length > 0 && checkFleetLevel({ ...state, masters }, "the cluster's key");
+  });
+  if (!refusal) return;
+  throw new SkeinError("not_yet", refusal.message, {
+    hint: "Start this master without --listen. Add --listen when all masters are upgraded.",
+  });
+}
+
+/** The first half of --new-key: replaces the key and the token on disk. */
+export function replaceSecrets({ master, dir, running }: Starting): void {
+  const other = running[0]?.master.id ?? otherRunning(dir.root, master.identity.id);
+  if (other !== undefined) {
+    const message = `Master ${other} is running with the old key. Nothing was changed.`;
+    throw new SkeinError("conflict", message, { hint: stopAll });
+  }
+  writeKeyFiles(dir.root, { key: newKey(), token: newOwnToken() });
+}
+
+/** The second half of --new-key: waits until the journal has the new pin, which ends the old tokens. */
+export async function untilKeyIsNoted({ loop, keyWatch }: Master, signal?: AbortSignal) {
+  // A journal below this level has neither a pin nor tokens.
+  if (loop.peek(({ featureLevel }) => featureLevel) < fleetLevel) return;
+  for (const endAt = performance.now() + notedMs; !keyWatch?.isNoted; await delay(lookMs, signal)) {
+    if (performance.now() < endAt && !loop.halted) continue;
+    const leader = loop.peek((state) => state.leader?.id ?? "none");
+    const message = `The new key did not reach the journal (last leader: ${leader}). The old tokens may still work.`;
+    throw new SkeinError("conflict", message, { hint: stopAll });
+  }
+}
+
+/** Returns the workers that have joined a cluster with a key. Their tokens travel only by TLS. */
+export function workersNeedingTls({ pin, tokens }: State): string[] {
+  if (pin === null) return [];
+  const workers = [...tokens.values()].filter((one) => one.role === "worker" && !one.invitation);
+  return workers.filter((one) => tokenStatus(one, Date.now()) === "valid").map(({ name }) => name);
+}

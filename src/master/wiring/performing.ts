@@ -1,0 +1,140 @@
+// Performs a durable batch: it goes to workers, other masters, the archive, readers and files, in that order.
+// A standby does the same, except that it sends no orders.
+
+import type { Effect } from "../../core/effect.ts";
+import type { State } from "../../core/state.ts";
+import { EngineUnavailable } from "../../journal/unavailable.ts";
+import { asError } from "../../lib/as-error.ts";
+import type { Master } from "./parts.ts";
+import { feedArchive, ringHub } from "./feed.ts";
+import type { Durable } from "../deciding/loop/loop-ports.ts";
+import { addressesOf } from "../workers/greeting.ts";
+
+/** The parts that perform a batch. Those on disk are narrowed to the calls that the simulator fakes. */
+export type PerformingParts = Pick<
+  Master,
+  "loop" | "leadership" | "peers" | "sessions" | "hub" | "log"
+> & {
+  readonly journal: Pick<Master["journal"], "trim" | "notes">;
+  readonly archive: Pick<Master["archive"], "add">;
+  readonly history: Pick<Master["history"], "add">;
+  readonly snapshots: Pick<Master["snapshots"], "appended">;
+  readonly copies: Pick<Master["copies"], "elected" | "freed">;
+  readonly blobs?: Master["blobs"];
+  readonly services?: Master["services"];
+  readonly planner?: Master["planner"];
+};
+
+/** Updates the parts from a loaded state, because the batches in it were never performed. */
+export function adopted(master: PerformingParts, state: State): void {
+  const { leadership, peers, sessions, services, hub } = master;
+  leadership.rebuilt(state);
+  peers.followed(state.leader);
+  sessions.mastersChanged(addressesOf(state));
+  sessions.tokensChanged(state);
+  services?.term?.rebuilt(state);
+  master.planner?.start();
+  hub.missed();
+}
+
+export function perform(
+  master: PerformingParts,
+  durable: Durable,
+  halt: (why: Error) => void,
+): void {
+  const { loop, leadership, peers, copies, sessions, services } = master;
+  // This is the hot path, so a single pass finds all rare effects.
+  const rare = durable.effects.filter(isRare);
+  loop.peek((state) => {
+    leadership.applied(state, rare);
+    if (durable.elected || rare.some(({ kind }) => kind === "elected" || kind === "resigned")) {
+      peers.followed(state.leader);
+    }
+    if (durable.elected) {
+      copies.elected();
+      sessions.elected(state.term, state);
+      services?.elected(state);
+      master.planner?.start();
+      // The previous leader may have died between appending a trim and carrying it out.
+      if (state.trimIndex > 0) trim(master, state.trimIndex, halt);
+    }
+    if (rare.some(({ kind }) => kind === "tokensEnded")) sessions.tokensChanged(state);
+    if (loop.leads) sessions.perform(state, durable.effects, durable.recalls);
+    if (rare.some(({ kind }) => kind === "masters")) sessions.mastersChanged(addressesOf(state));
+    if (rare.length > 0) services?.term?.performed(state, rare);
+    if (durable.bytes.length === 0) return; // nothing was appended: recalls only
+    if (loop.leads) peers.appended(durable.index);
+    feedArchive(state, durable, master.archive);
+    ringHub(state, durable, master.hub);
+    master.history.add(durable.index, durable.wall, durable.bytes);
+    master.snapshots.appended(durable);
+  });
+  for (const effect of rare) housekeep(effect, durable, master, halt);
+}
+
+/** Effects on masters, their files, services and schedules. A batch may have many effects, but rarely one of these. */
+type Rare = Extract<
+  Effect,
+  {
+    readonly kind:
+      | "elected"
+      | "resigned"
+      | "masters"
+      | "payloadsFreed"
+      | "trim"
+      | "tokensEnded"
+      | "blobsUsed"
+      | "service"
+      | "schedule"
+      | "note";
+  }
+>;
+
+function isRare(effect: Effect): effect is Rare {
+  switch (effect.kind) {
+    case "elected":
+    case "resigned":
+    case "masters":
+    case "payloadsFreed":
+    case "blobsUsed":
+    case "trim":
+    case "tokensEnded":
+    case "service":
+    case "schedule":
+    case "note":
+      return true;
+    default:
+      return false;
+  }
+}
+
+/** Deletes the payloads or batches that an entry has released, and follows up on new blobs and schedules. */
+function housekeep(
+  effect: Rare,
+  { index }: Durable,
+  master: PerformingParts,
+  halt: (why: Error) => void,
+): void {
+  const { loop, copies, blobs } = master;
+  if (effect.kind === "payloadsFreed") {
+    // This master may have the second copy of a new result with the same bytes.
+    const unneeded = effect.hashes.filter((hash) => !blobs?.isNeeded(hash));
+    copies.freed(index, effect.hashes, unneeded).catch(halt);
+    blobs?.term?.freed(unneeded);
+  } else if (effect.kind === "blobsUsed") {
+    for (const hash of effect.hashes) blobs?.term?.recheck(hash);
+  } else if (effect.kind === "schedule") master.planner?.changed(effect.name);
+  else if (effect.kind === "trim" && loop.leads) trim(master, effect.below, halt);
+}
+
+/** Trims the journal and logs the engine's new notes. If the engine is unavailable, the next trim catches up. */
+function trim({ journal, log }: PerformingParts, below: number, halt: (why: Error) => void): void {
+  const known = journal.notes ?? [];
+  const tell = () => {
+    const news = journal.notes?.filter((note) => !known.includes(note)) ?? [];
+    for (const note of news) log.warn("about the journal's engine", { note });
+  };
+  journal.trim(below).then(tell, (error: unknown) => {
+    if (!(error instanceof EngineUnavailable)) halt(asError(error));
+  });
+}

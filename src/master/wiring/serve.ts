@@ -1,0 +1,59 @@
+// Puts a master's API and sockets on its port, and keeps its address in the journal current.
+
+import { systemClock } from "../../lib/clock.ts";
+import type { Closer } from "../../lib/closer.ts";
+import { peerPath, sessionPath } from "../../protocol/routes.ts";
+import { createApi } from "../api/api.ts";
+import type { Master } from "./parts.ts";
+import { servePeers } from "../masters/peers/peer-server.ts";
+import type { ListenPlan } from "../../lib/port/listen-options.ts";
+import { openListeners, type Listeners } from "../../lib/port/listeners.ts";
+import { withSkeinCode } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import { serveUpgrades, type ServeSocket } from "../access/sockets/upgrades.ts";
+import { serveSessions } from "../workers/session-server.ts";
+
+/** Starts listening, and adds the address to this master's identity. */
+export async function serve(master: Master, plan: ListenPlan, opening: Closer): Promise<Listeners> {
+  const api = createApi(master, { hasOwnCertificate: plan.certificate !== undefined });
+  let closePort = async () => {};
+  // The port waits for the streams that the API ends, so the two close together.
+  opening.defer(async () => void (await Promise.all([closePort(), api.close()])));
+  const { server, checkDoor } = api;
+  const { log, tls } = master;
+  opening.defer(serveUpgrades({ server, checkDoor, paths: socketsOf(master) }));
+  const onMoved = (address: string) => moved(master, address);
+  const port = { http: server, plan, tls, log, onMoved, silentMs: limits.silentConnectionMs };
+  const listeners = await openListeners(port).catch(withSkeinCode);
+  closePort = () => listeners.close();
+  master.identity.addresses.push(listeners.address);
+  return listeners;
+}
+
+export function socketsOf(master: Master): Record<string, ServeSocket> {
+  const { sessions, copies, peers, log, tls, nearest } = master;
+  return {
+    [sessionPath]: serveSessions({
+      sessions,
+      clock: systemClock,
+      log,
+      copies,
+      isBlob: (hash) => master.blobs.isBlob(hash),
+      ...(tls && { nearest }),
+    }),
+    [peerPath]: servePeers({ peers, log }),
+  };
+}
+
+function moved({ identity, loop, peers, log }: Master, address: string): void {
+  const todo = `On machines that have joined, run: skein join ${new URL(address).host}`;
+  log.warn("this machine has a new address", { address, todo });
+  identity.addresses[0] = address;
+  if (loop.leads) {
+    // If this request is lost with the leadership, this master's next hello carries the address.
+    return loop.request({ kind: "joinMaster", ...identity, addresses: [address] }, 256, () => {});
+  }
+  // A standby tells its address in its hello, so it connects again.
+  peers.followed(null);
+  peers.followed(loop.peek(({ leader }) => leader));
+}
