@@ -57,7 +57,7 @@ function builtFiles() {
 }
 
 function otherFiles() {
-  const kinds = /^docs\/[^/]+\.md$|^deploy\/(etcd|prometheus|systemd)\/[^/]+\.(sh|service|timer|yml)$/;
+  const kinds = /^docs\/(reference\/)?[^/]+\.md$|^deploy\/(etcd|prometheus|systemd)\/[^/]+\.(sh|service|timer|yml)$/;
   // Without git or a repository, this lists nothing.
   const git = spawnSync("git", ["ls-files", "-z", "--others", "docs", "deploy"], { cwd: root });
   const untracked = String(git.stdout).split("\0");

@@ -100,8 +100,8 @@ test("a trouble has the threshold of the alert with its name (X14)", () => {
   });
 });
 
-test("docs/metrics.md has every metric as the registry has it", () => {
-  const rows = [...read("docs/metrics.md").matchAll(/^\| `(\w+)` .*$/gm)].map(([row]) =>
+test("docs/reference/metrics.md has every metric as the registry has it", () => {
+  const rows = [...read("docs/reference/metrics.md").matchAll(/^\| `(\w+)` .*$/gm)].map(([row]) =>
     row
       .split(/(?<!\\)\|/)
       .slice(1, -1)

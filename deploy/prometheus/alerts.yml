@@ -1,4 +1,4 @@
-# Alerts for a Skein cluster. Each has a section in docs/runbooks.md, and docs/metrics.md explains the metrics.
+# Alerts for a Skein cluster. Each has a section in docs/runbooks.md, and docs/reference/metrics.md explains the metrics.
 # Adjust thresholds, such as how long a task may wait, to your own service levels.
 groups:
   - name: skein

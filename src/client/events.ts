@@ -1,4 +1,4 @@
-// Reads the event stream (docs/events.md). Timeline rows arrive once and in order, even across reconnects and
+// Reads the event stream (docs/reference/events.md). Timeline rows arrive once and in order, even across reconnects and
 // failovers. The other topics deliver their latest values.
 
 import type { ChangedView, EventView, JobView, ResetView, TickView } from "../protocol/views.ts";

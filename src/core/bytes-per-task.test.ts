@@ -1,4 +1,4 @@
-// Checks that the memory per task stated in docs/limits.md matches what the state counts (P7).
+// Checks that the memory per task stated in docs/reference/limits.md matches what the state counts (P7).
 
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -16,7 +16,7 @@ import {
   stateBytesPerTask,
 } from "./columns.ts";
 
-const path = new URL("../../docs/limits.md", import.meta.url);
+const path = new URL("../../docs/reference/limits.md", import.meta.url);
 /** The document without the padding in its tables. */
 const document = readFileSync(path, "utf8").replaceAll(/ +\|/g, " |");
 
@@ -29,11 +29,11 @@ describe("bytes per task (P7)", () => {
     ["running", queued + runBytesPerTask],
     ["finished", stateBytesPerTask + runBytesPerTask],
     ["retired", 0],
-  ])("docs/limits.md says what one costs that is %s", (name, bytes) => {
+  ])("docs/reference/limits.md says what one costs that is %s", (name, bytes) => {
     expect(document).toContain(`| ${name} | ${bytes} |`);
   });
 
-  it("docs/limits.md says what a job costs", () => {
+  it("docs/reference/limits.md says what a job costs", () => {
     const prose = document.replaceAll("\n", " ");
     expect(prose).toContain(`A job costs ${bytesPerJob} bytes`);
     expect(prose).toContain(`A part of its inputs costs ${bytesPerPart} bytes`);

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { errorCauses } from "./error-causes.ts";
 import { errorKinds, type ErrorCode } from "./errors.ts";
 
-const document = fileURLToPath(new URL("../../docs/errors.md", import.meta.url));
+const document = fileURLToPath(new URL("../../docs/reference/errors.md", import.meta.url));
 const codes = Object.keys(errorKinds) as ErrorCode[]; // the table's own keys
 
 const head = `# Errors
@@ -34,7 +34,7 @@ describe("every error code", () => {
     expect(cause).not.toContain(errorKinds[code].title);
   });
 
-  it("has its section in docs/errors.md", async () => {
+  it("has its section in docs/reference/errors.md", async () => {
     const text = head + codes.map(section).join("");
     if (process.env["UPDATE_GOLDEN"]) await writeFile(document, text);
     else expect(await readFile(document, "utf8")).toBe(text);

@@ -1,4 +1,4 @@
-// The cause of each error, for `skein explain`, the API reference, and docs/errors.md. It is separate from
+// The cause of each error, for `skein explain`, the API reference, and docs/reference/errors.md. It is separate from
 // errors.ts so that clients do not have to include this text.
 
 import type { ErrorCode } from "./errors.ts";
@@ -41,7 +41,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   payload_differs:
     "Payloads are stored under their SHA-256. These bytes have a different hash: either they were damaged in transit, or the wrong hash was given.",
   too_large:
-    "A line, part, payload, job, or bulk change exceeds its limit. See docs/limits.md for all limits.",
+    "A line, part, payload, job, or bulk change exceeds its limit. See docs/reference/limits.md for all limits.",
   unsupported_media: "This route does not accept the content type of the request body.",
   wrong_host:
     "The request names a host that this master does not recognize as its own. This check keeps web pages from reaching it through their own domain name.",

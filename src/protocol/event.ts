@@ -1,4 +1,4 @@
-// The kinds, levels, and topics of timeline events. See docs/events.md.
+// The kinds, levels, and topics of timeline events. See docs/reference/events.md.
 
 /** Job events are frequent, whereas cluster events are rare. */
 const jobEventKinds = [

@@ -1,4 +1,4 @@
-// Checks that docs/limits.md lists every limit with its value, and names only errors that exist. Its figures
+// Checks that docs/reference/limits.md lists every limit with its value, and names only errors that exist. Its figures
 // for bytes per task are checked in src/core/bytes-per-task.test.ts.
 
 import { readFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { pastLimits } from "./past/past-limits.ts";
 
 const all = { ...limits, ...pastLimits };
 
-const path = new URL("../../docs/limits.md", import.meta.url);
+const path = new URL("../../docs/reference/limits.md", import.meta.url);
 /** The document without the padding in its tables. */
 const document = readFileSync(path, "utf8").replaceAll(/ +/g, " ");
 
@@ -33,7 +33,7 @@ function valueText(name: string, value: number): string {
   return value < 1 ? `${Math.round(value * 100)} %` : grouped(value);
 }
 
-describe("docs/limits.md", () => {
+describe("docs/reference/limits.md", () => {
   it.each(Object.entries(all))("%s stands there with its value", (name, value) => {
     const row = new RegExp(`^\\| \`${name}\` \\| ([^|]*) \\|`, "m").exec(document);
     expect(row?.[1]).toBe(valueText(name, value));

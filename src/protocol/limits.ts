@@ -1,4 +1,4 @@
-// Every limit in the system. Sizes are in bytes and times in milliseconds. See also docs/limits.md.
+// Every limit in the system. Sizes are in bytes and times in milliseconds. See also docs/reference/limits.md.
 
 const kib = 1024;
 const mib = 1024 * kib;
@@ -218,7 +218,7 @@ export const limits = {
   viewersMax: 5_000,
   /** Individual jobs that one event stream may follow. */
   viewerJobsMax: 32,
-  /** Timeline rows of one kind per window. Further events are only counted (docs/events.md). */
+  /** Timeline rows of one kind per window. Further events are only counted (docs/reference/events.md). */
   timelineRowsMax: 100,
   timelineWindowMs: 10_000,
   /** Timeline rows kept for job events. The same number is kept for all other events. */

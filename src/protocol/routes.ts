@@ -66,7 +66,7 @@ export type ReadQuery = z.output<typeof readQuery>;
 /** Binary outcome records: see `outcome-stream.ts`. */
 export const outcomeStreamType = "application/vnd.skein.outcomes";
 
-/** Server-sent events: see docs/events.md. */
+/** Server-sent events: see docs/reference/events.md. */
 export const eventStreamType = "text/event-stream";
 
 export const routes = {

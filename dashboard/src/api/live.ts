@@ -1,4 +1,4 @@
-// Keeps the page current with one event stream per tab (docs/events.md). Events mark queries as stale, and
+// Keeps the page current with one event stream per tab (docs/reference/events.md). Events mark queries as stale, and
 // those are refetched at most a few times a second. A hidden tab closes its stream, because all tabs share
 // the browser's few connections to a host.
 

@@ -1,4 +1,4 @@
-// The limits of reading the past, of troubles and of drills. See also docs/limits.md.
+// The limits of reading the past, of troubles and of drills. See also docs/reference/limits.md.
 
 export const pastLimits = {
   // The history's space.

@@ -1,4 +1,4 @@
-// GET /v1/events: a page of the timeline, or a stream of the timeline and other topics (docs/events.md).
+// GET /v1/events: a page of the timeline, or a stream of the timeline and other topics (docs/reference/events.md).
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import {

@@ -1,4 +1,4 @@
-// Encodes the messages of the event stream (docs/events.md). Serialized JSON contains no newlines, so each
+// Encodes the messages of the event stream (docs/reference/events.md). Serialized JSON contains no newlines, so each
 // field of a message is one line.
 
 import type { Position } from "../../../protocol/outcome-stream.ts";

@@ -1,4 +1,4 @@
-// Pushes events to all readers at this master (docs/events.md). Any number of readers share one archive read,
+// Pushes events to all readers at this master (docs/reference/events.md). Any number of readers share one archive read,
 // one look at the state and one encoded buffer. Writes go out in slices so that they do not block the loop.
 
 import { SkeinError } from "../../../protocol/errors.ts";

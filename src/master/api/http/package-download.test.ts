@@ -27,6 +27,7 @@ const shipped = [
   "dist/cli/main.js.map",
   "dist/dashboard/index.html",
   "docs/guide.md",
+  "docs/reference/limits.md",
   "src/cli/main.ts",
 ];
 const ofNpm = ["dist/package-contents.json", "npm-shrinkwrap.json", "package.json"];

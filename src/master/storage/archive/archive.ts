@@ -181,7 +181,7 @@ export interface JobRetired {
   readonly job: JobNumber;
 }
 
-/** A timeline row that cannot be derived from the other events. See docs/events.md. */
+/** A timeline row that cannot be derived from the other events. See docs/reference/events.md. */
 export interface Noted extends Omit<TimelineEvent, "kind"> {
   readonly kind: "note";
   readonly about: EventKind;

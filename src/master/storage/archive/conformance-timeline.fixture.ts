@@ -1,4 +1,4 @@
-// Conformance cases for an archive's timeline. docs/events.md has the rules.
+// Conformance cases for an archive's timeline. docs/reference/events.md has the rules.
 
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { parseFilter } from "../../../protocol/filter.ts";
