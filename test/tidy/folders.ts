@@ -27,12 +27,17 @@ const subjects = /^src\/master\/(?:controllers|data|deciding|health|masters|stor
 const partOf = (path: string): string =>
   path.replace(subjects, (folder) => `${folder.slice(0, -1)}:`);
 
+/** This type names every part of a master, and a part takes a `Pick` of it to say which others it reads. */
+const masterType = "src/master/wiring/parts.ts";
+
 export const checkFolderCircles: Rule = (sources) => {
   const imports = new Map<string, Map<string, string>>();
   for (const source of sources.filter((one) => isProduct(one) && !isInCore(one))) {
     for (const { specifier } of importsOf(source)) {
       if (!specifier.startsWith(".")) continue;
-      const [from, to] = siblingsOf(source.path, resolveFrom(source.path, specifier));
+      const imported = resolveFrom(source.path, specifier);
+      if (imported === masterType) continue;
+      const [from, to] = siblingsOf(source.path, imported);
       imports.set(from, (imports.get(from) ?? new Map<string, string>()).set(to, source.path));
     }
   }

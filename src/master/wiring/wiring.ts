@@ -13,7 +13,7 @@ import { limits } from "../../protocol/limits.ts";
 import { RefusalLog } from "../access/refusal-log.ts";
 import { unseal } from "../access/sealing.ts";
 import { farStandbys, portProbe, wireBlobs, workerHost } from "./blob-wiring.ts";
-import { watchedProblems } from "../api/cluster/attention.ts";
+import { watchedProblems } from "../health/troubles/cluster-problems.ts";
 import { newJobId } from "../api/jobs/submit.ts";
 import type { Master, Stores } from "./parts.ts";
 import type { Neighbors } from "../storage/disk/neighbors.ts";

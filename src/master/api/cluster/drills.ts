@@ -13,7 +13,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { checkCapacity } from "../jobs/submit.ts";
-import { problemsOf } from "./attention.ts";
+import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 
 const lookMs = 20;
 

@@ -14,7 +14,7 @@ import type { Master } from "../../wiring/parts.ts";
 import { cpus, inQueues, oldestWait } from "../../health/metrics/series.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { commandOf } from "../jobs/view.ts";
-import { problemsOf } from "./attention.ts";
+import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 import { healthVerdict, jobCounts } from "./status.ts";
 
 const sharedMs = 500;

@@ -14,9 +14,9 @@ import type { Master } from "../../wiring/parts.ts";
 import type { Metrics } from "../../health/metrics/metrics.ts";
 import type { GaugeSample } from "../../health/metrics/registry.ts";
 import { addDataMetrics } from "../data/gauges.ts";
-import { addScheduleMetrics } from "../schedules/health.ts";
+import { addScheduleMetrics } from "../schedules/metrics.ts";
 import { addServiceMetrics } from "../services/metrics.ts";
-import { askingTasks } from "./asking.ts";
+import { askingTasks } from "../../health/troubles/of-asking.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<

@@ -4,14 +4,15 @@ import { awakeOn } from "../../../core/accounting.ts";
 import { counted, lasting } from "../../../core/explain/forecast.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
+import { serviceState } from "../../../core/services/status.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { clientProtocol } from "../../../protocol/messages.ts";
 import { drillQueue, servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
 import { look } from "../../deciding/loop/ask.ts";
+import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { freshLeader } from "../http/not-leading.ts";
 import {
   cpus,
   inQueues,
@@ -20,9 +21,8 @@ import {
   sleepingTasks,
 } from "../../health/metrics/series.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
-import { serviceCounts } from "../services/problems.ts";
-import { askingTasks } from "./asking.ts";
-import { problemsOf } from "./attention.ts";
+import { askingTasks } from "../../health/troubles/of-asking.ts";
+import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 import { mastersIn } from "./masters.ts";
 import { survives } from "./survives.ts";
 
@@ -173,4 +173,14 @@ function tasksRunning(state: State, worker: Worker): number {
 
 function workersText(count: number): string {
   return count === 1 ? "1 worker" : `${count} workers`;
+}
+
+/** The number of services in each state that has any. */
+function serviceCounts(state: State): NonNullable<StatusView["services"]> {
+  const counts: NonNullable<StatusView["services"]> = {};
+  for (const service of state.services.values()) {
+    const word = serviceState(state, service);
+    counts[word] = (counts[word] ?? 0) + 1;
+  }
+  return counts;
 }

@@ -1,9 +1,9 @@
 // Describes which failures the cluster can survive, given its journal engine, its live masters and the
 // copies of its blobs.
 
+import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { numberText } from "../../data/relay/words.ts";
-import { freshLeader } from "../http/not-leading.ts";
 
 /** Several machines can look like redundancy, so a cluster with a key is told what it lacks. */
 const oneDisk =

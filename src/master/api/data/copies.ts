@@ -7,7 +7,7 @@ import type { Master } from "../../wiring/parts.ts";
 import { listsKnown } from "../../data/relay/relay-parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
-import { blobProblems, unreadableBlobs } from "./problems.ts";
+import { blobProblems, unreadableBlobs } from "../../health/troubles/of-data.ts";
 
 const atRiskMax = 100;
 

@@ -7,7 +7,7 @@ import type { BlobSummary, KeeperFacts } from "../../data/blobs/blobs.ts";
 import { noCounts } from "../../data/blobs/census.ts";
 import { sizeText } from "../../data/relay/words.ts";
 import { fetchText, roomText } from "../tasks/why-data.ts";
-import { blobProblems, unreadableBlobs } from "./problems.ts";
+import { blobProblems, unreadableBlobs } from "../../health/troubles/of-data.ts";
 
 /** The sentences read no other field. */
 const worker = (id: string, bytes: number) =>

@@ -13,8 +13,8 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { may } from "../../../protocol/access/may.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { bearerOf, isAmong } from "../../access/bearer.ts";
+import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { freshLeader } from "./not-leading.ts";
 
 interface Check {
   readonly name: string;

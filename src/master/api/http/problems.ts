@@ -5,8 +5,8 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
 import { isFull, SkeinError, toProblem, type ErrorCode } from "../../../protocol/errors.ts";
 import { bearerOf } from "../../access/bearer.ts";
+import { adviceOnEtcd } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { adviceOnEtcd } from "./not-leading.ts";
 
 export const problemType = "application/problem+json";
 

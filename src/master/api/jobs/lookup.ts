@@ -5,6 +5,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { archiveLimits, type Archive, type JobRow } from "../../storage/archive/archive.ts";
 import { look } from "../../deciding/loop/ask.ts";
+import { rangesText } from "../../storage/archive/trouble.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { viewOfRow } from "./view.ts";
 
@@ -84,12 +85,6 @@ export async function checkArchived({ master }: ApiContext, job: number): Promis
 export function lackingPart({ lacks }: Pick<Archive, "lacks">): string | undefined {
   if (lacks.length === 0) return undefined;
   return `This master's archive lacks what was recorded in batches ${rangesText(lacks)}.`;
-}
-
-export function rangesText(
-  ranges: readonly { readonly first: number; readonly last: number }[],
-): string {
-  return ranges.map(({ first, last }) => `${first} to ${last}`).join(", ");
 }
 
 /** Returns the job's view if it is retired, in which case nothing can change it. */

@@ -3,7 +3,7 @@
 import type { State } from "../../../core/state.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import type { TroubleName } from "../../../protocol/past/troubles.ts";
-import { recordedProblems } from "../cluster/attention.ts";
+import { recordedProblems } from "../../health/troubles/cluster-problems.ts";
 import { healthy, recordedStatus } from "../cluster/status.ts";
 
 /**

@@ -1,9 +1,7 @@
 // Converts services into the API's JSON views. Of a version's environment they have only the names.
 
-import { startWorkerAdvice } from "../../../core/explain/explain.ts";
 import type { Service, Version } from "../../../core/services/service.ts";
-import { explainService, type ServiceExplanation } from "../../../core/services/explain.ts";
-import { isHealthy, jobOf, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
+import { isHealthy, jobOf, replicasOf } from "../../../core/services/replicas.ts";
 import { servesOf, takesCalls, zoneOf, type Replica } from "../../../core/services/replicas.ts";
 import { rollbackTarget, serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
@@ -13,6 +11,7 @@ import { replicaId } from "../../../protocol/services/calls.ts";
 import { routeText } from "../../../protocol/services/names.ts";
 import type { ReplicaView, ServiceDetailView } from "../../../protocol/services/service-views.ts";
 import type { ServiceVersionView, ServiceView } from "../../../protocol/services/service-views.ts";
+import { explained } from "../../controllers/services/obstacles.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 type Parts = Pick<Master, "services" | "sessions" | "pools">;
@@ -71,23 +70,6 @@ export function serviceDetail(
     verdict: explained(master, state, service, time).verdict,
     series: master.services.term?.traffic.seriesOf(name) ?? [],
   };
-}
-
-/** The core's explanation, with what only a master knows about workers. */
-export function explained(
-  { sessions, pools }: Parts,
-  state: State,
-  service: Service,
-  time: number,
-): ServiceExplanation {
-  const said = explainService(state, service, time, { ailing: sessions.conditions.ailing(state) });
-  const waits = replicasOf(state, service).findLast(needsRoom);
-  const machines = waits ? pools.newsFor(state, waits.job).map(({ text }) => text) : [];
-  const [first, ...more] = machines;
-  if (first === undefined) return said;
-  // Nobody should start a worker by hand while a pool is getting one.
-  const verdict = `${said.verdict.replace(` ${startWorkerAdvice}.`, "")} ${first}`;
-  return { ...said, verdict, reasons: [...more, ...said.reasons] };
 }
 
 export function versionViews(state: State, service: Service): ServiceVersionView[] {

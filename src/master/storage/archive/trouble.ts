@@ -81,3 +81,10 @@ export function diskTrouble(cause: unknown, what: string): StoreTrouble {
     ? new StoreTrouble("full", { what, why, todo: "Free space on this master's disk", cause })
     : new StoreTrouble("failed", { what, why, todo: "Check this master's disk", cause });
 }
+
+/** Names the batches that an archive lacks. */
+export function rangesText(
+  ranges: readonly { readonly first: number; readonly last: number }[],
+): string {
+  return ranges.map(({ first, last }) => `${first} to ${last}`).join(", ");
+}

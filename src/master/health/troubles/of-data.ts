@@ -6,7 +6,7 @@ import type { State } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { Blobs, BlobSummary } from "../../data/blobs/blobs.ts";
 import { anyOf, numberText, sizeText } from "../../data/relay/words.ts";
-import { asTrouble, bad, shortId, warn, type Problem } from "../../health/troubles/problem.ts";
+import { asTrouble, bad, shortId, warn, type Problem } from "./problem.ts";
 
 type Known = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
 

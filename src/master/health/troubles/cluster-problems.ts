@@ -1,24 +1,24 @@
 // Lists the problems that keep work from running, or soon will. `skein status`, `skein doctor` and the
 // dashboard's overview show them, and the leader journals those that last (X11). A cluster is healthy only if there
-// are none. Most of them are found in src/master/health/troubles.
+// are none. The files `of-….ts` in this folder find them, and nothing else judges health.
 
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
+import { adviceOnEtcd, freshLeader } from "../../masters/leading/known-leader.ts";
+import { rangesText } from "../../storage/archive/trouble.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { ofFailures } from "../../health/troubles/of-failures.ts";
-import { ofSchedules, ofTokens } from "../../health/troubles/of-owners.ts";
-import { ofSelf } from "../../health/troubles/of-self.ts";
-import { ofStandbys } from "../../health/troubles/of-standbys.ts";
-import { ofQueues, ofStuck } from "../../health/troubles/of-tasks.ts";
-import { ofAiling, ofWorkers } from "../../health/troubles/of-workers.ts";
-import { asTrouble, bad, shortId, warn, type Problem } from "../../health/troubles/problem.ts";
-import { blobProblems, unreadableBlobs } from "../data/problems.ts";
-import { adviceOnEtcd, freshLeader } from "../http/not-leading.ts";
-import { rangesText } from "../jobs/lookup.ts";
-import { recordedServiceProblems, serviceProblems } from "../services/problems.ts";
-import { askingProblems } from "./asking.ts";
-import { floodProblems } from "./floods.ts";
+import { ofFailures } from "./of-failures.ts";
+import { ofSchedules, ofTokens } from "./of-owners.ts";
+import { ofSelf } from "./of-self.ts";
+import { ofStandbys } from "./of-standbys.ts";
+import { ofQueues, ofStuck } from "./of-tasks.ts";
+import { ofAiling, ofWorkers } from "./of-workers.ts";
+import { asTrouble, bad, shortId, warn, type Problem } from "./problem.ts";
+import { blobProblems, unreadableBlobs } from "./of-data.ts";
+import { recordedServiceProblems, serviceProblems } from "./of-services.ts";
+import { askingProblems } from "./of-asking.ts";
+import { floodProblems } from "./of-floods.ts";
 
 export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link">;
 

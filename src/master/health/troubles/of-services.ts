@@ -7,24 +7,12 @@ import { isHealthy, needsRoom, replicasOf } from "../../../core/services/replica
 import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
-import type { StatusView } from "../../../protocol/views.ts";
+import { explained, lostSecrets, missingGateway } from "../../controllers/services/obstacles.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { asTrouble, bad, type Problem } from "../../health/troubles/problem.ts";
-import { explained } from "./view.ts";
-import { lostSecrets, missingGateway } from "./why.ts";
+import { asTrouble, bad, type Problem } from "./problem.ts";
 
 /** The most services that are reported. */
 const shownMax = 3;
-
-/** The number of services in each state that has any. */
-export function serviceCounts(state: State): NonNullable<StatusView["services"]> {
-  const counts: NonNullable<StatusView["services"]> = {};
-  for (const service of state.services.values()) {
-    const word = serviceState(state, service);
-    counts[word] = (counts[word] ?? 0) + 1;
-  }
-  return counts;
-}
 
 /** The worst come first. */
 export function serviceProblems(master: Master, state: State, time: number): Problem[] {

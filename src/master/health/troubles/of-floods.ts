@@ -7,7 +7,7 @@ import type { Job, Queue, State } from "../../../core/state.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { whom } from "../../../protocol/access/whom.ts";
-import { warn, type Problem } from "../../health/troubles/problem.ts";
+import { warn, type Problem } from "./problem.ts";
 
 /** A flood is this many waiting jobs that came within this time. */
 const floodJobs = 1_000;

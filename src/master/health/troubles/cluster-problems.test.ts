@@ -5,7 +5,7 @@ import type { WorkerLoad } from "../../../protocol/messages.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { overviewSchema } from "../../../protocol/picture-views.ts";
 import { whySchema, workerSchema } from "../../../protocol/views.ts";
-import { ApiWorld } from "../api-world.fixture.ts";
+import { ApiWorld } from "../../api/api-world.fixture.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {
