@@ -14,7 +14,7 @@ import type { CloseRequest } from "./jobs/create.ts";
 import { isDraining, type DrainRequest } from "./workers/worker.ts";
 
 /** The holder of the token that a request came with. */
-export interface Asker {
+export interface Actor {
   readonly name: string;
   /** The token's hash. The cluster's own token has none, and neither has a pass. */
   readonly hash?: string | undefined;
@@ -34,16 +34,16 @@ type Action = Pick<Asked, "what" | "on">;
 /** Decides a request by `command`, and adds `asked` if it changed something. */
 export function audited<R extends Audited, A>(
   turn: Turn,
-  request: R & { readonly asker?: Asker | undefined },
+  request: R & { readonly actor?: Actor | undefined },
   command: (turn: Turn, request: R) => A,
 ): A {
   const { state, entries } = turn;
-  if (!request.asker || !keepsAudit(state)) return command(turn, request);
+  if (!request.actor || !keepsAudit(state)) return command(turn, request);
   const action = actionOf(state, request);
   const [count, before] = [entries.length, settingsOf(state, request)];
   const answer = command(turn, request);
   const changed = before === null ? entries.length > count : before !== settingsOf(state, request);
-  if (action && changed) noteAsked(turn, { ...action, asker: request.asker });
+  if (action && changed) noteAsked(turn, { ...action, actor: request.actor });
   return answer;
 }
 
@@ -54,7 +54,7 @@ export function keepsAudit(state: State): boolean {
 
 function actionOf(
   state: State,
-  request: Audited & { readonly asker?: Asker | undefined },
+  request: Audited & { readonly actor?: Actor | undefined },
 ): Action | undefined {
   if (request.kind === "setQueue") {
     const { name: on, paused } = request;
@@ -75,7 +75,7 @@ function actionOf(
     return { what: "answer", on: request.count === 1 ? `${job.id}/${request.first}` : job.id };
   }
   // Closing one's own job is part of submitting it.
-  return job.spec.by === request.asker?.name ? undefined : { what: "closeJob", on: job.id };
+  return job.spec.by === request.actor?.name ? undefined : { what: "closeJob", on: job.id };
 }
 
 /** Queues and drains get an entry even if they stay the same, so their settings are compared instead. */
@@ -93,9 +93,9 @@ function settingsOf(state: State, request: Audited): string | null {
 /** Adds `asked` to the batch that holds the change. */
 export function noteAsked(
   turn: Turn,
-  { asker, what, on }: Action & { readonly asker: Asker },
+  { actor, what, on }: Action & { readonly actor: Actor },
 ): void {
-  if (keepsAudit(turn.state)) emit(turn, { kind: "asked", v: 1, by: asker.name, what, on });
+  if (keepsAudit(turn.state)) emit(turn, { kind: "asked", v: 1, by: actor.name, what, on });
 }
 
 export function applyAsked({ by, what, on }: Asked, effects: Effect[]): void {

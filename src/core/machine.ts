@@ -2,7 +2,7 @@
 
 import { apply } from "./apply.ts";
 import { releaseBrake, type ReleaseBrakeRequest } from "./workers/brake.ts";
-import { audited, type Asker } from "./audit.ts";
+import { audited, type Actor } from "./audit.ts";
 import { setKey, type SetKeyRequest } from "./masters/cluster-key.ts";
 import { forgetWorker, type ForgetWorkerRequest } from "./workers/forget-worker.ts";
 import { freeOldResults, freeResults } from "./data/free-results.ts";
@@ -55,7 +55,7 @@ import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
 
 /** A request that came through the API says who sent it. */
-export type Request = Command & { readonly asker?: Asker | undefined };
+export type Request = Command & { readonly actor?: Actor | undefined };
 
 type Command =
   | SubmitRequest
@@ -170,7 +170,7 @@ export type AnswerOf<R extends Request> = Answers[R["kind"]];
 export function decide<R extends Request>(turn: Turn, request: R): AnswerOf<R>;
 export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
   // The token may have ended while the request was being read, or was waiting for this turn.
-  const hash = request.asker?.hash;
+  const hash = request.actor?.hash;
   const refusal =
     hash === undefined ? undefined : checkToken(turn.state.tokens.get(hash), turn.wall);
   if (refusal) return refusal;

@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { callHeaders, gatewayReadyPath } from "../protocol/services/calls.ts";
-import { checkRequest, type Door } from "./door.ts";
+import { checkRequest, type AuthCheck } from "./auth.ts";
 import type { Peer, Peers } from "./peers.ts";
 import { endWithProblem, sendProblem, type Refusal } from "./problems.ts";
 import { ProxiedCall, type ProxyParts } from "./proxy.ts";
@@ -13,7 +13,7 @@ import { handshakeResponse, ignoreUpgrade, isWebSocket } from "./upgrades.ts";
 import { discardBody } from "./upload.ts";
 
 export interface FrontParts extends ProxyParts {
-  readonly door: Door;
+  readonly auth: AuthCheck;
   readonly peers: Peers;
 }
 
@@ -144,7 +144,7 @@ export class Front {
   /** Returns undefined if the gateway has answered the request itself. */
   #callOf(response: ServerResponse, peer: Peer, isHandshake: boolean): ProxiedCall | undefined {
     const request = response.req;
-    const { balancer, door, isStopping } = this.#parts;
+    const { balancer, auth, isStopping } = this.#parts;
     const { directory } = balancer;
     const target = checkRequest(request);
     if ("error" in target) {
@@ -160,7 +160,7 @@ export class Front {
       discardBody(request, this.#parts.clock);
       return undefined;
     }
-    const admitted = door.admit(request, peer, target, directory);
+    const admitted = auth.admit(request, peer, target, directory);
     if ("error" in admitted) return this.#refuse(response, admitted);
     const { service, fn, hasKey } = admitted;
     const { headers, method = "" } = request;

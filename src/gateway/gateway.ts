@@ -1,6 +1,6 @@
 // Starts a gateway: a server that takes calls and passes each one to a replica.
 //
-//   client ─▶ front ─▶ door ─▶ proxy ─▶ connections ─▶ dial ─▶ replica
+//   client ─▶ front ─▶ auth ─▶ proxy ─▶ connections ─▶ dial ─▶ replica
 //                                │
 //                             balancer ◀─ tables ─ beats ─ counts ─▶ leader
 
@@ -17,7 +17,7 @@ import { Balancer } from "./balancing/balancer.ts";
 import { Beats, type BeatClient } from "./beats.ts";
 import { Connections } from "./connections.ts";
 import { ReplicaDialer } from "./dial.ts";
-import { Door } from "./door.ts";
+import { AuthCheck } from "./auth.ts";
 import { Front } from "./front.ts";
 import { listen, type Listening, type ListenOptions } from "./listen.ts";
 import { Peers } from "./peers.ts";
@@ -71,7 +71,7 @@ class RunningGateway implements Gateway {
   readonly #network = networkId();
   readonly #balancer: Balancer;
   readonly #connections: Connections;
-  readonly #door = new Door();
+  readonly #auth = new AuthCheck();
   readonly #front: Front;
   /** Aborts when the gateway no longer waits for its calls. */
   readonly #patience = new AbortController();
@@ -96,7 +96,7 @@ class RunningGateway implements Gateway {
       balancer: this.#balancer,
       connections: this.#connections,
       clock,
-      door: this.#door,
+      auth: this.#auth,
       peers: new Peers(options.trust ?? []),
       isStopping: () => this.#state !== "serving",
     });
@@ -116,7 +116,7 @@ class RunningGateway implements Gateway {
   async start(): Promise<void> {
     const listening = await listen(this.#front.server, this.#options, this.#log);
     this.#listening = listening;
-    this.#door.addOwnNames(listening.names);
+    this.#auth.addOwnNames(listening.names);
     const own = { incarnation: randomUUID(), network: this.#network, ...listening.address };
     this.#beats = new Beats({
       id: this.#options.id,

@@ -45,7 +45,7 @@ export const requests: ReadonlyMap<string, Verb> = new Map(
     token: (world, command) => makeToken(world, command, false),
     invite: (world, command) => makeToken(world, command, true),
     join: joinCluster,
-    end: (world, { words: [name = ""] }) => ask(world, { kind: "endTokens", name, asker: own }),
+    end: (world, { words: [name = ""] }) => ask(world, { kind: "endTokens", name, actor: own }),
     key: (world, { words: [pin = "", how] }) =>
       ask(world, { kind: "setKey", pin, replace: how === "new" }),
     keep: keepValue,
@@ -69,7 +69,7 @@ export const controls: ReadonlyMap<string, Verb> = new Map(
         parseDuration(options.get("off") ?? "0s"),
       ),
     explain: explainTask,
-    as: (world, { words: [name = "", hash] }) => void (world.asker = { name, hash }),
+    as: (world, { words: [name = "", hash] }) => void (world.actor = { name, hash }),
     copies: setCopies,
     state: sayState,
     journal: (world, { words }) => void world.journal.faults.push(words[0] as JournalFault),
@@ -85,8 +85,8 @@ function ask<R extends Request>(
   request: R,
   done: (answer: Yes<R>) => void = () => {},
 ): void {
-  const { asker = request.asker } = world;
-  world.loop.request<R>({ ...request, asker }, 64, (answer) => {
+  const { actor = request.actor } = world;
+  world.loop.request<R>({ ...request, actor }, 64, (answer) => {
     const given: Answer = answer;
     if (given.ok) return done(answer as unknown as Yes<R>); // its `ok` is true
     const again = given.retryAfter === undefined ? "" : ` (again in ${given.retryAfter} s)`;
@@ -364,7 +364,7 @@ function makeToken(world: World, { words, options }: Command, invitation: boolea
   const role = tokenRoles.find((one) => one === options.get("role")) ?? "worker";
   const uses = options.has("uses") ? Number(options.get("uses")) : undefined;
   const forMs = parseDuration(options.get("for") ?? "0s");
-  ask(world, { kind: "makeToken", asker: own, hash, name, role, invitation, uses, forMs });
+  ask(world, { kind: "makeToken", actor: own, hash, name, role, invitation, uses, forMs });
 }
 
 /** "join h2 h3 atlas" uses the invitation h2 to make the token h3. */
@@ -409,8 +409,8 @@ function keepValue(world: World, command: Command): void {
   ask(world, { kind: "keep", namespace: "default", ...nameIn(world, command), ...what });
 }
 
-function nameIn({ asker = own }: World, { words: [name = ""], options }: Command) {
-  return { name, by: asker.name, anyOwner: asker.name === own.name, key: keyIn(options) };
+function nameIn({ actor = own }: World, { words: [name = ""], options }: Command) {
+  return { name, by: actor.name, anyOwner: actor.name === own.name, key: keyIn(options) };
 }
 
 // ── questions ────────────────────────────────────────────────────────────────────────────

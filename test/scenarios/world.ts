@@ -2,7 +2,7 @@
 // replays it. After every block, both states must agree, every counter must match a recount, and every
 // waiting task must have a reason (P6).
 
-import type { Asker } from "../../src/core/audit.ts";
+import type { Actor } from "../../src/core/audit.ts";
 import { featureLevels } from "../../src/core/masters/feature-level.ts";
 import { encodeState, decodeState } from "../../src/core/snapshot.ts";
 import { createState, type Job, type State } from "../../src/core/state.ts";
@@ -17,7 +17,7 @@ import {
   foldBatch,
   type DigestCheck,
 } from "../../src/master/deciding/state-machine/replay.ts";
-import type { LoadedState } from "../../src/master/deciding/state-machine/replica.ts";
+import type { LoadedState } from "../../src/master/deciding/state-machine/state-machine.ts";
 import type { WorkerInfo } from "../../src/protocol/model.ts";
 import { assertState, digestOf } from "../simulator/check-state.ts";
 import { ScriptClock, ScriptJournal } from "./machine.ts";
@@ -45,7 +45,7 @@ export class World {
   /** The dispatch limit, which drops as the journal fills up. */
   dispatchMax = 100_000;
   /** Who sends the requests, after the command `as`. */
-  asker: Asker | undefined;
+  actor: Actor | undefined;
   #lines: string[] = [];
   #loop: Loop;
   #lives = 0;

@@ -7,7 +7,7 @@ import { JournalHalt } from "../../src/journal/halt.ts";
 import { zeroHash, type StoredBatch } from "../../src/journal/journal.ts";
 import { feedArchive } from "../../src/master/wiring/feed.ts";
 import { DigestWitness, foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
-import type { LoadedState } from "../../src/master/deciding/state-machine/replica.ts";
+import type { LoadedState } from "../../src/master/deciding/state-machine/state-machine.ts";
 import type { SimJournal } from "./journal.ts";
 import type { MasterMachine } from "./master-parts.ts";
 import type { Process } from "./process.ts";

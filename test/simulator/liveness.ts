@@ -62,5 +62,5 @@ function whatIs(loop: Loop): string {
   if (loop.halted) return "halted";
   if (loop.rebuilding) return "rebuilding";
   if (loop.leads) return "leading";
-  return loop.stands ? "standing" : "following";
+  return loop.isCandidate ? "standing" : "following";
 }

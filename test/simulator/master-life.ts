@@ -4,7 +4,7 @@ import { featureLevels } from "../../src/core/masters/feature-level.ts";
 import type {
   LoadedState,
   MasterIdentity,
-} from "../../src/master/deciding/state-machine/replica.ts";
+} from "../../src/master/deciding/state-machine/state-machine.ts";
 import type { WorkerConnection } from "../../src/master/workers/session-ports.ts";
 import type { MasterMessage, WorkerMessage } from "../../src/protocol/messages.ts";
 import { Ground } from "./ground.ts";
@@ -103,7 +103,7 @@ export class MasterLife {
     const { parts } = this;
     if (!parts) return;
     if (token !== undefined) {
-      // This stands in for the door. Sometimes it admits an ended token, as if that had ended a moment later.
+      // This stands in for the auth check. Sometimes it admits an ended token, as if that had ended a moment later.
       const known = parts.loop.peek(({ tokens }) => tokens.get(token));
       if (!known || (known.ended && this.#world.random.tokens.chance(0.7)))
         return link.drop("listener");

@@ -11,7 +11,7 @@ export const masterMutants: readonly Mutant[] = [
   ),
   one(
     "a master leads by an election of its earlier life",
-    "src/master/deciding/state-machine/replica.ts",
+    "src/master/deciding/state-machine/state-machine.ts",
     "return leader?.id === id && leader.incarnation === incarnation;",
     "return leader?.id === id && incarnation !== undefined;",
     5,
@@ -25,7 +25,7 @@ export const masterMutants: readonly Mutant[] = [
   ),
   one(
     "an election does not raise the term",
-    "src/master/deciding/state-machine/replica.ts",
+    "src/master/deciding/state-machine/state-machine.ts",
     "const term = this.#state.term + 1;",
     "const term = Math.max(1, this.#state.term);",
     2,
@@ -33,7 +33,7 @@ export const masterMutants: readonly Mutant[] = [
   one(
     "a leader whose state was built anew leads on, whoever was elected meanwhile",
     "src/master/deciding/loop/loop.ts",
-    "    if (this.leads && !this.#replica.isLedBy(this.#identity)) this.#turns.depose();\n",
+    "    if (this.leads && !this.#machine.isLedBy(this.#identity)) this.#turns.depose();\n",
     "",
     30,
   ),
@@ -129,14 +129,14 @@ export const masterMutants: readonly Mutant[] = [
   ),
   one(
     "cluster time follows the wall clock",
-    "src/master/deciding/state-machine/replica.ts",
+    "src/master/deciding/state-machine/state-machine.ts",
     "const passed = Math.floor(this.#clock.now() - this.#timeBase.at);",
     "const passed = Math.floor(this.#clock.wall() - this.#state.wall);",
     6,
   ),
   one(
     "whoever follows does not look at the chain",
-    "src/master/deciding/state-machine/replica.ts",
+    "src/master/deciding/state-machine/state-machine.ts",
     '    checkNext(journalId, { index, term, hash: this.#hash, batchId: "" }, batch);\n',
     "",
     26,

@@ -16,7 +16,7 @@ import { ReadGate } from "../../src/master/deciding/loop/read-gate.ts";
 import { JournalTail } from "../../src/master/deciding/loop/tail.ts";
 import { Peers } from "../../src/master/masters/peers/peers.ts";
 import { adopted, perform as performDurable } from "../../src/master/wiring/performing.ts";
-import type { LoadedState } from "../../src/master/deciding/state-machine/replica.ts";
+import type { LoadedState } from "../../src/master/deciding/state-machine/state-machine.ts";
 import { Planner } from "../../src/master/controllers/schedules/planner.ts";
 import { WorkerSessions } from "../../src/master/workers/sessions.ts";
 import { masterBlobs } from "./data/master-blobs.ts";
@@ -53,7 +53,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
       process.later(ms, "nobody else answers", () => done(false));
     },
     halt: (why) => master.halt(why),
-    standing: () => {},
+    campaigning: () => {},
     survivesStopped: () => true,
   });
   const headTerm = headTermFor(life);
@@ -244,7 +244,7 @@ function createPeers(
       });
     },
     onLeaderGone: (term) => parts().leadership.gone(term),
-    onBell: (index) => {
+    onAppended: (index) => {
       if (index > parts().loop.appliedIndex) parts().tail.look();
     },
     onHello: ({ id, incarnation, addresses, levels }) => {

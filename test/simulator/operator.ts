@@ -6,7 +6,7 @@ import { queueNames } from "./plans.ts";
 import type { World } from "./world.ts";
 
 /** In runs with tokens, the journal records who asked. */
-const asker = { name: "operator" };
+const actor = { name: "operator" };
 
 export class Operator {
   #busy = 0;
@@ -58,7 +58,7 @@ export class Operator {
     this.#api.insist(
       () => ({
         kind: "setQueue",
-        asker,
+        actor,
         name,
         namespace: "default",
         by: "operator",
@@ -85,7 +85,7 @@ export class Operator {
     this.#world.timeline.trace(`operator: drains ${worker} ${JSON.stringify(how)}`);
     this.#busy++;
     this.#api.insist(
-      () => ({ kind: "drain", asker, worker, ...how, undo: how.undo && !this.#leaves(worker) }),
+      () => ({ kind: "drain", actor, worker, ...how, undo: how.undo && !this.#leaves(worker) }),
       () => {},
       () => void this.#busy--,
     );
@@ -103,7 +103,7 @@ export class Operator {
     this.#world.timeline.trace(`operator: cancels job ${job}`);
     this.#busy++;
     this.#api.insist(
-      () => ({ kind: "cancelJob", asker, job, reason: "cancelled" }),
+      () => ({ kind: "cancelJob", actor, job, reason: "cancelled" }),
       (answer) => {
         if (answer.ok) this.#world.checker.cancelAcked(job, null);
       },
@@ -119,7 +119,7 @@ export class Operator {
     this.#world.timeline.trace(`operator: cancels task ${job}/${task}`);
     this.#busy++;
     this.#api.insist(
-      () => ({ kind: "cancelTask", asker, job, task }),
+      () => ({ kind: "cancelTask", actor, job, task }),
       (answer) => {
         if (answer.ok) this.#world.checker.cancelAcked(job, task);
       },

@@ -10,7 +10,7 @@ import type { MasterLife } from "./master-life.ts";
 import type { SimWorker } from "./worker.ts";
 import type { World } from "./world.ts";
 
-const asker = { name: ownTokenName };
+const actor = { name: ownTokenName };
 
 export class Tokens {
   readonly #world: World;
@@ -46,7 +46,7 @@ export class Tokens {
     if (calm) return;
     const worker = random.tokens.pick(workers);
     if (!this.#held.has(worker.node) || random.tokens.chance(0.3)) return this.#join(worker);
-    if (random.tokens.chance(0.3)) this.#ask({ kind: "endTokens", asker, name: worker.node });
+    if (random.tokens.chance(0.3)) this.#ask({ kind: "endTokens", actor, name: worker.node });
   }
 
   /** The join says that the worker is not connected, as a leader would that cannot hear it. */
@@ -56,7 +56,7 @@ export class Tokens {
     const { random, checker } = this.#world;
     const [invitation, hash, name] = [random.tokens.hex(16), random.tokens.hex(16), worker.node];
     const terms = { role: "worker", invitation: true, uses: 1 } as const;
-    this.#ask({ kind: "makeToken", asker, hash: invitation, ...terms }, () =>
+    this.#ask({ kind: "makeToken", actor, hash: invitation, ...terms }, () =>
       this.#ask({ kind: "join", invitation, hash, name, on: name, connected: false }, (code) => {
         this.#joining.delete(worker);
         const isMade = checker.shadow.tokens.has(hash);

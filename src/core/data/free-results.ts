@@ -13,7 +13,7 @@ import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { sumPayload } from "../sums.ts";
 import { emit, type Turn } from "../turn.ts";
-import { keepsAudit, type Asker } from "../audit.ts";
+import { keepsAudit, type Actor } from "../audit.ts";
 import { checkDataLevel } from "../masters/feature-level.ts";
 import { unuse } from "./payload-uses.ts";
 
@@ -24,7 +24,7 @@ export interface FreeResultsRequest {
   readonly job: JobNumber;
   /** The job's whole id, which the state does not know for every retired job. */
   readonly id: string;
-  readonly asker?: Asker | undefined;
+  readonly actor?: Actor | undefined;
   readonly why?: ResultsFreed["why"];
 }
 
@@ -39,7 +39,7 @@ export interface Freed {
 }
 
 export function freeResults(turn: Turn, request: FreeResultsRequest): Answer<Freed> {
-  const { job, id, asker, why = "asked" } = request;
+  const { job, id, actor, why = "asked" } = request;
   const { state } = turn;
   const tooEarly = checkDataLevel(state, "that results were freed");
   if (tooEarly) return tooEarly;
@@ -57,7 +57,7 @@ export function freeResults(turn: Turn, request: FreeResultsRequest): Answer<Fre
   }
   const own = uses.filter(([hash, count]) => state.payloads.get(hash)?.uses === count);
   const bytes = own.reduce((sum, [hash]) => sum + turn.blobs.size(hash), 0);
-  const by = asker?.name ?? "";
+  const by = actor?.name ?? "";
   emit(turn, {
     kind: "resultsFreed",
     v: 1,

@@ -9,7 +9,7 @@ import { stuckTasks } from "../explain/stuck.ts";
 import { command, ServiceCluster } from "../services/services.fixture.ts";
 
 const [a, b] = ["a".repeat(16), "b".repeat(16)];
-const asker = { name: "olga" };
+const actor = { name: "olga" };
 const plenty = { cpu: 8_000, memory: 8_000_000, license: 8_000 };
 
 class DrillCluster extends ServiceCluster {
@@ -19,7 +19,7 @@ class DrillCluster extends ServiceCluster {
   }
 
   begin(id: string, hashes: readonly string[] = []) {
-    return this.ask({ kind: "beginDrill", asker, id, argv: ["true"], hashes });
+    return this.ask({ kind: "beginDrill", actor, id, argv: ["true"], hashes });
   }
 
   /** Its workers offer more than real ones do, so that only the filter keeps other tasks away. */

@@ -4,7 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { drillAmount, drillQueue, drillWorkers, taskState } from "../../protocol/model.ts";
 import type { JobSpec } from "../../protocol/model.ts";
-import type { Asker } from "../audit.ts";
+import type { Actor } from "../audit.ts";
 import { checkPastLevel } from "../masters/feature-level.ts";
 import { forgetWorker } from "../workers/forget-worker.ts";
 import { loseWorker } from "../workers/lose-worker.ts";
@@ -19,7 +19,7 @@ import type { Turn } from "../turn.ts";
 
 export interface BeginDrillRequest {
   readonly kind: "beginDrill";
-  readonly asker: Asker;
+  readonly actor: Actor;
   /** The id of the drill and of its job. */
   readonly id: string;
   /** The command of its tasks. It runs only on the drill's own workers. */
@@ -30,7 +30,7 @@ export interface BeginDrillRequest {
 
 export function beginDrill(turn: Turn, request: BeginDrillRequest): Answer<{ job: number }> {
   const { state } = turn;
-  const { id, asker, hashes } = request;
+  const { id, actor, hashes } = request;
   const tooEarly = checkPastLevel(state, "drills");
   if (tooEarly) return tooEarly;
   const known = state.jobs.get(state.jobNumbers.get(id) ?? 0);
@@ -39,7 +39,7 @@ export function beginDrill(turn: Turn, request: BeginDrillRequest): Answer<{ job
   if (hashes.some((hash, at) => state.tokens.has(hash) || hashes.indexOf(hash) !== at)) {
     return refuse("conflict", "Another token has this secret.");
   }
-  const terms = { role: "worker", invitation: null, on: "", by: asker.name, from: null } as const;
+  const terms = { role: "worker", invitation: null, on: "", by: actor.name, from: null } as const;
   const untilWall = turn.wall + limits.openJobSilenceMs;
   for (const [at, name] of drillWorkers(id).entries()) {
     const hash = hashes[at];
@@ -50,7 +50,7 @@ export function beginDrill(turn: Turn, request: BeginDrillRequest): Answer<{ job
   return { ok: true, job: createJob(turn, { kind: "submit", ...job, archived: new Map() }) };
 }
 
-function specOf({ id, argv, asker }: BeginDrillRequest): JobSpec {
+function specOf({ id, argv, actor }: BeginDrillRequest): JobSpec {
   return {
     task: "drill",
     code: { kind: "command", argv, env: {}, stdin: "none" },
@@ -68,7 +68,7 @@ function specOf({ id, argv, asker }: BeginDrillRequest): JobSpec {
     encoding: "json",
     ifClientGone: "cancel",
     namespace: "default",
-    by: asker.name,
+    by: actor.name,
     parent: null,
     retryOf: null,
     group: null,

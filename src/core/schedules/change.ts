@@ -144,8 +144,8 @@ export function noSuchSchedule(name: string): Refusal {
   });
 }
 
-function checkOwner({ name, settings }: Schedule, asker: ScheduleRequest): Refusal | undefined {
-  if (asker.anyOwner || settings.spec.by === asker.by) return undefined;
+function checkOwner({ name, settings }: Schedule, actor: ScheduleRequest): Refusal | undefined {
+  if (actor.anyOwner || settings.spec.by === actor.by) return undefined;
   return refuse("forbidden", `The schedule ${name} belongs to somebody else.`, {
     hint: "Use another name. Only its owner or an operator can change or run a schedule.",
   });

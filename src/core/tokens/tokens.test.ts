@@ -9,14 +9,14 @@ import type { State } from "../state.ts";
 import { tokenStatus } from "./token-table.ts";
 import type { MakeTokenRequest } from "./tokens.ts";
 
-const asker = { name: "token" };
+const actor = { name: "token" };
 const invite = (hash: string, more: Partial<MakeTokenRequest> = {}) =>
-  ({ kind: "makeToken", asker, hash, role: "worker", invitation: true, ...more }) as const;
+  ({ kind: "makeToken", actor, hash, role: "worker", invitation: true, ...more }) as const;
 const make = (hash: string, name: string, more: Partial<MakeTokenRequest> = {}) =>
   invite(hash, { name, role: "submitter", invitation: false, ...more });
 const join = (invitation: string, hash: string, name: string, connected = false) =>
   ({ kind: "join", invitation, hash, name, on: "host", connected }) as const;
-const end = (name: string, hash?: string) => ({ kind: "endTokens", asker, name, hash }) as const;
+const end = (name: string, hash?: string) => ({ kind: "endTokens", actor, name, hash }) as const;
 const key = (pin: string, replace = false) => ({ kind: "setKey", pin, replace }) as const;
 const move = (prefix: string) => ({ kind: "moveJournal", cluster: "e1", prefix }) as const;
 

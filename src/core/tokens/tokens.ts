@@ -8,14 +8,14 @@ import { present } from "../invariants.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Token, TokenEnd } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { Asker } from "../audit.ts";
+import type { Actor } from "../audit.ts";
 import { checkFleetLevel, checkServicesLevel } from "../masters/feature-level.ts";
 import { checkName, invitationName } from "./token-names.ts";
 import { checkToken, tokensNamed, tokenStatus } from "./token-table.ts";
 
 export interface MakeTokenRequest {
   readonly kind: "makeToken";
-  readonly asker: Asker;
+  readonly actor: Actor;
   readonly hash: string;
   /** Only an invitation may have no name. Then each machine that joins chooses its own. */
   readonly name?: string | undefined;
@@ -33,7 +33,7 @@ type TokenAnswer = Answer<{ token: Token }>;
 
 export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   const { hash, role, name = invitationName(hash), connected = false } = request;
-  const by = request.asker.name;
+  const by = request.actor.name;
   const named = request.name !== undefined;
   const checkLevel = role === "gateway" ? checkServicesLevel : checkFleetLevel;
   const what = role === "gateway" ? "the tokens of gateways" : "tokens";
@@ -166,7 +166,7 @@ function findRoom(turn: Turn, role: TokenRole): Answer<{ forgets: string | null 
 
 export interface EndTokensRequest {
   readonly kind: "endTokens";
-  readonly asker: Asker;
+  readonly actor: Actor;
   readonly name: string;
   /** Ends only this token, instead of all tokens and invitations of the name. */
   readonly hash?: string | undefined;
@@ -174,7 +174,7 @@ export interface EndTokensRequest {
 
 /** Answers with the tokens that this request ended. A repeated request ends none. */
 export function endTokens(turn: Turn, request: EndTokensRequest): Answer<{ ended: Token[] }> {
-  const { name, hash, asker } = request;
+  const { name, hash, actor } = request;
   if (name === ownTokenName) {
     return refuse("conflict", "The cluster's own token cannot be ended.", {
       hint: "To replace it, stop all masters and start one with --new-key.",
@@ -183,7 +183,7 @@ export function endTokens(turn: Turn, request: EndTokensRequest): Answer<{ ended
   const tokens = tokensNamed(turn.state, name).filter(
     (token) => token.hash === (hash ?? token.hash),
   );
-  if (tokens.length > 0) return { ok: true, ended: endEach(turn, tokens, asker.name, "asked") };
+  if (tokens.length > 0) return { ok: true, ended: endEach(turn, tokens, actor.name, "asked") };
   const hint = "`skein token list` shows the names.";
   return refuse("not_found", "No token has this name.", { hint });
 }

@@ -90,7 +90,7 @@ export function setBearer(request: Admitted, bearer: Bearer): void {
   request[admitted] = bearer;
 }
 
-/** Throws for a request that has not passed the door, so that such a bug opens nothing. */
+/** Throws for a request that has not passed the auth check, so that such a bug opens nothing. */
 export function bearerOf(request: Admitted): Bearer {
   return present(request[admitted], "the request's bearer");
 }

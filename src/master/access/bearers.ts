@@ -7,7 +7,7 @@
 import { tokenStatus } from "../../core/tokens/token-table.ts";
 import type { Token } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { look } from "../deciding/loop/ask.ts";
+import { readState } from "../deciding/loop/propose.ts";
 import type { Loop } from "../deciding/loop/loop.ts";
 import type { Bearer } from "./bearer.ts";
 import { inTime, type JournalEnd } from "./journal-end.ts";
@@ -59,7 +59,7 @@ export class Bearers {
   }
 
   async #record(hash: string): Promise<Token | undefined> {
-    const read = () => look(this.#ports, ({ tokens }) => tokens.get(hash));
+    const read = () => readState(this.#ports, ({ tokens }) => tokens.get(hash));
     const token = await read();
     if (token) return token;
     await this.#ports.journalEnd.reach();

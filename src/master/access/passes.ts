@@ -16,7 +16,7 @@ import { passSecret } from "../../payloads/transfer/passes.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model.ts";
-import { look } from "../deciding/loop/ask.ts";
+import { readState } from "../deciding/loop/propose.ts";
 import type { Bearer } from "./bearer.ts";
 import type { BearersPorts } from "./bearers.ts";
 import { inTime } from "./journal-end.ts";
@@ -46,7 +46,7 @@ export class Passes {
   async find(secret: Uint8Array, pass: PassAttempt): Promise<Bearer> {
     const { journalEnd, clock } = this.#ports;
     await journalEnd.reach();
-    const checked = look(this.#ports, (state) => this.#check(state, secret, pass));
+    const checked = readState(this.#ports, (state) => this.#check(state, secret, pass));
     const found = await inTime(checked, clock);
     if (found instanceof SkeinError) throw found;
     return found;

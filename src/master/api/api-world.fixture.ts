@@ -1,4 +1,4 @@
-// A master for API tests, served over real HTTP on loopback. The loop, sessions, hub and door are real. The
+// A master for API tests, served over real HTTP on loopback. The loop, sessions, hub and auth check are real. The
 // journal and archive are in memory, and workers are simulated by requests to the loop.
 
 import { mkdtemp, rm } from "node:fs/promises";
@@ -22,7 +22,7 @@ import { taskState, type WorkerInfo } from "../../protocol/model.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { MemoryArchive } from "../storage/archive/memory-archive.fixture.ts";
 import { openHistory, type History } from "../storage/history/history.ts";
-import { ask } from "../deciding/loop/ask.ts";
+import { propose } from "../deciding/loop/propose.ts";
 import type { Master } from "../wiring/parts.ts";
 import { InlineLogs } from "../storage/logs/inline-logs.fixture.ts";
 import { KeptLogs } from "../storage/logs/kept-logs.ts";
@@ -264,7 +264,7 @@ export class ApiWorld {
   async register(id = "w1", amounts: Record<string, number> = { cpu: 4_000 }): Promise<number> {
     const info = workerInfo(id, amounts);
     const request = { kind: "register", info, otherAnswers: false, started: [] } as const;
-    return (await ask(this.master, request)).worker;
+    return (await propose(this.master, request)).worker;
   }
 
   /** Reports ends of attempts as a worker would. */
@@ -274,7 +274,7 @@ export class ApiWorld {
     const block = encodeOutcomes(items.map(fullItem));
     const n = (this.#reports.get(worker) ?? 0) + 1;
     this.#reports.set(worker, n);
-    await ask(this.master, {
+    await propose(this.master, {
       kind: "report",
       worker,
       incarnation: "aaaaaaaaaaaaaaaa",

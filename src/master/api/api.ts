@@ -1,9 +1,9 @@
-// The HTTP API of a master. A request passes the door (http/door.ts), is validated (http/bind.ts), and goes
+// The HTTP API of a master. A request passes the auth check (http/auth.ts), is validated (http/bind.ts), and goes
 // to its route's handler (handlers.ts). Imports between the folders run in one direction:
 //
 //   past → cluster, events, logs, pictures, tokens → services → data, tasks → jobs → http
 //
-// - No request is handled, and no body is read, before the door has admitted it.
+// - No request is handled, and no body is read, before the auth check has admitted it.
 // - Every route says which roles may use it (http/guard.ts).
 // - A response reports only durable state: handlers reach the state through `ask` and `look`.
 // - Every error is a problem document with the request's id. Unexpected errors are also logged.
@@ -24,8 +24,8 @@ import { createHandlers } from "./handlers.ts";
 import { bindRoutes } from "./http/bind.ts";
 import { addCompression } from "./http/compression.ts";
 import { Dashboard } from "./http/dashboard.ts";
-import { createDoor, createOuterDoor, handleCors, turnAway } from "./http/door.ts";
-import type { CheckDoor, CheckOuterDoor } from "./http/door.ts";
+import { createAuthCheck, createOriginCheck, handleCors, turnAway } from "./http/auth.ts";
+import type { AuthCheck, OriginCheck } from "./http/auth.ts";
 import { createRouter } from "./http/guard.ts";
 import type { ApiContext } from "./http/handler.ts";
 import { Login } from "./http/login.ts";
@@ -41,10 +41,10 @@ import { ClientWatch } from "./jobs/client-watch.ts";
 import { bindPeerLogRoutes } from "./logs/peer-logs.ts";
 
 export interface Api {
-  /** The server is not listening yet. The caller handles upgrades, after calling `checkDoor`. */
+  /** The server is not listening yet. The caller handles upgrades, after calling `checkAuth`. */
   readonly server: Server;
-  readonly checkDoor: CheckDoor;
-  /** Every route behind the door, as "METHOD /path". */
+  readonly checkAuth: AuthCheck;
+  /** Every route behind the auth check, as "METHOD /path". */
   readonly routes: readonly string[];
   /** Ends streams and long polls, and closes the server. */
   close(): Promise<void>;
@@ -74,8 +74,8 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const bearers = new Bearers({ loop, clock, journalEnd, retentionClock });
   const passes = new Passes(token, { loop, clock, journalEnd, held: master.troubles.held });
   const { allowedHosts } = settings;
-  const door = { token, allowedHosts, newId, login, bearers, passes, refusals, others };
-  const checkDoor = createDoor(door);
+  const auth = { token, allowedHosts, newId, login, bearers, passes, refusals, others };
+  const checkAuth = createAuthCheck(auth);
   const takesTokens = () => master.loop.peek(({ pin, tokens }) => Boolean(pin) || tokens.size > 0);
   const dashboard = new Dashboard({ dir: options.dashboardDir, others, takesTokens });
   const context: ApiContext = {
@@ -91,10 +91,10 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     reads: new Reads(master, clock),
     hasOwnCertificate: options.hasOwnCertificate ?? false,
   };
-  const checkOuter = createOuterDoor(door);
+  const checkOrigin = createOriginCheck(auth);
   const answerProbe = createProbes(master);
   const download = new PackageDownload({ version: master.version, clock, log: master.log });
-  const front = { checkOuter, checkDoor, answerProbe, login, download, dashboard };
+  const front = { checkOrigin, checkAuth, answerProbe, login, download, dashboard };
   const app = createApp(master, front, newId);
   // A submit must fit into one batch together with the other decisions of its turn.
   const submitBytesMax = Math.floor(master.journal.batchBytesMax * 0.75);
@@ -108,7 +108,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const { server } = app;
   return {
     server,
-    checkDoor,
+    checkAuth,
     routes: router.all,
     async close() {
       watch.stop();
@@ -137,8 +137,8 @@ function otherOrigins({ loop, identity }: Master): readonly string[] {
 }
 
 interface Front {
-  readonly checkOuter: CheckOuterDoor;
-  readonly checkDoor: CheckDoor;
+  readonly checkOrigin: OriginCheck;
+  readonly checkAuth: AuthCheck;
   readonly answerProbe: AnswerProbe;
   readonly login: Login;
   readonly download: PackageDownload;
@@ -146,12 +146,12 @@ interface Front {
 }
 
 /** Checks Host and Origin, and serves the paths that need no token. Returns true if it responded. */
-function answerAtDoor(
-  { checkOuter, answerProbe, login, download, dashboard }: Front,
+function answerBeforeAuth(
+  { checkOrigin, answerProbe, login, download, dashboard }: Front,
   newId: () => string,
   ...[request, response]: Parameters<RequestListener>
 ): boolean {
-  const outside = checkOuter(request);
+  const outside = checkOrigin(request);
   if (outside) {
     turnAway(request, response, outside);
     return true;
@@ -168,8 +168,8 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
     serverFactory: (handle) => {
       let ready = false;
       const listener: RequestListener = (request, response) => {
-        if (answerAtDoor(front, newId, request, response)) return;
-        const verdict = front.checkDoor(request);
+        if (answerBeforeAuth(front, newId, request, response)) return;
+        const verdict = front.checkAuth(request);
         if (!(verdict instanceof Promise)) return enter(verdict, request, response);
         void verdict.then((problem) => {
           // A stream would never notice that its client left during the wait.

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
-import { ask } from "../deciding/loop/ask.ts";
+import { propose } from "../deciding/loop/propose.ts";
 import { ApiWorld, settled, type Answered } from "./api-world.fixture.ts";
 
 let world: ApiWorld;
@@ -257,6 +257,6 @@ test("a queue is shown with what waits in it", async () => {
 async function lose(worker: number): Promise<void> {
   const incarnation = "aaaaaaaaaaaaaaaa";
   const how = { reason: "died", gone: false, silent: false, started: [] };
-  await ask(world.master, { kind: "loseWorker", worker, incarnation, ...how });
+  await propose(world.master, { kind: "loseWorker", worker, incarnation, ...how });
   await settled();
 }

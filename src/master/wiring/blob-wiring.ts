@@ -48,7 +48,7 @@ export function workerHost(master: Master, worker: number): string | undefined {
   // The verdict waits for the check of the worker's port.
   if (remote === undefined || !loop.peek((state) => sessions.isConnected(state, worker)))
     return undefined;
-  const probed = blobs.term?.ledger.roster.latest.get(worker)?.endpoint?.address;
+  const probed = blobs.term?.locations.membership.latest.get(worker)?.endpoint?.address;
   return reachableHost({ remote, probed, ownHost: tls ? hostOf(identity) : undefined });
 }
 

@@ -23,12 +23,12 @@ import type { JournalTail } from "../deciding/loop/tail.ts";
 import type { Metrics } from "../health/metrics/metrics.ts";
 import type { Series } from "../health/metrics/series.ts";
 import type { WorkerEnds } from "../health/metrics/worker-ends.ts";
-import type { PastAsker } from "../past/asker.ts";
+import type { PastClient } from "../past/past-client.ts";
 import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import type { Peers } from "../masters/peers/peers.ts";
 import type { PeerFiles } from "../deciding/recovery/peer-files.ts";
 import type { Relay } from "../data/relay/relay.ts";
-import type { MasterIdentity } from "../deciding/state-machine/replica.ts";
+import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
 import type { Pools } from "../controllers/scaling/pools.ts";
 import type { Planner } from "../controllers/schedules/planner.ts";
 import type { Services } from "../controllers/services/services.ts";
@@ -107,7 +107,7 @@ export interface Master {
 
   // Readers
   readonly hub: Hub;
-  readonly past: PastAsker;
+  readonly past: PastClient;
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
   readonly troubles: Troubles;

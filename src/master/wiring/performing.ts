@@ -6,7 +6,7 @@ import type { State } from "../../core/state.ts";
 import { EngineUnavailable } from "../../journal/unavailable.ts";
 import { asError } from "../../lib/as-error.ts";
 import type { Master } from "./parts.ts";
-import { feedArchive, ringHub } from "./feed.ts";
+import { feedArchive, notifyHub } from "./feed.ts";
 import type { Durable } from "../deciding/loop/loop-ports.ts";
 import { addressesOf } from "../workers/greeting.ts";
 
@@ -65,7 +65,7 @@ export function perform(
     if (durable.bytes.length === 0) return; // nothing was appended: recalls only
     if (loop.leads) peers.appended(durable.index);
     feedArchive(state, durable, master.archive);
-    ringHub(state, durable, master.hub);
+    notifyHub(state, durable, master.hub);
     master.history.add(durable.index, durable.wall, durable.bytes);
     master.snapshots.appended(durable);
   });

@@ -19,9 +19,9 @@ export async function serve(master: Master, plan: ListenPlan, opening: Closer): 
   let closePort = async () => {};
   // The port waits for the streams that the API ends, so the two close together.
   opening.defer(async () => void (await Promise.all([closePort(), api.close()])));
-  const { server, checkDoor } = api;
+  const { server, checkAuth } = api;
   const { log, tls } = master;
-  opening.defer(serveUpgrades({ server, checkDoor, paths: socketsOf(master) }));
+  opening.defer(serveUpgrades({ server, checkAuth, paths: socketsOf(master) }));
   const onMoved = (address: string) => moved(master, address);
   const port = { http: server, plan, tls, log, onMoved, silentMs: limits.silentConnectionMs };
   const listeners = await openListeners(port).catch(withSkeinCode);

@@ -34,7 +34,7 @@ import { Metrics } from "../health/metrics/metrics.ts";
 import { traceQueued } from "../health/metrics/queued-spans.ts";
 import { Series } from "../health/metrics/series.ts";
 import { WorkerEnds } from "../health/metrics/worker-ends.ts";
-import { PastAsker } from "../past/asker.ts";
+import { PastClient } from "../past/past-client.ts";
 import { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import { peerDial } from "../masters/peers/peer-link.ts";
 import { Peers } from "../masters/peers/peers.ts";
@@ -42,7 +42,7 @@ import { namesakeAnswers } from "../masters/peers/who-answers.ts";
 import { adopted, perform } from "./performing.ts";
 import { PeerFiles } from "../deciding/recovery/peer-files.ts";
 import { Relay } from "../data/relay/relay.ts";
-import type { LoadedState } from "../deciding/state-machine/replica.ts";
+import type { LoadedState } from "../deciding/state-machine/state-machine.ts";
 import { Planner } from "../controllers/schedules/planner.ts";
 import { wireServices } from "./service-wiring.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
@@ -134,9 +134,9 @@ export function startParts(master: Master): void {
   master.loop.peek((state) => adopted(master, state));
 }
 
-function wirePast({ identity, dir, stores, log }: WiringOptions, parts: () => Master): PastAsker {
+function wirePast({ identity, dir, stores, log }: WiringOptions, parts: () => Master): PastClient {
   const { history, journal } = stores;
-  return new PastAsker({
+  return new PastClient({
     owner: { master: identity.id, dir, journalId: journal.journalId },
     clock: systemClock,
     log,
@@ -315,7 +315,7 @@ function wireLeadership(options: WiringOptions, loop: Loop, parts: () => Master)
       void namesakeAnswers(elsewhere, asks).then(done, () => done(false));
     },
     halt: options.halt,
-    standing: () => parts().stoppedWriters?.standing(),
+    campaigning: () => parts().stoppedWriters?.campaigning(),
     survivesStopped: () => stores.journal.engine !== "sqlite" || identity.process !== undefined,
   });
 }
@@ -330,7 +330,7 @@ function wireStoppedWriters(
   return new StoppedWriters({
     clock: systemClock,
     log,
-    stands: () => loop.stands,
+    isCandidate: () => loop.isCandidate,
     ready: () => !loop.leads && !loop.halted && !loop.rebuilding && loop.doubts === 0,
     silentMs: () => parts().leadership.silentMs(),
     look: (done) => lookNow(parts(), done),
@@ -417,7 +417,7 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
     heard: (workers) => parts().loop.peek((state) => parts().sessions.hears(state, workers)),
     dial: (address, events) => peerDial(options)(parts().nearest(address), events),
     onLeaderGone: (term) => parts().leadership.gone(term),
-    onBell: (index) => {
+    onAppended: (index) => {
       if (index > parts().loop.appliedIndex) parts().tail.look();
     },
     onHello: ({ id, incarnation, addresses, levels }) => {

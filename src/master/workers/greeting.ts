@@ -5,7 +5,7 @@ import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
 import { protocolVersion, protocolVersionMin } from "../../protocol/messages.ts";
 import type { MasterRefuse, MasterWelcome, WorkerHello } from "../../protocol/messages.ts";
-import type { MasterIdentity } from "../deciding/state-machine/replica.ts";
+import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
 
 /** Returns why this worker is incompatible, or undefined if it is not. */
 export function checkHello(hello: WorkerHello, journalId: string): MasterRefuse | undefined {

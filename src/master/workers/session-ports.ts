@@ -13,7 +13,7 @@ import type { WorkerInfo } from "../../protocol/model.ts";
 import type { BlobPorts } from "../data/blobs/blob-ports.ts";
 import type { Blobs } from "../data/blobs/blobs.ts";
 import type { Loop } from "../deciding/loop/loop.ts";
-import type { MasterIdentity } from "../deciding/state-machine/replica.ts";
+import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
 import type { ReplicaWork } from "./busy-replicas.ts";
 import type { Unseal } from "./orders.ts";
 

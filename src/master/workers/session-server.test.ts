@@ -38,7 +38,7 @@ beforeEach(async () => {
     received: (_wire: unknown, message: WorkerMessage) => received.push(message),
     closed() {},
   } as unknown as WorkerSessions;
-  const checkDoor = (request: IncomingMessage): undefined => {
+  const checkAuth = (request: IncomingMessage): undefined => {
     setBearer(request, ownBearer);
   };
   const copies = {
@@ -46,7 +46,7 @@ beforeEach(async () => {
     secure: () => new Promise<void>((resolve) => void securing.push(resolve)),
   };
   const serve = serveSessions({ sessions, clock: systemClock, log: silentLog, copies });
-  stop = serveUpgrades({ server, checkDoor, paths: { [sessionPath]: serve } });
+  stop = serveUpgrades({ server, checkAuth, paths: { [sessionPath]: serve } });
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;

@@ -149,7 +149,7 @@ export class WorkerSessions {
     }
   }
 
-  /** Cuts the sessions whose tokens have ended. The worker dials again, and the door tells it why. */
+  /** Cuts the sessions whose tokens have ended. The worker dials again, and the auth check tells it why. */
   tokensChanged(state: State): void {
     for (const session of this.#sessions.values()) {
       if (!this.#isAdmitted(state, session)) this.#cut(session);
@@ -160,7 +160,7 @@ export class WorkerSessions {
     return token === undefined || !checkToken(state.tokens.get(token), this.#ports.clock.wall());
   }
 
-  /** No entry records that an end date has passed, and a token may end between the door and the hello. */
+  /** No entry records that an end date has passed, and a token may end between the auth check and the hello. */
   #cutIfSpent(session: WorkerSession): void {
     const isAdmitted = (state: State) => this.#isAdmitted(state, session);
     this.#ports.loop.read(isAdmitted, (admitted) => (admitted ? undefined : this.#cut(session)));

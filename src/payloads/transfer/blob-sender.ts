@@ -11,7 +11,7 @@ import { parseRange } from "../parse-range.ts";
 import type { PayloadRange } from "../payload-store.ts";
 import { leastSent } from "./picker.ts";
 import type { Meter } from "./traffic.ts";
-import { Turns, type EndTurn } from "./turns.ts";
+import { Semaphore, type Release } from "./semaphore.ts";
 import { contentRange, decodeWant, encodeChunks, headerNames } from "./wire.ts";
 
 interface Answer {
@@ -26,7 +26,7 @@ const countedMax = 256;
 export class BlobSender {
   readonly #store: BlobStore;
   readonly #meter: Meter;
-  readonly #turns = new Turns(systemClock);
+  readonly #semaphore = new Semaphore(systemClock);
   readonly #sent = new Map<string, Uint32Array>();
 
   constructor(store: BlobStore, meter: Meter) {
@@ -59,8 +59,8 @@ export class BlobSender {
   }
 
   async sendChunk(hash: string, response: ServerResponse): Promise<void> {
-    const endTurn = await new Promise<EndTurn | undefined>((start) => this.#turns.take(start));
-    if (!endTurn) return void response.writeHead(503).end();
+    const release = await new Promise<Release | undefined>((start) => this.#semaphore.take(start));
+    if (!release) return void response.writeHead(503).end();
     try {
       if (response.destroyed) return;
       const store = this.#store;
@@ -75,9 +75,9 @@ export class BlobSender {
         [headerNames.sums]: sumsBetween(blob.sums, range.start, range.end).toString("base64"),
       };
       // A reader that has stopped must not keep the others waiting.
-      await this.#send(blob, response, { range, headers, onSlow: endTurn });
+      await this.#send(blob, response, { range, headers, onSlow: release });
     } finally {
-      endTurn();
+      release();
     }
   }
 

@@ -9,7 +9,7 @@ import { failOnce, flipBit, hashOf, mib, sample } from "../blobs/blobs.fixture.t
 import { checkGrant, makeGrant, workerKey } from "./grants.ts";
 import { leaderNow, startFake, startNode, until } from "./peers.fixture.ts";
 import { Meter } from "./traffic.ts";
-import { Turns, type EndTurn } from "./turns.ts";
+import { Semaphore, type Release } from "./semaphore.ts";
 import { decodeChunks, decodeWant, encodeChunks, encodeWant } from "./wire.ts";
 
 const { bytes, hash, blob } = sample(5 * mib + 3);
@@ -128,8 +128,8 @@ describe("a master", () => {
 describe("limits", () => {
   it("a peer sends eight chunks at a time, and the others wait in order for a second", () => {
     const clock = new HandClock();
-    const turns = new Turns(clock);
-    const ends = new Map<number, EndTurn | undefined>();
+    const turns = new Semaphore(clock);
+    const ends = new Map<number, Release | undefined>();
     for (let n = 0; n < 10; n++) turns.take((end) => ends.set(n, end));
     expect(ends.size).toBe(8);
     ends.get(0)?.();

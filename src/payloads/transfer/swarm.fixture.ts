@@ -4,7 +4,7 @@
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { limits } from "../../protocol/limits.ts";
 import { leastSent, Picker, type Ask, type AskEnd } from "./picker.ts";
-import { Turns, type EndTurn } from "./turns.ts";
+import { Semaphore, type Release } from "./semaphore.ts";
 
 export interface SwarmPlan {
   readonly readers: number;
@@ -20,7 +20,7 @@ export interface SwarmPlan {
 interface Member {
   readonly id: string;
   readonly picker: Picker;
-  readonly turns: Turns;
+  readonly turns: Semaphore;
   readonly sent: Uint32Array;
   readonly watchers: Member[];
   speed: number;
@@ -32,7 +32,7 @@ interface Flow {
   readonly to: Member;
   heardAt: number;
   left: number;
-  endTurn?: EndTurn;
+  release?: Release;
 }
 
 const stepMs = 20;
@@ -68,7 +68,7 @@ export class Swarm {
     const member = {
       id: String(this.#members.length),
       picker: new Picker(missing, this.#random),
-      turns: new Turns(this.#clock),
+      turns: new Semaphore(this.#clock),
       sent: new Uint32Array(this.#plan.chunks),
       watchers: [],
       speed: 1,
@@ -92,11 +92,11 @@ export class Swarm {
       for (const reader of this.#shuffled(this.#readers)) if (reader.speed > 0) this.#ask(reader);
       this.#move();
       this.#clock.pass(stepMs);
-      for (const [ask, { left, heardAt, endTurn }] of this.#flows) {
+      for (const [ask, { left, heardAt, release }] of this.#flows) {
         const silentMs = this.#clock.now() - heardAt;
         if (left < 1e-9) this.#end(ask, "arrived");
         else if (silentMs > limits.peerSilentMs) this.#end(ask, "failed");
-        else if (silentMs > limits.chunkLateMs) endTurn?.();
+        else if (silentMs > limits.chunkLateMs) release?.();
       }
     }
     const sent = this.#sources.reduce((sum, { sentChunks }) => sum + sentChunks, 0);
@@ -111,10 +111,10 @@ export class Swarm {
       const flow: Flow = { from, to, left: 1, heardAt: this.#clock.now() };
       this.#flows.set(ask, flow);
       if (from.speed === 0) continue;
-      from.turns.take((endTurn) => {
-        if (!this.#flows.has(ask)) return endTurn?.();
-        if (!endTurn) return this.#end(ask, "busy");
-        flow.endTurn = endTurn;
+      from.turns.take((release) => {
+        if (!this.#flows.has(ask)) return release?.();
+        if (!release) return this.#end(ask, "busy");
+        flow.release = release;
         if (!to.picker.chose(ask, leastSent(from.sent, ask.chunks) ?? 0)) this.#end(ask, "dropped");
       });
     }
@@ -127,7 +127,7 @@ export class Swarm {
     const [ups, downs] = [links(), links()];
     let moving = [...this.#flows.values()].flatMap((flow) => {
       const [up, down] = [ups[Number(flow.from.id)], downs[Number(flow.to.id)]];
-      return flow.endTurn && up && down ? [{ flow, up, down }] : [];
+      return flow.release && up && down ? [{ flow, up, down }] : [];
     });
     for (let round = 0; round < 4; round++) {
       moving = moving.filter(({ flow, up, down }) => Math.min(flow.left, up.left, down.left) > 0);
@@ -147,7 +147,7 @@ export class Swarm {
     this.#flows.delete(ask);
     const { id, picker, watchers } = flow.to;
     for (const other of picker.ended(ask, how, this.#clock.now())) this.#end(other, "dropped");
-    flow.endTurn?.();
+    flow.release?.();
     for (const watcher of how === "arrived" ? watchers : []) {
       if (picker.isDone) watcher.picker.setPeer(id, "complete");
       else watcher.picker.peerGained(id, ask.chunks);

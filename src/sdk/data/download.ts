@@ -10,7 +10,7 @@ import { saveFile } from "../../files/save.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { Turns } from "./turns.ts";
+import { Semaphore } from "./semaphore.ts";
 
 export interface DownloadOptions {
   readonly signal?: AbortSignal | undefined;
@@ -24,7 +24,7 @@ interface Range {
 
 /** How many responses in a row may end without a new byte. */
 const emptyTriesMax = 8;
-const saves = new Turns(16);
+const saves = new Semaphore(16);
 
 export async function* download(
   client: Client,

@@ -10,7 +10,7 @@ import { isStream, openSource, refOf, sourceChanged } from "../../files/source.t
 import type { PutSource, Source, SourceOptions } from "../../files/source.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { Turns } from "./turns.ts";
+import { Semaphore } from "./semaphore.ts";
 
 export interface PutOptions {
   /** The file's name. Defaults to the last part of its path, or to "file". */
@@ -32,7 +32,7 @@ export interface PutProgress {
 type Stored = Pick<FileRef, "hash" | "size">;
 type Chunks = AsyncGenerator<Uint8Array, void, undefined>;
 
-const puts = new Turns(8);
+const puts = new Semaphore(8);
 /** A stream up to this size is held in memory, so that its upload can be repeated. */
 const heldBytesMax = 64 * 1024;
 /** Before it hashes a file of this size, `put` checks that the cluster has room. */

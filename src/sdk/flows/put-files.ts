@@ -5,10 +5,10 @@ import type { Client } from "../../client/index.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { filesIn } from "../../protocol/lines.ts";
-import { Turns } from "../data/turns.ts";
+import { Semaphore } from "../data/semaphore.ts";
 import type { Parent } from "../submit/parent.ts";
 
-const turns = new Turns(4);
+const turns = new Semaphore(4);
 
 export class PutFiles {
   readonly #client: Client;

@@ -7,11 +7,11 @@
 import type { Client, JobView } from "../../client/index.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isEndState } from "../../protocol/model.ts";
-import { Turns } from "../data/turns.ts";
+import { Semaphore } from "../data/semaphore.ts";
 
 /** A quarter of the connections stays free for submits. */
 const seatsMax = limits.slotConnectionsMax / 2;
-const polls = new Turns(limits.slotConnectionsMax / 4);
+const polls = new Semaphore(limits.slotConnectionsMax / 4);
 const pollMs = 250;
 
 type Leave = () => void;

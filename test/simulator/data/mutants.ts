@@ -6,7 +6,7 @@ export const dataMutants: readonly Mutant[] = [
   one(
     "a copy counts although its `free` is on the way",
     "src/master/data/blobs/blob-term.ts",
-    "if (keeper.isStale(hash, seen)) return;",
+    "if (holder.isStale(hash, seen)) return;",
     "",
     1_000_019,
   ),
@@ -20,14 +20,14 @@ export const dataMutants: readonly Mutant[] = [
   one(
     "the leader frees the other copy of an unrecorded result",
     "src/master/data/blobs/blob-term.ts",
-    "ledger.claim(keeper, news.hash, wanted);",
+    "locations.claim(holder, news.hash, wanted);",
     "",
     1_000_016,
   ),
   one(
     "a copy is deleted without counting the others",
     "src/master/data/blobs/freeing.ts",
-    "return isSurplus(keeper, others, wanted);",
+    "return isSurplus(holder, others, wanted);",
     "return true;",
     1_000_002,
   ),
@@ -40,7 +40,7 @@ export const dataMutants: readonly Mutant[] = [
   ),
   one(
     "a result is secured with one copy",
-    "src/master/data/blobs/securing.ts",
+    "src/master/data/blobs/replication.ts",
     "if (spreadOf(copies) >= aimOf(wanted)) return true;",
     "if (copies.length > 0) return true;",
     1_000_002,
@@ -86,7 +86,7 @@ export const placeMutants: readonly Mutant[] = [
   ),
   one(
     "a standby's copy counts without its word",
-    "src/master/data/blobs/ledger.ts",
+    "src/master/data/blobs/location-index.ts",
     "master.isOnFarStandby(hash)",
     "master.farStandbys().length > 0",
     1_500_086,
@@ -100,7 +100,7 @@ export const placeMutants: readonly Mutant[] = [
   ),
   one(
     "the status does not count the blobs on one machine",
-    "src/master/data/blobs/census.ts",
+    "src/master/data/blobs/scan.ts",
     "counts.exposed++;",
     ";",
     1_500_036,

@@ -149,6 +149,6 @@ function explained(cause: unknown, more = ""): unknown {
     const hint = "Correct this, then run the command again. See docs/etcd.md.";
     return new SkeinError("usage", cause.message.replace(/^no /, "No "), { hint, cause });
   }
-  const isOfData = cause.name === "JournalHalt" || cause.name === "StoreTrouble";
+  const isOfData = cause.name === "JournalHalt" || cause.name === "StoreError";
   return isOfData ? new SkeinError("data_unusable", cause.message, { cause }) : cause;
 }

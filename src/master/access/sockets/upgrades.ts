@@ -15,7 +15,7 @@ export interface ServeSocket extends Access {
 export interface UpgradesOptions {
   readonly server: Server;
   /** The same token, Host and Origin checks as for any other request (D1). */
-  readonly checkDoor: (
+  readonly checkAuth: (
     request: IncomingMessage,
     access?: Access,
   ) => Problem | undefined | Promise<Problem | undefined>;
@@ -44,7 +44,7 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
         endpoint.serve(webSocket, request);
       });
     };
-    const verdict = options.checkDoor(request, endpoint);
+    const verdict = options.checkAuth(request, endpoint);
     if (verdict instanceof Promise) void verdict.then(enter);
     else enter(verdict);
   });

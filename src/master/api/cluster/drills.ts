@@ -8,7 +8,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { drillWorkers } from "../../../protocol/model.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { requireAccess } from "../../access/bearer.ts";
-import { ask, look } from "../../deciding/loop/ask.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
@@ -25,17 +25,17 @@ export async function handleBeginDrill(
   if (!master.loop.leads) throw notLeading(master);
   checkCapacity(master);
   const standby = body.leader ? await successorOf(master) : null;
-  const request = { kind: "beginDrill", asker: bearer, id: params.drill, argv, hashes } as const;
-  const { job } = await ask(master, request, 2_048 + argv.join("").length);
+  const request = { kind: "beginDrill", actor: bearer, id: params.drill, argv, hashes } as const;
+  const { job } = await propose(master, request, 2_048 + argv.join("").length);
   watch.opened(job);
   const seesExit = network !== "" && network === networkId();
   const lostAfterMs = seesExit ? 0 : master.sessions.lostAfterMs;
-  return { lostAfterMs, term: await look(master, ({ term }) => term), standby };
+  return { lostAfterMs, term: await readState(master, ({ term }) => term), standby };
 }
 
 /** Returns a standby that has applied all batches so far. @throws SkeinError `conflict` if a hand-over is risky */
 async function successorOf(master: Master): Promise<string> {
-  const { index, isAlone, texts } = await look(master, (state, time) => {
+  const { index, isAlone, texts } = await readState(master, (state, time) => {
     const present = problemsOf(master, state, time);
     const all = present.length > 0 ? present : [...state.troubles.values()];
     return {
@@ -71,6 +71,6 @@ export async function handleEndDrill(
   else requireAccess(bearer, { may: may.operate, act: "end a drill" });
   const request = { kind: "endDrill", id, by: bearer.name } as const;
   // The first request leaves no worker alive, so the second one forgets them all.
-  if (!(await ask(master, request, 1_024)).done) await ask(master, request, 1_024);
+  if (!(await propose(master, request, 1_024)).done) await propose(master, request, 1_024);
   return { id, done: true };
 }

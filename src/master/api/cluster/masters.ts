@@ -3,7 +3,7 @@
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { MasterView } from "../../../protocol/views.ts";
-import { look, toError } from "../../deciding/loop/ask.ts";
+import { readState, toError } from "../../deciding/loop/propose.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { notLeading } from "../http/not-leading.ts";
@@ -12,7 +12,7 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { survives } from "./survives.ts";
 
 export async function handleMasters({ master }: ApiContext): Promise<RouteResponse<"masters">> {
-  return look(master, (state) => ({
+  return readState(master, (state) => ({
     items: mastersIn(master, state),
     term: state.term,
     survives: survives(master),
@@ -84,11 +84,11 @@ export async function handleStepDown(
   const { loop, identity } = master;
   if (!loop.leads) {
     // A client that retries after a lost response learns that the step-down is done.
-    const { term, leader } = await look(master, (state) => state);
+    const { term, leader } = await readState(master, (state) => state);
     if (body.term === undefined || body.term >= term || !leader) throw notLeading(master);
     return { id: leader.id, term: body.term, to: body.to ?? null, done: true };
   }
-  const term = await look(master, (state) => state.term);
+  const term = await readState(master, (state) => state.term);
   if (body.term !== undefined && body.term < term) {
     return { id: identity.id, term: body.term, to: body.to ?? null, done: true };
   }

@@ -9,7 +9,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { iso } from "../../../lib/clock.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { cpus, inQueues, oldestWait } from "../../health/metrics/series.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
@@ -56,9 +56,9 @@ export class Overview {
     if (this.#made && now - this.#at < sharedMs) return this.#made;
     this.#at = now;
     const wall = this.#clock.wall();
-    const made = look(this.#master, (state, time) => seen(this.#master, state, time, wall)).then(
-      (view) => ({ view, text: new JsonText(JSON.stringify(view)) }),
-    );
+    const made = readState(this.#master, (state, time) =>
+      seen(this.#master, state, time, wall),
+    ).then((view) => ({ view, text: new JsonText(JSON.stringify(view)) }));
     this.#made = made;
     // Do not cache a failure.
     made.catch(() => (this.#made = undefined));

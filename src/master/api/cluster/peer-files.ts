@@ -14,7 +14,7 @@ import { isUsedBlob } from "../../../core/data/users.ts";
 import { positionOf } from "../../../core/masters/elections.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import {
   fileNameHeader,
   peerBlobsPath,
@@ -45,7 +45,7 @@ export function bindPeerRoutes(router: Router, context: ApiContext): void {
     snapshots: await files.keptSnapshots(),
   }));
   router.get(peerPositionPath, position, async () => ({
-    position: await look(context.master, positionOf),
+    position: await readState(context.master, positionOf),
   }));
   router.get(peerBlobsPath, backup, async (_request, reply) => sendBlobList(context, reply));
   router.get(`${peerFilePaths.history}/:file`, backup, async (request, reply) => {

@@ -1,7 +1,7 @@
 // POST /v1/pools/:pool: the beat of `skein autoscale`.
 
 import type { PoolAnswer } from "../../../protocol/services/pool-routes.ts";
-import { toError } from "../../deciding/loop/ask.ts";
+import { toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 
 export async function handlePoolBeat(

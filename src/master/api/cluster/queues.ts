@@ -5,7 +5,7 @@ import type { Queue, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { QueueDetailView, QueueView } from "../../../protocol/views.ts";
-import { ask, look } from "../../deciding/loop/ask.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
@@ -14,7 +14,7 @@ export async function handleQueues(
   { master, clock }: ApiContext,
   { query }: Call<"queues">,
 ): Promise<RouteResponse<"queues">> {
-  return look(master, (state) => queuesPage(state, query, clock.wall()));
+  return readState(master, (state) => queuesPage(state, query, clock.wall()));
 }
 
 /** Sorts by code unit, so that the order does not depend on the master's locale. */
@@ -34,7 +34,7 @@ export async function handleQueue(
   { master }: ApiContext,
   { params }: Call<"queue">,
 ): Promise<QueueDetailView> {
-  return look(master, (state, time) => queueDetail(state, params.queue, time));
+  return readState(master, (state, time) => queueDetail(state, params.queue, time));
 }
 
 export function queueDetail(state: State, name: string, time: number): QueueDetailView {
@@ -63,17 +63,17 @@ export async function handleSetQueue(
   { bearer, params, body }: Call<"setQueue">,
 ): Promise<QueueView> {
   const { paused, pausedReason = "", ...settings } = body;
-  await ask(master, {
+  await propose(master, {
     kind: "setQueue",
     name: params.queue,
     namespace: "default",
     by: bearer.name,
-    asker: bearer,
+    actor: bearer,
     settings: given(settings),
     paused: paused ?? null,
     pausedReason,
   });
-  const view = await look(master, (state) => {
+  const view = await readState(master, (state) => {
     const queue = state.queues.get(params.queue);
     return queue && queueView(queue);
   });

@@ -10,7 +10,7 @@ import { clientProtocol } from "../../../protocol/messages.ts";
 import { drillQueue, servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import {
@@ -31,7 +31,7 @@ export async function handleVersion({ master }: ApiContext): Promise<RouteRespon
 }
 
 export async function handleStatus({ master }: ApiContext): Promise<StatusView> {
-  return look(master, (state, time) => statusView(master, state, time));
+  return readState(master, (state, time) => statusView(master, state, time));
 }
 
 function statusView(master: Master, state: State, time: number): StatusView {

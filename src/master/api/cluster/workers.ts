@@ -13,7 +13,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { AnyItem } from "../../../protocol/past/moment-views.ts";
 import type { WorkerDetailView, WorkerView } from "../../../protocol/views.ts";
 import { requireAccess, type Bearer } from "../../access/bearer.ts";
-import { ask, look } from "../../deciding/loop/ask.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
@@ -23,7 +23,7 @@ export async function handleWorkers(
   { master, clock }: ApiContext,
   { query }: Call<"workers">,
 ): Promise<RouteResponse<"workers">> {
-  return look(master, (state) =>
+  return readState(master, (state) =>
     workersPage(state, query, clock.wall(), (worker) => viewOf(master, state, worker)),
   );
 }
@@ -79,7 +79,7 @@ export async function handleWorker(
   { bearer, params }: Call<"worker">,
 ): Promise<WorkerDetailView> {
   if (params.worker !== bearer.name) requireAccess(bearer, { may: may.view, act: "read this" });
-  return look(master, (state) =>
+  return readState(master, (state) =>
     workerDetail(state, params.worker, (worker) => viewOf(master, state, worker)),
   );
 }
@@ -112,7 +112,7 @@ export async function handleDrainWorker(
     const act = body.undo ? "undo a drain" : "drain another worker";
     requireAccess(bearer, { may: may.operate, act });
   }
-  return drain(master, params.worker, { ...body, asker: bearer });
+  return drain(master, params.worker, { ...body, actor: bearer });
 }
 
 /** A cordon is a drain without a deadline, after which the worker keeps running. */
@@ -120,18 +120,18 @@ export async function handleCordonWorker(
   { master }: ApiContext,
   { bearer, params, body }: Call<"cordonWorker">,
 ): Promise<WorkerView> {
-  return drain(master, params.worker, { ...body, deadlineMs: 0, exit: false, asker: bearer });
+  return drain(master, params.worker, { ...body, deadlineMs: 0, exit: false, actor: bearer });
 }
 
 async function drain(
   master: Master,
   id: string,
-  how: Call<"drainWorker">["body"] & { readonly asker: Bearer },
+  how: Call<"drainWorker">["body"] & { readonly actor: Bearer },
 ): Promise<WorkerView> {
   const number = await numberOf(master, id);
-  await ask(master, { kind: "drain", worker: number, ...how });
+  await propose(master, { kind: "drain", worker: number, ...how });
   if (!how.undo && how.deadlineMs > 0) await blobsCounted(master, number);
-  const view = await look(master, (state) => {
+  const view = await readState(master, (state) => {
     const found = state.workers.get(number);
     return found && viewOf(master, state, found);
   });
@@ -155,7 +155,7 @@ export async function handleForgetWorker(
   const id = params.worker;
   const worker = await numberOf(master, id);
   if (!force) await lastCopiesCounted(master, worker);
-  await ask(master, { kind: "forgetWorker", worker, force, asker: bearer });
+  await propose(master, { kind: "forgetWorker", worker, force, actor: bearer });
   return { id, done: true };
 }
 
@@ -169,7 +169,7 @@ async function lastCopiesCounted({ blobs, loop }: Master, number: number): Promi
 }
 
 async function numberOf(master: Master, id: string): Promise<number> {
-  const number = await look(master, (state) => state.workerNumbers.get(id));
+  const number = await readState(master, (state) => state.workerNumbers.get(id));
   if (number === undefined) throw noSuchWorker(id);
   return number;
 }

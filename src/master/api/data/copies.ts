@@ -2,7 +2,7 @@
 
 import type { BlobsView, CopiesView } from "../../../protocol/data/data-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { listsKnown } from "../../data/relay/relay-parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -18,7 +18,7 @@ export async function handlePayloadCopies(
   await requireLists(master);
   const view = copiesView(master, hash);
   const isKnown = view.workers.length + view.masters.length + view.away.length > 0;
-  if (isKnown || (await look(master, ({ payloads }) => payloads.has(hash)))) return view;
+  if (isKnown || (await readState(master, ({ payloads }) => payloads.has(hash)))) return view;
   const unknown = new SkeinError("not_found", `Payload ${hash} is not stored.`);
   throw master.relay.finder.mayReturn(hash) ?? unknown;
 }
@@ -47,7 +47,7 @@ export function copiesView(master: Master, hash: string): CopiesView {
 
 export async function handleBlobs({ master }: ApiContext): Promise<BlobsView> {
   if (!master.loop.leads) throw notLeading(master);
-  return look(master, (state) => {
+  return readState(master, (state) => {
     const summary = master.blobs.summary();
     const atRisk = [...summary.missingHashes, ...summary.singleHashes].slice(0, atRiskMax);
     return {

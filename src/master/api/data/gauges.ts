@@ -1,6 +1,6 @@
 // The metrics of blobs and their transfers. Only the leader reports what workers have.
 
-import type { KeeperFacts } from "../../data/blobs/blobs.ts";
+import type { HolderFacts } from "../../data/blobs/blobs.ts";
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
 import type { Master } from "../../wiring/parts.ts";
 
@@ -49,7 +49,7 @@ function addWorkers(registry: Registry, { blobs }: Sources): void {
   const named = (name: string, what: string) => {
     return { name, help: `${what} Not reported by a standby.`, labels: ["worker"] };
   };
-  const each = (read: (worker: KeeperFacts) => number) => (): GaugeSample[] =>
+  const each = (read: (worker: HolderFacts) => number) => (): GaugeSample[] =>
     blobs.summary().workers.flatMap((one) => (one.serves ? [[read(one), one.id] as const] : []));
   registry.gauge(
     named("skein_worker_blob_bytes", "Bytes of blobs on each connected worker."),

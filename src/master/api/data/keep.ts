@@ -10,7 +10,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn, isReferenceLine } from "../../../protocol/lines.ts";
 import { isAmong } from "../../access/bearer.ts";
-import { ask, look, toError } from "../../deciding/loop/ask.ts";
+import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
@@ -39,9 +39,9 @@ export async function handleKeep(
   const { value, payloads, bytes } = await takeValue(master, call, body, asked.name);
   const key = keyOf(call, `${forMs} ${value}`);
   const request = { kind: "keep", ...asked, namespace, value, payloads, forMs, key } as const;
-  await ask(master, request, bytes);
+  await propose(master, request, bytes);
   const keptWall = clock.wall();
-  const kept = await look(master, (state) => findName(state, asked.name, keptWall));
+  const kept = await readState(master, (state) => findName(state, asked.name, keptWall));
   // Another request may have replaced the value already.
   const own = { ...asked, value, keptWall, untilWall: forMs === 0 ? 0 : keptWall + forMs };
   return nameView(kept?.value === value ? kept : own);
@@ -51,7 +51,7 @@ export async function handleRemoveName(
   { master }: ApiContext,
   call: Call<"removeName">,
 ): Promise<RouteResponse<"removeName">> {
-  await ask(master, { kind: "removeName", ...askedBy(call), key: keyOf(call, "") });
+  await propose(master, { kind: "removeName", ...askedBy(call), key: keyOf(call, "") });
   return { name: call.params.name, done: true };
 }
 

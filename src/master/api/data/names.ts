@@ -5,7 +5,7 @@ import { jobsUsing } from "../../../core/data/users.ts";
 import type { KeptValue } from "../../../core/state.ts";
 import type { NameDetailView } from "../../../protocol/data/data-views.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { look, toError } from "../../deciding/loop/ask.ts";
+import { readState, toError } from "../../deciding/loop/propose.ts";
 import { afterCursor, cursorOf, firstByName } from "./by-name.ts";
 import { answered, JsonText } from "../http/handler.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
@@ -23,7 +23,7 @@ export async function handleNames(
 ): Promise<RouteResponse<"names">> {
   const after = afterCursor(cursor);
   const wall = clock.wall();
-  const all = await look(master, (state) =>
+  const all = await readState(master, (state) =>
     [...state.names.values()].filter(
       ({ name }) => name.startsWith(prefix) && findName(state, name, wall),
     ),
@@ -74,7 +74,7 @@ export async function handleNameInfo(
   if (kept.payloads.length > 0) await requireLists(master);
   const { stored, files } = readLine(kept.value);
   const payloads = [...(stored ? [{ ...stored, name: null }] : []), ...files];
-  const jobs = await look(master, (state) =>
+  const jobs = await readState(master, (state) =>
     jobsUsing(state, kept.payloads).flatMap(({ id }) => id ?? []),
   );
   return {
@@ -85,7 +85,7 @@ export async function handleNameInfo(
 }
 
 async function keptAs({ master, clock }: ApiContext, name: string): Promise<KeptValue> {
-  const [kept, hidden] = await look(master, (state) => [
+  const [kept, hidden] = await readState(master, (state) => [
     findName(state, name, clock.wall()),
     state.names.get(name),
   ]);

@@ -5,7 +5,7 @@ import { attemptOver, runningJob } from "../../../core/flows/children.ts";
 import { present } from "../../../core/invariants.ts";
 import { checkSave, savedBy } from "../../../core/saves/save.ts";
 import { stepHeader } from "../../../protocol/headers/position-text.ts";
-import { ask, look, toError } from "../../deciding/loop/ask.ts";
+import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { answered, type ApiContext, type Call, type RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { UploadBody } from "../http/upload-body.ts";
@@ -27,7 +27,7 @@ export async function handleSave(
   const refusal = master.loop.peek((state) => checkSave(state, asked));
   if (refusal) throw toError(refusal);
   const { value, payloads, bytes } = await takeValue(master, call, body, `step-${step}`);
-  await ask(master, { kind: "save", ...asked, value, payloads }, bytes);
+  await propose(master, { kind: "save", ...asked, value, payloads }, bytes);
   return { step };
 }
 
@@ -38,7 +38,7 @@ export async function handleSaved(
   const pass = present(call.bearer.pass, "the pass that the route demands");
   // Ranks that read from masters which lag differently would go on from different steps.
   await context.reads.ready({ strong: true });
-  const saved = await look(context.master, (state) => {
+  const saved = await readState(context.master, (state) => {
     const job = runningJob(state, pass);
     if (!job) throw toError(attemptOver(pass));
     return savedBy(job, pass.task);

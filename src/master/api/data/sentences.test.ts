@@ -3,15 +3,15 @@
 import { expect, test } from "vitest";
 import { noBlobs } from "../../../core/data/blob-facts.ts";
 import { createState } from "../../../core/state.ts";
-import type { BlobSummary, KeeperFacts } from "../../data/blobs/blobs.ts";
-import { noCounts } from "../../data/blobs/census.ts";
+import type { BlobSummary, HolderFacts } from "../../data/blobs/blobs.ts";
+import { noCounts } from "../../data/blobs/scan.ts";
 import { sizeText } from "../../data/relay/words.ts";
 import { fetchText, roomText } from "../tasks/why-data.ts";
 import { blobProblems, unreadableBlobs } from "../../health/troubles/of-data.ts";
 
 /** The sentences read no other field. */
 const worker = (id: string, bytes: number) =>
-  ({ id, host: id, serves: true, standing: "active", room: { bytes } }) as KeeperFacts;
+  ({ id, host: id, serves: true, standing: "active", room: { bytes } }) as HolderFacts;
 
 const places: Record<string, string[]> = { x: ["b", "c"], y: ["b", "c"], z: ["d"] };
 

@@ -6,7 +6,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { OverviewBrief } from "../../../protocol/picture-views.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
@@ -31,9 +31,9 @@ export class EventStreams {
   readonly #viewers = new Set<Viewer>();
   #unwatch = () => {};
   #ticks: NodeJS.Timeout | undefined;
-  #bell: NodeJS.Timeout | undefined;
+  #timer: NodeJS.Timeout | undefined;
   #pushing = false;
-  #rung = false;
+  #notified = false;
   #changes = new Changes();
   /** The position up to which rows were pushed. Undefined until a push finds a timeline reader. */
   #at: Position | undefined;
@@ -83,8 +83,8 @@ export class EventStreams {
   stop(): void {
     this.#unwatch();
     clearInterval(this.#ticks);
-    clearTimeout(this.#bell);
-    this.#bell = undefined;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
     this.#at = undefined;
   }
 
@@ -93,29 +93,29 @@ export class EventStreams {
     this.#unwatch = this.#master.hub.watch({
       onBatch: (effects) => {
         this.#changes.batch(effects);
-        this.#ring();
+        this.#notify();
       },
       onMissed: () => {
         this.#changes.all = true;
-        this.#ring();
+        this.#notify();
       },
     });
     this.#ticks = setInterval(() => void this.#tick().catch(this.#failed), tickMs);
   }
 
-  #ring(): void {
-    this.#rung = true;
-    if (this.#bell !== undefined || this.#pushing) return;
+  #notify(): void {
+    this.#notified = true;
+    if (this.#timer !== undefined || this.#pushing) return;
     const ms = Math.max(pushMs, this.#viewers.size * pushMsPerViewer);
-    this.#bell = setTimeout(() => {
-      this.#bell = undefined;
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined;
       void this.#push();
     }, ms);
   }
 
   async #push(): Promise<void> {
     this.#pushing = true;
-    this.#rung = false;
+    this.#notified = false;
     try {
       const changes = this.#changes;
       this.#changes = new Changes();
@@ -130,7 +130,7 @@ export class EventStreams {
       this.#failed(error);
     } finally {
       this.#pushing = false;
-      if (this.#rung) this.#ring();
+      if (this.#notified) this.#notify();
     }
   }
 
@@ -172,7 +172,7 @@ export class EventStreams {
     const followed = new Set(wanted.flatMap(({ jobs }) => [...jobs]));
     const jobs = [...followed].filter((job) => changes.all || changes.jobs.has(job));
     if (topics.length + jobs.length === 0) return new Map();
-    const lists = await look(this.#master, (state) =>
+    const lists = await readState(this.#master, (state) =>
       topics.flatMap((topic) => {
         const view = changes.of(topic, state);
         return view ? [[topic, changed(topic, view)] as const] : [];
@@ -183,7 +183,7 @@ export class EventStreams {
 
   /** Returns the followed jobs' current views, and messages that make the reader refetch its lists. */
   async #present({ topics, jobs }: Wanted): Promise<readonly Buffer[]> {
-    const lists = await look(this.#master, ({ index }) =>
+    const lists = await readState(this.#master, ({ index }) =>
       listTopics
         .filter((topic) => topics.has(topic))
         .map((topic) => changed(topic, { changed: [], all: true, index })),
@@ -193,7 +193,7 @@ export class EventStreams {
 
   /** Includes retired jobs, because a follower is waiting to see them end. */
   async #jobs(numbers: readonly number[]): Promise<ReadonlyMap<number, Buffer>> {
-    const live = await look(this.#master, ({ jobs }) =>
+    const live = await readState(this.#master, ({ jobs }) =>
       numbers.flatMap((number) => jobs.get(number) ?? []).map(jobView),
     );
     const views = new Map(live.map((view) => [view.number, view]));

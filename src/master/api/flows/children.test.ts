@@ -66,7 +66,7 @@ test("a pass that another worker has signed submits nothing", async () => {
   expect(await jobsThat(world, "")).toEqual([id]);
 });
 
-test("a submit that has passed the door is refused if its attempt ends before the decision", async () => {
+test("a submit that has passed the auth check is refused if its attempt ends before the decision", async () => {
   const { id, pass } = await parent();
   const { loop } = world.master;
   const job = (await viewOf(world, id)).number;

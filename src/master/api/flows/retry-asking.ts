@@ -10,7 +10,7 @@ import type { Job } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { Bearer } from "../../access/bearer.ts";
-import { ask, look, toError } from "../../deciding/loop/ask.ts";
+import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { notLeading } from "../http/not-leading.ts";
 
@@ -19,13 +19,13 @@ export interface RetryAsking {
   /** Without it, all tasks of the job that ask are retried. */
   readonly task?: number;
   readonly key: RequestKey | null;
-  readonly asker: Bearer;
+  readonly actor: Bearer;
 }
 
 /** Returns false if no such task asks, and the request is no repeat of one that retried some. */
 export async function retryAsking(master: Master, request: RetryAsking): Promise<boolean> {
-  const { job, task, key, asker } = request;
-  const { known, firsts, mayBegin } = await look(master, (state) => {
+  const { job, task, key, actor } = request;
+  const { known, firsts, mayBegin } = await readState(master, (state) => {
     const found = state.jobs.get(job);
     return {
       known: key && findKey(state, key),
@@ -40,8 +40,8 @@ export async function retryAsking(master: Master, request: RetryAsking): Promise
   if (mayBegin && !master.loop.leads) throw notLeading(master);
   const count = task === undefined ? limits.sliceTasksMax : 1;
   for (const first of firsts) {
-    const last = first === firsts.at(-1) ? { key, asker } : { key: null };
-    await ask(master, { kind: "answer", job, first, count, ...last });
+    const last = first === firsts.at(-1) ? { key, actor } : { key: null };
+    await propose(master, { kind: "answer", job, first, count, ...last });
   }
   return firsts.length > 0;
 }

@@ -28,7 +28,7 @@ export function addCompression(app: FastifyInstance): void {
     const isText = /json|text/.test(String(reply.getHeader("content-type")));
     const text = payload ?? "";
     if (!isText || !(typeof text === "string" || text instanceof Uint8Array)) return done();
-    // Append, because the door may have set Vary too. A 304 also needs it (RFC 9110, 15.4.5).
+    // Append, because the auth check may have set Vary too. A 304 also needs it (RFC 9110, 15.4.5).
     reply.raw.appendHeader("vary", "accept-encoding");
     if (!isCompressed(request.headers, text)) return done();
     gzip(text, { level, chunkSize }, (error, packed) => {

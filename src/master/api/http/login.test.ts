@@ -183,7 +183,7 @@ describe("a session", () => {
   test("opens no socket", async () => {
     const { cookie, "skein-page": key } = await session();
     const headers = { host: "127.0.0.1", upgrade: "websocket", cookie, "skein-page": key };
-    const knocked = await world.api.checkDoor({ method: "GET", headers, socket: {} } as never);
+    const knocked = await world.api.checkAuth({ method: "GET", headers, socket: {} } as never);
     expect(knocked?.status).toBe(401);
   });
 

@@ -4,7 +4,7 @@
 //   hash. It travels in a URL fragment, so it never appears in a request line, a log or a Referer.
 // - A session is a cookie plus a page key. Both are HMACs of the expiry and a nonce, keyed by the cluster's
 //   token, so any master can verify them without keeping a list. They are compared in constant time.
-// - A session names the token that asked for its code (D10). The door looks that token up at every request,
+// - A session names the token that asked for its code (D10). The auth check looks that token up at every request,
 //   so the session has its role and ends with it.
 // - The cookie alone grants nothing, because a browser sends it to every port of this host. The page key is
 //   kept in the page's storage, which belongs to one port. It travels in a header that forms, images and
@@ -133,7 +133,7 @@ export class Login {
     return isOurs && Number.parseInt(expires, 36) > this.#clock.wall() ? body : undefined;
   }
 
-  /** Serves login, logout and the request for a roaming key, which bypass the door. Otherwise returns false. */
+  /** Serves login, logout and the request for a roaming key, which bypass the auth check. Otherwise returns false. */
   serve(request: IncomingMessage, response: ServerResponse, instance: () => string): boolean {
     const { method, url } = request;
     if (method !== "POST" || (url !== loginPath && url !== logoutPath && url !== roamingPath))

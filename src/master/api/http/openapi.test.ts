@@ -62,7 +62,7 @@ describe("the reference", () => {
     expect([again.status, again.text]).toEqual([304, ""]);
   });
 
-  it("is behind the same door as everything", async () => {
+  it("is behind the same auth check as everything", async () => {
     const headers = { authorization: "Bearer wrong" };
     expect((await world.get("/v1/reference", { headers })).status).toBe(401);
     const origin = { origin: "http://evil.example" };

@@ -1,5 +1,5 @@
 // Cuts the requests of a token or a pass when it ends or expires (D9): streams, long polls and uploads. The client then
-// asks again, and the door tells it why. Requests with the cluster's own token are not tracked.
+// asks again, and the auth check tells it why. Requests with the cluster's own token are not tracked.
 
 import type { ServerResponse } from "node:http";
 import { checkToken } from "../../../core/tokens/token-table.ts";

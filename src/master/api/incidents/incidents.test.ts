@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import { incidentRoutes, type ReportView } from "../../../protocol/past/incident-routes.ts";
 import { countSpan } from "../../health/incidents/tally.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { Moments } from "../../past/moments.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 
@@ -36,7 +36,7 @@ beforeAll(async () => {
   await world.work(w1, failedJob);
   const text = "Worker w3 is failing tasks that other workers finish.";
   const trouble = { name: "WorkerFailing", about: "w3", level: "warn", text, hint: null } as const;
-  await ask(world.master, {
+  await propose(world.master, {
     kind: "setTrouble",
     trouble: { ...trouble, since: times.since },
     until: null,

@@ -10,7 +10,7 @@ import { parseFilter, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { requestKey } from "./idempotency-key.ts";
@@ -44,21 +44,21 @@ const retriable: readonly Eligible[] = [
 
 export async function handleCancelJobs(
   context: ApiContext,
-  { bearer: asker, body }: Call<"cancelJobs">,
+  { bearer: actor, body }: Call<"cancelJobs">,
 ): Promise<BulkView> {
   const { master } = context;
   const cancellable = [{ states: liveStates, terms: [] }];
-  const { fitting, note } = await fittingJobs(context, asker, body, cancellable);
+  const { fitting, note } = await fittingJobs(context, actor, body, cancellable);
   if (body.dryRun) return { ...planned(fitting), note };
   const items = await changeAll(fitting, atOnce, async ({ number: job }) => {
     const request = { kind: "cancelJob", job, reason: "cancelled", said: body.reason } as const;
-    await ask(master, { ...request, asker }).catch((error: unknown) => {
+    await propose(master, { ...request, actor }).catch((error: unknown) => {
       // The job has ended by itself, and has left the state.
       if (!(error instanceof SkeinError && error.code === "not_found")) throw error;
     });
     return {};
   });
-  const now = await fittingJobs(context, asker, { filter: body.filter }, cancellable);
+  const now = await fittingJobs(context, actor, { filter: body.filter }, cancellable);
   const [newest] = fitting;
   const later = newest ? now.fitting.filter(({ number }) => number > newest.number) : [];
   const notes = [note, stillComing(later)].filter((one) => one !== undefined);
@@ -73,9 +73,9 @@ function stillComing([newest, ...others]: readonly Match[]): string | undefined 
 
 export async function handleRetryJobs(
   context: ApiContext,
-  { bearer: asker, body, request }: Call<"retryJobs">,
+  { bearer: actor, body, request }: Call<"retryJobs">,
 ): Promise<BulkView> {
-  const { fitting, note } = await fittingJobs(context, asker, body, retriable);
+  const { fitting, note } = await fittingJobs(context, actor, body, retriable);
   const upTo = fitting.reduce((most, { number }) => Math.max(most, number), 0);
   if (body.dryRun) return { ...planned(fitting), note, upTo };
   const { traceparent: trace } = request.headers;
@@ -87,7 +87,7 @@ export async function handleRetryJobs(
       const text = key.kind === "user" ? key.key : `${key.client}:${key.n}`;
       return { kind: "user", key: `${scope} all/${text}/${id}`, fingerprint: key.fingerprint };
     };
-    const { id: job } = await retry(context, number, { asker, keyOf, trace });
+    const { id: job } = await retry(context, number, { actor, keyOf, trace });
     return { job };
   };
   const small = fitting.filter(({ tasks }) => tasks <= smallTasksMax);

@@ -1,7 +1,7 @@
 // POST /v1/jobs/:job/cancel: cancels a job's unfinished tasks.
 
 import type { JobView } from "../../../protocol/views.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { retiredView, seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
@@ -15,7 +15,7 @@ export async function handleCancelJob(
   const job = await findOwnJob(context, call);
   const retired = await retiredView(context, job);
   if (retired) return retired;
-  const { bearer: asker, body } = call;
-  await ask(master, { kind: "cancelJob", job, reason: "cancelled", said: body.reason, asker });
+  const { bearer: actor, body } = call;
+  await propose(master, { kind: "cancelJob", job, reason: "cancelled", said: body.reason, actor });
   return seeJob(context, job, jobView, viewOfRow);
 }

@@ -1,7 +1,7 @@
 // DELETE /v1/jobs/:job/results: frees the stored inputs and results of a job that has ended.
 
 import type { FreedView } from "../../../protocol/data/data-views.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
@@ -13,10 +13,10 @@ export async function handleFreeResults(
   const job = await findOwnJob(context, call);
   const idOf = ({ id }: { readonly id: string }) => id;
   const id = await seeJob(context, job, idOf, idOf);
-  const request = { kind: "freeResults", job, id, asker: call.bearer } as const;
+  const request = { kind: "freeResults", job, id, actor: call.bearer } as const;
   const freed = { job: id, payloads: 0, bytes: 0, shared: 0 };
   for (;;) {
-    const slice = await ask(context.master, request);
+    const slice = await propose(context.master, request);
     for (const field of ["payloads", "bytes", "shared"] as const) freed[field] += slice[field];
     if (!slice.more) return freed;
   }

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec, settled } from "../api-world.fixture.ts";
 
 let world: ApiWorld;
@@ -78,7 +78,7 @@ describe("a job", () => {
     const real = world.master.loop.peek((state) => state.jobs.get(1)?.spec);
     if (!real) throw new Error("no job");
     for (const id of ["abcd000000000001", "abcd000000000002"]) {
-      await ask(world.master, { ...request, id, spec: real, strictQueues: false });
+      await propose(world.master, { ...request, id, spec: real, strictQueues: false });
     }
     const { status, json } = await world.get("/v1/jobs/abcd");
     expect([status, json["code"]]).toEqual([409, "ambiguous"]);

@@ -11,7 +11,7 @@ import type { EndState, JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsQuery } from "../../storage/archive/archive.ts";
 import { isTrait, traitsOf } from "../../storage/archive/job-traits.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { findJob, seeJob } from "./lookup.ts";
@@ -65,7 +65,7 @@ export async function matchingJobs(
 ): Promise<Match[]> {
   const { master } = context;
   const { terms, states } = splitStates(await resolveTerms(context, filter), only);
-  const live = await look(master, (state) =>
+  const live = await readState(master, (state) =>
     fittingIn(state, terms, states).map(({ id, number, tasks, spec }) => {
       return { id, number, tasks: tasks.count, by: spec.by };
     }),
@@ -180,7 +180,7 @@ async function archivedJobs(
   const { items: rows, total } = await master.archive.jobs(
     states.length === endStates.length + 1 ? asked : { ...asked, states },
   );
-  const live = await look(master, (state) =>
+  const live = await readState(master, (state) =>
     rows.map(({ number }) => {
       const job = state.jobs.get(number);
       return job && jobView(job);
@@ -194,7 +194,7 @@ function liveJobs(
   { limit, order, beyond, terms }: Asked,
   states: readonly JobState[],
 ): Promise<Found> {
-  return look(master, (state) => {
+  return readState(master, (state) => {
     const fitting = fittingIn(state, terms, states);
     if (order === "newest") fitting.reverse();
     const sign = order === "newest" ? -1 : 1;

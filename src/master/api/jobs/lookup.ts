@@ -4,8 +4,8 @@ import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { archiveLimits, type Archive, type JobRow } from "../../storage/archive/archive.ts";
-import { look } from "../../deciding/loop/ask.ts";
-import { rangesText } from "../../storage/archive/trouble.ts";
+import { readState } from "../../deciding/loop/propose.ts";
+import { rangesText } from "../../storage/store-error.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { viewOfRow } from "./view.ts";
 
@@ -20,7 +20,7 @@ export async function findJob(context: ApiContext, ref: string): Promise<number>
 }
 
 async function numberOf({ master }: ApiContext, ref: string): Promise<number> {
-  const live = await look(master, (state) => matchesIn(state, ref));
+  const live = await readState(master, (state) => matchesIn(state, ref));
   if (ref.length === idLength && live.size > 0) return [...live.values()][0] ?? 0;
   // The archive also knows the jobs that are in the state.
   const all = new Map(live);
@@ -63,7 +63,7 @@ export async function seeJob<T>(
   seeRow: (row: JobRow) => T | Promise<T>,
 ): Promise<T> {
   const { master } = context;
-  const seen = await look(master, (state, time) => {
+  const seen = await readState(master, (state, time) => {
     const job = state.jobs.get(number);
     return job ? { value: see(job, state, time) } : undefined;
   });

@@ -4,7 +4,7 @@ import type { PartInput } from "../../../core/jobs/create.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashPattern } from "../../../protocol/ids.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
 import { checkArchived, retiredView, seeJob } from "./lookup.ts";
@@ -33,7 +33,7 @@ export async function handlePart(
   const job = await findOwnJob(context, call);
   try {
     const request = { kind: "part", job, part: params.part, input, ...sender(call) } as const;
-    const { tasks } = await ask(master, request, bytes.length + 256);
+    const { tasks } = await propose(master, request, bytes.length + 256);
     return { tasks };
   } catch (error) {
     context.poisoned.note(bytes, error);
@@ -45,7 +45,7 @@ export async function handlePart(
 
 /** A task may be sending to a child that it has claimed, and the core then compares the inputs (F2). */
 function sender({ bearer }: Call<"part"> | Call<"close">) {
-  return { asker: bearer, ...(bearer.pass && { from: bearer.pass }) };
+  return { actor: bearer, ...(bearer.pass && { from: bearer.pass }) };
 }
 
 /** Handles a part sent again for a retired job, by comparing it with the archived inputs. */
@@ -70,6 +70,6 @@ export async function handleClose(context: ApiContext, call: Call<"close">): Pro
   const retired = await retiredView(context, job);
   if (retired) return retired;
   const parts = call.body.parts ?? null;
-  await ask(context.master, { kind: "close", job, parts, ...sender(call) });
+  await propose(context.master, { kind: "close", job, parts, ...sender(call) });
   return seeJob(context, job, jobView, viewOfRow);
 }

@@ -39,44 +39,44 @@ export async function handleResults(
   await checkArchived(context, job);
   return streamResponse(context, { reply, type: "application/x-ndjson" }, async (body) => {
     const release = context.watch.hold(job);
-    const bell = new Bell(context, job, query.follow === "1");
-    body.onStop(() => bell.stop());
+    const notifier = new Notifier(context, job, query.follow === "1");
+    body.onStop(() => notifier.stop());
     try {
-      await new ResultLines(context, job, bell, body).run(query);
+      await new ResultLines(context, job, notifier, body).run(query);
     } finally {
-      bell.stop();
+      notifier.stop();
       release();
     }
   });
 }
 
 /** Wakes a follower when outcomes of its job are recorded. */
-class Bell {
+class Notifier {
   readonly follow: boolean;
   readonly #unlisten: () => void;
-  #rung = false;
+  #notified = false;
   #wake = () => {};
   #stopped = false;
 
   constructor({ master }: ApiContext, job: number, follow: boolean) {
     this.follow = follow;
-    const ring = () => {
-      this.#rung = true;
+    const notify = () => {
+      this.#notified = true;
       this.#wake();
     };
     this.#unlisten = follow
-      ? master.hub.listen(job, { onBlock: ring, onEnd: ring, onMissed: ring })
+      ? master.hub.listen(job, { onBlock: notify, onEnd: notify, onMissed: notify })
       : () => {};
   }
 
   /** Call this before reading, so that outcomes recorded during the read are noticed. */
   arm(): void {
-    this.#rung = false;
+    this.#notified = false;
   }
 
-  /** Waits until the bell has rung since `arm`, and then for `lookMs`. */
+  /** Waits until a notification has come since `arm`, and then for `lookMs`. */
   async heard(): Promise<void> {
-    if (!this.#rung && !this.#stopped) {
+    if (!this.#notified && !this.#stopped) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -94,15 +94,15 @@ class Bell {
 class ResultLines {
   readonly #context: ApiContext;
   readonly #job: number;
-  readonly #bell: Bell;
+  readonly #notifier: Notifier;
   readonly #body: BodyStream;
   #lines: Uint8Array[] = [];
   #wantsRefs = false;
 
-  constructor(context: ApiContext, job: number, bell: Bell, body: BodyStream) {
+  constructor(context: ApiContext, job: number, notifier: Notifier, body: BodyStream) {
     this.#context = context;
     this.#job = job;
-    this.#bell = bell;
+    this.#notifier = notifier;
     this.#body = body;
   }
 
@@ -111,18 +111,18 @@ class ResultLines {
     let next = from;
     let count = firstPage;
     for (;;) {
-      this.#bell.arm();
+      this.#notifier.arm();
       const { tasks, ended } = await this.#view();
       const more = Math.min(count, tasks - next);
       const ready = more > 0 ? await this.#page(next, more, ended) : next;
       await this.#flush();
       const stuck = ready === next;
       next = ready;
-      if (next >= tasks && (ended || !this.#bell.follow)) return;
+      if (next >= tasks && (ended || !this.#notifier.follow)) return;
       count = Math.min(count * 4, archiveLimits.resultsMax);
       if (!stuck) continue;
       this.#body.begin();
-      await this.#bell.heard();
+      await this.#notifier.heard();
       if (this.#body.over) throw new ReaderGone("the reader has disconnected");
     }
   }
@@ -144,7 +144,7 @@ class ResultLines {
     for (let task = first; task < page.next; task++) {
       const item = found.get(task);
       if (item) await this.#add(item);
-      else if (this.#bell.follow && !ended) return task;
+      else if (this.#notifier.follow && !ended) return task;
       else this.#note({ task, state: "unfinished" });
     }
     return page.next;

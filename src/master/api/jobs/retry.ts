@@ -14,7 +14,7 @@ import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
-import { ask, look, toError } from "../../deciding/loop/ask.ts";
+import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { withScheduled } from "../../workers/orders.ts";
 import { retryAsking } from "../flows/retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -44,9 +44,9 @@ export async function handleRetryJob(
   call: Call<"retryJob">,
 ): Promise<JobView> {
   const number = await findOwnJob(context, call);
-  const { request, bearer: asker } = call;
+  const { request, bearer: actor } = call;
   const keyOf: KeyOf = (scope, content) => requestKey({ request, own: undefined, scope, content });
-  return retry(context, number, { asker, keyOf, trace: request.headers["traceparent"] });
+  return retry(context, number, { actor, keyOf, trace: request.headers["traceparent"] });
 }
 
 /** Returns the request's idempotency key for a scope and content. */
@@ -54,7 +54,7 @@ export type KeyOf = (scope: string, content: Uint8Array) => RequestKey | null;
 
 export interface RetryRequest {
   /** The new job belongs to whoever asks for the retry. */
-  readonly asker: Bearer;
+  readonly actor: Bearer;
   readonly keyOf: KeyOf;
   /** The new job belongs to this request's trace, not to the failed job's. */
   readonly trace: TraceHeader;
@@ -81,7 +81,7 @@ export async function retry(
   );
   if (source.spec.serves) throw toError(refuseVersion(source));
   const key = request.keyOf(`${source.spec.namespace} retry`, Buffer.from(`retry ${source.id}`));
-  if (await retryAsking(master, { job: number, key, asker: request.asker })) {
+  if (await retryAsking(master, { job: number, key, actor: request.actor })) {
     return seeJob(context, number, jobView, viewOfRow);
   }
   if (!source.ended) {
@@ -107,7 +107,7 @@ export async function retry(
   }
   const decision = await decisionFor(context, request, source, { first, key });
   const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, 512);
-  const { job, skipped } = await ask(master, { ...decision, asker: request.asker }, bytes);
+  const { job, skipped } = await propose(master, { ...decision, actor: request.actor }, bytes);
   if (skipped) throw nameIsTaken(await seeJob(context, job, jobView, viewOfRow));
   // The key may belong to an earlier retry that is already closed.
   if (!first.done && (await isOpen(context, job))) await addRest(context, job, parts);
@@ -120,12 +120,12 @@ function nameIsTaken({ id, unique }: JobView): SkeinError {
 }
 
 function isOpen({ master }: ApiContext, job: number): Promise<boolean> {
-  return look(master, ({ jobs }) => jobs.get(job)?.open ?? false);
+  return readState(master, ({ jobs }) => jobs.get(job)?.open ?? false);
 }
 
 async function decisionFor(
   context: ApiContext,
-  { asker, trace }: RetryRequest,
+  { actor, trace }: RetryRequest,
   { id, spec }: Source,
   { first, key }: { readonly first: Some; readonly key: RequestKey | null },
 ): Promise<SubmitRequest> {
@@ -142,7 +142,7 @@ async function decisionFor(
   return {
     kind: "submit",
     id: own,
-    spec: { ...traced, after, by: asker.name, retryOf: id },
+    spec: { ...traced, after, by: actor.name, retryOf: id },
     open: !first.done,
     key,
     parts: first.items,
@@ -168,10 +168,10 @@ async function addRest(
   context.watch.opened(job);
   for await (const input of rest) {
     await securePayloads(master, input.payloads, { lines: input.bytes });
-    await ask(master, { kind: "part", job, part: part++, input }, input.bytes.length + 256);
+    await propose(master, { kind: "part", job, part: part++, input }, input.bytes.length + 256);
     context.watch.touch(job);
   }
-  await ask(master, { kind: "close", job, parts: part });
+  await propose(master, { kind: "close", job, parts: part });
 }
 
 interface Some {

@@ -13,7 +13,7 @@ import type { JobSpec } from "../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { encodeRecord, type Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { toError } from "../../deciding/loop/ask.ts";
+import { toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
@@ -59,7 +59,7 @@ export async function handleSubmit(context: ApiContext, call: SubmitCall): Promi
   };
   const decision: SubmitRequest & Request = {
     kind: "submit",
-    asker: bearer,
+    actor: bearer,
     id,
     spec: after.length === 0 ? traced : { ...traced, after },
     open: head.open,

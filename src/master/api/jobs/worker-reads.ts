@@ -5,7 +5,7 @@ import type { Job, State } from "../../../core/state.ts";
 import { partOf } from "../../../core/tasks.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext } from "../http/handler.ts";
 
 /** The refusal is the same whether or not the job exists. @throws SkeinError `forbidden` */
@@ -14,7 +14,7 @@ export async function requireNeeded(
   name: string,
   id: string,
 ): Promise<void> {
-  if (await look(master, (state) => isNeeded(state, name, id))) return;
+  if (await readState(master, (state) => isNeeded(state, name, id))) return;
   const message = `${name} is a worker, and none of its tasks needs the results of job ${id}.`;
   throw new SkeinError("forbidden", message);
 }

@@ -5,7 +5,7 @@ import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskState } from "../../../protocol/model.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
@@ -23,10 +23,10 @@ export async function handleLogs(
   const { params, query, reply } = call;
   const job = await findJob(context, params.job);
   const ran = await whereItRan(context, job, params.task, query.attempt);
-  const worker = await look(context.master, (state) => state.workerNumbers.get(ran.worker));
+  const worker = await readState(context.master, (state) => state.workerNumbers.get(ran.worker));
   const { stream: which, grep = "", since = 0, tail } = query;
   const filter: LogFilter = { stream: which, grep, since, tail };
-  const mayCome = () => look(context.master, (state) => isComing(state, worker));
+  const mayCome = () => readState(context.master, (state) => isComing(state, worker));
   const deliver = (from: number, follow: boolean) => {
     const nothing = async (why: string, away: boolean) => {
       // Workers reconnect one by one after an election, and a silent worker may still return.

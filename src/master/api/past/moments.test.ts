@@ -9,7 +9,7 @@ import { isMomentRoute, momentRoutes, type MomentRoute } from "../../../protocol
 import { absentFields, absentOnceEnded } from "../../../protocol/past/moment-views.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { routes } from "../../../protocol/routes.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec, type Answered } from "../api-world.fixture.ts";
 import { openApi } from "../http/openapi.ts";
 import {
@@ -293,7 +293,7 @@ test("a standby answers for a moment from its own history", async () => {
 test("the verdict has the troubles that were open, and says nothing twice", async () => {
   const open = (name: string, about: string, text: string, until: number | null = null) => {
     const trouble = { name, about, text, level: "warn", hint: null, since: Date.now() } as const;
-    return ask(world.master, { kind: "setTrouble", trouble, until });
+    return propose(world.master, { kind: "setTrouble", trouble, until });
   };
   await setQueue("slow", { paused: true });
   await world.submit([1, 2], {}, { queue: "slow" });

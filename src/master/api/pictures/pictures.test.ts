@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import {
   errorGroupsSchema,
   gridSchema,
@@ -176,7 +176,7 @@ describe("the overview", () => {
   test("counts a worker that was lost until it is forgotten", async () => {
     const worker = await world.register("w1");
     const how = { reason: "silent", gone: false, silent: false, started: [] };
-    await ask(world.master, {
+    await propose(world.master, {
       kind: "loseWorker",
       worker,
       incarnation: "aaaaaaaaaaaaaaaa",

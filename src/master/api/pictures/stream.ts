@@ -6,7 +6,7 @@ import { sortedAmounts } from "../../../core/classes.ts";
 import { assignedWall, attemptOf, workerOf } from "../../../core/columns.ts";
 import type { Amount, Job, State } from "../../../core/state.ts";
 import type { LiveRun } from "../../storage/archive/archive.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
@@ -40,7 +40,7 @@ export async function handleStream(context: ApiContext, call: Call<"stream">): P
   );
   const from = query.from ?? started;
   const to = Math.max(from + 1, query.to ?? (ended || now));
-  const slots = await look(master, (state) => slotsIn(state, amounts));
+  const slots = await readState(master, (state) => slotsIn(state, amounts));
   const ask = { from, to, barsMax: query.bars, live, now, slots };
   return new JsonText(await master.archive.stream(job, ask));
 }

@@ -6,7 +6,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { ScheduleChangedView } from "../../../protocol/schedules/schedule-routes.ts";
 import type { ScheduleRunView } from "../../../protocol/schedules/schedule-routes.ts";
 import { isAmong } from "../../access/bearer.ts";
-import { ask, look } from "../../deciding/loop/ask.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import { calendar } from "../../controllers/schedules/calendar.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
@@ -27,13 +27,16 @@ export async function handleSetSchedule(
   const { code, queue } = settings.spec;
   const { payloads, bytes: lines } = settings.input;
   checkCapacity(master);
-  if (master.settings.strictQueues && !(await look(master, ({ queues }) => queues.has(queue)))) {
+  if (
+    master.settings.strictQueues &&
+    !(await readState(master, ({ queues }) => queues.has(queue)))
+  ) {
     throw new SkeinError("unknown_queue", `There is no queue "${queue}".`);
   }
   const named = code.kind === "function" ? [code.bundle, ...payloads] : payloads;
   await securePayloads(master, named, { lines, code });
   const request = { kind: "setSchedule", ...askedBy(call), settings, calendar } as const;
-  const { changed } = await ask(master, request, call.bytes.length + 1_024);
+  const { changed } = await propose(master, request, call.bytes.length + 1_024);
   return { ...(await handleSchedule(context, call)), changed };
 }
 
@@ -43,7 +46,7 @@ export async function handlePauseSchedule(
 ): Promise<ScheduleChangedView> {
   const paused = call.body.paused ? (call.body.reason ?? "") : null;
   const request = { kind: "pauseSchedule", ...askedBy(call), paused, calendar } as const;
-  const { changed } = await ask(context.master, request);
+  const { changed } = await propose(context.master, request);
   return { ...(await handleSchedule(context, call)), changed };
 }
 
@@ -51,7 +54,7 @@ export async function handleRemoveSchedule(
   { master }: ApiContext,
   call: Call<"removeSchedule">,
 ): Promise<RouteResponse<"removeSchedule">> {
-  await ask(master, { kind: "removeSchedule", ...askedBy(call) });
+  await propose(master, { kind: "removeSchedule", ...askedBy(call) });
   return { name: call.params.schedule, done: true };
 }
 
@@ -65,7 +68,7 @@ export async function handleRunSchedule(
   const run = { id: newJobId(), wall: exactTime(scheduled ?? "") ?? null };
   const request = { kind: "runSchedule", ...askedBy(call), ...run, calendar } as const;
   const bytes = master.loop.peek(({ schedules }) => schedules.get(request.name)?.bytes);
-  const answer = await ask(master, request, bytes);
+  const answer = await propose(master, request, bytes);
   const view = await seeJob(context, answer.job, jobView, viewOfRow);
   return answer.skipped ? { ...view, skipped: true } : view;
 }
@@ -76,5 +79,5 @@ function askedBy({ bearer, params, request, bytes }: ScheduleCall) {
   const name = params.schedule;
   const content = Buffer.concat([Buffer.from(`${request.method} schedule ${name}\n`), bytes]);
   const key = requestKey({ request, own: undefined, scope: "default schedule", content });
-  return { name, by: bearer.name, asker: bearer, anyOwner: isAmong(bearer, may.operate), key };
+  return { name, by: bearer.name, actor: bearer, anyOwner: isAmong(bearer, may.operate), key };
 }

@@ -5,7 +5,7 @@ import { timeAfter } from "../../../core/schedules/calendar.ts";
 import { noSuchSchedule } from "../../../core/schedules/change.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
-import { look, toError } from "../../deciding/loop/ask.ts";
+import { readState, toError } from "../../deciding/loop/propose.ts";
 import { calendar, warningOf } from "../../controllers/schedules/calendar.ts";
 import { afterCursor, cursorOf, firstByName } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
@@ -19,7 +19,7 @@ export async function handleSchedules(
   { master, clock }: ApiContext,
   { query }: Call<"schedules">,
 ): Promise<RouteResponse<"schedules">> {
-  const schedules = await look(master, (state) => [...state.schedules.values()]);
+  const schedules = await readState(master, (state) => [...state.schedules.values()]);
   return schedulesPage(schedules, query, clock.wall());
 }
 
@@ -43,7 +43,7 @@ export async function handleSchedule(
   { master, clock }: ApiContext,
   { params }: Pick<Call<"schedule">, "params">,
 ): Promise<ScheduleView> {
-  const schedule = await look(master, ({ schedules }) => schedules.get(params.schedule));
+  const schedule = await readState(master, ({ schedules }) => schedules.get(params.schedule));
   return wholeScheduleView(params.schedule, schedule, clock.wall());
 }
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
-import { ask, look } from "../../deciding/loop/ask.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import { calendar } from "../../controllers/schedules/calendar.ts";
 import { cron, owner } from "../../controllers/schedules/leader.fixture.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
@@ -41,10 +41,10 @@ test.each([
 test("a line and a zone that an older version has stored keep their times, with a warning", async () => {
   const line = { cron: "0 9 */2 * MON", spec: commandSpec };
   expect((await put(line)).json).toMatchObject({ cron: "0 9 */2 * +MON" });
-  const newer = await look(world.master, ({ schedules }) => schedules.get("s")?.settings);
+  const newer = await readState(world.master, ({ schedules }) => schedules.get("s")?.settings);
   if (!newer) throw new Error("The schedule was not stored.");
   const settings = { ...newer, timing: cron(line.cron, "BST"), fingerprint: "older" };
-  await ask(world.master, { kind: "setSchedule", name: "s", ...owner, settings, calendar });
+  await propose(world.master, { kind: "setSchedule", name: "s", ...owner, settings, calendar });
   const { next, warning } = (await world.get("/v1/schedules/s")).json;
   expect(warning).toMatch(/Asia\/Dhaka.*either day field/);
   expect((await put({ ...line, timezone: "BST" })).json).toMatchObject({ next, warning });

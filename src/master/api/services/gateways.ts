@@ -5,7 +5,7 @@ import { isIP } from "node:net";
 import { isLoopback } from "../../../lib/tls/dialer.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Beat, GatewaysView } from "../../../protocol/services/gateway-views.ts";
-import { toError } from "../../deciding/loop/ask.ts";
+import { toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { isSilent } from "../../controllers/services/gateways.ts";
 import type { BeatAnswer, ServiceTerm } from "../../controllers/services/service-term.ts";

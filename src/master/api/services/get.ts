@@ -4,12 +4,12 @@ import type { Service } from "../../../core/services/service.ts";
 import { unknownService } from "../../../core/services/names.ts";
 import type { State } from "../../../core/state.ts";
 import type { ServiceDetailView } from "../../../protocol/services/service-views.ts";
-import { look, toError } from "../../deciding/loop/ask.ts";
+import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { serviceDetail, serviceView } from "./view.ts";
 
 export function handleServices({ master }: ApiContext): Promise<RouteResponse<"services">> {
-  return look(master, (state) => ({
+  return readState(master, (state) => ({
     items: servicesByName(state).map((one) => serviceView(master, state, one)),
   }));
 }
@@ -22,7 +22,7 @@ export function handleService(
   { master }: ApiContext,
   { params }: Call<"service">,
 ): Promise<ServiceDetailView> {
-  return look(master, (state, time) =>
+  return readState(master, (state, time) =>
     serviceDetail(master, state, findService(state, params.service), time),
   );
 }

@@ -2,7 +2,7 @@
 
 import { may } from "../../../protocol/access/may.ts";
 import { isAmong } from "../../access/bearer.ts";
-import { ask, look } from "../../deciding/loop/ask.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { waitUntilDone } from "./waiting.ts";
@@ -15,10 +15,10 @@ export async function handleRemoveService(
   const name = params.service;
   const content = Buffer.from(name);
   const key = requestKey({ request, own: undefined, scope: "default removal", content });
-  const who = { by: bearer.name, asker: bearer, anyOwner: isAmong(bearer, may.operate) };
-  await ask(master, { kind: "removeService", name, key, ...who });
+  const who = { by: bearer.name, actor: bearer, anyOwner: isAmong(bearer, may.operate) };
+  await propose(master, { kind: "removeService", name, key, ...who });
   return waitUntilDone(context, { ms: query.wait ?? 0, response: reply.raw }, () =>
     // A service of this name that is not being removed is a new one.
-    look(master, ({ services }) => ({ name, done: !services.get(name)?.record.removed })),
+    readState(master, ({ services }) => ({ name, done: !services.get(name)?.record.removed })),
   );
 }

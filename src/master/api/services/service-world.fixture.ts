@@ -5,7 +5,7 @@ import { replicasOf, type Replica } from "../../../core/services/replicas.ts";
 import { endReasons, replicasProtocol } from "../../../protocol/model.ts";
 import type { Beat, Table } from "../../../protocol/services/gateway-views.ts";
 import type { ServiceChangeInput } from "../../../protocol/services/service-routes.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { firstBeat } from "../../controllers/services/services.fixture.ts";
 import { workerInfo, type Answered, type ApiWorld, type Asked } from "../api-world.fixture.ts";
 
@@ -25,7 +25,7 @@ export async function addWorker(world: ApiWorld, id = "w1"): Promise<number> {
   const amounts = { cpu: 4_000, memory: 8_192_000 };
   const info = { ...workerInfo(id, amounts), protocol: replicasProtocol, network: "here" };
   const request = { kind: "register", info, otherAnswers: false, started: [] } as const;
-  return (await ask(world.master, request)).worker;
+  return (await propose(world.master, request)).worker;
 }
 
 export function replicas(world: ApiWorld, name = "web"): Replica[] {
@@ -42,7 +42,7 @@ export async function becomeReady(world: ApiWorld, name = "web"): Promise<void> 
     if (!starting?.worker) return;
     const { job, task, attempt, worker } = starting;
     const place = { local: `127.0.0.1:${9_000 + task}`, via: "", pin: "" };
-    await ask(world.master, {
+    await propose(world.master, {
       kind: "serving",
       worker: worker.number,
       incarnation: worker.info.incarnation,

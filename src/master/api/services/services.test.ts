@@ -6,7 +6,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import { gatewaysSchema, tableSchema } from "../../../protocol/services/gateway-views.ts";
 import { serviceChangedSchema } from "../../../protocol/services/service-views.ts";
 import { seal, unseal } from "../../access/sealing.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { load } from "../../controllers/services/services.fixture.ts";
 import { ApiWorld, settled, token } from "../api-world.fixture.ts";
 import { holder, said } from "../tokens/holders.fixture.ts";
@@ -204,7 +204,7 @@ describe("secrets", () => {
     const env = { DB: seal("the token before the restore", "DB", "x") };
     const who = { by: "token", anyOwner: true, key: null, namespace: "default" };
     const id = "f".repeat(16);
-    await ask(world.master, { kind: "setService", name: "web", id, change: { env }, ...who });
+    await propose(world.master, { kind: "setService", name: "web", id, change: { env }, ...who });
     const { json } = await world.get("/v1/services/web/why");
     expect(json["reasons"]).toContainEqual(expect.stringContaining("until you set DB again"));
     expect(json["change"]).toContainEqual(

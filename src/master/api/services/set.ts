@@ -8,7 +8,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { checkServiceName } from "../../../protocol/services/names.ts";
 import type { ServiceChangedView } from "../../../protocol/services/service-views.ts";
 import { isAmong } from "../../access/bearer.ts";
-import { ask, look, toError } from "../../deciding/loop/ask.ts";
+import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
@@ -39,7 +39,7 @@ export async function handleSetService(
   const { replicas: _, routes: __, ...ofVersion } = body;
   const mayFail = isAsking || Object.keys(ofVersion).length > 0;
   const done = await deployed(context, call, { version, mayFail });
-  const view = await look(master, (state, time) =>
+  const view = await readState(master, (state, time) =>
     serviceDetail(master, state, findService(state, params.service), time),
   );
   return { ...view, version, changed, done };
@@ -61,9 +61,9 @@ async function decide(context: ApiContext, { bearer, params, body, bytes, reques
   // The fingerprint is journaled. That of the plain body would let a reader try out passwords.
   const content = Buffer.from(JSON.stringify([name, change]));
   const key = requestKey({ request, own: undefined, scope: "default service", content });
-  const who = { by: bearer.name, asker: bearer, anyOwner: isAmong(bearer, may.operate) };
+  const who = { by: bearer.name, actor: bearer, anyOwner: isAmong(bearer, may.operate) };
   const decision = { name, namespace: "default", id: newJobId(), key, change, ...who };
-  return ask(master, { kind: "setService", ...decision }, 2 * bytes.length + 1_024);
+  return propose(master, { kind: "setService", ...decision }, 2 * bytes.length + 1_024);
 }
 
 /** Whether the version runs and the gateways know it. @throws SkeinError `start_failed`, `conflict` */
@@ -76,7 +76,7 @@ async function deployed(
   const until = clock.now() + (query.wait ?? 0);
   const wait = (ms: number) => ({ ms: Math.max(0, ms), response: reply.raw });
   const { outcome } = await waitUntilDone(context, wait(query.wait ?? 0), () =>
-    look(master, (state) => {
+    readState(master, (state) => {
       const seen = deployOutcome(state, findService(state, params.service), version);
       return { outcome: seen, done: seen !== "pending" };
     }),

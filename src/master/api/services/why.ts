@@ -4,7 +4,7 @@ import { serviceState } from "../../../core/services/status.ts";
 import type { ServiceWhyView } from "../../../protocol/services/service-views.ts";
 import { exposureText } from "../../../protocol/services/service-words.ts";
 import { explained, lostSecrets, missingGateway } from "../../controllers/services/obstacles.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { findService } from "./get.ts";
 import { exposedOf } from "./view.ts";
@@ -13,7 +13,7 @@ export function handleServiceWhy(
   { master }: ApiContext,
   { params }: Call<"serviceWhy">,
 ): Promise<ServiceWhyView> {
-  return look(master, (state, time) => {
+  return readState(master, (state, time) => {
     const service = findService(state, params.service);
     const { verdict, reasons, change } = explained(master, state, service, time);
     const obstacles = [lostSecrets(master, state, service), missingGateway(master)].filter(

@@ -18,7 +18,7 @@ import type {
   EndedAttempt,
 } from "../../storage/archive/ended-attempts.ts";
 import { errorMessage } from "../../storage/archive/error-message.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListQuery } from "../http/list-query.ts";
@@ -54,7 +54,7 @@ export async function handleWorkerAttempts(
   { params, query }: Call<"workerAttempts">,
 ): Promise<Page> {
   const { worker } = params;
-  const known = await look(context.master, (state) => state.workerNumbers.has(worker));
+  const known = await readState(context.master, (state) => state.workerNumbers.has(worker));
   const page = await listAttempts(context, { worker }, query);
   const nothing = page.items.length === 0 && query.cursor === undefined && !query.filter;
   if (!known && nothing) throw noSuchWorker(worker);
@@ -110,7 +110,7 @@ async function livePage(master: Master, of: Of, listing: Listing): Promise<LiveP
   const { place, limit, terms, next } = listing;
   if (place?.startsWith("ended")) return { items: [], more: undefined };
   const [, afterJob = -1, afterTask = -1] = (place?.split(".") ?? []).map(Number);
-  return look(master, (state) => {
+  return readState(master, (state) => {
     const items: ListedAttemptView[] = [];
     let last = "";
     for (const [job, task] of assignedOf(state, of, afterTask + 1)) {

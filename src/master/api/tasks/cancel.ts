@@ -3,7 +3,7 @@
 import { isEnded } from "../../../core/columns.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
@@ -18,12 +18,12 @@ export async function handleCancelTask(
   const job = await findOwnJob(context, { bearer, params });
   const before = await seeTask(context, job, task);
   if (before.over) return before.view;
-  await ask(master, {
+  await propose(master, {
     kind: "cancelTask",
     job,
     task,
     error: cancelError(body.reason),
-    asker: bearer,
+    actor: bearer,
   });
   return (await seeTask(context, job, task)).view;
 }

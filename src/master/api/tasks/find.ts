@@ -5,7 +5,7 @@ import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { countedPart, liveScanMax, TaskFilter } from "./filter.ts";
@@ -19,7 +19,7 @@ export async function handleFindTasks(
 ): Promise<ListPage<TaskView>> {
   const { master, clock } = context;
   const listing = readSearch(query, clock.wall());
-  return look(master, (state) => foundPage(liveSight(master), state, listing));
+  return readState(master, (state) => foundPage(liveSight(master), state, listing));
 }
 
 export function readSearch(query: ListQuery, wall: number): Listing {

@@ -17,7 +17,7 @@ export async function handleRetryTask(
   const { view, over } = await seeTask(context, job, task);
   const content = Buffer.from(`retry ${view.name}`);
   const key = requestKey({ request, own: undefined, scope: "task retry", content });
-  if (await retryAsking(context.master, { job, task, key, asker: bearer })) {
+  if (await retryAsking(context.master, { job, task, key, actor: bearer })) {
     return (await seeTask(context, job, task)).view;
   }
   throw new SkeinError("conflict", `Task ${view.name} does not ask what to do.`, {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
 
 let world: ApiWorld;
@@ -173,7 +173,7 @@ describe("tasks", () => {
       silent: false,
       started: [],
     };
-    await ask(world.master, { kind: "loseWorker", worker, ...how });
+    await propose(world.master, { kind: "loseWorker", worker, ...how });
     const { json } = await world.get(`/v1/jobs/${job}/tasks/0/why`);
     expect(json["attempts"]).toEqual([
       {

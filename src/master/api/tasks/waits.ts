@@ -2,7 +2,7 @@
 // the child has ended (F5). A repeat changes nothing.
 
 import { present } from "../../../core/invariants.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { findJob } from "../jobs/lookup.ts";
 
@@ -12,6 +12,6 @@ export async function handleWaits(
 ): Promise<RouteResponse<"waits">> {
   const pass = present(bearer.pass, "the pass that the route demands");
   const child = await findJob(context, params.job);
-  const { asleep } = await ask(context.master, { kind: "wait", ...pass, child });
+  const { asleep } = await propose(context.master, { kind: "wait", ...pass, child });
   return { asleep };
 }

@@ -7,7 +7,7 @@ import type { Job, State } from "../../../core/state.ts";
 import type { FetchProgress } from "../../../protocol/data/blob-messages.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { taskState } from "../../../protocol/model.ts";
-import type { KeeperFacts } from "../../data/blobs/blobs.ts";
+import type { HolderFacts } from "../../data/blobs/blobs.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { numberText, sizeText, whereText } from "../../data/relay/words.ts";
 import { inputLine } from "./view.ts";
@@ -59,7 +59,7 @@ export function absentText(master: Master, found: TaskInState, hash: string): st
   const worker = blobs.worker(found.job.data?.lacks.get(found.task)?.worker ?? 0);
   if (!worker || worker.room.bytes >= size) return `${waits} Its worker could not fetch it.`;
   const { state, job } = found;
-  const mayRun = ({ number, serves }: KeeperFacts) => {
+  const mayRun = ({ number, serves }: HolderFacts) => {
     const one = state.workers.get(number);
     return serves && one !== undefined && isSuitable(state, job, one);
   };
@@ -70,8 +70,8 @@ export function absentText(master: Master, found: TaskInState, hash: string): st
 /** `fetchers` are the workers that may run the task, if each of them would have to fetch the input. */
 export function roomText(
   size: number,
-  last: KeeperFacts,
-  fetchers: readonly KeeperFacts[],
+  last: HolderFacts,
+  fetchers: readonly HolderFacts[],
 ): string {
   const [best] = fetchers.toSorted((a, b) => b.room.bytes - a.room.bytes);
   const has = `It has ${sizeText(size)}`;

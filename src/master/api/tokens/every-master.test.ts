@@ -9,7 +9,7 @@ import { ApiWorld, fullItem, settled, token } from "../api-world.fixture.ts";
 import { browserOf, endName, holder, sessionOf, skipAhead, stall } from "./holders.fixture.ts";
 import { stranger, upgrade, type Holder } from "./holders.fixture.ts";
 
-/** The doors' waits for the journal. They time out only when a test says so. */
+/** The auth checks' waits for the journal. They time out only when a test says so. */
 const waits = new Set<() => void>();
 const clock: Clock = {
   ...systemClock,
@@ -85,7 +85,7 @@ describe("the first use of a token", () => {
 
   test("is the only one that waits, and the cluster's own token never does", async () => {
     const knock = (headers: object) =>
-      leader.api.checkDoor({ method: "GET", headers: { host: "localhost", ...headers } } as never);
+      leader.api.checkAuth({ method: "GET", headers: { host: "localhost", ...headers } } as never);
     expect(knock({ authorization: `Bearer ${token}` })).toBeUndefined();
     const { headers } = await holder(leader, "viewer", "ana");
     await knock(headers);

@@ -13,7 +13,7 @@ import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
 import { newToken, parseToken, type PassAttempt } from "../../../protocol/access/token.ts";
 import { protocolVersion, type MasterMessage } from "../../../protocol/messages.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import {
   commandSpec,
   token,
@@ -60,7 +60,7 @@ export async function replicaOf({ master }: ApiWorld, by: string, name = "web") 
   const id = randomBytes(16).toString("hex");
   const change = { code: { kind: "command", argv: ["serve"], env: {}, stdin: "none" } } as const;
   const common = { name, by, anyOwner: false, key: null, namespace: "default" };
-  await ask(master, { kind: "setService", ...common, id, change });
+  await propose(master, { kind: "setService", ...common, id, change });
   const job = master.loop.peek(({ jobNumbers }) => present(jobNumbers.get(id), "the version"));
   const placed = () => master.loop.peek(({ jobs }) => jobs.get(job)?.attempts);
   await expect.poll(placed).toBe(1);

@@ -10,7 +10,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { TokenRole } from "../../../protocol/model.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
-import { ask, look } from "../../deciding/loop/ask.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { masterAddresses } from "./whoami.ts";
@@ -31,9 +31,9 @@ export async function handleJoin(
   const secrets = role === "master" ? { master: secretsOf(master) } : {};
   const connected = isConnected(master, role, joinedName(invited, chosen));
   const request = { kind: "join", invitation, hash, name: chosen, on, connected } as const;
-  const { token } = await ask(master, request, 1_024).catch(explained(context, bearer));
+  const { token } = await propose(master, request, 1_024).catch(explained(context, bearer));
   reply.header("cache-control", "no-store");
-  const masters = await look(master, (state) => masterAddresses(master, state));
+  const masters = await readState(master, (state) => masterAddresses(master, state));
   return { role, name: token.name, masters, journalId: master.journal.journalId, ...secrets };
 }
 
@@ -70,7 +70,7 @@ export function isConnected(master: Master, role: TokenRole, name: string): bool
   return role === "worker" && sessions.hearsId(name);
 }
 
-/** The core refuses a token that ended while its request waited. This replaces that refusal by the door's. */
+/** The core refuses a token that ended while its request waited. This replaces that refusal by the auth check's. */
 export function explained({ bearers }: ApiContext, { hash }: Bearer) {
   return async (error: unknown): Promise<never> => {
     const isSpent = error instanceof SkeinError && error.code === "unauthorized";

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { encodePiece } from "../../../protocol/log-push.ts";
 import { encodeLogRecord } from "../../../protocol/log-record.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 import { browserOf, holder, said, sessionOf, stateOf } from "./holders.fixture.ts";
 import { stranger, submitAs, type Holder } from "./holders.fixture.ts";
@@ -213,5 +213,5 @@ describe("a refusal", () => {
 
 function lose(worker: number) {
   const loss = { incarnation: "a".repeat(16), reason: "it left", gone: true, silent: false };
-  return ask(world.master, { kind: "loseWorker", worker, started: [], ...loss });
+  return propose(world.master, { kind: "loseWorker", worker, started: [], ...loss });
 }

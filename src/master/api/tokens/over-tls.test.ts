@@ -1,4 +1,4 @@
-// The door of real masters that listen by TLS.
+// The auth check of real masters that listen by TLS.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -7,7 +7,7 @@ import { may } from "../../../protocol/access/may.ts";
 import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { requireAccess } from "../../access/bearer.ts";
-import { ask, look } from "../../deciding/loop/ask.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { checkNoSecret, explained, isConnected, secretsOf } from "./join.ts";
 
@@ -17,7 +17,7 @@ export function handleTokens(
   { master, clock }: ApiContext,
   { query }: Call<"tokens">,
 ): Promise<RouteResponse<"tokens">> {
-  return look(master, (state) => {
+  return readState(master, (state) => {
     const items = viewsOf(state, clock.wall());
     return { items: query.all === "1" ? items : items.filter(isActive) };
   });
@@ -41,9 +41,9 @@ export async function handleMakeToken(
   // The admin should learn now that no master can join, and not on the other machine.
   if (invitation && role === "master") secretsOf(master);
   const connected = isConnected(master, role, name);
-  const { token } = await ask(
+  const { token } = await propose(
     master,
-    { kind: "makeToken", asker: bearer, ...body, connected },
+    { kind: "makeToken", actor: bearer, ...body, connected },
     1_024,
   );
   return tokenView(token, clock.wall());
@@ -55,8 +55,8 @@ export async function handleLeave(
 ): Promise<RouteResponse<"leave">> {
   const { name, hash } = bearer;
   context.requests.spare(reply.raw);
-  const request = { kind: "endTokens", asker: bearer, name, hash } as const;
-  await ask(context.master, request).catch(explained(context, bearer));
+  const request = { kind: "endTokens", actor: bearer, name, hash } as const;
+  await propose(context.master, request).catch(explained(context, bearer));
   return { name, done: true };
 }
 
@@ -69,10 +69,10 @@ export async function handleEndTokens(
   else requireAccess(bearer, { may: may.administer, act: "end the tokens of another name" });
   checkNoSecret(master, name);
   const bytes = 256 + 70 * master.loop.peek((state) => tokensNamed(state, name).length);
-  await ask(master, { kind: "endTokens", asker: bearer, name }, bytes).catch(
+  await propose(master, { kind: "endTokens", actor: bearer, name }, bytes).catch(
     explained(context, bearer),
   );
-  return look(master, (state) => {
+  return readState(master, (state) => {
     const views = viewsOf(state, clock.wall());
     const named = views.filter((view) => view.name === name && view.ended);
     const last = named

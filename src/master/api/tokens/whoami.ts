@@ -4,7 +4,7 @@ import type { State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import { fingerprintOf } from "../../../lib/tls/certificate.ts";
 import type { WhoamiView } from "../../../protocol/access/token-views.ts";
-import { look } from "../../deciding/loop/ask.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { addressesOf } from "../../workers/greeting.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -14,7 +14,7 @@ export function handleWhoami(
   { bearer }: Call<"whoami">,
 ): Promise<WhoamiView> {
   const { tls } = master;
-  return look(master, (state) => {
+  return readState(master, (state) => {
     const token = state.tokens.get(bearer.hash ?? "");
     const { pass } = bearer;
     return {

@@ -3,7 +3,7 @@
 
 import { MachinePolicy } from "../../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../../autoscaler/times.ts";
-import type { Asker } from "../../../core/audit.ts";
+import type { Actor } from "../../../core/audit.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
 import { tokensNamed } from "../../../core/tokens/token-table.ts";
 import { isAway } from "../../../core/workers/worker.ts";
@@ -19,7 +19,7 @@ export interface Look {
   readonly state: State;
   /** Cluster time. */
   readonly time: number;
-  readonly asker: Asker;
+  readonly actor: Actor;
   /** The leader starts nothing, so more machines would not help (J7). */
   readonly isStopped: boolean;
 }
@@ -79,7 +79,7 @@ export class Pool {
   }
 
   hear(beat: PoolBeat, look: Look): { orders: PoolOrders; requests: Request[] } {
-    const { state, time, asker } = look;
+    const { state, time, actor } = look;
     this.beat = beat;
     const members = this.members(state, time);
     for (const member of members) this.#learn(member);
@@ -108,13 +108,13 @@ export class Pool {
         member?.worker.info.incarnation === incarnation &&
         isAway(member.worker) &&
         !member.isForeign;
-      return isRemoved ? forgetting(state, member, asker) : [];
+      return isRemoved ? forgetting(state, member, actor) : [];
     });
     const worker = numbered(drain ?? undrain)?.worker.number;
     if (worker !== undefined) {
       // Without a deadline no task is ever killed. The worker exits when its blobs and replicas have moved.
       const how = { deadlineMs: 0, exit: true, undo: drain === undefined, reason: drainReason };
-      requests.push({ kind: "drain", worker, ...how, asker });
+      requests.push({ kind: "drain", worker, ...how, actor });
     }
     const workers = members.map(({ machine, state: word, worker: { info } }) => {
       return { machine, state: word, incarnation: info.incarnation };
@@ -174,12 +174,12 @@ export function keptText(members: readonly PoolMember[]): string[] {
 }
 
 /** The token may live on in a copy of the machine's disk, so it ends with the machine. */
-function forgetting(state: State, { worker }: PoolMember, asker: Asker): Request[] {
+function forgetting(state: State, { worker }: PoolMember, actor: Actor): Request[] {
   const name = worker.info.id;
   return [
     ...tokensNamed(state, name)
       .filter(({ role, invitation, ended }) => role === "worker" && !invitation && !ended)
-      .map(({ hash }) => ({ kind: "endTokens", name, hash, asker }) as const),
-    { kind: "forgetWorker", worker: worker.number, force: true, asker },
+      .map(({ hash }) => ({ kind: "endTokens", name, hash, actor }) as const),
+    { kind: "forgetWorker", worker: worker.number, force: true, actor },
   ];
 }

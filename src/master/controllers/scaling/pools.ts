@@ -2,7 +2,7 @@
 // so a pool without a command neither grows nor shrinks. Nothing of it is journaled, except for the drains.
 
 import { Lease } from "../../../autoscaler/lease.ts";
-import type { Asker } from "../../../core/audit.ts";
+import type { Actor } from "../../../core/audit.ts";
 import type { Request } from "../../../core/machine.ts";
 import { refuse, type Answer } from "../../../core/refusal.ts";
 import type { Job, State } from "../../../core/state.ts";
@@ -39,11 +39,11 @@ export class Pools {
   }
 
   /** Only a leader may be asked. */
-  beat(name: string, beat: PoolBeat, asker: Asker, done: (answer: BeatAnswer) => void): void {
+  beat(name: string, beat: PoolBeat, actor: Actor, done: (answer: BeatAnswer) => void): void {
     const { loop } = this.#ports;
     const isStopped = this.#ports.isStopped();
     loop.read(
-      (state, time) => this.#hear(name, beat, { state, time, asker, isStopped }),
+      (state, time) => this.#hear(name, beat, { state, time, actor, isStopped }),
       ({ answer, requests = [] }) => {
         // The next beat finds whatever a refused request has left undone.
         for (const request of requests) loop.request(request, 256, () => {});

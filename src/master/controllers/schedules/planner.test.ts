@@ -253,10 +253,10 @@ describe("changes", () => {
 
   test("a schedule runs only while its owner has a token that may submit", () => {
     const leader = new Leader(noon);
-    const asker = { name: "token" };
+    const actor = { name: "token" };
     const give = (hash: string, role: "viewer" | "submitter") =>
-      leader.ask({ kind: "makeToken", asker, hash, name: "ana", role, invitation: false });
-    const end = () => leader.ask({ kind: "endTokens", asker, name: "ana" });
+      leader.ask({ kind: "makeToken", actor, hash, name: "ana", role, invitation: false });
+    const end = () => leader.ask({ kind: "endTokens", actor, name: "ana" });
     give("1", "submitter");
     leader.set({}, "s", ana);
     leader.clock.pass(minute);

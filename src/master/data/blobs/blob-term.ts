@@ -5,15 +5,15 @@ import type { BlobNews, WorkerHave, WorkerStock } from "../../../protocol/data/b
 import { blockHashesMax, unpackHashes } from "../../../protocol/data/hash-block.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BlobLink, BlobPorts, Life } from "./blob-ports.ts";
-import { Census } from "./census.ts";
+import { Scan } from "./scan.ts";
 import { CopyOrders } from "./copy-orders.ts";
 import { Enrolment } from "./enrolment.ts";
 import { Freeing } from "./freeing.ts";
-import type { Keeper } from "./keeper.ts";
+import type { Holder } from "./holder.ts";
 import { LastCopies } from "./last-copies.ts";
-import { Ledger } from "./ledger.ts";
+import { LocationIndex } from "./location-index.ts";
 import { Repair } from "./repair.ts";
-import { Securing } from "./securing.ts";
+import { Replication } from "./replication.ts";
 import { Seeking } from "./seeking.ts";
 
 const tickMs = 250;
@@ -21,13 +21,13 @@ const tickMs = 250;
 const unexplainedMs = 60_000;
 
 export class BlobTerm {
-  readonly ledger: Ledger;
+  readonly locations: LocationIndex;
   readonly enrolment: Enrolment;
   readonly orders: CopyOrders;
-  readonly securing: Securing;
+  readonly replication: Replication;
   readonly seeking: Seeking;
   readonly freeing: Freeing;
-  readonly census: Census;
+  readonly scan: Scan;
   readonly lastCopies: LastCopies;
   readonly repair: Repair;
   readonly #onReady: () => void;
@@ -35,28 +35,28 @@ export class BlobTerm {
   #standbys = "";
 
   constructor(ports: BlobPorts, term: number, onReady: () => void) {
-    const ledger = new Ledger(ports, term);
-    const orders = new CopyOrders(ledger, (hash) => this.#orderEnded(hash));
-    this.ledger = ledger;
+    const locations = new LocationIndex(ports, term);
+    const orders = new CopyOrders(locations, (hash) => this.#orderEnded(hash));
+    this.locations = locations;
     this.orders = orders;
-    this.enrolment = new Enrolment(ledger, (bound) => {
+    this.enrolment = new Enrolment(locations, (bound) => {
       if (bound) this.lastCopies.noteIfHolding(bound);
       this.#refresh();
     });
-    this.securing = new Securing(ledger, orders);
-    this.seeking = new Seeking(ledger);
-    this.freeing = new Freeing(ledger);
-    this.repair = new Repair(ledger, orders);
-    this.lastCopies = new LastCopies(ledger);
+    this.replication = new Replication(locations, orders);
+    this.seeking = new Seeking(locations);
+    this.freeing = new Freeing(locations);
+    this.repair = new Repair(locations, orders);
+    this.lastCopies = new LastCopies(locations);
     const { repair, freeing, lastCopies } = this;
-    this.census = new Census({ ledger, orders, repair, freeing, lastCopies });
+    this.scan = new Scan({ locations, orders, repair, freeing, lastCopies });
     this.#onReady = onReady;
-    ledger.after(tickMs, () => this.#tick());
+    locations.after(tickMs, () => this.#tick());
   }
 
   end(): void {
-    this.ledger.end();
-    this.securing.stop();
+    this.locations.end();
+    this.replication.stop();
   }
 
   #tick(): void {
@@ -64,167 +64,167 @@ export class BlobTerm {
     this.#refresh();
     this.#watchStandbys();
     this.orders.check();
-    this.securing.checkIdle();
+    this.replication.checkIdle();
     this.seeking.forgetOld();
-    this.census.beginIfDue();
+    this.scan.beginIfDue();
     this.repair.soon();
     this.freeing.checkRoom();
     this.#finishDrains();
-    this.ledger.after(tickMs, () => this.#tick());
+    this.locations.after(tickMs, () => this.#tick());
   }
 
   /** A standby is a place for copies, as a worker is. */
   #watchStandbys(): void {
     const before = this.#standbys;
-    this.#standbys = this.ledger.ports.master.farStandbys().join();
-    if (this.#standbys !== before) this.census.workersChanged();
+    this.#standbys = this.locations.ports.master.farStandbys().join();
+    if (this.#standbys !== before) this.scan.workersChanged();
   }
 
   /** Only a turn ends a drain, and an idle leader has none. */
   #finishDrains(): void {
-    const { roster, ports } = this.ledger;
+    const { membership, ports } = this.locations;
     const isDue = ports.loop.peek(({ workers }) =>
       [...workers.values()].some(
-        (one) => one.state === "draining" && !roster.handsOver(one.number),
+        (one) => one.state === "draining" && !membership.handsOver(one.number),
       ),
     );
     if (isDue) ports.loop.poke();
   }
 
   #refresh(): void {
-    const { roster, isOver } = this.ledger;
-    if (isOver || !roster.refresh()) return;
-    this.census.workersChanged();
-    if (roster.isReady) this.#onReady();
+    const { membership, isOver } = this.locations;
+    if (isOver || !membership.refresh()) return;
+    this.scan.workersChanged();
+    if (membership.isReady) this.#onReady();
     if (this.#isReviewDue) return;
     // After an election, hundreds of workers change in one moment.
     this.#isReviewDue = true;
-    this.ledger.after(1, () => {
+    this.locations.after(1, () => {
       this.#isReviewDue = false;
-      this.ledger.releaseLost();
+      this.locations.releaseLost();
       this.orders.check();
-      this.securing.checkIdle();
+      this.replication.checkIdle();
       this.seeking.workersChanged();
     });
   }
 
   #orderEnded(hash: string): void {
-    this.securing.check(hash);
+    this.replication.check(hash);
     this.recheck(hash);
     this.repair.soon();
   }
 
   /** The blob has lost a copy, or needs more than before. */
   recheck(hash: string): void {
-    this.census.recheck(hash);
+    this.scan.recheck(hash);
     this.repair.add(this.repair.wishFor(hash));
   }
 
-  /** An entry has freed these payloads. The census takes over those that would make this turn long. */
+  /** An entry has freed these payloads. The scan takes over those that would make this turn long. */
   freed(hashes: readonly string[]): void {
     this.freeing.freeUnused(hashes.slice(0, limits.sliceTasksMax));
-    this.census.blobsChanged();
+    this.scan.blobsChanged();
   }
 
   // ── sessions ───────────────────────────────────────────────────────────────────────────
 
   closed(link: BlobLink): void {
-    const keeper = this.ledger.roster.on(link);
-    if (!keeper) return;
-    this.ledger.roster.close(keeper);
+    const holder = this.locations.membership.on(link);
+    if (!holder) return;
+    this.locations.membership.close(holder);
     this.#refresh();
   }
 
   leaves(link: BlobLink): void {
-    const keeper = this.ledger.roster.on(link);
-    if (keeper) keeper.isLeaving = true;
+    const holder = this.locations.membership.on(link);
+    if (holder) holder.isLeaving = true;
     this.#refresh();
   }
 
   /** The worker was sent `drain`, which makes it wait for `relieved` again. */
   drainSent(worker: number): void {
-    const keeper = this.ledger.roster.latest.get(worker);
+    const holder = this.locations.membership.latest.get(worker);
     this.#refresh();
-    if (keeper?.standing !== "draining") return;
-    keeper.isRelieved = false;
-    this.census.workersChanged();
-    this.census.beginIfDue();
+    if (holder?.standing !== "draining") return;
+    holder.isRelieved = false;
+    this.scan.workersChanged();
+    this.scan.beginIfDue();
   }
 
   received(link: BlobLink, life: Life, news: BlobNews): void {
-    const { ledger } = this;
-    if (news.term !== ledger.term) return;
-    const keeper = ledger.roster.on(link) ?? ledger.roster.open(link, life);
+    const { locations } = this;
+    if (news.term !== locations.term) return;
+    const holder = locations.membership.on(link) ?? locations.membership.open(link, life);
     switch (news.kind) {
       case "have":
-        return this.#have(keeper, news);
+        return this.#have(holder, news);
       case "made": {
         const wanted = news.scratch === true ? 1 : 2;
-        ledger.claim(keeper, news.hash, wanted);
-        this.#add(keeper, news, 0);
-        return this.securing.made(keeper, news.hash, wanted, news.n ?? 0);
+        locations.claim(holder, news.hash, wanted);
+        this.#add(holder, news, 0);
+        return this.replication.made(holder, news.hash, wanted, news.n ?? 0);
       }
       case "release":
-        return this.#release(keeper, unpackHashes(news.hashes));
+        return this.#release(holder, unpackHashes(news.hashes));
       case "seek":
-        return this.seeking.seek(keeper, news.hash, news.slice === true);
+        return this.seeking.seek(holder, news.hash, news.slice === true);
       case "spare":
-        if (!keeper.hasVerdict) return this.freeing.free(keeper, []);
-        return this.freeing.spare(keeper, unpackHashes(news.hashes), news.bytes);
+        if (!holder.hasVerdict) return this.freeing.free(holder, []);
+        return this.freeing.spare(holder, unpackHashes(news.hashes), news.bytes);
       case "stock":
-        return this.#stock(keeper, news);
+        return this.#stock(holder, news);
     }
   }
 
-  #have(keeper: Keeper, { seen, hashes, sizes, gone, last }: WorkerHave): void {
+  #have(holder: Holder, { seen, hashes, sizes, gone, last }: WorkerHave): void {
     for (const hash of unpackHashes(gone)) {
-      this.ledger.holders.remove(keeper, hash);
-      this.seeking.ended(keeper, hash);
-      this.orders.ended(hash, keeper, false);
+      this.locations.holders.remove(holder, hash);
+      this.seeking.ended(holder, hash);
+      this.orders.ended(hash, holder, false);
       this.recheck(hash);
     }
     // An unknown blob in a list may be an upload to the previous leader, or be newer than a restored journal.
-    const keptMs = keeper.isListed ? unexplainedMs : limits.uploadKeptMs;
+    const keptMs = holder.isListed ? unexplainedMs : limits.uploadKeptMs;
     for (const [i, hash] of unpackHashes(hashes).entries()) {
-      this.#add(keeper, { hash, size: sizes[i] ?? 0, seen }, keptMs);
-      this.securing.check(hash);
+      this.#add(holder, { hash, size: sizes[i] ?? 0, seen }, keptMs);
+      this.replication.check(hash);
     }
-    keeper.carriedOut(seen);
-    if (last !== true || keeper.isListed) return;
-    keeper.isListed = true;
-    this.census.workersChanged();
+    holder.carriedOut(seen);
+    if (last !== true || holder.isListed) return;
+    holder.isListed = true;
+    this.scan.workersChanged();
     this.#refresh();
   }
 
-  #add(keeper: Keeper, { hash, size, seen }: Said, keptMs: number): void {
-    if (keeper.isStale(hash, seen)) return;
-    const { holders, ports } = this.ledger;
+  #add(holder: Holder, { hash, size, seen }: Said, keptMs: number): void {
+    if (holder.isStale(hash, seen)) return;
+    const { holders, ports } = this.locations;
     const isNew = holders.sizeOf(hash) === undefined;
-    const isUnknown = isNew && !this.ledger.useOf(hash) && this.ledger.wanted(hash) === 0;
-    const isCounted = holders.add(keeper, hash, size);
-    if (keeper.stored.blobs === 1) this.lastCopies.noteIfHolding(keeper);
+    const isUnknown = isNew && !this.locations.useOf(hash) && this.locations.wanted(hash) === 0;
+    const isCounted = holders.add(holder, hash, size);
+    if (holder.stored.blobs === 1) this.lastCopies.noteIfHolding(holder);
     if (isUnknown && keptMs > 0) holders.keepUntil(hash, ports.clock.now() + keptMs);
-    this.census.blobsChanged();
-    this.seeking.ended(keeper, hash);
-    this.orders.ended(hash, keeper, isCounted);
+    this.scan.blobsChanged();
+    this.seeking.ended(holder, hash);
+    this.orders.ended(hash, holder, isCounted);
   }
 
-  #release(keeper: Keeper, hashes: readonly string[]): void {
+  #release(holder: Holder, hashes: readonly string[]): void {
     for (const hash of hashes) {
-      this.ledger.release(keeper, hash);
-      this.securing.released(keeper, hash);
+      this.locations.release(holder, hash);
+      this.replication.released(holder, hash);
     }
     this.freeing.freeUnused(hashes);
   }
 
-  #stock(keeper: Keeper, { room, fetching, sentBytes, receivedBytes }: WorkerStock): void {
-    if (receivedBytes > keeper.traffic.receivedBytes) {
-      keeper.incoming.progressAt = this.ledger.ports.clock.now();
+  #stock(holder: Holder, { room, fetching, sentBytes, receivedBytes }: WorkerStock): void {
+    if (receivedBytes > holder.traffic.receivedBytes) {
+      holder.incoming.progressAt = this.locations.ports.clock.now();
     }
-    keeper.room = room;
-    keeper.isCramped &&= room.percent >= limits.oldResultsPercent;
-    keeper.traffic = { sentBytes, receivedBytes };
-    keeper.fetching = new Map(fetching.slice(0, blockHashesMax).map((one) => [one.hash, one]));
+    holder.room = room;
+    holder.isCramped &&= room.percent >= limits.oldResultsPercent;
+    holder.traffic = { sentBytes, receivedBytes };
+    holder.fetching = new Map(fetching.slice(0, blockHashesMax).map((one) => [one.hash, one]));
   }
 }
 

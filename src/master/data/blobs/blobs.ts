@@ -9,12 +9,12 @@ import type { FetchProgress, Peer, Room } from "../../../protocol/data/blob-mess
 import { limits } from "../../../protocol/limits.ts";
 import type { BlobPorts } from "./blob-ports.ts";
 import { BlobTerm } from "./blob-term.ts";
-import { noCounts, type BlobCounts } from "./census.ts";
+import { noCounts, type BlobCounts } from "./scan.ts";
 import { lot } from "./copy-plan.ts";
-import type { Keeper, Standing } from "./keeper.ts";
-import { onePerWorker } from "./ledger.ts";
+import type { Holder, Standing } from "./holder.ts";
+import { onePerWorker } from "./location-index.ts";
 
-export interface KeeperFacts {
+export interface HolderFacts {
   readonly id: string;
   readonly number: number;
   readonly host: string;
@@ -33,7 +33,7 @@ export interface KeeperFacts {
   readonly sentBytes: number;
   readonly receivedBytes: number;
   /** What must still be copied before it may end its drain. */
-  readonly owed: Readonly<Keeper["owed"]>;
+  readonly owed: Readonly<Holder["owed"]>;
 }
 
 export interface BlobSummary extends Readonly<BlobCounts> {
@@ -44,7 +44,7 @@ export interface BlobSummary extends Readonly<BlobCounts> {
   readonly copying: number;
   /** The disks are full, and no copy can be spared (B9). */
   readonly isFull: boolean;
-  readonly workers: readonly KeeperFacts[];
+  readonly workers: readonly HolderFacts[];
 }
 
 /** Where a blob is that nobody can send now. */
@@ -63,10 +63,10 @@ export class Blobs {
 
   /** What decisions may ask. */
   readonly facts: BlobFacts = {
-    holders: (hash) => this.#term?.ledger.sources(hash).map(({ number }) => number) ?? [],
+    holders: (hash) => this.#term?.locations.sources(hash).map(({ number }) => number) ?? [],
     size: (hash) => this.sizeOf(hash) ?? 0,
     awayMs: (hash) => this.#term?.seeking.awayMs(hash) ?? 0,
-    handsOver: (worker) => this.#term?.ledger.roster.handsOver(worker) ?? true,
+    handsOver: (worker) => this.#term?.locations.membership.handsOver(worker) ?? true,
     holdsLast: (worker) => this.lastCopiesOn(worker) !== 0,
     holdingsToNote: () => this.#term?.lastCopies.toNote() ?? [],
   };
@@ -95,7 +95,7 @@ export class Blobs {
 
   /** This master leads, and every worker that is not lost has sent its list (B5). */
   get isReady(): boolean {
-    return this.#term?.ledger.roster.isReady ?? false;
+    return this.#term?.locations.membership.isReady ?? false;
   }
 
   /** Waits for `isReady`, at most as long as a request is held during an election. */
@@ -125,10 +125,10 @@ export class Blobs {
   /** Whether an entry may name the blob. A lost worker's copy is enough only if the blob is in use anyway. */
   has(hash: string): boolean {
     if (!this.#term?.enrolment.hasLevel) return false;
-    const { ledger } = this.#term;
-    const isUsed = ledger.usedCopies(hash) > 0;
-    if (isUsed && (!ledger.roster.knowsAll || this.#ports.master.finds(hash))) return true;
-    const holders = ledger.holders.of(hash);
+    const { locations } = this.#term;
+    const isUsed = locations.usedCopies(hash) > 0;
+    if (isUsed && (!locations.membership.knowsAll || this.#ports.master.finds(hash))) return true;
+    const holders = locations.holders.of(hash);
     const isHeld = holders.some(
       ({ standing }) => standing !== "off" && (isUsed || standing !== "lost"),
     );
@@ -137,35 +137,35 @@ export class Blobs {
 
   /** Whether a job, a name, an unrecorded result or a recent upload needs the blob. */
   isNeeded(hash: string): boolean {
-    return (this.#term?.ledger.wanted(hash) ?? 0) > 0;
+    return (this.#term?.locations.wanted(hash) ?? 0) > 0;
   }
 
   sizeOf(hash: string): number | undefined {
-    return this.#term?.ledger.sizeOf(hash);
+    return this.#term?.locations.sizeOf(hash);
   }
 
   /** The workers from which this master can read the blob. They take turns at being first. */
   readers(hash: string): Peer[] {
-    return this.#peers(this.#rotated(this.#term?.ledger.sources(hash) ?? []), "data");
+    return this.#peers(this.#rotated(this.#term?.locations.sources(hash) ?? []), "data");
   }
 
   /** The workers that have a copy, including those that are away. */
-  copiesOf(hash: string): KeeperFacts[] {
-    const holders = this.#term?.ledger.holders.of(hash) ?? [];
+  copiesOf(hash: string): HolderFacts[] {
+    const holders = this.#term?.locations.holders.of(hash) ?? [];
     const known = holders.filter(({ standing, number }) => standing !== "off" && number !== 0);
-    return onePerWorker(known).map((keeper) => this.#factsOf(keeper));
+    return onePerWorker(known).map((holder) => this.#factsOf(holder));
   }
 
   whereabouts(hash: string): Whereabouts {
     const term = this.#term;
     const known = onePerWorker(
-      term?.ledger.holders.of(hash).filter(({ number }) => number !== 0) ?? [],
+      term?.locations.holders.of(hash).filter(({ number }) => number !== 0) ?? [],
     );
     if (known.length > 0) {
-      const awayMs = Math.min(...known.map((keeper) => this.#factsOf(keeper).awayMs));
+      const awayMs = Math.min(...known.map((holder) => this.#factsOf(holder).awayMs));
       return { workers: known.map(({ id }) => id).toSorted(), awayMs };
     }
-    const isUsed = term !== undefined && term.ledger.usedCopies(hash) > 0;
+    const isUsed = term !== undefined && term.locations.usedCopies(hash) > 0;
     return { workers: isUsed ? term.lastCopies.unlisted().toSorted() : [], awayMs: undefined };
   }
 
@@ -178,9 +178,10 @@ export class Blobs {
   /** A worker has sent wrong bytes. Its copy is replaced, unless it is the last one (B12). */
   damaged(worker: string, hash: string): void {
     const term = this.#term;
-    const keeper = term?.ledger.sources(hash).find(({ id }) => id === worker);
-    if (!term || !keeper || term.ledger.firmCopies(hash).every((copy) => copy === keeper)) return;
-    term.freeing.free(keeper, [hash]);
+    const holder = term?.locations.sources(hash).find(({ id }) => id === worker);
+    if (!term || !holder || term.locations.firmCopies(hash).every((copy) => copy === holder))
+      return;
+    term.freeing.free(holder, [hash]);
     term.recheck(hash);
   }
 
@@ -208,19 +209,19 @@ export class Blobs {
 
   /** Keeps an upload for another hour. */
   touch(hash: string): void {
-    this.#term?.ledger.holders.keepUntil(hash, this.#ports.clock.now() + limits.uploadKeptMs);
+    this.#term?.locations.holders.keepUntil(hash, this.#ports.clock.now() + limits.uploadKeptMs);
   }
 
   /** Keeps an upload for an hour, and waits for its copies. It fails if the term ends or no worker has it. */
   secure({ hash }: { readonly hash: string }, done: (isSecured: boolean) => void): void {
-    if (this.#term) this.#term.securing.uploaded(hash, done);
+    if (this.#term) this.#term.replication.uploaded(hash, done);
     else done(false);
   }
 
   // ── views ──────────────────────────────────────────────────────────────────────────────
 
   progressOf(worker: number): FetchProgress[] {
-    return [...(this.#term?.ledger.roster.latest.get(worker)?.fetching.values() ?? [])];
+    return [...(this.#term?.locations.membership.latest.get(worker)?.fetching.values() ?? [])];
   }
 
   /** How many last copies a worker that drains or is away may have. Undefined while that is unknown (B14). */
@@ -229,49 +230,49 @@ export class Blobs {
   }
 
   /** Undefined for a worker that has not offered to keep blobs. */
-  worker(number: number): KeeperFacts | undefined {
-    const keeper = this.#term?.ledger.roster.latest.get(number);
-    return keeper?.offer && this.#factsOf(keeper);
+  worker(number: number): HolderFacts | undefined {
+    const holder = this.#term?.locations.membership.latest.get(number);
+    return holder?.offer && this.#factsOf(holder);
   }
 
   summary(): BlobSummary {
     const term = this.#term;
-    const numbers = [...(term?.ledger.roster.latest.keys() ?? [])];
+    const numbers = [...(term?.locations.membership.latest.keys() ?? [])];
     return {
-      ...(term?.census.counts ?? noCounts()),
+      ...(term?.scan.counts ?? noCounts()),
       isReady: this.isReady,
-      isCurrent: term?.census.isCurrent ?? false,
+      isCurrent: term?.scan.isCurrent ?? false,
       copying: term?.orders.count ?? 0,
       isFull: term?.freeing.areDisksFull ?? false,
       workers: numbers.flatMap((number) => this.worker(number) ?? []),
     };
   }
 
-  #factsOf(keeper: Keeper): KeeperFacts {
-    const { id, number, host, zone, standing, serves, problem, room, closedAt } = keeper;
+  #factsOf(holder: Holder): HolderFacts {
+    const { id, number, host, zone, standing, serves, problem, room, closedAt } = holder;
     const who = { id, number, host, zone, standing, serves, problem, room };
     return {
       ...who,
-      ...keeper.stored,
-      ...keeper.traffic,
+      ...holder.stored,
+      ...holder.traffic,
       awayMs: closedAt === undefined ? 0 : this.#ports.clock.now() - closedAt,
-      address: keeper.endpoint?.address,
-      owed: standing === "draining" ? keeper.owed : { blobs: 0, bytes: 0 },
+      address: holder.endpoint?.address,
+      owed: standing === "draining" ? holder.owed : { blobs: 0, bytes: 0 },
     };
   }
 
-  get #takers(): readonly Keeper[] {
-    return this.#term?.ledger.roster.takers ?? [];
+  get #takers(): readonly Holder[] {
+    return this.#term?.locations.membership.takers ?? [];
   }
 
-  #rotated(keepers: readonly Keeper[]): Keeper[] {
-    const first = lot("0", this.#turn++) % Math.max(1, keepers.length);
-    return [...keepers.slice(first), ...keepers.slice(0, first)];
+  #rotated(holders: readonly Holder[]): Holder[] {
+    const first = lot("0", this.#turn++) % Math.max(1, holders.length);
+    return [...holders.slice(first), ...holders.slice(0, first)];
   }
 
-  #peers(keepers: readonly Keeper[], what: "data" | "store"): Peer[] {
+  #peers(holders: readonly Holder[], what: "data" | "store"): Peer[] {
     const reader = { id: this.#ports.master.id, isLocal: true };
-    const first = keepers.slice(0, limits.blobPeersMax);
-    return first.flatMap((keeper) => this.#term?.ledger.peer(keeper, reader, what) ?? []);
+    const first = holders.slice(0, limits.blobPeersMax);
+    return first.flatMap((holder) => this.#term?.locations.peer(holder, reader, what) ?? []);
   }
 }

@@ -2,11 +2,11 @@
 
 import { limits } from "../../../protocol/limits.ts";
 import { bestPlaces, lot, type Place, type Wanted } from "./copy-plan.ts";
-import { Keeper } from "./keeper.ts";
-import type { Ledger } from "./ledger.ts";
+import { Holder } from "./holder.ts";
+import type { LocationIndex } from "./location-index.ts";
 
 /** A worker, or this master together with its standbys. */
-export type Party = Keeper | "master";
+export type Party = Holder | "master";
 
 export interface Wish {
   readonly hash: string;
@@ -29,15 +29,15 @@ const failuresBeforeMaster = 3;
 const checkedBytesPerMs = 20_000;
 
 export class CopyOrders {
-  readonly #ledger: Ledger;
+  readonly #locations: LocationIndex;
   readonly #onEnd: (hash: string) => void;
   readonly #orders = new Map<string, Order>();
   readonly #failures = new Map<string, { readonly parties: Set<Party>; readonly at: number }>();
   readonly #sending = new Map<Party, number>();
   readonly #toMaster = { blobs: 0, bytes: 0 };
 
-  constructor(ledger: Ledger, onEnd: (hash: string) => void) {
-    this.#ledger = ledger;
+  constructor(locations: LocationIndex, onEnd: (hash: string) => void) {
+    this.#locations = locations;
     this.#onEnd = onEnd;
   }
 
@@ -71,61 +71,63 @@ export class CopyOrders {
     const { hash } = wish;
     const failed = this.#failures.get(hash)?.parties;
     const best = this.#best(wish, failed);
-    const workers = best.filter((place) => place instanceof Keeper);
+    const workers = best.filter((place) => place instanceof Holder);
     const isMastersTurn = workers.length === 0 || (failed?.size ?? 0) >= failuresBeforeMaster;
     if (isMastersTurn && best.length > workers.length) return "master";
     return workers.length === 0 ? undefined : workers.reduce((a, b) => better(hash, a, b));
   }
 
   #best({ hash, copies, wanted }: Wish, without: Set<Party> | undefined): Place[] {
-    const { roster, ports } = this.#ledger;
+    const { membership, ports } = this.#locations;
     const { master } = ports;
-    const size = this.#ledger.sizeOf(hash) ?? 0;
-    const holders = new Set(copies.map((copy) => (copy instanceof Keeper ? copy.id : "")));
-    const places: Place[] = roster.takers.filter((keeper) => {
-      const hasRoom = keeper.freeBytes >= size || keeper.fetching.has(hash);
-      return hasRoom && !holders.has(keeper.id) && !without?.has(keeper);
+    const size = this.#locations.sizeOf(hash) ?? 0;
+    const holders = new Set(copies.map((copy) => (copy instanceof Holder ? copy.id : "")));
+    const places: Place[] = membership.takers.filter((holder) => {
+      const hasRoom = holder.freeBytes >= size || holder.fetching.has(hash);
+      return hasRoom && !holders.has(holder.id) && !without?.has(holder);
     });
     const hasRoom = master.size(hash) !== undefined || master.hasRoom(size + this.#toMaster.bytes);
-    if (hasRoom && !without?.has("master") && !this.#ledger.isWithMasters(hash)) {
-      places.push(...this.#ledger.masterPlaces().slice(-1));
+    if (hasRoom && !without?.has("master") && !this.#locations.isWithMasters(hash)) {
+      places.push(...this.#locations.masterPlaces().slice(-1));
     }
     return bestPlaces(copies, wanted, places);
   }
 
   order(hash: string, to: Party, from?: Party): void {
-    const ledger = this.#ledger;
-    const size = ledger.sizeOf(hash) ?? 0;
-    const order = { to, from, size, bytes: 0, progressAt: ledger.ports.clock.now() };
+    const locations = this.#locations;
+    const size = locations.sizeOf(hash) ?? 0;
+    const order = { to, from, size, bytes: 0, progressAt: locations.ports.clock.now() };
     this.#orders.set(hash, order);
     this.#count(order, 1);
     if (to === "master") {
-      return ledger.ports.master.take(hash, size, (isStored) =>
-        this.ended(hash, to, isStored && ledger.isWithMasters(hash)),
+      return locations.ports.master.take(hash, size, (isStored) =>
+        this.ended(hash, to, isStored && locations.isWithMasters(hash)),
       );
     }
     // After a failure, the named source may be the damaged one.
     const sources = from && !this.#failures.has(hash) ? [from] : this.sourcesOf(hash);
     const peers = sources
       .slice(0, limits.blobPeersMax)
-      .map((source) => (source === "master" ? ledger.masterPeer(to) : ledger.peer(source, to)));
-    to.send({ kind: "fetch", term: ledger.term, hash, size, peers, copy: true });
+      .map((source) =>
+        source === "master" ? locations.masterPeer(to) : locations.peer(source, to),
+      );
+    to.send({ kind: "fetch", term: locations.term, hash, size, peers, copy: true });
   }
 
   /** The master sends a blob only if no worker can. */
   sourcesOf(hash: string): readonly Party[] {
-    const workers = this.#ledger.sources(hash);
-    const isWithMaster = this.#ledger.ports.master.size(hash) !== undefined;
+    const workers = this.#locations.sources(hash);
+    const isWithMaster = this.#locations.ports.master.size(hash) !== undefined;
     return workers.length === 0 && isWithMaster ? ["master"] : workers;
   }
 
   /** `by` has the blob now, or has given up. This does nothing unless it had the order. */
   ended(hash: string, by: Party, isStored: boolean): void {
     const order = this.#orders.get(hash);
-    if (order?.to !== by || this.#ledger.isOver) return;
+    if (order?.to !== by || this.#locations.isOver) return;
     this.#orders.delete(hash);
     this.#count(order, -1);
-    const at = this.#ledger.ports.clock.now();
+    const at = this.#locations.ports.clock.now();
     if (!isStored) {
       const parties = this.#failures.get(hash)?.parties ?? new Set();
       this.#failures.set(hash, { parties: parties.add(by), at });
@@ -144,7 +146,7 @@ export class CopyOrders {
 
   /** Ends the orders that make no progress, and lets those who failed a while ago try again. */
   check(): void {
-    const now = this.#ledger.ports.clock.now();
+    const now = this.#locations.ports.clock.now();
     for (const [hash, order] of [...this.#orders]) {
       const { to } = order;
       if (to !== "master" && (!to.counts || isStuck(hash, order, to, now))) {
@@ -158,7 +160,7 @@ export class CopyOrders {
 }
 
 /** A worker that fetches the blob anyway comes first. Then the load decides, and then the room. */
-function better(hash: string, a: Keeper, b: Keeper): Keeper {
+function better(hash: string, a: Holder, b: Holder): Holder {
   const order =
     Number(b.fetching.has(hash)) - Number(a.fetching.has(hash)) ||
     a.incoming.blobs - b.incoming.blobs ||
@@ -167,7 +169,7 @@ function better(hash: string, a: Keeper, b: Keeper): Keeper {
   return order <= 0 ? a : b;
 }
 
-function isStuck(hash: string, order: Order, to: Keeper, now: number): boolean {
+function isStuck(hash: string, order: Order, to: Holder, now: number): boolean {
   const bytes = to.fetching.get(hash)?.bytes ?? order.bytes;
   if (bytes !== order.bytes) [order.bytes, order.progressAt] = [bytes, now];
   // An order that has not begun may be waiting behind the worker's other transfers.

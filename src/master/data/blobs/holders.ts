@@ -3,15 +3,15 @@
 // A Map copies all of its entries when it grows, which would stall the loop with a million blobs. So the
 // table is split by the first two digits of the hash. Most blobs have two copies, which need no array.
 
-import type { Keeper } from "./keeper.ts";
+import type { Holder } from "./holder.ts";
 
 interface Row {
   readonly size: number;
   /** The blob stays until this second of the leader's clock, even if nothing uses it. */
   keptUntil: number;
-  first: Keeper | undefined;
-  second: Keeper | undefined;
-  more: Keeper[] | undefined;
+  first: Holder | undefined;
+  second: Holder | undefined;
+  more: Holder[] | undefined;
 }
 
 export class Holders {
@@ -26,42 +26,42 @@ export class Holders {
     return this.#rowOf(hash)?.size;
   }
 
-  /** The keepers that have listed the blob, whatever their standing. */
-  of(hash: string): Keeper[] {
+  /** The holders that have listed the blob, whatever their standing. */
+  of(hash: string): Holder[] {
     const row = this.#rowOf(hash);
-    return row ? keepersOf(row) : [];
+    return row ? holdersOf(row) : [];
   }
 
   /** Returns false if the copy does not count. */
-  add(keeper: Keeper, hash: string, size: number): boolean {
+  add(holder: Holder, hash: string, size: number): boolean {
     const row = this.#rowOf(hash) ?? this.#create(hash, size);
-    const keepers = keepersOf(row);
-    if (keepers.includes(keeper)) return true;
+    const holders = holdersOf(row);
+    if (holders.includes(holder)) return true;
     // A hash has one size, so the shorter of two files is taken for damaged.
-    if (size < row.size && keepers.length > 0) return false;
-    if (size !== row.size) return this.#replace(keeper, hash, size);
-    setKeepers(row, [...keepers, keeper]);
-    keeper.stored.blobs++;
-    keeper.stored.bytes += size;
+    if (size < row.size && holders.length > 0) return false;
+    if (size !== row.size) return this.#replace(holder, hash, size);
+    setHolders(row, [...holders, holder]);
+    holder.stored.blobs++;
+    holder.stored.bytes += size;
     return true;
   }
 
   /** The earlier copies were cut short. */
-  #replace(keeper: Keeper, hash: string, size: number): boolean {
+  #replace(holder: Holder, hash: string, size: number): boolean {
     const keptUntil = this.#rowOf(hash)?.keptUntil ?? 0;
     for (const holder of this.of(hash)) this.remove(holder, hash);
     this.tidy(hash);
     this.#create(hash, size).keptUntil = keptUntil;
-    return this.add(keeper, hash, size);
+    return this.add(holder, hash, size);
   }
 
-  remove(keeper: Keeper, hash: string): void {
+  remove(holder: Holder, hash: string): void {
     const row = this.#rowOf(hash);
-    const keepers = row ? keepersOf(row) : [];
-    if (!row || !keepers.includes(keeper)) return;
-    setKeepers(row, keepers.toSpliced(keepers.indexOf(keeper), 1));
-    keeper.stored.blobs--;
-    keeper.stored.bytes -= row.size;
+    const holders = row ? holdersOf(row) : [];
+    if (!row || !holders.includes(holder)) return;
+    setHolders(row, holders.toSpliced(holders.indexOf(holder), 1));
+    holder.stored.blobs--;
+    holder.stored.bytes -= row.size;
     this.tidy(hash);
   }
 
@@ -101,16 +101,16 @@ export class Holders {
 
 const shardOf = (hash: string): number => (hash.charCodeAt(0) << 8) | hash.charCodeAt(1);
 
-function keepersOf({ first, second, more }: Row): Keeper[] {
-  const keepers: Keeper[] = [];
-  if (first && !first.isVoid) keepers.push(first);
-  if (second && !second.isVoid) keepers.push(second);
-  if (more) for (const keeper of more) if (!keeper.isVoid) keepers.push(keeper);
-  return keepers;
+function holdersOf({ first, second, more }: Row): Holder[] {
+  const holders: Holder[] = [];
+  if (first && !first.isVoid) holders.push(first);
+  if (second && !second.isVoid) holders.push(second);
+  if (more) for (const holder of more) if (!holder.isVoid) holders.push(holder);
+  return holders;
 }
 
-function setKeepers(row: Row, keepers: readonly Keeper[]): void {
-  row.first = keepers[0];
-  row.second = keepers[1];
-  row.more = keepers.length > 2 ? keepers.slice(2) : undefined;
+function setHolders(row: Row, holders: readonly Holder[]): void {
+  row.first = holders[0];
+  row.second = holders[1];
+  row.more = holders.length > 2 ? holders.slice(2) : undefined;
 }

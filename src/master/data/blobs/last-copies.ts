@@ -8,8 +8,8 @@
 import { safetyLevel } from "../../../core/masters/feature-level.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
 import type { State, Worker } from "../../../core/state.ts";
-import type { Keeper } from "./keeper.ts";
-import type { Ledger } from "./ledger.ts";
+import type { Holder } from "./holder.ts";
+import type { LocationIndex } from "./location-index.ts";
 
 interface Lack {
   /** The blobs that have no copy that counts, and those that have too few. */
@@ -19,19 +19,19 @@ interface Lack {
 
 const noLack = (): Lack => ({ last: 0, short: 0 });
 
-/** The blobs that lack copies, as one walk of the census finds them. */
+/** The blobs that lack copies, as one walk of the scan finds them. */
 export class Lacks {
   /** For each worker whose copies do not count, those that it has. */
   readonly byWorker = new Map<number, Lack>();
   readonly all = noLack();
 
   /** With `isAgain`, the blob may have been counted already. Then it only raises a count that is 0. */
-  add(ledger: Ledger, hash: string, isAgain = false): void {
-    const holders = ledger.holders.of(hash);
+  add(locations: LocationIndex, hash: string, isAgain = false): void {
+    const holders = locations.holders.of(hash);
     if (holders.length >= 2 && holders.every(({ counts }) => counts)) return;
-    const firm = ledger.firmCopies(hash).length || Number(ledger.ports.master.finds(hash));
-    if (firm >= ledger.wanted(hash)) return;
-    const lacks = ledger.usedCopies(hash) > 0 ? [this.all] : [];
+    const firm = locations.firmCopies(hash).length || Number(locations.ports.master.finds(hash));
+    if (firm >= locations.wanted(hash)) return;
+    const lacks = locations.usedCopies(hash) > 0 ? [this.all] : [];
     for (const number of new Set(holders.flatMap((one) => (one.counts ? [] : one.number)))) {
       const lack = this.byWorker.get(number) ?? noLack();
       this.byWorker.set(number, lack);
@@ -45,24 +45,24 @@ export class Lacks {
 }
 
 export class LastCopies {
-  readonly #ledger: Ledger;
+  readonly #locations: LocationIndex;
   /** What the journal should say of each worker, until it does. */
   readonly #toNote = new Map<number, boolean>();
   #lacks: Lacks | undefined;
 
-  constructor(ledger: Ledger) {
-    this.#ledger = ledger;
+  constructor(locations: LocationIndex) {
+    this.#locations = locations;
   }
 
   /** A walk knew the lists of all workers, and no worker has changed since it began. */
   counted(lacks: Lacks): void {
     this.#lacks = lacks;
-    this.#ledger.ports.loop.peek((state) => {
+    this.#locations.ports.loop.peek((state) => {
       for (const worker of state.workers.values()) {
-        const keeper = this.#ledger.roster.latest.get(worker.number);
-        if (keeper?.link && !keeper.isListed) continue;
-        const holds = keeper?.link
-          ? keeper.stored.blobs > 0
+        const holder = this.#locations.membership.latest.get(worker.number);
+        if (holder?.link && !holder.isListed) continue;
+        const holds = holder?.link
+          ? holder.stored.blobs > 0
           : this.#lackOf(state, worker, lacks).short > 0;
         this.#note(state, worker.number, holds);
       }
@@ -75,23 +75,24 @@ export class LastCopies {
 
   /** The blob has lost a copy, or needs more than before. */
   recheck(hash: string): void {
-    this.#lacks?.add(this.#ledger, hash, true);
+    this.#lacks?.add(this.#locations, hash, true);
   }
 
   /** The worker has its first blob, or its number. */
-  noteIfHolding({ number, stored }: Keeper): void {
-    if (stored.blobs > 0) this.#ledger.ports.loop.peek((state) => this.#note(state, number, true));
+  noteIfHolding({ number, stored }: Holder): void {
+    if (stored.blobs > 0)
+      this.#locations.ports.loop.peek((state) => this.#note(state, number, true));
   }
 
   #note(state: State, number: number, holds: boolean): void {
     if (!isNews(state, number, holds)) return void this.#toNote.delete(number);
     this.#toNote.set(number, holds);
-    this.#ledger.ports.loop.poke();
+    this.#locations.ports.loop.poke();
   }
 
   toNote(): [worker: number, holds: boolean][] {
     for (const [number, holds] of this.#toNote) {
-      if (!this.#ledger.ports.loop.peek((state) => isNews(state, number, holds)))
+      if (!this.#locations.ports.loop.peek((state) => isNews(state, number, holds)))
         this.#toNote.delete(number);
     }
     return [...this.#toNote];
@@ -99,13 +100,13 @@ export class LastCopies {
 
   /** How many last copies a worker that drains or is away may have. Undefined while that is being counted. */
   of(number: number): number | undefined {
-    const { roster, ports } = this.#ledger;
-    const keeper = roster.latest.get(number);
+    const { membership, ports } = this.#locations;
+    const holder = membership.latest.get(number);
     return ports.loop.peek((state) => {
       const worker = state.workers.get(number);
-      if (!worker || !(keeper?.stored.blobs || this.#isUnlisted(state, worker))) return 0;
-      // The roster follows the state a moment later.
-      return !this.#lacks || keeper?.counts
+      if (!worker || !(holder?.stored.blobs || this.#isUnlisted(state, worker))) return 0;
+      // The membership follows the state a moment later.
+      return !this.#lacks || holder?.counts
         ? undefined
         : this.#lackOf(state, worker, this.#lacks).last;
     });
@@ -113,7 +114,7 @@ export class LastCopies {
 
   /** The ids of the holders that have sent this leader no list. */
   unlisted(): string[] {
-    return this.#ledger.ports.loop.peek((state) =>
+    return this.#locations.ports.loop.peek((state) =>
       [...state.workers.values()].flatMap((one) =>
         this.#isUnlisted(state, one) ? one.info.id : [],
       ),
@@ -121,7 +122,9 @@ export class LastCopies {
   }
 
   #isUnlisted(state: State, worker: Worker): boolean {
-    return mayHoldData(state, worker) && !this.#ledger.roster.latest.get(worker.number)?.isListed;
+    return (
+      mayHoldData(state, worker) && !this.#locations.membership.latest.get(worker.number)?.isListed
+    );
   }
 
   #lackOf(state: State, worker: Worker, { byWorker, all }: Lacks): Lack {

@@ -41,7 +41,7 @@ test("a worker that restarts every 20 s causes no copying, even across elections
     world.pass(1_000);
     expect(c.ordered()).toEqual([]);
   }
-  expect(world.blobs.term?.ledger.roster.all.size).toBe(3);
+  expect(world.blobs.term?.locations.membership.all.size).toBe(3);
 });
 
 test("a worker that returns with an empty disk has its copies made again at once", () => {

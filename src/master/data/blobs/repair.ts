@@ -1,4 +1,4 @@
-// Replaces the copies of lost and draining workers and of replaced masters, a few at a time (B8, B11). census.ts
+// Replaces the copies of lost and draining workers and of replaced masters, a few at a time (B8, B11). scan.ts
 // finds the blobs.
 //
 // Each source has its own queue, so that a busy source does not hold up the others. A blob is judged again
@@ -7,32 +7,32 @@
 import { limits } from "../../../protocol/limits.ts";
 import type { CopyOrders, Party, Wish } from "./copy-orders.ts";
 import { lot, spreadOf } from "./copy-plan.ts";
-import type { Ledger } from "./ledger.ts";
+import type { LocationIndex } from "./location-index.ts";
 
 /** The blobs that one round looks at, multiplied by the workers that it compares for each. */
 const roundWork = 4_000;
 
 export class Repair {
-  readonly #ledger: Ledger;
+  readonly #locations: LocationIndex;
   readonly #orders: CopyOrders;
   /** For each source, one list of hashes per level of spread. */
   readonly #queues = new Map<Party, string[][]>();
   #isDue = false;
 
-  constructor(ledger: Ledger, orders: CopyOrders) {
-    this.#ledger = ledger;
+  constructor(locations: LocationIndex, orders: CopyOrders) {
+    this.#locations = locations;
     this.#orders = orders;
   }
 
   /** A drain also covers uploads that nothing names yet. */
   wishFor(hash: string): Wish & { readonly isDrain: boolean } {
-    const ledger = this.#ledger;
-    return ledger.holders.of(hash).some(({ standing }) => standing === "draining")
-      ? { hash, copies: ledger.firmCopies(hash), wanted: ledger.wanted(hash), isDrain: true }
+    const locations = this.#locations;
+    return locations.holders.of(hash).some(({ standing }) => standing === "draining")
+      ? { hash, copies: locations.firmCopies(hash), wanted: locations.wanted(hash), isDrain: true }
       : {
           hash,
-          copies: ledger.likelyCopies(hash),
-          wanted: ledger.usedCopies(hash),
+          copies: locations.likelyCopies(hash),
+          wanted: locations.usedCopies(hash),
           isDrain: false,
         };
   }
@@ -54,16 +54,16 @@ export class Repair {
   soon(): void {
     if (this.#isDue || this.#queues.size === 0) return;
     this.#isDue = true;
-    this.#ledger.after(1, () => {
+    this.#locations.after(1, () => {
       this.#isDue = false;
       this.#round();
     });
   }
 
   #round(): void {
-    const { roster } = this.#ledger;
-    if (!roster.isReady) return this.clear();
-    let steps = Math.ceil(roundWork / (roster.takers.length + 4));
+    const { membership } = this.#locations;
+    if (!membership.isReady) return this.clear();
+    let steps = Math.ceil(roundWork / (membership.takers.length + 4));
     let hasMoved = false;
     const urgency = (queue: string[][]) => queue.findIndex((list) => list.length > 0);
     const queues = [...this.#queues].toSorted(([, a], [, b]) => urgency(a) - urgency(b));
@@ -96,7 +96,9 @@ export class Repair {
 
   /** While the brake is on, the leader itself may be the one that is cut off (L8). */
   #mayRepair(): boolean {
-    const { roster, ports } = this.#ledger;
-    return roster.knowsAll && ports.loop.peek(({ brakeUntil }) => brakeUntil) <= ports.loop.time();
+    const { membership, ports } = this.#locations;
+    return (
+      membership.knowsAll && ports.loop.peek(({ brakeUntil }) => brakeUntil) <= ports.loop.time()
+    );
   }
 }

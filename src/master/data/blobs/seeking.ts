@@ -4,8 +4,8 @@
 import type { Peer } from "../../../protocol/data/blob-messages.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { lot } from "./copy-plan.ts";
-import type { Keeper } from "./keeper.ts";
-import type { Ledger } from "./ledger.ts";
+import type { Holder } from "./holder.ts";
+import type { LocationIndex } from "./location-index.ts";
 
 interface Seeker {
   readonly firstAt: number;
@@ -30,33 +30,33 @@ const completeMin = 3;
 const masterReaders = 3;
 
 export class Seeking {
-  readonly #ledger: Ledger;
-  readonly #swarms = new Map<string, Map<Keeper, Seeker>>();
+  readonly #locations: LocationIndex;
+  readonly #swarms = new Map<string, Map<Holder, Seeker>>();
   readonly #changed = new Set<string>();
   /** Since when nobody could send each blob that somebody has asked for. */
   readonly #awaySince = new Map<string, number>();
 
-  constructor(ledger: Ledger) {
-    this.#ledger = ledger;
+  constructor(locations: LocationIndex) {
+    this.#locations = locations;
   }
 
-  seek(keeper: Keeper, hash: string, isSlice: boolean): void {
-    const swarm = this.#swarms.get(hash) ?? new Map<Keeper, Seeker>();
-    const askedAt = this.#ledger.ports.clock.now();
-    const firstAt = swarm.get(keeper)?.firstAt ?? askedAt;
+  seek(holder: Holder, hash: string, isSlice: boolean): void {
+    const swarm = this.#swarms.get(hash) ?? new Map<Holder, Seeker>();
+    const askedAt = this.#locations.ports.clock.now();
+    const firstAt = swarm.get(holder)?.firstAt ?? askedAt;
     const isRepeat = askedAt - firstAt >= repeatMs;
     const seeker = { firstAt, askedAt, isSlice, isRepeat, known: 0, hadSource: false };
-    this.#swarms.set(hash, swarm.set(keeper, seeker));
+    this.#swarms.set(hash, swarm.set(holder, seeker));
     this.awayMs(hash);
-    this.#answer(keeper, seeker, hash, this.#offersOf(hash));
+    this.#answer(holder, seeker, hash, this.#offersOf(hash));
     if (swarm.size > 1) this.#tellSoon(hash);
   }
 
   /** The worker has the blob now, or has given up. */
-  ended(keeper: Keeper, hash: string): void {
+  ended(holder: Holder, hash: string): void {
     const swarm = this.#swarms.get(hash);
     if (!swarm) return;
-    swarm.delete(keeper);
+    swarm.delete(holder);
     if (swarm.size === 0) this.#swarms.delete(hash);
     else this.#tellSoon(hash);
   }
@@ -67,30 +67,30 @@ export class Seeking {
 
   /** How long nobody could send the blob (B10), counted from the first question about it. */
   awayMs(hash: string): number {
-    const ledger = this.#ledger;
-    if (!ledger.roster.isReady || ledger.isReachable(hash)) return 0;
-    const now = ledger.ports.clock.now();
+    const locations = this.#locations;
+    if (!locations.membership.isReady || locations.isReachable(hash)) return 0;
+    const now = locations.ports.clock.now();
     const since = this.#awaySince.get(hash) ?? now;
     this.#awaySince.set(hash, since);
     return now - since;
   }
 
   forgetOld(): void {
-    const ledger = this.#ledger;
-    const now = ledger.ports.clock.now();
+    const locations = this.#locations;
+    const now = locations.ports.clock.now();
     for (const [hash, swarm] of this.#swarms) {
-      for (const [keeper, { askedAt }] of swarm) {
-        if (!keeper.link || now - askedAt > forgottenMs) this.ended(keeper, hash);
+      for (const [holder, { askedAt }] of swarm) {
+        if (!holder.link || now - askedAt > forgottenMs) this.ended(holder, hash);
       }
     }
     for (const [hash, since] of this.#awaySince) {
-      const isOld = now - since > 2 * limits.inputGoneMs && !ledger.useOf(hash);
-      if (isOld || ledger.isReachable(hash)) this.#awaySince.delete(hash);
+      const isOld = now - since > 2 * limits.inputGoneMs && !locations.useOf(hash);
+      if (isOld || locations.isReachable(hash)) this.#awaySince.delete(hash);
     }
   }
 
   #tellSoon(hash: string): void {
-    if (this.#changed.size === 0) this.#ledger.after(burstMs, () => this.#tell());
+    if (this.#changed.size === 0) this.#locations.after(burstMs, () => this.#tell());
     this.#changed.add(hash);
   }
 
@@ -99,66 +99,72 @@ export class Seeking {
     for (const hash of this.#changed) {
       const offers = this.#offersOf(hash);
       const size = offers.complete.length + offers.partial.length;
-      for (const [keeper, seeker] of this.#swarms.get(hash) ?? []) {
+      for (const [holder, seeker] of this.#swarms.get(hash) ?? []) {
         const { known, hadSource, isSlice } = seeker;
         const hasGrown = size > known && (known <= limits.blobPeersMax || size >= 2 * known);
         const hasNews = (hasGrown && !isSlice) || (!hadSource && offers.complete.length > 0);
-        if (hasNews) this.#answer(keeper, seeker, hash, offers);
+        if (hasNews) this.#answer(holder, seeker, hash, offers);
       }
     }
     this.#changed.clear();
   }
 
   #offersOf(hash: string): Offers {
-    const complete = this.#ledger.sources(hash);
+    const complete = this.#locations.sources(hash);
     const known = new Set(complete);
-    const partial: Keeper[] = [];
-    for (const [keeper, { isSlice }] of this.#swarms.get(hash) ?? []) {
-      if (keeper.serves && !isSlice && !known.has(keeper)) partial.push(keeper);
+    const partial: Holder[] = [];
+    for (const [holder, { isSlice }] of this.#swarms.get(hash) ?? []) {
+      if (holder.serves && !isSlice && !known.has(holder)) partial.push(holder);
     }
     return { complete, partial };
   }
 
-  #answer(keeper: Keeper, seeker: Seeker, hash: string, offers: Offers): void {
-    const ledger = this.#ledger;
-    const complete = drawn(offers.complete, keeper, hash);
-    const partial = seeker.isSlice ? [] : drawn(offers.partial, keeper, hash);
-    const peers: Peer[] = this.#needsMaster(keeper, seeker, hash, offers)
-      ? [ledger.masterPeer(keeper)]
+  #answer(holder: Holder, seeker: Seeker, hash: string, offers: Offers): void {
+    const locations = this.#locations;
+    const complete = drawn(offers.complete, holder, hash);
+    const partial = seeker.isSlice ? [] : drawn(offers.partial, holder, hash);
+    const peers: Peer[] = this.#needsMaster(holder, seeker, hash, offers)
+      ? [locations.masterPeer(holder)]
       : [];
     const places = limits.blobPeersMax - peers.length;
     for (const one of complete.slice(0, Math.max(completeMin, places - partial.length))) {
-      peers.push(ledger.peer(one, keeper));
+      peers.push(locations.peer(one, holder));
     }
     for (const one of partial.slice(0, limits.blobPeersMax - peers.length)) {
-      peers.push({ ...ledger.peer(one, keeper), partial: true });
+      peers.push({ ...locations.peer(one, holder), partial: true });
     }
     seeker.known = offers.complete.length + offers.partial.length;
     seeker.hadSource = complete.length > 0;
-    keeper.send({ kind: "fetch", term: ledger.term, hash, size: ledger.sizeOf(hash) ?? 0, peers });
+    holder.send({
+      kind: "fetch",
+      term: locations.term,
+      hash,
+      size: locations.sizeOf(hash) ?? 0,
+      peers,
+    });
   }
 
   /** The master also passes on what other masters have, and what this worker cannot reach by itself. */
-  #needsMaster(keeper: Keeper, seeker: Seeker, hash: string, offers: Offers): boolean {
-    if (offers.complete.some((one) => one !== keeper)) {
-      const isStuck = seeker.isRepeat && keeper.fetching.get(hash)?.bytes === 0;
-      return !keeper.isOn || isStuck;
+  #needsMaster(holder: Holder, seeker: Seeker, hash: string, offers: Offers): boolean {
+    if (offers.complete.some((one) => one !== holder)) {
+      const isStuck = seeker.isRepeat && holder.fetching.get(hash)?.bytes === 0;
+      return !holder.isOn || isStuck;
     }
-    return seeker.isRepeat || offers.partial.indexOf(keeper) < masterReaders;
+    return seeker.isRepeat || offers.partial.indexOf(holder) < masterReaders;
   }
 }
 
 interface Offers {
-  readonly complete: readonly Keeper[];
+  readonly complete: readonly Holder[];
   /** The seekers that pass chunks on, in the order in which they came. */
-  readonly partial: readonly Keeper[];
+  readonly partial: readonly Holder[];
 }
 
 /** Each reader gets its own order, which is the same in every answer. */
-function drawn(keepers: readonly Keeper[], reader: Keeper, hash: string): Keeper[] {
-  const others = keepers.filter((keeper) => keeper !== reader);
-  const lots = others.map((keeper) => {
-    return { keeper, rank: lot(hash, reader.serial * 65_537 + keeper.serial) };
+function drawn(holders: readonly Holder[], reader: Holder, hash: string): Holder[] {
+  const others = holders.filter((holder) => holder !== reader);
+  const lots = others.map((holder) => {
+    return { holder, rank: lot(hash, reader.serial * 65_537 + holder.serial) };
   });
-  return lots.toSorted((a, b) => a.rank - b.rank).map(({ keeper }) => keeper);
+  return lots.toSorted((a, b) => a.rank - b.rank).map(({ holder }) => holder);
 }

@@ -41,7 +41,7 @@ const ids = () => composed.map(({ batchId }) => batchId);
 
 describe("a candidate", () => {
   test("is told of its election once, when the journal has it", () => {
-    candidacy.stand();
+    candidacy.campaign();
     expect(won).toEqual([]);
     place.answer({ kind: "appended" });
     place.clock.pass(60_000);
@@ -49,12 +49,12 @@ describe("a candidate", () => {
   });
 
   test("stands again in a later term", () => {
-    candidacy.stand();
+    candidacy.campaign();
     place.answer({ kind: "appended" });
     candidacy.withdraw();
     candidacy.followed(5);
     next = 8;
-    candidacy.stand();
+    candidacy.campaign();
     expect(composed.map(({ index }) => index)).toEqual([5, 8]);
     expect(place.inFlight).toBe(true);
   });
@@ -62,17 +62,17 @@ describe("a candidate", () => {
   test("sends nothing before it stands, nor while it has no sound state, nor a second one at once", () => {
     candidacy.go();
     ready = false;
-    candidacy.stand();
+    candidacy.campaign();
     expect(place.appended).toEqual([]);
     ready = true;
     candidacy.go();
     candidacy.go();
-    candidacy.stand();
+    candidacy.campaign();
     expect(place.appended.length).toBe(1);
   });
 
   test("appends the identical batch again while the place is empty and the answer was lost", () => {
-    candidacy.stand();
+    candidacy.campaign();
     place.answer(unknown);
     expect([looks, place.inFlight]).toEqual([1, false]);
     candidacy.go();
@@ -87,7 +87,7 @@ describe("a candidate", () => {
   });
 
   test("composes anew when it was refused and nothing of it can land", () => {
-    candidacy.stand();
+    candidacy.campaign();
     place.answer(refused);
     place.clock.pass(1_000);
     expect(place.appended).toEqual(ids());
@@ -95,7 +95,7 @@ describe("a candidate", () => {
   });
 
   test("composes anew when the contested place is decided, whoever took it", () => {
-    candidacy.stand();
+    candidacy.campaign();
     place.answer(unknown);
     candidacy.followed(4);
     place.clock.pass(1_000);
@@ -112,7 +112,7 @@ describe("a candidate", () => {
   });
 
   test("sees by the state alone that the place is decided", () => {
-    candidacy.stand();
+    candidacy.campaign();
     place.answer(unknown);
     next = 9;
     place.clock.pass(1_000);
@@ -120,18 +120,18 @@ describe("a candidate", () => {
   });
 
   test("that withdrew sends nothing more, and stands again with the very batch that may still land", () => {
-    candidacy.stand();
+    candidacy.campaign();
     candidacy.withdraw();
     place.answer(unknown);
     place.clock.pass(60_000);
-    expect([place.appended.length, candidacy.stands]).toEqual([1, false]);
-    candidacy.stand();
+    expect([place.appended.length, candidacy.isCandidate]).toEqual([1, false]);
+    candidacy.campaign();
     expect(new Set(place.appended)).toEqual(new Set(ids()));
     expect(ids().length).toBe(1);
   });
 
   test("says that the journal is stuck after a lease without an answer, not before", () => {
-    candidacy.stand();
+    candidacy.campaign();
     place.clock.pass(limits.leaseMs);
     place.answer(unknown);
     expect(stuck).toBe(0);
@@ -142,7 +142,7 @@ describe("a candidate", () => {
 
   test("waits longer from try to try, a second at most", () => {
     const waits: number[] = [];
-    candidacy.stand();
+    candidacy.campaign();
     for (let i = 0; i < 10; i++) {
       place.answer(unknown);
       const began = place.clock.now();
@@ -154,7 +154,7 @@ describe("a candidate", () => {
   });
 
   test("counts its lease from the first append of the batch that is out", () => {
-    candidacy.stand();
+    candidacy.campaign();
     place.clock.pass(100);
     place.answer(unknown);
     place.clock.pass(1_000);

@@ -32,7 +32,7 @@ const againMs = { first: 10, max: 1_000 };
 
 export class Candidacy {
   readonly #ports: CandidacyPorts;
-  #stands = false;
+  #isCandidate = false;
   #batch: EncodedBatch | null = null;
   /** When the first append of the batch began, by this process's clock. */
   #since = 0;
@@ -45,8 +45,8 @@ export class Candidacy {
     this.#ports = ports;
   }
 
-  get stands(): boolean {
-    return this.#stands;
+  get isCandidate(): boolean {
+    return this.#isCandidate;
   }
 
   /** When the current batch was first sent. The winner's lease counts from that time. */
@@ -54,13 +54,13 @@ export class Candidacy {
     return this.#batch === null ? this.#ports.clock.now() : this.#since;
   }
 
-  stand(): void {
-    this.#stands = true;
+  campaign(): void {
+    this.#isCandidate = true;
     this.go();
   }
 
   withdraw(): void {
-    this.#stands = false;
+    this.#isCandidate = false;
   }
 
   /** The state has reached this index, which settles any bid at or below it. */
@@ -72,7 +72,7 @@ export class Candidacy {
   }
 
   go(): void {
-    if (!this.#stands || this.#onItsWay || !this.#ports.ready()) return;
+    if (!this.#isCandidate || this.#onItsWay || !this.#ports.ready()) return;
     if (this.#batch !== null && this.#batch.index < this.#ports.next())
       this.followed(this.#ports.next() - 1);
     if (this.#batch === null) {

@@ -6,7 +6,7 @@
 //   the batch are held until it is durable.
 // - No caller is told "failed" while the result of an append is unknown (appender.ts).
 
-import { noteAsked, type Asker } from "../../../core/audit.ts";
+import { noteAsked, type Actor } from "../../../core/audit.ts";
 import { decide, openTurn } from "../../../core/machine.ts";
 import { place } from "../../../core/placement/place.ts";
 import type { Recall } from "../../../core/placement/recall.ts";
@@ -19,7 +19,7 @@ import { emit, type Turn } from "../../../core/turn.ts";
 import type { EncodedBatch } from "../../../journal/journal.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Replica } from "../state-machine/replica.ts";
+import type { StateMachine } from "../state-machine/state-machine.ts";
 import { Appender } from "./appender.ts";
 import { redirect, type Inbox, type Waiting } from "./inbox.ts";
 import { noBatch, type LoopPorts } from "./loop-ports.ts";
@@ -57,12 +57,12 @@ interface Flight {
 
 interface Resigning {
   readonly to: string | null;
-  readonly asker: Asker | undefined;
+  readonly actor: Actor | undefined;
   readonly done: (resigned: boolean) => void;
 }
 
 export class LeaderTurns {
-  readonly #replica: Replica;
+  readonly #machine: StateMachine;
   readonly #inbox: Inbox;
   readonly #ports: LoopPorts;
   readonly #owner: Owner;
@@ -79,8 +79,8 @@ export class LeaderTurns {
   #appendAt = 0;
   #goodAt = 0;
 
-  constructor(replica: Replica, inbox: Inbox, ports: LoopPorts, owner: Owner) {
-    this.#replica = replica;
+  constructor(machine: StateMachine, inbox: Inbox, ports: LoopPorts, owner: Owner) {
+    this.#machine = machine;
     this.#inbox = inbox;
     this.#ports = ports;
     this.#owner = owner;
@@ -94,7 +94,7 @@ export class LeaderTurns {
   }
 
   get #state(): State {
-    return this.#replica.state;
+    return this.#machine.state;
   }
 
   get leads(): boolean {
@@ -127,9 +127,9 @@ export class LeaderTurns {
     this.#timer.soon();
   }
 
-  resign(to: string | null, done: (done: boolean) => void, asker?: Asker): void {
+  resign(to: string | null, done: (done: boolean) => void, actor?: Actor): void {
     if (!this.#leads || this.#resigning !== null) return done(false);
-    this.#resigning = { to, done, asker };
+    this.#resigning = { to, done, actor };
     this.#timer.soon();
   }
 
@@ -178,14 +178,14 @@ export class LeaderTurns {
     else this.#nothingToAppend(answers, recalls);
     if (more || this.#inbox.length > 0) this.#timer.soon();
     else {
-      const timerIn = Math.min(nextTimerAt(this.#state.timers), lookAt) - this.#replica.time();
+      const timerIn = Math.min(nextTimerAt(this.#state.timers), lookAt) - this.#machine.time();
       this.#timer.sleep(Math.min(timerIn, this.#renewsIn(), this.#looksAtWallIn(turn)));
     }
   }
 
   #openTurn(): Turn {
     const { clock, blobs, retentionClock } = this.#ports;
-    const [state, time, wall] = [this.#state, this.#replica.time(), Math.floor(clock.wall())];
+    const [state, time, wall] = [this.#state, this.#machine.time(), Math.floor(clock.wall())];
     const turn = openTurn(state, state.term, time, wall, blobs, retentionClock?.wall());
     const latestWall = Math.floor(retentionClock?.latest() ?? wall);
     return { ...turn, latestWall, wallGainMax: this.#wallWatch.gainMax(wall) };
@@ -203,11 +203,11 @@ export class LeaderTurns {
   }
 
   /** Appends the last batch of this term. Waiting requests are held for the next leader. */
-  #resign(turn: Turn, { to, done, asker }: Resigning): void {
+  #resign(turn: Turn, { to, done, actor }: Resigning): void {
     const on = this.#state.leader?.id ?? "";
     this.#resigning = null;
-    emit(turn, { kind: "resigned", v: 1, to, digest: this.#replica.digest() });
-    if (asker) noteAsked(turn, { asker, what: "stepDown", on });
+    emit(turn, { kind: "resigned", v: 1, to, digest: this.#machine.digest() });
+    if (actor) noteAsked(turn, { actor, what: "stepDown", on });
     this.#launch(turn, [], [], [], done);
   }
 
@@ -227,9 +227,9 @@ export class LeaderTurns {
   }
 
   #stateDigest(turn: Turn): void {
-    this.#replica.digestAhead();
-    if (!this.#replica.digestDue(turn)) return;
-    emit(turn, { kind: "digest", v: 1, digest: this.#replica.digest() });
+    this.#machine.digestAhead();
+    if (!this.#machine.digestDue(turn)) return;
+    emit(turn, { kind: "digest", v: 1, digest: this.#machine.digest() });
   }
 
   /** Fails the request whose decision threw. The rest of the turn is decided again after the rebuild. */
@@ -255,7 +255,7 @@ export class LeaderTurns {
     recalls: readonly Recall[],
     resigns: Flight["resigns"] = null,
   ): void {
-    const batch = this.#replica.encode(turn, turn.entries, this.#ports.newBatchId());
+    const batch = this.#machine.encode(turn, turn.entries, this.#ports.newBatchId());
     const since = this.#ports.clock.now();
     this.#appendAt = since;
     this.#headIsAhead = false;
@@ -279,7 +279,7 @@ export class LeaderTurns {
 
   #durable(flight: Flight): void {
     this.#flight = null;
-    this.#replica.appended(flight.batch);
+    this.#machine.appended(flight.batch);
     this.#timer.resetBackOff();
     this.#inbox.fitted();
     this.#goodAt = flight.since;

@@ -13,21 +13,25 @@
 // - A candidate does not apply its `elected` before the journal has it (candidacy.ts), so losing an election
 //   needs no rebuild.
 
-import type { Asker } from "../../../core/audit.ts";
+import type { Actor } from "../../../core/audit.ts";
 import type { Effect } from "../../../core/effect.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import { refuse, type Refusal } from "../../../core/refusal.ts";
 import type { State } from "../../../core/state.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import { asError } from "../../../lib/as-error.ts";
-import { Replica, type LoadedState, type MasterIdentity } from "../state-machine/replica.ts";
+import {
+  StateMachine,
+  type LoadedState,
+  type MasterIdentity,
+} from "../state-machine/state-machine.ts";
 import { Candidacy } from "./candidacy.ts";
 import { Inbox, redirect } from "./inbox.ts";
 import { LeaderTurns } from "./leader-turns.ts";
 import { noBatch, type LoopPorts } from "./loop-ports.ts";
 
 export class Loop {
-  readonly #replica: Replica;
+  readonly #machine: StateMachine;
   readonly #inbox: Inbox;
   readonly #turns: LeaderTurns;
   #electedIndex = 0;
@@ -42,13 +46,13 @@ export class Loop {
   constructor(loaded: LoadedState, identity: MasterIdentity, ports: LoopPorts) {
     this.#identity = identity;
     this.#ports = ports;
-    this.#replica = new Replica(loaded, ports.clock, ports.log);
+    this.#machine = new StateMachine(loaded, ports.clock, ports.log);
     this.#inbox = new Inbox(
       ports.clock,
       () => !this.leads && !this.#halted,
       () => ports.leaderElsewhere(),
     );
-    this.#turns = new LeaderTurns(this.#replica, this.#inbox, ports, {
+    this.#turns = new LeaderTurns(this.#machine, this.#inbox, ports, {
       paused: () => this.#halted || this.#rebuilding,
       rebuild: (why) => this.#rebuild(why),
       halt: (why) => this.#halt(why),
@@ -62,7 +66,7 @@ export class Loop {
       look: (done) => ports.look(done),
       next: () => this.#state.index + 1,
       ready: () => !this.leads && !this.#halted && !this.#rebuilding,
-      compose: () => this.#replica.elected(identity, Math.floor(clock.wall()), ports.newBatchId()),
+      compose: () => this.#machine.elected(identity, Math.floor(clock.wall()), ports.newBatchId()),
       stuck: () => ports.stuck(),
       won: (batch) => {
         this.follow(batch);
@@ -72,7 +76,7 @@ export class Loop {
   }
 
   get #state(): State {
-    return this.#replica.state;
+    return this.#machine.state;
   }
 
   get leads(): boolean {
@@ -104,12 +108,12 @@ export class Loop {
 
   /** Cluster time now, in ms. */
   time(): number {
-    return this.#replica.time();
+    return this.#machine.time();
   }
 
   /** Whether this master is standing for election. */
-  get stands(): boolean {
-    return this.#candidacy.stands;
+  get isCandidate(): boolean {
+    return this.#candidacy.isCandidate;
   }
 
   get rebuilding(): boolean {
@@ -123,12 +127,12 @@ export class Loop {
 
   /** Index of a batch whose digest differs from this master's even after a rebuild, or 0. */
   get doubts(): number {
-    return this.#replica.doubts;
+    return this.#machine.doubts;
   }
 
   /** Stands for election: appends `elected` with the next term until this master leads or withdraws. */
   campaign(): void {
-    this.#candidacy.stand();
+    this.#candidacy.campaign();
   }
 
   withdraw(): void {
@@ -136,8 +140,8 @@ export class Loop {
   }
 
   /** Hands over once the batch in flight is durable. Calls `done(false)` if this master cannot resign. */
-  resign(to: string | null, done: (done: boolean) => void, asker?: Asker): void {
-    this.#turns.resign(to, done, asker);
+  resign(to: string | null, done: (done: boolean) => void, actor?: Actor): void {
+    this.#turns.resign(to, done, actor);
   }
 
   /** Calls `done` once the decision is durable or refused. `bytes` estimates its size in a batch. */
@@ -186,10 +190,10 @@ export class Loop {
   /** Replaces the lost state with the rebuilt one, and resumes everything that waited for it. */
   adopt(loaded: LoadedState): void {
     if (this.#halted) return;
-    this.#replica.adopt(loaded);
+    this.#machine.adopt(loaded);
     this.#rebuilding = false;
     this.#candidacy.followed(loaded.state.index);
-    if (this.leads && !this.#replica.isLedBy(this.#identity)) this.#turns.depose();
+    if (this.leads && !this.#machine.isLedBy(this.#identity)) this.#turns.depose();
     const held = this.#afterRebuild.splice(0);
     for (const look of held) look();
     this.#candidacy.go();
@@ -204,25 +208,25 @@ export class Loop {
     if (batch.index <= this.#state.index) return;
     let effects: readonly Effect[] = [];
     try {
-      effects = this.#replica.fold(batch);
+      effects = this.#machine.fold(batch);
     } catch (error) {
       return this.#halt(asError(error));
     }
     const { index, wall, encoded: bytes } = batch;
-    if (this.#replica.isLedBy(this.#identity)) this.#turns.startLease(this.#candidacy.since);
+    if (this.#machine.isLedBy(this.#identity)) this.#turns.startLease(this.#candidacy.since);
     this.#candidacy.followed(index);
     this.#ports.perform({ index, wall, effects, recalls: [], bytes, elected: false });
     if (effects.some(({ kind }) => kind === "elected")) this.#sendElsewhere();
-    if (this.#replica.differs) this.#rebuild("the journal's digest is not this state's");
+    if (this.#machine.differs) this.#rebuild("the journal's digest is not this state's");
   }
 
   /** Called at the journal's head. This master starts to lead if the last `elected` is its own. */
   caughtUp(): void {
     if (this.#halted || this.#rebuilding || this.leads) return;
-    if (!this.#replica.isLedBy(this.#identity)) return;
+    if (!this.#machine.isLedBy(this.#identity)) return;
     this.#turns.lead();
     this.#candidacy.withdraw();
-    this.#replica.goOn();
+    this.#machine.goOn();
     const { index, wall } = this.#state;
     this.#electedIndex = index;
     this.#ports.perform({ ...noBatch, index, wall, elected: true });
@@ -236,7 +240,7 @@ export class Loop {
 
   /** Redirects the waiting requests if another master leads. */
   #sendElsewhere(): void {
-    if (this.#replica.isLedBy(this.#identity)) return;
+    if (this.#machine.isLedBy(this.#identity)) return;
     const { leader } = this.#state;
     for (const { done } of this.#inbox.drain()) done(redirect(leader?.addresses[0]));
   }

@@ -84,15 +84,15 @@ export class ReadGate {
   #leads(done: Done): void {
     if (!this.#ports.loop.leads) return done({ kind: "not leading" });
     if (this.#asking) this.#next.push(done);
-    else this.#ask([done]);
+    else this.#confirm([done]);
   }
 
-  #ask(who: Done[]): void {
+  #confirm(who: Done[]): void {
     this.#asking = who;
     this.#ports.headTerm((term) => {
       const next = this.#next.splice(0);
       this.#asking = null;
-      if (next.length > 0) this.#ask(next);
+      if (next.length > 0) this.#confirm(next);
       const not = this.#judge(term);
       for (const done of who) done(not);
     });

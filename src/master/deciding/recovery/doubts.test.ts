@@ -13,7 +13,7 @@ import { silentLog } from "../../../lib/log.ts";
 import { encodeEntries, entriesFormat } from "../state-machine/codec.ts";
 import { loadState, type LoadStateOptions } from "./load-state.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
-import { Replica } from "../state-machine/replica.ts";
+import { StateMachine } from "../state-machine/state-machine.ts";
 
 /** A hand-built journal. Each `elected` carries the given digest, or the correct one by default. */
 class Written {
@@ -105,19 +105,23 @@ test("a lone master halts at a last digest that differs", async () => {
 test("a follower folds anew once a term, and its doubt ends with the first digest that is its own", () => {
   const journal = new Written();
   const state: State = createState("j");
-  const replica = new Replica({ state, hash: zeroHash, doubts: 0 }, new HandClock(), silentLog);
-  replica.fold(journal.elect("m1"));
+  const machine = new StateMachine(
+    { state, hash: zeroHash, doubts: 0 },
+    new HandClock(),
+    silentLog,
+  );
+  machine.fold(journal.elect("m1"));
   const { index, hash } = journal.say(wrong);
-  replica.fold(journal.batches.at(-1) ?? expect.unreachable());
-  expect(replica.differs).toBe(true);
-  replica.adopt({ state, hash, doubts: index });
-  expect([replica.differs, replica.doubts]).toEqual([false, index]);
-  replica.fold(journal.say(wrong));
-  expect([replica.differs, replica.doubts]).toEqual([false, index + 1]);
+  machine.fold(journal.batches.at(-1) ?? expect.unreachable());
+  expect(machine.differs).toBe(true);
+  machine.adopt({ state, hash, doubts: index });
+  expect([machine.differs, machine.doubts]).toEqual([false, index]);
+  machine.fold(journal.say(wrong));
+  expect([machine.differs, machine.doubts]).toEqual([false, index + 1]);
   const other = journal.elect("m2", wrong);
-  replica.fold(other);
-  expect(replica.differs).toBe(true);
-  replica.adopt({ state, hash: other.hash, doubts: other.index });
-  replica.fold(journal.elect("m3"));
-  expect([replica.differs, replica.doubts]).toEqual([false, 0]);
+  machine.fold(other);
+  expect(machine.differs).toBe(true);
+  machine.adopt({ state, hash: other.hash, doubts: other.index });
+  machine.fold(journal.elect("m3"));
+  expect([machine.differs, machine.doubts]).toEqual([false, 0]);
 });

@@ -15,16 +15,16 @@ const againMs = 1_000;
 /** How often the log repeats that the master is still waiting. */
 const sayMs = 30_000;
 
-/** Retries `ask` until the engine answers. @throws any other error, or the signal's reason */
+/** Retries `attempt` until the engine answers. @throws any other error, or the signal's reason */
 export async function onceEngineAnswers<T>(
-  ask: () => Promise<T>,
+  attempt: () => Promise<T>,
   { log, signal }: EngineWait,
 ): Promise<T> {
   let saidAt = -Infinity;
   for (;;) {
     signal?.throwIfAborted();
     try {
-      const answer = await ask();
+      const answer = await attempt();
       if (saidAt > -Infinity) log.info("the journal is available; this master continues");
       return answer;
     } catch (error) {

@@ -3,14 +3,14 @@ import { expect, test } from "vitest";
 import { silentLog } from "../../../lib/log.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
 import { MemoryArchive } from "../../storage/archive/memory-archive.fixture.ts";
-import { ask } from "../loop/ask.ts";
+import { propose } from "../loop/propose.ts";
 import { loadState, type LoadStateOptions } from "./load-state.ts";
 
 test("what was freed while a master was away leaves its disk when it starts; what is named again stays", async () => {
   await using world = await ApiWorld.open();
   const source = "export {}";
   const [freed, again] = ["a".repeat(64), createHash("sha256").update(source).digest("hex")];
-  await ask(world.master, { kind: "freePayloads", hashes: [freed, again] });
+  await propose(world.master, { kind: "freePayloads", hashes: [freed, again] });
   const type = "application/octet-stream";
   await world.call("PUT", `/v1/payloads/${again}`, { body: source, type });
   await world.submit([1], {}, { code: { kind: "function", bundle: again } });

@@ -10,7 +10,7 @@ import type { Archive } from "../../storage/archive/archive.ts";
 import { feedArchive } from "../../wiring/feed.ts";
 import type { History } from "../../storage/history/history.ts";
 import { DigestWitness, foldBatch, type Difference } from "../state-machine/replay.ts";
-import type { LoadedState } from "../state-machine/replica.ts";
+import type { LoadedState } from "../state-machine/state-machine.ts";
 
 export interface LoadStateOptions {
   readonly journal: Journal;

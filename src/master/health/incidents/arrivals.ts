@@ -5,7 +5,7 @@
 
 import { pastLevel } from "../../../core/masters/feature-level.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
-import { StoreTrouble } from "../../storage/archive/trouble.ts";
+import { StoreError } from "../../storage/store-error.ts";
 import type { History, HistoryRecord } from "../../storage/history/history.ts";
 import { decodeEntries } from "../../deciding/state-machine/codec.ts";
 
@@ -50,7 +50,7 @@ async function recordsOf(history: Batches, from: number, to: number): Promise<Hi
     for await (const record of history.read(from, to)) records.push(record);
   } catch (error) {
     // The list can do without a batch that is gone or damaged.
-    if (!(error instanceof StoreTrouble)) throw error;
+    if (!(error instanceof StoreError)) throw error;
   }
   return records;
 }

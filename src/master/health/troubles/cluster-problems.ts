@@ -6,7 +6,7 @@ import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { adviceOnEtcd, freshLeader } from "../../masters/leading/known-leader.ts";
-import { rangesText } from "../../storage/archive/trouble.ts";
+import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { ofFailures } from "./of-failures.ts";
 import { ofSchedules, ofTokens } from "./of-owners.ts";

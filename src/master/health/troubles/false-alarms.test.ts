@@ -218,7 +218,7 @@ test("a drill's tasks fail and wait, and its workers are silent, ailing and lost
   cluster.state.featureLevel = pastLevel;
   cluster.ask({
     kind: "beginDrill",
-    asker: { name: "olga" },
+    actor: { name: "olga" },
     id: drill,
     argv: ["true"],
     hashes: [],

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../../lib/clock.ts";
-import { StoreTrouble } from "../../storage/archive/trouble.ts";
+import { StoreError } from "../../storage/store-error.ts";
 import { Slowness } from "../metrics/slowness.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { ofSelf, type SelfFacts } from "./of-self.ts";
@@ -44,7 +44,7 @@ test("a quota that runs out is not blamed on the disk, and only the leader tells
 });
 
 test("an archive that is broken or behind is not called a full disk", () => {
-  const trouble = new StoreTrouble("failed", { what: "It failed", why: "I/O error", todo: "Look" });
+  const trouble = new StoreError("failed", { what: "It failed", why: "I/O error", todo: "Look" });
   expect(troubles({ share: 1, archive: { ...archive, trouble } })).toEqual([
     expect.stringMatching(/^ArchiveTrouble bad: The archive of m1 cannot be written: It failed/),
   ]);

@@ -250,7 +250,7 @@ describe("within half a minute the leader records", () => {
   test("who paused a queue and why, which a restart does not lose", () => {
     cluster.workers(1);
     cluster.state.pin = "a cluster with a key keeps an audit";
-    const pause = { paused: true, pausedReason: "license server", asker: { name: "ana" } };
+    const pause = { paused: true, pausedReason: "license server", actor: { name: "ana" } };
     cluster.ask({ kind: "setQueue", name: "q", namespace: "", by: "ana", settings: {}, ...pause });
     cluster.render(4);
     cluster.run(30);

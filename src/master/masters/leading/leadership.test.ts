@@ -12,7 +12,7 @@ const identity = { id: "m2", incarnation: "2b", addresses: ["http://m2"], levels
 
 let clock: HandClock;
 let state: State;
-let stands: boolean;
+let isCandidate: boolean;
 let leads: boolean;
 let resignedTo: string | null | undefined;
 let halted: string;
@@ -28,7 +28,7 @@ let leadership: Leadership;
 beforeEach(() => {
   clock = new HandClock();
   state = createState("j");
-  [stands, leads, resignedTo, halted] = [false, false, undefined, ""];
+  [isCandidate, leads, resignedTo, halted] = [false, false, undefined, ""];
   doubts = 0;
   [inJournal, journalAnswers, standbys, namesakes] = [[], true, [], []];
   for (const id of ["m1", "m2", "m3"]) {
@@ -39,8 +39,8 @@ beforeEach(() => {
     get leads() {
       return leads;
     },
-    get stands() {
-      return stands;
+    get isCandidate() {
+      return isCandidate;
     },
     get doubts() {
       return doubts;
@@ -48,8 +48,8 @@ beforeEach(() => {
     rebuilding: false,
     halted: false,
     goodAt: 0,
-    campaign: () => (stands = true),
-    withdraw: () => (stands = false),
+    campaign: () => (isCandidate = true),
+    withdraw: () => (isCandidate = false),
     resign(to: string | null, done: (resigned: boolean) => void) {
       resignedTo = to;
       done(true);
@@ -70,7 +70,7 @@ beforeEach(() => {
     leaderCutMs: () => Infinity,
     askNamesake: (asked, done) => namesakes.push({ asked, done }),
     halt: (why) => (halted = why.message),
-    standing: () => {},
+    campaigning: () => {},
     survivesStopped: () => true,
   });
 });
@@ -113,44 +113,44 @@ describe("a follower stands", () => {
   test("out of silence, later by its rank, and not before it has looked once more (L3)", () => {
     led();
     clock.pass(limits.standAfterMs - 100);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
     inJournal.push(() => follow());
     clock.pass(200);
     expect(stands).toBe(false); // there was news
     clock.pass(limits.standAfterMs + 100);
-    expect(stands).toBe(true);
+    expect(isCandidate).toBe(true);
   });
 
   test("of a higher rank only after those before it", () => {
     led();
     state.leader = leader("m3"); // m1 goes first
     clock.pass(limits.standAfterMs + limits.rankMs / 2);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
     clock.pass(limits.rankMs);
-    expect(stands).toBe(true);
+    expect(isCandidate).toBe(true);
   });
 
   test("not while the journal does not answer: then the leader cannot either", () => {
     led();
     journalAnswers = false;
     clock.pass(10_000);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
   });
 
   test("not for a silence that was its own stall (L7)", () => {
     led();
     clock.stall(30_000);
     clock.pass(200);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
   });
 
   test("at once when the leader's process is gone, once a term (L4)", () => {
     led();
     clock.pass(limits.termMinMs);
     leadership.gone(6);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
     leadership.gone(7);
-    expect(stands).toBe(true);
+    expect(isCandidate).toBe(true);
   });
 
   test("not when that one turns out to have resigned: whom it named goes first", () => {
@@ -161,29 +161,29 @@ describe("a follower stands", () => {
       follow({ kind: "resigned", from: "m1", to: "m3" });
     });
     leadership.gone(7);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
   });
 
   test("not for connections that flap in a term that has only just begun", () => {
     led();
     leadership.gone(7);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
   });
 
   test("at once when it was asked to lead on, the others after it (L6)", () => {
     led();
     state.leader = null;
     follow({ kind: "resigned", from: "m1", to: "m2" });
-    expect(stands).toBe(true);
+    expect(isCandidate).toBe(true);
   });
 
   test("after who was asked to, if that one does not", () => {
     led();
     state.leader = null;
     follow({ kind: "resigned", from: "m1", to: "m3" });
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
     clock.pass(limits.resignedMs + 100);
-    expect(stands).toBe(true);
+    expect(isCandidate).toBe(true);
   });
 
   test("at once when it starts and was the leader, or nobody ever was (L4)", () => {
@@ -191,7 +191,7 @@ describe("a follower stands", () => {
     state.leader = leader("m2", "2a");
     leadership.start();
     answer(false);
-    expect(stands).toBe(true);
+    expect(isCandidate).toBe(true);
   });
 
   test("last of all while it doubts the leader's state, so that whoever agrees goes first (L10)", () => {
@@ -201,14 +201,14 @@ describe("a follower stands", () => {
     leadership.gone(7);
     follow({ kind: "resigned", from: "m1", to: "m2" });
     clock.pass(limits.standAfterMs + 2 * limits.rankMs);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
     clock.pass(limits.doubtMs);
-    expect(stands).toBe(true);
+    expect(isCandidate).toBe(true);
   });
 
   test("at once in a journal in which no term has begun", () => {
     leadership.start();
-    expect(stands).toBe(true);
+    expect(isCandidate).toBe(true);
   });
 });
 
@@ -218,14 +218,14 @@ describe("a candidate gives up", () => {
     clock.pass(limits.termMinMs);
     leadership.gone(7);
     elect("m3");
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
   });
 
   test("on any news if it stood out of silence", () => {
     led();
     clock.pass(limits.standAfterMs + 100);
     follow();
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
   });
 
   test("when a leader that was taken for gone appends a second time: one was on its way (J4)", () => {
@@ -233,9 +233,9 @@ describe("a candidate gives up", () => {
     clock.pass(limits.termMinMs);
     leadership.gone(7);
     follow();
-    expect(stands).toBe(true);
+    expect(isCandidate).toBe(true);
     follow();
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
   });
 });
 
@@ -243,7 +243,7 @@ test("a master stands although one of another cluster refuses it at the dead lea
   led();
   leadership.refused("foreign_journal");
   clock.pass(10_000);
-  expect(stands).toBe(true);
+  expect(isCandidate).toBe(true);
 });
 
 describe("a master never stands", () => {
@@ -251,22 +251,22 @@ describe("a master never stands", () => {
     state.featureLevel = 2;
     led();
     clock.pass(10_000);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
   });
 
   test("when the leader has refused it", () => {
     led();
     leadership.refused("protocol_version");
     clock.pass(10_000);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
   });
 
   test("beside another process of its id that answers: it halts and names both", () => {
     led();
     elect("m2", "2x");
-    expect([stands, halted]).toEqual([false, ""]);
+    expect([isCandidate, halted]).toEqual([false, ""]);
     answer(true);
-    expect(stands).toBe(false);
+    expect(isCandidate).toBe(false);
     expect(halted).toMatch(
       /two processes run as master m2: this one at http:\/\/m2, and another at .*, which answers there/,
     );
@@ -278,7 +278,7 @@ describe("an `elected` of this master's id that is not its own", () => {
     led();
     elect("m2", "2x");
     answer(false);
-    expect([stands, halted]).toEqual([true, ""]);
+    expect([isCandidate, halted]).toEqual([true, ""]);
   });
 
   test("is forgotten when another has been elected before anybody has answered", () => {
@@ -286,7 +286,7 @@ describe("an `elected` of this master's id that is not its own", () => {
     elect("m2", "2x");
     elect("m3");
     answer(false);
-    expect([stands, halted]).toEqual([false, ""]);
+    expect([isCandidate, halted]).toEqual([false, ""]);
   });
 
   test("is of another living process when it came after its own, though nobody can reach that one", () => {
@@ -294,7 +294,7 @@ describe("an `elected` of this master's id that is not its own", () => {
     elect("m2", "2b");
     elect("m2", "2x");
     expect(namesakes).toEqual([]);
-    expect([stands, halted]).toEqual([
+    expect([isCandidate, halted]).toEqual([
       false,
       expect.stringContaining("was elected after this one"),
     ]);
@@ -310,13 +310,13 @@ describe("a master without standbys", () => {
   });
 
   test.each([
-    ["stands at once after its restart", "m2a", true],
+    ["isCandidate at once after its restart", "m2a", true],
     ["waits for its turn if it was another master that resigned", "m1a", false],
   ])("%s", (_, incarnation, atOnce) => {
     state.term = 7;
     state.elections.push({ term: 7, index: 1, incarnation });
     leadership.start();
-    expect(stands).toBe(atOnce);
+    expect(isCandidate).toBe(atOnce);
   });
 });
 

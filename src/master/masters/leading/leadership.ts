@@ -19,7 +19,7 @@
 // - No name, process id, boot id, host or address proves that another process is alive. The process must
 //   answer, or append something that it could not have known before this process started.
 
-import type { Asker } from "../../../core/audit.ts";
+import type { Actor } from "../../../core/audit.ts";
 import type { Effect } from "../../../core/effect.ts";
 import { refuse, type Refusal } from "../../../core/refusal.ts";
 import type { Leader, State } from "../../../core/state.ts";
@@ -28,7 +28,7 @@ import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { Standby } from "../peers/peers.ts";
-import type { MasterIdentity } from "../../deciding/state-machine/replica.ts";
+import type { MasterIdentity } from "../../deciding/state-machine/state-machine.ts";
 
 export interface LeadershipPorts {
   readonly clock: Clock;
@@ -47,7 +47,7 @@ export interface LeadershipPorts {
   readonly askNamesake: (leader: Leader, done: (answers: boolean) => void) => void;
   readonly halt: (why: Error) => void;
   /** Called when this master stands, to start looking for a process that blocks the journal. */
-  standing(): void;
+  campaigning(): void;
   /** Whether the others could take over from this process if it were stopped, but not dead. */
   survivesStopped(): boolean;
 }
@@ -121,8 +121,8 @@ export class Leadership {
     const { identity, clock } = this.#ports;
     this.#newsAt = clock.now();
     this.#termAt = clock.now();
-    if (state.leader === null && state.term === 0) this.#stand("nobody");
-    else if (state.leader === null && this.#ledBeforeRestart(state)) this.#stand("own");
+    if (state.leader === null && state.term === 0) this.#campaign("nobody");
+    else if (state.leader === null && this.#ledBeforeRestart(state)) this.#campaign("own");
     else if (state.leader === null) this.#wait(state, "");
     else if (state.leader.id === identity.id) this.#electedAsThis(state.leader);
   }
@@ -148,7 +148,7 @@ export class Leadership {
       if (!answered || !leads) return;
       log.warn("the leader is gone", { term });
       this.#afterGone = 0;
-      this.#stand("gone");
+      this.#campaign("gone");
     });
   }
 
@@ -181,7 +181,7 @@ export class Leadership {
       this.#asking = "";
       if (answers) return this.#giveWay(leader, "answers there");
       if (loop.peek((state) => state.leader?.incarnation) === leader.incarnation)
-        this.#stand("own");
+        this.#campaign("own");
     });
   }
 
@@ -195,7 +195,7 @@ export class Leadership {
   #hasResigned(state: State, { from, to }: Extract<Effect, { kind: "resigned" }>): void {
     const { identity, log } = this.#ports;
     log.info("the leader has resigned", { from, to });
-    if (to === identity.id) this.#stand("resigned");
+    if (to === identity.id) this.#campaign("resigned");
     else if (from !== identity.id) this.#wait(state, from);
     // The master that resigned stands again only after silence, that is, if no other master does.
   }
@@ -205,7 +205,7 @@ export class Leadership {
     this.#resigned = { at: this.#ports.clock.now(), waitMs };
   }
 
-  #stand(cause: Cause): void {
+  #campaign(cause: Cause): void {
     const { loop, log } = this.#ports;
     if (!this.#started || this.#cause !== null || this.#leaving || loop.leads) return;
     if (!this.#mayLead()) return;
@@ -214,7 +214,7 @@ export class Leadership {
     this.#cause = cause;
     log.info("this master stands for election", { why: cause });
     loop.campaign();
-    this.#ports.standing();
+    this.#ports.campaigning();
   }
 
   /** A master must not lead if the leader refused it or it does not support the feature level (L11). */
@@ -233,7 +233,7 @@ export class Leadership {
 
   #giveUp(why: string): void {
     this.#cause = null;
-    if (!this.#ports.loop.stands) return;
+    if (!this.#ports.loop.isCandidate) return;
     this.#ports.log.info("this master does not stand any more", { why });
     this.#ports.loop.withdraw();
   }
@@ -259,7 +259,7 @@ export class Leadership {
   #look(now: number): void {
     if (this.#resigned && now - this.#resigned.at >= this.#resigned.waitMs) {
       this.#resigned = null;
-      return this.#stand("resigned");
+      return this.#campaign("resigned");
     }
     const { loop } = this.#ports;
     const turnMs = loop.peek(
@@ -271,7 +271,7 @@ export class Leadership {
     const newsAt = this.#newsAt;
     this.#ports.look((answered) => {
       this.#looking = false;
-      if (answered && this.#newsAt === newsAt) this.#stand("silence");
+      if (answered && this.#newsAt === newsAt) this.#campaign("silence");
     });
   }
 
@@ -288,7 +288,7 @@ export class Leadership {
   stepDown(
     to: string | null,
     done: (answer: { readonly ok: true } | Refusal) => void,
-    asker?: Asker,
+    actor?: Actor,
   ): void {
     const { loop } = this.#ports;
     if (!loop.leads) return done(refuse("not_leading", "This master does not lead."));
@@ -302,7 +302,7 @@ export class Leadership {
     }
     const answer = (resigned: boolean) =>
       done(resigned ? { ok: true } : refuse("conflict", "This master could not resign now."));
-    loop.resign(found.id, answer, asker);
+    loop.resign(found.id, answer, actor);
   }
 
   /**

@@ -11,7 +11,7 @@ const m3: ProcessName = { pid: 103, started: "3", machine: "boot" };
 let clock: HandClock;
 let logged: string[];
 let killed: number[];
-let stands: boolean;
+let isCandidate: boolean;
 let ready: boolean;
 let silentSince: number;
 /** Runs at the next read of the journal. */
@@ -27,7 +27,7 @@ let writers: StoppedWriters;
 beforeEach(() => {
   clock = new HandClock();
   clock.pass(10_000);
-  [logged, killed, stands, ready, mayKill] = [[], [], true, true, true];
+  [logged, killed, isCandidate, ready, mayKill] = [[], [], true, true, true];
   [inJournal, journalAnswers] = [() => {}, true];
   silentSince = clock.now() - limits.leaseMs;
   holders = [m1.pid];
@@ -35,7 +35,7 @@ beforeEach(() => {
   writers = new StoppedWriters({
     clock,
     log: createLog({ format: "json", write: (line) => logged.push(line) }),
-    stands: () => stands,
+    isCandidate: () => isCandidate,
     ready: () => ready,
     silentMs: () => clock.now() - silentSince,
     look(done) {
@@ -58,7 +58,7 @@ beforeEach(() => {
 const twoLooks = 2 * limits.stoppedLookMs;
 
 test("a stopped master that holds the lock at two looks is killed, a lease after the last batch and not two", () => {
-  writers.standing();
+  writers.campaigning();
   clock.pass(twoLooks - 1);
   expect(killed).toEqual([]);
   clock.pass(1);
@@ -68,7 +68,7 @@ test("a stopped master that holds the lock at two looks is killed, a lease after
 
 test("it is signalled once, and told of once when it may not be", () => {
   mayKill = false;
-  writers.standing();
+  writers.campaigning();
   clock.pass(10 * twoLooks);
   expect(logged.filter((line) => line.includes("may not kill it"))).toHaveLength(1);
   stops.set(m1.pid, "another stop");
@@ -78,7 +78,7 @@ test("it is signalled once, and told of once when it may not be", () => {
 });
 
 test("one that ran between the looks is left alone until it has not", () => {
-  writers.standing();
+  writers.campaigning();
   clock.pass(limits.stoppedLookMs);
   stops.set(m1.pid, "b");
   clock.pass(limits.stoppedLookMs);
@@ -88,7 +88,7 @@ test("one that ran between the looks is left alone until it has not", () => {
 });
 
 test("two looks that are not in succession do not count", () => {
-  writers.standing();
+  writers.campaigning();
   clock.pass(limits.stoppedLookMs);
   stops.clear();
   clock.pass(limits.stoppedLookMs);
@@ -99,14 +99,14 @@ test("two looks that are not in succession do not count", () => {
 
 test("one that works is never killed, however long it holds the lock", () => {
   stops.clear();
-  writers.standing();
+  writers.campaigning();
   clock.pass(60_000);
   expect(killed).toEqual([]);
 });
 
 test("one that is stopped while another holds the lock is left alone", () => {
   holders = [m3.pid];
-  writers.standing();
+  writers.campaigning();
   clock.pass(60_000);
   writers.stuck();
   expect(killed).toEqual([]);
@@ -123,7 +123,7 @@ test("who holds the lock is told once, where it is nobody that may be killed", (
 
 test("nobody is killed before a lease has passed without a batch", () => {
   silentSince = clock.now();
-  writers.standing();
+  writers.campaigning();
   clock.pass(limits.leaseMs + limits.stoppedLookMs - 1);
   expect(killed).toEqual([]);
   clock.pass(1);
@@ -131,15 +131,15 @@ test("nobody is killed before a lease has passed without a batch", () => {
 });
 
 test("a batch that is found between the looks saves it, and ends the candidacy", () => {
-  writers.standing();
+  writers.campaigning();
   clock.pass(limits.stoppedLookMs);
-  inJournal = () => (stands = false);
+  inJournal = () => (isCandidate = false);
   clock.pass(60_000);
   expect(killed).toEqual([]);
 });
 
 test("a batch that came while the candidate itself was stopped is read before it looks again", () => {
-  writers.standing();
+  writers.campaigning();
   clock.pass(limits.stoppedLookMs);
   clock.stall(60_000);
   inJournal = () => (silentSince = clock.now());
@@ -149,14 +149,14 @@ test("a batch that came while the candidate itself was stopped is read before it
 
 test("a journal that cannot be read is no silence of the leader", () => {
   journalAnswers = false;
-  writers.standing();
+  writers.campaigning();
   clock.pass(60_000);
   expect(killed).toEqual([]);
 });
 
 test("a master that may not lead as things are kills nobody", () => {
   ready = false;
-  writers.standing();
+  writers.campaigning();
   clock.pass(60_000);
   expect(killed).toEqual([]);
   ready = true;
@@ -165,12 +165,12 @@ test("a master that may not lead as things are kills nobody", () => {
 });
 
 test("one that stands again looks twice again", () => {
-  writers.standing();
+  writers.campaigning();
   clock.pass(limits.stoppedLookMs);
-  stands = false;
+  isCandidate = false;
   clock.pass(limits.stoppedLookMs);
-  stands = true;
-  writers.standing();
+  isCandidate = true;
+  writers.campaigning();
   clock.pass(limits.stoppedLookMs);
   expect(killed).toEqual([]);
   clock.pass(limits.stoppedLookMs);
@@ -180,15 +180,15 @@ test("one that stands again looks twice again", () => {
 test("one that stands twice looks as often as one that stands once", () => {
   let looks = 0;
   inJournal = () => looks++;
-  writers.standing();
-  writers.standing();
+  writers.campaigning();
+  writers.campaigning();
   clock.pass(10 * limits.stoppedLookMs);
   expect(looks).toBe(10);
 });
 
 test("where the kernel does not tell who holds the lock, a stopped one dies after a lease without an answer", () => {
   holders = undefined;
-  writers.standing();
+  writers.campaigning();
   clock.pass(60_000);
   expect(killed).toEqual([]);
   writers.stuck();

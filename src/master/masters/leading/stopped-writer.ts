@@ -19,7 +19,7 @@ export interface StoppedWriterPorts {
   readonly clock: Clock;
   readonly log: Log;
   /** Whether this master is standing for election. */
-  stands(): boolean;
+  isCandidate(): boolean;
   /** Whether this master could lead now: its state is loaded and not in doubt. */
   ready(): boolean;
   /** The time since the last batch, by this process's clock. */
@@ -55,7 +55,7 @@ export class StoppedWriters {
   }
 
   /** Starts checking, for as long as this master stands for election. */
-  standing(): void {
+  campaigning(): void {
     if (this.#looks) return;
     this.#looks = true;
     this.#seen = "";
@@ -85,7 +85,7 @@ export class StoppedWriters {
   }
 
   #stillStands(): boolean {
-    this.#looks = this.#ports.stands();
+    this.#looks = this.#ports.isCandidate();
     return this.#looks;
   }
 

@@ -214,7 +214,7 @@ export class LeaderLink {
       case "welcome":
         return this.#welcomed(call, message);
       case "appended":
-        return this.#ports.onBell(message.index);
+        return this.#ports.onAppended(message.index);
       case "fetch":
         return this.#fetch(call, message);
       case "whoHears": {

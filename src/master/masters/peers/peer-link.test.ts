@@ -8,7 +8,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { Dialer } from "../../../lib/tls/dialer.ts";
 import { peerPath } from "../../../protocol/routes.ts";
-import { createDoor } from "../../api/http/door.ts";
+import { createAuthCheck } from "../../api/http/auth.ts";
 import { peerDial } from "./peer-link.ts";
 import type { DialEnd, PeersPorts } from "./peer-ports.ts";
 import { servePeers } from "./peer-server.ts";
@@ -50,7 +50,7 @@ class Master {
       heard: (workers) => workers,
       dial: peerDial({ token: given, dialer: new Dialer(), log: silentLog }),
       onLeaderGone: (term) => void this.gone.push(term),
-      onBell: (index) => void this.bells.push(index),
+      onAppended: (index) => void this.bells.push(index),
       onHello() {},
       onStanding() {},
       onHave: (_standby, hashes) => void this.had.push(...hashes),
@@ -62,9 +62,9 @@ class Master {
 
   async listen(): Promise<void> {
     const allowedHosts = ["127.0.0.1"];
-    const checkDoor = createDoor({ token, allowedHosts, newId: () => "1" });
+    const checkAuth = createAuthCheck({ token, allowedHosts, newId: () => "1" });
     const paths = { [peerPath]: servePeers({ peers: this.peers, log: silentLog }) };
-    this.#cut = serveUpgrades({ server: this.server, checkDoor, paths });
+    this.#cut = serveUpgrades({ server: this.server, checkAuth, paths });
     this.server.listen(0, "127.0.0.1");
     await once(this.server, "listening");
     this.addresses.push(`http://127.0.0.1:${(this.server.address() as AddressInfo).port}`);

@@ -11,7 +11,7 @@ import type {
   PeerTrouble,
   ToStandby,
 } from "../../../protocol/peer-messages.ts";
-import type { MasterIdentity } from "../../deciding/state-machine/replica.ts";
+import type { MasterIdentity } from "../../deciding/state-machine/state-machine.ts";
 
 /** A standby's progress, as it last reported it. */
 export interface StandbyProgress {
@@ -89,7 +89,7 @@ export interface PeersPorts {
   /** Standby: there is evidence that this term's leader no longer leads. Called once per term. */
   onLeaderGone(term: number): void;
   /** Standby: the journal has grown to this index. */
-  onBell(index: number): void;
+  onAppended(index: number): void;
   /** Leader: a standby sent hello, or was already connected when this master was elected. */
   onHello(standby: Standby): void;
   /** Leader: a standby reported its progress. */

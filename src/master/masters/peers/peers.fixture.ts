@@ -130,7 +130,7 @@ export class Fellow {
       heard: (workers) => workers.filter((worker) => this.hears.includes(worker)),
       dial: (address, events) => net.dial(address, events),
       onLeaderGone: (term) => void this.gone.push(term),
-      onBell: (index) => void this.bells.push(index),
+      onAppended: (index) => void this.bells.push(index),
       onHello: (standby) => void this.hellos.push(standby.id),
       onStanding: (standby) => void this.standings.push(standby),
       onHave: (standby, hashes, applied) => {

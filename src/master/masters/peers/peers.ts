@@ -43,7 +43,7 @@ export class Peers {
 
   /** Notifies the standbys that the journal has grown to this index. */
   appended(index: number): void {
-    this.#standbys.ring(index);
+    this.#standbys.notify(index);
   }
 
   /** This leader's live standbys, sorted by id. Empty on a standby. */

@@ -34,7 +34,7 @@ interface Ask {
 }
 
 /** One notification covers all batches within this time. */
-const bellMs = 5;
+const notifyMs = 5;
 /** The most hashes in one message, so that many messages fit in a frame. */
 const fetchMax = 1_024;
 const clocksKept = 6;
@@ -48,8 +48,8 @@ export class Standbys {
   /** The value of `leads()` that the standbys were last sent. */
   #leads = 0;
   #index = 0;
-  #rung = 0;
-  #cancelBell: CancelTimer | null = null;
+  #notified = 0;
+  #cancelPause: CancelTimer | null = null;
   #beatAt = 0;
 
   constructor(ports: PeersPorts) {
@@ -74,13 +74,13 @@ export class Standbys {
     for (const session of [...this.#byId.values()]) this.#welcome(session);
   }
 
-  ring(index: number): void {
+  notify(index: number): void {
     this.#index = Math.max(this.#index, index);
-    if (this.#cancelBell || this.#byId.size === 0 || this.#ports.leads() === 0) return;
-    this.#ringAll();
-    this.#cancelBell = this.#ports.clock.after(bellMs, () => {
-      this.#cancelBell = null;
-      if (this.#index > this.#rung) this.ring(this.#index);
+    if (this.#cancelPause || this.#byId.size === 0 || this.#ports.leads() === 0) return;
+    this.#notifyAll();
+    this.#cancelPause = this.#ports.clock.after(notifyMs, () => {
+      this.#cancelPause = null;
+      if (this.#index > this.#notified) this.notify(this.#index);
     });
   }
 
@@ -119,22 +119,22 @@ export class Standbys {
     }
     if (now - this.#beatAt < limits.peerBeatMs) return;
     this.#beatAt = now;
-    if (this.#leads !== 0) return this.#ringAll();
+    if (this.#leads !== 0) return this.#notifyAll();
     for (const { connection } of this.#byId.values()) connection.send([]);
   }
 
   stop(reason: string): void {
-    this.#cancelBell?.();
+    this.#cancelPause?.();
     for (const session of [...this.#sessions.values()]) {
       session.connection.send([{ kind: "goodbye", reason }]);
       this.#drop(session, reason);
     }
   }
 
-  #ringAll(): void {
-    this.#rung = this.#index;
-    const bell = { kind: "appended", index: this.#index } as const;
-    for (const { connection } of this.#byId.values()) connection.send([bell]);
+  #notifyAll(): void {
+    this.#notified = this.#index;
+    const notification = { kind: "appended", index: this.#index } as const;
+    for (const { connection } of this.#byId.values()) connection.send([notification]);
   }
 
   #welcome(session: Session): void {

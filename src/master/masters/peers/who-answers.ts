@@ -4,7 +4,7 @@
 import { connect } from "node:net";
 import type { JournalPosition } from "../../../protocol/model.ts";
 import type { StatusView } from "../../../protocol/views.ts";
-import type { MasterIdentity } from "../../deciding/state-machine/replica.ts";
+import type { MasterIdentity } from "../../deciding/state-machine/state-machine.ts";
 import { openFromPeer, peerPositionPath, type PeerGet, type PeerAccess } from "./peer-http.ts";
 
 export interface Asks extends PeerAccess {

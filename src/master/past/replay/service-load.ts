@@ -15,8 +15,8 @@ export function serviceRequest(
   { record, change }: EntryOf<"serviceSet">,
 ): Request | undefined {
   const { name, by, namespace, replicas } = record;
-  const asker = { name, by, anyOwner: true, key: null };
-  const set = { kind: "setService", namespace, id: "", ...asker } as const;
+  const owner = { name, by, anyOwner: true, key: null };
+  const set = { kind: "setService", namespace, id: "", ...owner } as const;
   switch (change.kind) {
     case "deployed": {
       const job = state.jobs.get(record.versions.at(-1)?.job ?? 0);
@@ -36,7 +36,7 @@ export function serviceRequest(
     case "scaled":
       return { kind: "scaleService", name, wanted: replicas.wanted, why: change.why };
     case "removing":
-      return { kind: "removeService", ...asker };
+      return { kind: "removeService", ...owner };
     case "promoted":
     case "replacing":
     case "removed":

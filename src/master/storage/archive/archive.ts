@@ -22,7 +22,7 @@ import type { EndState, Labels } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
-import type { StoreTrouble } from "./trouble.ts";
+import type { StoreError } from "../store-error.ts";
 import type { RanTask } from "./ran-tasks.ts";
 import type { EventKind, EventLevel } from "../../../protocol/event.ts";
 import type { EventView } from "../../../protocol/views.ts";
@@ -38,10 +38,10 @@ export interface Archive extends ArchiveReads {
   /** Bytes in memory that are not on the disk yet. */
   readonly queuedBytes: number;
   /** The archive recovers from a full disk by itself. After any other trouble it must be reopened. */
-  readonly trouble: StoreTrouble | undefined;
+  readonly trouble: StoreError | undefined;
   /** Both methods return a function that unsubscribes. */
   onWatermark(listener: (watermark: number) => void): () => void;
-  onTrouble(listener: (trouble: StoreTrouble | undefined) => void): () => void;
+  onTrouble(listener: (trouble: StoreError | undefined) => void): () => void;
   /** Resolves when everything that was added before the call is durable. */
   flush(): Promise<void>;
   /** Works in slices, so other calls are not blocked. Never deletes a job that is not retired. */

@@ -7,7 +7,7 @@ import type { Log } from "../../../lib/log.ts";
 import type { PayloadStore } from "../../../payloads/payload-store.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
-import { ask, look } from "../../deciding/loop/ask.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { LogStore } from "../logs/log-store.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { PayloadCopies } from "../../masters/payloads/payload-copies.ts";
@@ -73,7 +73,7 @@ export class MasterRetention {
   async #freeOrphans(): Promise<void> {
     const { payloads, clock, copies, loop } = this.#options;
     const stored = [...payloads.hashes()];
-    const unnamed = await look({ loop }, (state) =>
+    const unnamed = await readState({ loop }, (state) =>
       stored.filter((hash) => !state.payloads.has(hash)),
     );
     const now = clock.now();
@@ -89,7 +89,7 @@ export class MasterRetention {
     for (let from = 0; from < due.length; from += freedAtOnce) {
       const hashes = due.slice(from, from + freedAtOnce);
       // oxlint-disable-next-line no-await-in-loop -- all at once would be one batch, and too large
-      await ask({ loop }, { kind: "freePayloads", hashes }, hashes.length * hashBytes);
+      await propose({ loop }, { kind: "freePayloads", hashes }, hashes.length * hashBytes);
     }
   }
 }

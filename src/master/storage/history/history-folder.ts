@@ -4,7 +4,7 @@ import { mkdir, open, readdir, readFile, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import type { Log } from "../../../lib/log.ts";
 import { writeWhole } from "../../../lib/files/whole-file.ts";
-import { StoreTrouble } from "../archive/trouble.ts";
+import { StoreError } from "../store-error.ts";
 import { isPlainName, scanRecords, sealedFromName, spanOf, type Segment } from "./segment.ts";
 
 const marker = "history.json";
@@ -61,14 +61,14 @@ async function checkOwner(dir: string, journalId: string): Promise<void> {
   }
   const found = JSON.parse(text) as { version?: unknown; journalId?: unknown };
   if (found.journalId !== journalId) {
-    throw new StoreTrouble("foreign", {
+    throw new StoreError("foreign", {
       what: `The history in ${dir} cannot be opened`,
       why: `it belongs to journal ${String(found.journalId)}, not to ${journalId}`,
       todo: "Give this master its own data directory, or move the old history away",
     });
   }
   if (found.version === version) return;
-  throw new StoreTrouble("version", {
+  throw new StoreError("version", {
     what: `The history in ${dir} cannot be opened`,
     why: `its layout ${String(found.version)} is not ${version}`,
     todo: "Run the version of Skein that wrote it, or a newer one",

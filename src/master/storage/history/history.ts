@@ -18,7 +18,7 @@ import { writeAt } from "../../../lib/files/write-at.ts";
 import { systemClock, type CancelTimer, type Clock } from "../../../lib/clock.ts";
 import { silentLog, type Log } from "../../../lib/log.ts";
 import { syncFolder } from "../../../lib/files/whole-file.ts";
-import { diskTrouble, StoreTrouble } from "../archive/trouble.ts";
+import { diskError, StoreError } from "../store-error.ts";
 import { openFolder } from "./history-folder.ts";
 import { KeptSnapshots, listKept, type RecentSnapshot } from "./kept-snapshots.ts";
 import { bytesOf, firstMoment, planPruning, roomToKeep } from "./reach.ts";
@@ -56,7 +56,7 @@ export interface History {
   /** True if a new snapshot would allow old batches to be pruned, or would cover a gap. */
   readonly wantsSnapshot: boolean;
   /** Set while writes to the disk are failing. */
-  readonly trouble: StoreTrouble | undefined;
+  readonly trouble: StoreError | undefined;
   /** The missing ranges between the oldest kept batch and `added`. */
   lacks(): readonly { readonly first: number; readonly last: number }[];
   oldest(): HistoryPoint | undefined;
@@ -76,7 +76,7 @@ export interface History {
 }
 
 /** The requested batches were pruned or never stored. */
-export class HistoryGone extends StoreTrouble {
+export class HistoryGone extends StoreError {
   readonly oldest: HistoryPoint | undefined;
 
   constructor(what: string, oldest: HistoryPoint | undefined) {
@@ -99,7 +99,7 @@ export async function openHistory(options: HistoryOptions): Promise<History> {
     await history.prune();
     return history;
   } catch (cause) {
-    throw diskTrouble(cause, `The history in ${options.dir} cannot be opened`);
+    throw diskError(cause, `The history in ${options.dir} cannot be opened`);
   }
 }
 
@@ -136,7 +136,7 @@ class DiskHistory implements History {
   durable: number;
   queuedBytes = 0;
   wantsSnapshot = false;
-  trouble: StoreTrouble | undefined;
+  trouble: StoreError | undefined;
 
   constructor(options: HistoryOptions, segments: Segment[], kept: KeptSnapshots, log: Log) {
     this.#options = options;
@@ -187,7 +187,7 @@ class DiskHistory implements History {
         this.#inFlight = [];
         this.#setTrouble(undefined);
       } catch (cause) {
-        this.#setTrouble(diskTrouble(cause, "History cannot be written"));
+        this.#setTrouble(diskError(cause, "History cannot be written"));
         // Put the records back at the front of the queue, where an overflow can drop them too.
         this.#queue = [...this.#inFlight, ...this.#queue];
         this.#inFlight = [];
@@ -282,7 +282,7 @@ class DiskHistory implements History {
     const handle = this.#handle;
     this.#handle = undefined;
     await handle?.close().catch((cause: unknown) => {
-      this.#setTrouble(diskTrouble(cause, "History cannot be written"));
+      this.#setTrouble(diskError(cause, "History cannot be written"));
     });
   }
 
@@ -297,11 +297,11 @@ class DiskHistory implements History {
     } catch (cause) {
       // A second fsync of this file could succeed even though pages were lost.
       this.#suspect = true;
-      this.#setTrouble(diskTrouble(cause, "History cannot be written"));
+      this.#setTrouble(diskError(cause, "History cannot be written"));
     }
   }
 
-  #setTrouble(trouble: StoreTrouble | undefined): void {
+  #setTrouble(trouble: StoreError | undefined): void {
     if (trouble && trouble.message !== this.trouble?.message) {
       this.#log.error("history: writing to the disk failed", { cause: trouble.message });
     }
@@ -321,7 +321,7 @@ class DiskHistory implements History {
         await this.prune();
       } catch (cause) {
         // The segment stays plain and readable. The next open seals it.
-        this.#setTrouble(diskTrouble(cause, `A history segment cannot be sealed`));
+        this.#setTrouble(diskError(cause, `A history segment cannot be sealed`));
       }
     });
   }
@@ -389,7 +389,7 @@ class DiskHistory implements History {
       } catch (cause) {
         // The segment may have been sealed or pruned meanwhile. Wait for the list to show that, and retry.
         const isGone = cause instanceof Error && "code" in cause && cause.code === "ENOENT";
-        if (!isGone || tries >= 3) throw diskTrouble(cause, `History cannot be read`);
+        if (!isGone || tries >= 3) throw diskError(cause, `History cannot be read`);
         await this.#sealing;
       }
     }

@@ -12,7 +12,7 @@ import { promisify } from "node:util";
 import { crc32, gunzip, gzip } from "node:zlib";
 import { asError } from "../../../lib/as-error.ts";
 import { writeWhole } from "../../../lib/files/whole-file.ts";
-import { StoreTrouble } from "../archive/trouble.ts";
+import { StoreError } from "../store-error.ts";
 
 export interface HistoryRecord {
   readonly index: number;
@@ -147,7 +147,7 @@ export async function* zipInSlices({
   }
 }
 
-/** Throws StoreTrouble if the segment is damaged. File system errors, including ENOENT, pass through. */
+/** Throws StoreError if the segment is damaged. File system errors, including ENOENT, pass through. */
 export async function readSegment(segment: Segment): Promise<HistoryRecord[]> {
   const raw = segment.sealed ? await readSealed(segment) : await readPlain(segment);
   const { records, length } = scanRecords(raw);
@@ -186,8 +186,8 @@ async function readPlain({ file, bytes }: Segment): Promise<Buffer> {
   }
 }
 
-function damaged({ file }: Segment, why: string, cause?: unknown): StoreTrouble {
-  return new StoreTrouble("corrupt", {
+function damaged({ file }: Segment, why: string, cause?: unknown): StoreError {
+  return new StoreError("corrupt", {
     what: `The history segment ${file} is damaged`,
     why,
     todo: "Check the disk; copy this segment from another master, or remove it",

@@ -20,10 +20,10 @@ import { mastersDir } from "../../../lib/master-addresses.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { openHistory } from "../history/history.ts";
-import { toError } from "../../deciding/loop/ask.ts";
+import { toError } from "../../deciding/loop/propose.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
 import { reconcileFolder } from "../../deciding/recovery/reconcile-folder.ts";
-import { Replica } from "../../deciding/state-machine/replica.ts";
+import { StateMachine } from "../../deciding/state-machine/state-machine.ts";
 import { decodeSnapshot, encodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, readSnapshot, recentSnapshots } from "../snapshots/snapshots.ts";
 import { snapshotName, writeSnapshot } from "../snapshots/snapshots.ts";
@@ -51,11 +51,11 @@ export async function prepareLastBatch(options: LastBatchOptions): Promise<Encod
   }
   const usable = await thoseThatReach(journal, dirs);
   const [first] = usable;
-  const replica = await catchUpFolder(first, journal, log);
-  await options.check?.(replica.state, basename(first));
-  await elect(replica, basename(first), journal);
+  const machine = await catchUpFolder(first, journal, log);
+  await options.check?.(machine.state, basename(first));
+  await elect(machine, basename(first), journal);
   for (const dir of usable) await keepSnapshot(dir, await catchUpFolder(dir, journal, log));
-  return lastBatch(replica, basename(first), options.to);
+  return lastBatch(machine, basename(first), options.to);
 }
 
 /** Leaves out the folders that a trim has overtaken. Their masters copy from another when they start. */
@@ -79,7 +79,7 @@ async function thoseThatReach(
 }
 
 /** Loads the state as the folder's master would, and makes its archive and history durable up to the head. */
-async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<Replica> {
+async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<StateMachine> {
   const { journalId } = journal;
   const snapshots = join(dir, "snapshots");
   await using archive = await openArchive({ path: join(dir, "archive.db"), journalId });
@@ -106,53 +106,53 @@ async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<R
   await Promise.all([archive.flush(), history.flush()]);
   // The snapshot that the move adds displaces an older one.
   await history.keepSnapshots();
-  return new Replica(loaded, systemClock, log);
+  return new StateMachine(loaded, systemClock, log);
 }
 
-async function elect(replica: Replica, id: string, journal: Journal): Promise<void> {
-  const { masters, index, term, time } = replica.state;
+async function elect(machine: StateMachine, id: string, journal: Journal): Promise<void> {
+  const { masters, index, term, time } = machine.state;
   // The last addresses stay, so that a master that starts from a copy still finds the original (M2).
   const addresses = masters.get(id)?.addresses ?? [];
   const identity = { id, incarnation: randomBytes(8).toString("hex"), addresses, levels };
   const at = { index: index + 1, term: term + 1, time, wall: Math.floor(systemClock.wall()) };
   // Unlike a master's election, this one leaves the feature level as it is. The last batch raises it.
-  const who = { ...identity, term: at.term, digest: replica.digest() };
+  const who = { ...identity, term: at.term, digest: machine.digest() };
   // After an interrupted move, version 0.1.0 would take a leader of its own name for a running process. The
   // term and the index fence the last batch, so it needs no leader.
   const resigned = { kind: "resigned", v: 1, to: null, digest: "" } as const;
-  const elected = replica.encode(at, [{ kind: "elected", v: 1, ...who }, resigned], newBatchId());
+  const elected = machine.encode(at, [{ kind: "elected", v: 1, ...who }, resigned], newBatchId());
   checkAppended(
     await journal.append(index, elected),
     journal.engine === "etcd" ? "etcd" : "SQLite",
   );
-  replica.fold(decodeBatch(elected.bytes));
+  machine.fold(decodeBatch(elected.bytes));
 }
 
-async function keepSnapshot(dir: string, replica: Replica): Promise<void> {
-  const { journalId, index, term, time, wall } = replica.state;
-  const header = { journalId, index, term, time, wall, digest: replica.digest() };
-  const bytes = encodeSnapshot(replica.state);
+async function keepSnapshot(dir: string, machine: StateMachine): Promise<void> {
+  const { journalId, index, term, time, wall } = machine.state;
+  const header = { journalId, index, term, time, wall, digest: machine.digest() };
+  const bytes = encodeSnapshot(machine.state);
   const { file } = await writeSnapshot(join(dir, "snapshots"), { ...header, bytes });
   decodeSnapshot(await readSnapshot(file)); // Throws unless it gives the same state (A4).
 }
 
-function lastBatch(replica: Replica, own: string, to: LastBatchOptions["to"]): EncodedBatch {
-  const { masters, index, term, time, wall } = replica.state;
+function lastBatch(machine: StateMachine, own: string, to: LastBatchOptions["to"]): EncodedBatch {
+  const { masters, index, term, time, wall } = machine.state;
   const others = [...masters.keys()].filter((id) => id !== own);
   const requests = [
     // The other masters are stopped, and may be on record with an old version. Each joins when it starts.
     ...others.map((id) => ({ kind: "forgetMaster", id }) as const),
-    { kind: "noteSnapshot", index, digest: replica.digest(), file: snapshotName(index) },
+    { kind: "noteSnapshot", index, digest: machine.digest(), file: snapshotName(index) },
     { kind: "trim", below: index + 1 },
     ...(to ? [{ kind: "moveJournal", ...to } as const] : []),
   ] as const;
-  const turn = openTurn(replica.state, term, time, wall);
-  for (const entry of levelRaise(replica.state)) emit(turn, entry);
+  const turn = openTurn(machine.state, term, time, wall);
+  for (const entry of levelRaise(machine.state)) emit(turn, entry);
   for (const request of requests) {
     const answer = decide(turn, request);
     if (!answer.ok) throw toError(answer);
   }
-  return replica.encode(turn, turn.entries, newBatchId());
+  return machine.encode(turn, turn.entries, newBatchId());
 }
 
 export function checkAppended(result: AppendResult, engine: "SQLite" | "etcd"): void {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createLog } from "../../../lib/log.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { SnapshotKeeper } from "./snapshot-keeper.ts";
@@ -86,7 +86,7 @@ test("with standbys the journal is trimmed once one has a snapshot and all archi
   const { journal } = world;
   keeper.serve(world.master.loop, { live: () => standbys, addresses: () => [] });
   const other = { id: "m2", incarnation: "2", addresses: [], levels: [1, 1] } as const;
-  await ask(world.master, { kind: "joinMaster", ...other });
+  await propose(world.master, { kind: "joinMaster", ...other });
   history.durable = Infinity;
   await snapshot();
   const first = keeper.newest;

@@ -23,7 +23,7 @@ import { startThread } from "../../../lib/thread.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
 import { decodeEntries } from "../../deciding/state-machine/codec.ts";
-import { ask } from "../../deciding/loop/ask.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import type { Refolded } from "../../masters/leading/disputes.ts";
 import type { History } from "../history/history.ts";
 import type { Durable } from "../../deciding/loop/loop-ports.ts";
@@ -183,7 +183,7 @@ export class SnapshotKeeper implements AsyncDisposable {
       await archive.flush();
       madeIndex = this.newest = made.index;
       log.info("snapshot taken", { index: made.index, digest: made.digest });
-      if (loop.leads) await ask({ loop }, { kind: "noteSnapshot", ...made });
+      if (loop.leads) await propose({ loop }, { kind: "noteSnapshot", ...made });
     } finally {
       await thread[Symbol.asyncDispose]();
     }
@@ -263,7 +263,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     const useful = upTo > (await journal.trimmed()) && upTo <= archive.watermark;
     if (!loop || !useful || !(await this.#mayTrim(upTo))) return;
     if (upTo >= this.#trimUpTo) this.#trimUpTo = 0;
-    await ask({ loop }, { kind: "trim", below: upTo + 1 });
+    await propose({ loop }, { kind: "trim", below: upTo + 1 });
   }
 
   /** The newest snapshot up to an index that verifies. */

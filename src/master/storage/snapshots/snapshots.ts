@@ -16,7 +16,7 @@ import { createHash } from "node:crypto";
 import { mkdir, open, readdir, rm, stat, type FileHandle } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { renameDurably } from "../../../lib/files/whole-file.ts";
-import { diskTrouble, StoreTrouble } from "../archive/trouble.ts";
+import { diskError, StoreError } from "../store-error.ts";
 import type { RecentSnapshot } from "../history/kept-snapshots.ts";
 
 export interface SnapshotHeader {
@@ -54,7 +54,7 @@ export interface Snapshot extends SnapshotHeader {
 export interface Usable<Read> {
   readonly found: { readonly file: SnapshotFile; readonly snapshot: Read } | undefined;
   /** The reasons why newer snapshots cannot be used. */
-  readonly problems: readonly StoreTrouble[];
+  readonly problems: readonly StoreError[];
 }
 
 const magic = Buffer.from("SKEINSN1");
@@ -84,7 +84,7 @@ export async function writeSnapshot(
   } catch (cause) {
     // Best effort: what is left over is removed by the next `pruneSnapshots` in any case.
     await rm(unfinished, { force: true }).catch(() => {});
-    throw diskTrouble(cause, `Snapshot ${draft.index} cannot be written to ${dir}`);
+    throw diskError(cause, `Snapshot ${draft.index} cannot be written to ${dir}`);
   }
 }
 
@@ -132,7 +132,7 @@ function prefixOf(header: SnapshotHeader): Uint8Array {
   return Buffer.concat([prefix, json]);
 }
 
-/** Reads and verifies a snapshot. Throws StoreTrouble: corrupt, version, gone, or failed. */
+/** Reads and verifies a snapshot. Throws StoreError: corrupt, version, gone, or failed. */
 export function readSnapshot(file: string): Promise<Snapshot> {
   return verify(file, Infinity);
 }
@@ -168,7 +168,7 @@ async function verify(file: string, keptMax: number): Promise<Snapshot> {
     if (!hash.equals(recorded.buffer)) throw corrupt(file, wrongHash);
     return { ...parse(file, kept), hash: hash.toString("hex") };
   } catch (cause) {
-    throw diskTrouble(cause, `Snapshot ${basename(file)} cannot be read`);
+    throw diskError(cause, `Snapshot ${basename(file)} cannot be read`);
   } finally {
     await handle.close();
   }
@@ -263,7 +263,7 @@ async function latest<Read extends SnapshotHeader>(
   { journalId, indexMax = Infinity }: Wanted,
   read: (file: string) => Promise<Read>,
 ): Promise<Usable<Read>> {
-  const problems: StoreTrouble[] = [];
+  const problems: StoreError[] = [];
   for (const file of await listSnapshots(dir)) {
     if (file.index > indexMax) continue;
     try {
@@ -271,7 +271,7 @@ async function latest<Read extends SnapshotHeader>(
       checkHeader(file, snapshot, journalId);
       return { found: { file, snapshot }, problems };
     } catch (cause) {
-      problems.push(diskTrouble(cause, `Snapshot ${file.index} cannot be used`));
+      problems.push(diskError(cause, `Snapshot ${file.index} cannot be used`));
     }
   }
   return { found: undefined, problems };
@@ -282,7 +282,7 @@ function checkHeader(file: SnapshotFile, snapshot: SnapshotHeader, journalId?: s
     throw corrupt(file.file, `it has index ${snapshot.index}`);
   }
   if (journalId === undefined || snapshot.journalId === journalId) return;
-  throw new StoreTrouble("foreign", {
+  throw new StoreError("foreign", {
     what: `Snapshot ${basename(file.file)} is not used`,
     why: `it belongs to journal ${snapshot.journalId}, not to ${journalId}`,
     todo: "Give this master its own data directory",
@@ -322,32 +322,32 @@ async function namesIn(dir: string): Promise<string[]> {
     return await readdir(dir);
   } catch (cause) {
     if (cause instanceof Error && "code" in cause && cause.code === "ENOENT") return [];
-    throw diskTrouble(cause, `The snapshots in ${dir} cannot be listed`);
+    throw diskError(cause, `The snapshots in ${dir} cannot be listed`);
   }
 }
 
-function corrupt(file: string, why: string): StoreTrouble {
-  return new StoreTrouble("corrupt", {
+function corrupt(file: string, why: string): StoreError {
+  return new StoreError("corrupt", {
     what: `Snapshot ${basename(file)} is damaged`,
     why,
     todo: "Check the disk; an older snapshot and the journal, or another master, have the state",
   });
 }
 
-function unknownKind(file: string, all: Buffer): StoreTrouble {
+function unknownKind(file: string, all: Buffer): StoreError {
   const start = all.toString("latin1", 0, magic.length);
   if (!/^SKEINSN\d$/.test(start)) return corrupt(file, "it has no snapshot header");
-  return new StoreTrouble("version", {
+  return new StoreError("version", {
     what: `Snapshot ${basename(file)} is not read`,
     why: `its format ${start} is not ${magic.toString()}`,
     todo: "Run the version of Skein that wrote it, or a newer one",
   });
 }
 
-function openTrouble(cause: unknown, file: string): StoreTrouble {
+function openTrouble(cause: unknown, file: string): StoreError {
   const missing = cause instanceof Error && "code" in cause && cause.code === "ENOENT";
-  if (!missing) return diskTrouble(cause, `Snapshot ${basename(file)} cannot be read`);
-  return new StoreTrouble("gone", {
+  if (!missing) return diskError(cause, `Snapshot ${basename(file)} cannot be read`);
+  return new StoreError("gone", {
     what: `Snapshot ${basename(file)} is not here`,
     why: "it was pruned, or never copied to this master",
     todo: "Use a newer one",

@@ -12,7 +12,7 @@ import { endReasons } from "../../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../../protocol/outcome-block.ts";
 import { EndsCache } from "../pictures/ends-cache.ts";
 import { taskStreamPicture } from "../pictures/task-stream.ts";
-import type { PlainTrouble } from "../trouble.ts";
+import type { PlainStoreError } from "../../store-error.ts";
 import { archiveTrouble, openArchiveConnection, type ArchiveOptions } from "./connection.ts";
 import { ArchiveStore } from "./store.ts";
 import { TaskReads } from "./task-reads.ts";
@@ -21,7 +21,7 @@ import type { IndexRange, PruneQuery, Pruned } from "../archive.ts";
 import { fewInOrder, inOrder } from "../pictures/ended-in-order.ts";
 import { codesPicture, errorsOf } from "../pictures/codes-and-errors.ts";
 import { takeBack } from "./take-back.ts";
-import { plainTrouble, StoreTrouble } from "../trouble.ts";
+import { plainError, StoreError } from "../../store-error.ts";
 import type { ArchiveCalls, ArchiveNotice } from "./wire.ts";
 
 const commitMs = 100;
@@ -47,9 +47,9 @@ let pending: Pending[] = [];
 let pendingBytes = 0;
 let timer: NodeJS.Timeout | undefined;
 let timerAt = 0;
-let trouble: StoreTrouble | undefined;
+let trouble: StoreError | undefined;
 /** The trouble that was last reported, so that a failed retry is not reported again. */
-let reported: StoreTrouble["trouble"] | undefined;
+let reported: StoreError["trouble"] | undefined;
 
 const handlers: ThreadHandlers<ArchiveCalls> = {
   open,
@@ -106,9 +106,9 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
 };
 
-serveCalls<ArchiveCalls, PlainTrouble>(handlers, {
+serveCalls<ArchiveCalls, PlainStoreError>(handlers, {
   encodeError: (cause, method) =>
-    plainTrouble(troubleOf(cause, `The archive cannot answer "${method}"`)),
+    plainError(troubleOf(cause, `The archive cannot answer "${method}"`)),
   // A result that is a buffer, or has one in `bytes`, owns it. Buffers made by the driver lie deeper and are copied.
   transfer(result) {
     const bytes = result instanceof Object && "bytes" in result ? result.bytes : result;
@@ -215,22 +215,22 @@ function retry(): void {
   committed(store);
 }
 
-function troubleOf(cause: unknown, what: string): StoreTrouble {
+function troubleOf(cause: unknown, what: string): StoreError {
   return archiveTrouble(cause, what, database?.store.connection.path ?? "");
 }
 
-function setTrouble(found: StoreTrouble): void {
+function setTrouble(found: StoreError): void {
   const isNew = reported !== found.trouble;
   trouble = found;
   reported = found.trouble;
-  if (isNew) notify({ kind: "trouble", trouble: plainTrouble(found) });
+  if (isNew) notify({ kind: "trouble", trouble: plainError(found) });
 }
 
 // ── reading ──────────────────────────────────────────────────────────────────────────────
 
 function opened(): Database {
   if (!database) {
-    throw new StoreTrouble("closed", {
+    throw new StoreError("closed", {
       what: "The archive is not open",
       why: "it was closed, or never opened",
       todo: "Open it first",

@@ -14,7 +14,7 @@ import {
 } from "../../../../lib/files/sqlite-code.ts";
 import type { Agreed } from "../archive.ts";
 import { auditColumn, layouts, troubleColumn } from "./layouts.ts";
-import { describeCause, StoreTrouble } from "../trouble.ts";
+import { describeCause, StoreError } from "../../store-error.ts";
 
 export interface ArchiveConnection {
   readonly db: DatabaseSyncInstance;
@@ -53,7 +53,7 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
   const owner = Number(single(db, "PRAGMA application_id"));
   const tables = Number(single(db, "SELECT count(*) FROM sqlite_schema"));
   if (owner !== applicationId && tables > 0) {
-    throw new StoreTrouble("foreign", {
+    throw new StoreError("foreign", {
       what: `${path} cannot be opened as an archive`,
       why: "it is a different kind of database",
       todo: "Choose another path; nothing was changed",
@@ -61,7 +61,7 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
   }
   const version = Number(single(db, "PRAGMA user_version"));
   if (version > layouts.length) {
-    throw new StoreTrouble("version", {
+    throw new StoreError("version", {
       what: `The archive ${path} cannot be opened`,
       why: `its layout ${version} is newer than ${layouts.length}`,
       todo: "Run the version of Skein that wrote it, or a newer one",
@@ -83,7 +83,7 @@ function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void
   // Read the settings back, because some SQLite builds default to weaker ones.
   const settings = [single(db, "PRAGMA journal_mode"), single(db, "PRAGMA synchronous")];
   if (settings.join() !== "wal,2") {
-    throw new StoreTrouble("failed", {
+    throw new StoreError("failed", {
       what: "The archive cannot guarantee durable writes",
       why: `journal_mode and synchronous are ${settings.join()} instead of wal,2`,
       todo: "Put it on a local disk, and use the packaged SQLite",
@@ -117,7 +117,7 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
   }
   const owner = String(single(db, "SELECT value FROM meta WHERE key = 'journal_id'"));
   if (owner === journalId) return;
-  throw new StoreTrouble("foreign", {
+  throw new StoreError("foreign", {
     what: `The archive ${path} cannot be opened`,
     why: `it belongs to journal ${owner}, not to ${journalId}`,
     todo: "Give this master its own data directory, or move the old archive away",
@@ -138,18 +138,18 @@ export function single(db: DatabaseSyncInstance, sql: string): unknown {
   return typeof row === "object" && row !== null ? Object.values(row)[0] : undefined;
 }
 
-/** Translates an SQLite error on the archive at `path` into a StoreTrouble. */
-export function archiveTrouble(cause: unknown, what: string, path: string): StoreTrouble {
-  if (cause instanceof StoreTrouble) return cause;
+/** Translates an SQLite error on the archive at `path` into a StoreError. */
+export function archiveTrouble(cause: unknown, what: string, path: string): StoreError {
+  if (cause instanceof StoreError) return cause;
   const code = sqliteExtendedCode(cause);
   const why = describeCause(cause);
   if (isSqliteNoSpace(cause, path)) {
     const todo = "Free space on this master's disk";
-    return new StoreTrouble("full", { what, why, todo, cause });
+    return new StoreError("full", { what, why, todo, cause });
   }
   switch (sqliteCode(cause)) {
     case sqliteCodes.busy:
-      return new StoreTrouble("in_use", {
+      return new StoreError("in_use", {
         what,
         why: "another process has it open",
         todo: "Stop the other master that uses this data directory",
@@ -157,7 +157,7 @@ export function archiveTrouble(cause: unknown, what: string, path: string): Stor
       });
     case sqliteCodes.corrupt:
     case sqliteCodes.notADatabase:
-      return new StoreTrouble("corrupt", {
+      return new StoreError("corrupt", {
         what,
         why: `its file is damaged (${why})`,
         todo:
@@ -166,7 +166,7 @@ export function archiveTrouble(cause: unknown, what: string, path: string): Stor
         cause,
       });
     default:
-      return new StoreTrouble("failed", {
+      return new StoreError("failed", {
         what,
         why: code === 0 ? why : `${why}, code ${code}`,
         todo: "Check this master's disk, then restart it: the missing data is in the journal",

@@ -19,7 +19,7 @@ import { ArchiveStore } from "./store.ts";
 import type { Archive, ArchiveEvent } from "../archive.ts";
 import { jobEvent, outcome, outcomesEvent } from "../conformance.fixture.ts";
 import { openArchive } from "./sqlite-archive.ts";
-import type { StoreTrouble } from "../trouble.ts";
+import type { StoreError } from "../../store-error.ts";
 import { TaskReads } from "./task-reads.ts";
 
 const newest = { limit: 1, order: "newest", terms: [] } as const;
@@ -52,7 +52,7 @@ function bulk(number: number, length: number): ArchiveEvent[] {
   return [jobEvent(number), { kind: "inputs", job: number, first: 0, count: 1, bytes }];
 }
 
-function troubleOf(archive: Archive): Promise<StoreTrouble | undefined> {
+function troubleOf(archive: Archive): Promise<StoreError | undefined> {
   return new Promise((resolve) => {
     archive.onTrouble(resolve);
   });

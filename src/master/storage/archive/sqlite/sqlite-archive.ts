@@ -10,7 +10,7 @@ import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.
 import { ByteWriter } from "../../../../protocol/varint.ts";
 import type { Archive, ArchiveEvent, IndexRange, ResultsPage, ResultsQuery } from "../archive.ts";
 import { isNewIndex } from "../archive.ts";
-import { fromPlain, StoreTrouble, type PlainTrouble } from "../trouble.ts";
+import { fromPlain, StoreError, type PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
 import { writeAdded, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
 
@@ -34,9 +34,9 @@ const packBytesMax = 1024 * 1024;
 const gatherMs = 5;
 
 class SqliteArchive implements Archive {
-  readonly #thread: ThreadCaller<ArchiveCalls, PlainTrouble, ArchiveNotice>;
+  readonly #thread: ThreadCaller<ArchiveCalls, PlainStoreError, ArchiveNotice>;
   readonly #onWatermark = new Set<(watermark: number) => void>();
-  readonly #onTrouble = new Set<(trouble: StoreTrouble | undefined) => void>();
+  readonly #onTrouble = new Set<(trouble: StoreError | undefined) => void>();
   #packed = new ByteWriter(4_096);
   #sending: NodeJS.Timeout | undefined;
   #sentBytes = 0;
@@ -44,7 +44,7 @@ class SqliteArchive implements Archive {
   lacks: readonly IndexRange[] = [];
   added = 0;
   watermark = 0;
-  trouble: StoreTrouble | undefined;
+  trouble: StoreError | undefined;
 
   readonly blocks = this.#remote("blocks");
   readonly task = this.#remote("task");
@@ -141,12 +141,12 @@ class SqliteArchive implements Archive {
     for (const listener of this.#onWatermark) listener(this.watermark);
   }
 
-  #setTrouble(trouble: StoreTrouble | undefined): void {
+  #setTrouble(trouble: StoreError | undefined): void {
     this.trouble = trouble;
     for (const listener of this.#onTrouble) listener(trouble);
   }
 
-  #die(cause: Error): StoreTrouble {
+  #die(cause: Error): StoreError {
     const why = this.#closing ? closed() : threadGone(cause);
     if (!this.#closing && !this.#isDead()) this.#setTrouble(why);
     this.trouble ??= why;
@@ -158,7 +158,7 @@ class SqliteArchive implements Archive {
     return () => this.#onWatermark.delete(listener);
   }
 
-  onTrouble(listener: (trouble: StoreTrouble | undefined) => void): () => void {
+  onTrouble(listener: (trouble: StoreError | undefined) => void): () => void {
     this.#onTrouble.add(listener);
     return () => this.#onTrouble.delete(listener);
   }
@@ -183,16 +183,16 @@ class SqliteArchive implements Archive {
   }
 }
 
-function closed(): StoreTrouble {
-  return new StoreTrouble("closed", {
+function closed(): StoreError {
+  return new StoreError("closed", {
     what: "The archive is closed",
     why: "its master is stopping",
     todo: "Ask another master, or this one once it runs again",
   });
 }
 
-function threadGone(cause: Error): StoreTrouble {
-  return new StoreTrouble("failed", {
+function threadGone(cause: Error): StoreError {
+  return new StoreError("failed", {
     what: "The archive stopped",
     why: cause.message,
     todo: "Restart this master: the missing data is in the journal",

@@ -19,7 +19,7 @@ import type {
   ResultsPage,
   ResultsQuery,
 } from "../archive.ts";
-import type { PlainTrouble } from "../trouble.ts";
+import type { PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
 
 export interface ArchiveCalls
@@ -39,7 +39,7 @@ export interface ArchiveCalls
 
 export type ArchiveNotice =
   | { readonly kind: "committed"; readonly watermark: number; readonly bytes: number }
-  | { readonly kind: "trouble"; readonly trouble: PlainTrouble | undefined };
+  | { readonly kind: "trouble"; readonly trouble: PlainStoreError | undefined };
 
 const kinds = ["job", "inputs", "outcomes", "attempt", "jobEnded", "retired", "note"] as const;
 

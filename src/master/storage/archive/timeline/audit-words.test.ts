@@ -28,7 +28,7 @@ it("the timeline of a job says why its results were freed, also after it has ret
   for (const job of [one, two]) cluster.end(job, 0, { makes: job.number });
   cluster.wait(limits.finishedMs + 1);
   cluster.state.pin = "pin";
-  cluster.ask({ kind: "freeResults", job: one.number, id: one.id, asker: { name: "ana" } });
+  cluster.ask({ kind: "freeResults", job: one.number, id: one.id, actor: { name: "ana" } });
   const text = `The stored inputs and results of job ${one.id} were freed by ana`;
   expect(rowOf(cluster)).toMatchObject({ text, job: one.id, by: "ana" });
   cluster.ask({ kind: "freeOldResults", bytes: 1 });

@@ -34,7 +34,7 @@ export interface LoadedState {
   readonly doubts: number;
 }
 
-export class Replica {
+export class StateMachine {
   #state: State;
   #hash: string;
   #memory: DigestMemory;

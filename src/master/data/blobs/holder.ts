@@ -1,6 +1,6 @@
 // One registration of a worker, as a place for blobs.
 //
-// Each registration starts an empty list. The worker's previous keeper stands in for it until that list is
+// Each registration starts an empty list. The worker's previous holder stands in for it until that list is
 // complete, and is then void. So no reconnect and no loss has to walk through a worker's blobs.
 
 import type {
@@ -21,7 +21,7 @@ import type { BlobLink, Endpoint, Life } from "./blob-ports.ts";
  */
 export type Standing = "active" | "cordoned" | "draining" | "away" | "lost" | "off";
 
-export class Keeper {
+export class Holder {
   readonly id: string;
   readonly incarnation: string;
   /** Counts the registrations of this term. */

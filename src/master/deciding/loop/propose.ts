@@ -1,4 +1,4 @@
-// Promises over the loop's callbacks: `ask` for a decision, `look` at the state.
+// Promises over the loop's callbacks: `propose` has a request decided, and `readState` reads the state.
 
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { Answer, Refusal } from "../../../core/refusal.ts";
@@ -9,7 +9,7 @@ import type { Loop } from "./loop.ts";
 export type Accepted<A> = Exclude<A, Refusal>;
 
 /** Resolves once the decision is durable; rejects with the refusal as a SkeinError. */
-export function ask<R extends Request>(
+export function propose<R extends Request>(
   master: { readonly loop: Loop },
   request: R,
   bytes = 256,
@@ -24,7 +24,7 @@ export function ask<R extends Request>(
 }
 
 /** Reads the state and resolves once all that was read is durable. `see` must copy what it returns. */
-export function look<T>(
+export function readState<T>(
   master: { readonly loop: Loop },
   see: (state: State, time: number) => T,
 ): Promise<T> {

@@ -4,9 +4,9 @@
 import type { CopyOrders, Wish } from "./copy-orders.ts";
 import { aimOf, spread, spreadOf } from "./copy-plan.ts";
 import type { Freeing } from "./freeing.ts";
-import type { Keeper } from "./keeper.ts";
+import type { Holder } from "./holder.ts";
 import { Lacks, type LastCopies } from "./last-copies.ts";
-import type { Ledger } from "./ledger.ts";
+import type { LocationIndex } from "./location-index.ts";
 import type { Repair } from "./repair.ts";
 
 /** The blobs that jobs and names use. Copies on a worker that may be restarting still count. */
@@ -41,14 +41,14 @@ interface Walk {
   readonly counts: BlobCounts;
   /** The best spread that the workers and masters allow. */
   readonly ceiling: number;
-  readonly owed: Map<Keeper, Keeper["owed"]>;
+  readonly owed: Map<Holder, Holder["owed"]>;
   readonly lacks: Lacks;
   readonly unused: string[];
   steps: number;
 }
 
-export interface CensusParts {
-  readonly ledger: Ledger;
+export interface ScanParts {
+  readonly locations: LocationIndex;
   readonly orders: CopyOrders;
   readonly repair: Repair;
   readonly freeing: Freeing;
@@ -63,15 +63,15 @@ const restMsPerHash = { workers: 0.005, blobs: 0.1, none: 0.1 };
 /** Without any news, a walk only finds uploads whose hour is over, and copies to try again. */
 const idleRestMs = 5_000;
 
-export class Census {
-  readonly #parts: CensusParts;
+export class Scan {
+  readonly #parts: ScanParts;
   #counts = noCounts();
   #walk: Walk | undefined;
   #last = { endedAt: 0, steps: 0 };
   #news: "none" | "blobs" | "workers" = "workers";
   #isCurrent = false;
 
-  constructor(parts: CensusParts) {
+  constructor(parts: ScanParts) {
     this.#parts = parts;
   }
 
@@ -99,25 +99,25 @@ export class Census {
   /** The blob has lost a copy, or needs more than before. The walk may have passed it. */
   recheck(hash: string): void {
     this.blobsChanged();
-    this.#walk?.lacks.add(this.#parts.ledger, hash, true);
+    this.#walk?.lacks.add(this.#parts.locations, hash, true);
     this.#parts.lastCopies.recheck(hash);
   }
 
   beginIfDue(): void {
-    const { ledger, repair } = this.#parts;
+    const { locations, repair } = this.#parts;
     const { endedAt, steps } = this.#last;
     const restMs = steps * restMsPerHash[this.#news] + (this.#news === "none" ? idleRestMs : 0);
-    if (this.#walk || ledger.ports.clock.now() < endedAt + restMs) return;
+    if (this.#walk || locations.ports.clock.now() < endedAt + restMs) return;
     this.#news = "none";
-    const keepers = [...ledger.roster.all];
-    const places = keepers.filter(({ counts, standing }) => counts || standing === "away");
-    const draining = keepers.filter((one) => one.standing === "draining" && one.isListed);
+    const holders = [...locations.membership.all];
+    const places = holders.filter(({ counts, standing }) => counts || standing === "away");
+    const draining = holders.filter((one) => one.standing === "draining" && one.isListed);
     repair.clear();
     this.#walk = {
       hashes: this.#hashes(),
       counts: noCounts(),
-      ceiling: spreadOf([...places, ...ledger.masterPlaces()]),
-      owed: new Map(draining.map((keeper) => [keeper, { blobs: 0, bytes: 0 }])),
+      ceiling: spreadOf([...places, ...locations.masterPlaces()]),
+      owed: new Map(draining.map((holder) => [holder, { blobs: 0, bytes: 0 }])),
       lacks: new Lacks(),
       unused: [],
       steps: 0,
@@ -127,7 +127,7 @@ export class Census {
 
   /** Yields "" for a payload that needs no look, so that a slice ends in time. */
   *#hashes(): Generator<string> {
-    const { holders, ports } = this.#parts.ledger;
+    const { holders, ports } = this.#parts.locations;
     yield* holders.hashes();
     const named = ports.loop.peek((state) => (state.copiesWanted > 0 ? state.payloads : []));
     for (const [hash, { copies }] of named) {
@@ -136,9 +136,9 @@ export class Census {
   }
 
   #slice(walk: Walk): void {
-    const { ledger, freeing } = this.#parts;
+    const { locations, freeing } = this.#parts;
     // For the blobs of a draining worker, all other workers are compared.
-    const cost = walk.owed.size > 0 ? 1 + ledger.roster.takers.length / 16 : 1;
+    const cost = walk.owed.size > 0 ? 1 + locations.membership.takers.length / 16 : 1;
     let isDone = false;
     for (let work = 0; work < sliceHashes && !isDone; work += cost, walk.steps++) {
       const next = walk.hashes.next();
@@ -147,17 +147,17 @@ export class Census {
     }
     freeing.freeUnused(walk.unused.splice(0));
     if (isDone) this.#finish(walk);
-    else ledger.after(1, () => this.#slice(walk));
+    else locations.after(1, () => this.#slice(walk));
   }
 
   #visit(walk: Walk, hash: string): void {
-    const { ledger, repair, freeing } = this.#parts;
-    const holders = ledger.holders.of(hash);
+    const { locations, repair, freeing } = this.#parts;
+    const holders = locations.holders.of(hash);
     // The second half of the walk comes to this blob again if the journal knows it.
-    if (holders.length === 0 && ledger.holders.sizeOf(hash) !== undefined) {
-      return ledger.holders.tidy(hash);
+    if (holders.length === 0 && locations.holders.sizeOf(hash) !== undefined) {
+      return locations.holders.tidy(hash);
     }
-    walk.lacks.add(ledger, hash);
+    walk.lacks.add(locations, hash);
     const wish = repair.wishFor(hash);
     if (wish.wanted === 0) return void (freeing.isUnused(hash) && walk.unused.push(hash));
     this.#count(walk, wish);
@@ -171,7 +171,7 @@ export class Census {
       const owed = walk.owed.get(holder);
       if (!owed) continue;
       owed.blobs++;
-      owed.bytes += ledger.sizeOf(hash) ?? 0;
+      owed.bytes += locations.sizeOf(hash) ?? 0;
     }
   }
 
@@ -182,36 +182,36 @@ export class Census {
   }
 
   #count({ counts, ceiling }: Walk, { hash, copies }: Wish): void {
-    const { ledger } = this.#parts;
-    const used = ledger.usedCopies(hash);
+    const { locations } = this.#parts;
+    const used = locations.usedCopies(hash);
     if (used === 0) return;
     counts.blobs++;
-    counts.bytes += ledger.sizeOf(hash) ?? 0;
-    if (!ledger.roster.isReady) return;
+    counts.bytes += locations.sizeOf(hash) ?? 0;
+    if (!locations.membership.isReady) return;
     const enough = ceiling >= spread.machines ? spread.machines : spread.oneMachine;
-    if (!ledger.isReachable(hash)) {
+    if (!locations.isReachable(hash)) {
       if (counts.missing++ < examplesMax) counts.missingHashes.push(hash);
     } else if (used === 2) {
-      if (spreadOf(ledger.firmCopies(hash)) < spread.machines) counts.exposed++;
+      if (spreadOf(locations.firmCopies(hash)) < spread.machines) counts.exposed++;
       if (spreadOf(copies) < enough && counts.single++ < examplesMax)
         counts.singleHashes.push(hash);
     }
   }
 
   #finish({ counts, owed, lacks, steps }: Walk): void {
-    const { ports, term, roster } = this.#parts.ledger;
+    const { ports, term, membership } = this.#parts.locations;
     this.#walk = undefined;
     this.#counts = counts;
     this.#last = { endedAt: ports.clock.now(), steps };
     // If a worker has changed meanwhile, the walk may have relied on its copies.
-    this.#isCurrent = this.#news !== "workers" && roster.isReady;
+    this.#isCurrent = this.#news !== "workers" && membership.isReady;
     if (this.#isCurrent) this.#parts.lastCopies.counted(lacks);
-    for (const [keeper, left] of owed) {
-      keeper.owed = left;
-      const isFree = keeper.stored.blobs === 0 || (this.#isCurrent && left.blobs === 0);
-      if (!isFree || keeper.isRelieved || keeper.standing !== "draining") continue;
-      keeper.isRelieved = true;
-      keeper.send({ kind: "relieved", term });
+    for (const [holder, left] of owed) {
+      holder.owed = left;
+      const isFree = holder.stored.blobs === 0 || (this.#isCurrent && left.blobs === 0);
+      if (!isFree || holder.isRelieved || holder.standing !== "draining") continue;
+      holder.isRelieved = true;
+      holder.send({ kind: "relieved", term });
     }
   }
 }

@@ -17,7 +17,7 @@ import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { processFile } from "./process-file.ts";
 import type { Asked, PastOwner, Present, QuestionName, Questions, Replied } from "./questions.ts";
 
-export interface PastAskerOptions {
+export interface PastClientOptions {
   readonly owner: PastOwner;
   readonly clock: Clock;
   readonly log: Log;
@@ -32,8 +32,8 @@ export interface PastAskerOptions {
 const writing = { stepMs: 10, stepsMax: 100 };
 const stderrCharsMax = 2_000;
 
-export class PastAsker {
-  readonly #options: PastAskerOptions;
+export class PastClient {
+  readonly #options: PastClientOptions;
   #child: ChildProcess | undefined;
   #isBusy = false;
   /** What begins the turn of each question that waits, oldest first. */
@@ -41,7 +41,7 @@ export class PastAsker {
   #cancelIdle: CancelTimer | undefined;
   #isStopped = false;
 
-  constructor(options: PastAskerOptions) {
+  constructor(options: PastClientOptions) {
     this.#options = options;
   }
 

@@ -48,7 +48,7 @@ export function checkRequest(request: IncomingMessage): Target | Refusal {
   );
 }
 
-export class Door {
+export class AuthCheck {
   /** The host names for which routes without a host count. */
   readonly #ownNames = new Set(["localhost"]);
 

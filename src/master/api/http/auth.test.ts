@@ -58,7 +58,7 @@ describe.each([...all, ...heads, ...unknown])("$name", ({ method, path }) => {
   });
 });
 
-describe("the door", () => {
+describe("the auth check", () => {
   test("is open to the master's own origin", async () => {
     const origin = `http://127.0.0.1:${world.port}`;
     expect((await world.get("/v1/version", { headers: { origin } })).status).toBe(200);
@@ -99,7 +99,7 @@ describe("the door", () => {
   test("checks upgrades as it checks unsafe methods", async () => {
     const upgrade = async (headers: Record<string, string>) =>
       (
-        await world.api.checkDoor({
+        await world.api.checkAuth({
           socket: {},
           method: "GET",
           headers: { host: "127.0.0.1", upgrade: "websocket", ...headers },

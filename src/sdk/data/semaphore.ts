@@ -8,7 +8,7 @@ interface Queue {
   readonly waiting: Set<() => void>;
 }
 
-export class Turns {
+export class Semaphore {
   readonly #max: number;
   readonly #queues = new WeakMap<object, Queue>();
 

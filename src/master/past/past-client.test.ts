@@ -4,16 +4,16 @@ import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { behaviours } from "./answers.fixture.ts";
-import { PastAsker } from "./asker.ts";
+import { PastClient } from "./past-client.ts";
 
 let clock: HandClock;
-let asker: PastAsker;
+let client: PastClient;
 let written: number;
 
 beforeEach(() => {
   clock = new HandClock();
   written = 7;
-  asker = new PastAsker({
+  client = new PastClient({
     owner: { master: "m1", dir: "", journalId: "j" },
     clock,
     log: silentLog,
@@ -23,23 +23,23 @@ beforeEach(() => {
   });
 });
 afterEach(() => {
-  asker.stop();
+  client.stop();
   vi.unstubAllEnvs();
 });
 
 type Seen = { pid: number; env: Record<string, string>; nice: number };
 const ask = (how: keyof typeof behaviours, signal?: AbortSignal) =>
-  asker.ask("moment", { index: behaviours[how] }, signal) as unknown as Promise<Seen>;
+  client.ask("moment", { index: behaviours[how] }, signal) as unknown as Promise<Seen>;
 const isGone = (pid: number) => expect.poll(() => existsSync(`/proc/${pid}`)).toBe(false);
-const isStarted = () => vi.waitUntil(() => asker.pid, 20_000);
+const isStarted = () => vi.waitUntil(() => client.pid, 20_000);
 
 test("the process starts with the first question, and ends after a minute without one", async () => {
-  expect(asker.pid).toBeUndefined();
+  expect(client.pid).toBeUndefined();
   const { pid } = await ask("answer");
   clock.pass(pastLimits.pastIdleMs - 1);
   expect((await ask("answer")).pid).toBe(pid);
   clock.pass(pastLimits.pastIdleMs - 1);
-  expect(asker.pid).toBe(pid);
+  expect(client.pid).toBe(pid);
   clock.pass(1);
   await isGone(pid);
   expect((await ask("answer")).pid).not.toBe(pid);
@@ -61,7 +61,7 @@ test("a refusal keeps its code, message and hint", async () => {
 test("a process that dies fails its question alone", async () => {
   const [died, next] = [ask("die"), ask("answer")];
   await expect(died).rejects.toMatchObject({ code: "overloaded" });
-  expect((await next).pid).toBe(asker.pid);
+  expect((await next).pid).toBe(client.pid);
 });
 
 test("a question that takes too long ends the process, and the next one is answered", async () => {
@@ -77,9 +77,9 @@ test("a ninth question is refused, and a stop fails those that wait", async () =
   const waiting = Promise.allSettled(Array.from({ length: 8 }, () => ask("hang")));
   await expect(ask("answer")).rejects.toMatchObject({ code: "overloaded" });
   await isStarted();
-  asker.stop();
+  client.stop();
   expect((await waiting).map(({ status }) => status)).toEqual(Array(8).fill("rejected"));
-  expect(asker.pid).toBeUndefined();
+  expect(client.pid).toBeUndefined();
 });
 
 test("a question whose client has left is not sent", async () => {
@@ -99,7 +99,7 @@ test("a question whose client has left gives up its place in line at once", asyn
   const next = ask("answer");
   process.kill(await isStarted(), "SIGKILL");
   await first;
-  expect((await next).pid).toBe(asker.pid);
+  expect((await next).pid).toBe(client.pid);
 });
 
 test("a slow question whose client has left is ended, so that the next one does not wait for it", async () => {
@@ -121,7 +121,7 @@ test("a quick question whose client has left costs no process, and its answer go
   await quick;
   expect((await next).pid).toBe(pid);
   clock.pass(pastLimits.pastAbandonedMs);
-  expect(asker.pid).toBe(pid);
+  expect(client.pid).toBe(pid);
 });
 
 test("a question that gets no turn is refused before its client gives up", async () => {
@@ -130,7 +130,7 @@ test("a question that gets no turn is refused before its client gives up", async
   await isStarted();
   clock.pass(pastLimits.pastTurnMs);
   await expect(late).rejects.toThrow("kept this one waiting");
-  asker.stop();
+  client.stop();
   await before;
 });
 
@@ -138,7 +138,7 @@ test("a question waits until the newest batch is in a file", async () => {
   written = 6;
   const answer = ask("answer");
   await new Promise(setImmediate);
-  expect(asker.pid).toBeUndefined();
+  expect(client.pid).toBeUndefined();
   written = 7;
-  expect((await answer).pid).toBe(asker.pid);
+  expect((await answer).pid).toBe(client.pid);
 });

@@ -7,9 +7,9 @@ import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 
 /** Ends a turn. A second call does nothing. */
-export type EndTurn = () => void;
+export type Release = () => void;
 
-export class Turns {
+export class Semaphore {
   readonly #clock: Clock;
   readonly #waiting = new Set<() => void>();
   #running = 0;
@@ -19,7 +19,7 @@ export class Turns {
   }
 
   /** Calls `start` once: without an argument if no turn came in time. */
-  take(start: (end?: EndTurn) => void): void {
+  take(start: (end?: Release) => void): void {
     if (this.#running < limits.chunkAnswersMax) return start(this.#begin());
     const cancel = this.#clock.after(limits.chunkQueueMs, () => {
       this.#waiting.delete(wake);
@@ -33,7 +33,7 @@ export class Turns {
     this.#waiting.add(wake);
   }
 
-  #begin(): EndTurn {
+  #begin(): Release {
     let isOver = false;
     this.#running++;
     return () => {

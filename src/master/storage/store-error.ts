@@ -1,11 +1,11 @@
 // Errors in the files that a master keeps for itself: archive, history and snapshots. Each message states
 // what happened, why, and what to do.
 
-import { asError } from "../../../lib/as-error.ts";
-import { isNoSpace } from "../../../lib/files/no-space.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
+import { asError } from "../../lib/as-error.ts";
+import { isNoSpace } from "../../lib/files/no-space.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 
-export type TroubleKind =
+export type StoreErrorKind =
   /** The bytes differ from those that were written. */
   | "corrupt"
   /** The files belong to another journal, or to another program. */
@@ -23,18 +23,18 @@ export type TroubleKind =
   /** The requested data was pruned or was never stored here. */
   | "gone";
 
-export interface TroubleReason {
+export interface StoreErrorReason {
   readonly what: string;
   readonly why: string;
   readonly todo: string;
   readonly cause?: unknown;
 }
 
-export class StoreTrouble extends SkeinError {
-  readonly trouble: TroubleKind;
-  readonly reason: TroubleReason;
+export class StoreError extends SkeinError {
+  readonly trouble: StoreErrorKind;
+  readonly reason: StoreErrorReason;
 
-  constructor(trouble: TroubleKind, reason: TroubleReason) {
+  constructor(trouble: StoreErrorKind, reason: StoreErrorReason) {
     const { what, why, todo, cause } = reason;
     super(codes[trouble], `${what}: ${why}`, {
       hint: `${todo}.`,
@@ -54,32 +54,32 @@ const codes = {
   failed: "internal",
   closed: "internal",
   gone: "not_found",
-} as const satisfies Record<TroubleKind, string>;
+} as const satisfies Record<StoreErrorKind, string>;
 
-/** A StoreTrouble as plain data, which can be sent between threads. */
-export interface PlainTrouble extends TroubleReason {
-  readonly trouble: TroubleKind;
+/** A StoreError as plain data, which can be sent between threads. */
+export interface PlainStoreError extends StoreErrorReason {
+  readonly trouble: StoreErrorKind;
 }
 
-export function plainTrouble({ trouble, reason }: StoreTrouble): PlainTrouble {
+export function plainError({ trouble, reason }: StoreError): PlainStoreError {
   return { trouble, what: reason.what, why: reason.why, todo: reason.todo };
 }
 
-export function fromPlain({ trouble, ...reason }: PlainTrouble): StoreTrouble {
-  return new StoreTrouble(trouble, reason);
+export function fromPlain({ trouble, ...reason }: PlainStoreError): StoreError {
+  return new StoreError(trouble, reason);
 }
 
 export function describeCause(cause: unknown): string {
   return asError(cause).message;
 }
 
-/** Translates a file system error into a StoreTrouble. */
-export function diskTrouble(cause: unknown, what: string): StoreTrouble {
-  if (cause instanceof StoreTrouble) return cause;
+/** Translates a file system error into a StoreError. */
+export function diskError(cause: unknown, what: string): StoreError {
+  if (cause instanceof StoreError) return cause;
   const why = describeCause(cause);
   return isNoSpace(cause)
-    ? new StoreTrouble("full", { what, why, todo: "Free space on this master's disk", cause })
-    : new StoreTrouble("failed", { what, why, todo: "Check this master's disk", cause });
+    ? new StoreError("full", { what, why, todo: "Free space on this master's disk", cause })
+    : new StoreError("failed", { what, why, todo: "Check this master's disk", cause });
 }
 
 /** Names the batches that an archive lacks. */

@@ -1,4 +1,4 @@
-// The keepers of one term: whose copies count, and whose list the leader still waits for (B5).
+// The holders of one term: whose copies count, and whose list the leader still waits for (B5).
 
 import { dataLevel } from "../../../core/masters/feature-level.ts";
 import { isDraining, shownState } from "../../../core/workers/worker.ts";
@@ -6,19 +6,19 @@ import type { State, Worker } from "../../../core/state.ts";
 import { blobsProtocol } from "../../../protocol/data/blob-messages.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BlobLink, BlobPorts, Life } from "./blob-ports.ts";
-import { Keeper, type Standing } from "./keeper.ts";
+import { Holder, type Standing } from "./holder.ts";
 
-export class Roster {
+export class Membership {
   readonly #ports: BlobPorts;
-  readonly #all = new Set<Keeper>();
-  readonly #linked = new Map<BlobLink, Keeper>();
+  readonly #all = new Set<Holder>();
+  readonly #linked = new Map<BlobLink, Holder>();
   /** The latest registration of each worker, by its number. */
-  readonly #latest = new Map<number, Keeper>();
+  readonly #latest = new Map<number, Holder>();
   /** Workers from before the election that have not said what they have. */
   readonly #awaited = new Set<number>();
   #serial = 0;
   #isReady = false;
-  #takers: readonly Keeper[] = [];
+  #takers: readonly Holder[] = [];
 
   constructor(ports: BlobPorts) {
     this.#ports = ports;
@@ -41,52 +41,52 @@ export class Roster {
     return this.#awaited.size === 0;
   }
 
-  get all(): ReadonlySet<Keeper> {
+  get all(): ReadonlySet<Holder> {
     return this.#all;
   }
 
-  get latest(): ReadonlyMap<number, Keeper> {
+  get latest(): ReadonlyMap<number, Holder> {
     return this.#latest;
   }
 
-  /** The keepers that take new copies. */
-  get takers(): readonly Keeper[] {
+  /** The holders that take new copies. */
+  get takers(): readonly Holder[] {
     return this.#takers;
   }
 
   /** Whether the worker's drain has to wait for copies, or for the list that would tell. */
   handsOver(number: number): boolean {
-    const keeper = this.#latest.get(number);
-    if (!keeper) return this.#awaited.has(number);
-    if (keeper.isLeaving || keeper.standing === "off") return false;
-    if (keeper.isListed && keeper.stored.blobs === 0) return false;
-    return keeper.standing !== "draining" || !keeper.isRelieved;
+    const holder = this.#latest.get(number);
+    if (!holder) return this.#awaited.has(number);
+    if (holder.isLeaving || holder.standing === "off") return false;
+    if (holder.isListed && holder.stored.blobs === 0) return false;
+    return holder.standing !== "draining" || !holder.isRelieved;
   }
 
-  on(link: BlobLink): Keeper | undefined {
+  on(link: BlobLink): Holder | undefined {
     return this.#linked.get(link);
   }
 
-  open(link: BlobLink, life: Life): Keeper {
-    const keeper = new Keeper(life, link, ++this.#serial);
-    this.#all.add(keeper);
-    this.#linked.set(link, keeper);
-    return keeper;
+  open(link: BlobLink, life: Life): Holder {
+    const holder = new Holder(life, link, ++this.#serial);
+    this.#all.add(holder);
+    this.#linked.set(link, holder);
+    return holder;
   }
 
-  bind(keeper: Keeper, number: number): void {
+  bind(holder: Holder, number: number): void {
     const before = this.#latest.get(number);
-    if (before && before !== keeper) this.close(before);
-    keeper.number = number;
-    this.#latest.set(number, keeper);
+    if (before && before !== holder) this.close(before);
+    holder.number = number;
+    this.#latest.set(number, holder);
   }
 
-  close(keeper: Keeper): void {
-    if (!keeper.link) return;
-    this.#linked.delete(keeper.link);
-    keeper.link = undefined;
-    keeper.closedAt = this.#ports.clock.now();
-    keeper.fetching = new Map();
+  close(holder: Holder): void {
+    if (!holder.link) return;
+    this.#linked.delete(holder.link);
+    holder.link = undefined;
+    holder.closedAt = this.#ports.clock.now();
+    holder.fetching = new Map();
   }
 
   /** Brings the standings up to date with the state. Returns whether anything has changed. */
@@ -94,28 +94,28 @@ export class Roster {
     return this.#ports.loop.peek((state) => {
       const time = this.#ports.loop.time();
       let hasChanged = this.#refreshAwaited(state, time);
-      for (const keeper of this.#all) {
-        const worker = state.workers.get(keeper.number);
-        keeper.isVoid = this.#isVoid(keeper, worker);
-        keeper.isSilent = worker?.state === "suspect";
-        const standing = keeper.isVoid ? "off" : standingOf(keeper, worker, time);
-        hasChanged ||= standing !== keeper.standing;
-        keeper.standing = standing;
-        if (!keeper.isVoid) continue;
-        this.#all.delete(keeper);
-        if (!worker) this.#latest.delete(keeper.number);
+      for (const holder of this.#all) {
+        const worker = state.workers.get(holder.number);
+        holder.isVoid = this.#isVoid(holder, worker);
+        holder.isSilent = worker?.state === "suspect";
+        const standing = holder.isVoid ? "off" : standingOf(holder, worker, time);
+        hasChanged ||= standing !== holder.standing;
+        holder.standing = standing;
+        if (!holder.isVoid) continue;
+        this.#all.delete(holder);
+        if (!worker) this.#latest.delete(holder.number);
       }
       if (hasChanged) this.#takers = [...this.#all].filter((one) => one.standing === "active");
       return hasChanged;
     });
   }
 
-  #isVoid(keeper: Keeper, worker: Worker | undefined): boolean {
-    if (keeper.link) return false;
-    const latest = this.#latest.get(keeper.number);
+  #isVoid(holder: Holder, worker: Worker | undefined): boolean {
+    if (holder.link) return false;
+    const latest = this.#latest.get(holder.number);
     if (!worker || !latest) return true;
     // An empty list stands in for nothing.
-    return latest !== keeper && (latest.isListed || keeper.stored.blobs === 0);
+    return latest !== holder && (latest.isListed || holder.stored.blobs === 0);
   }
 
   #refreshAwaited(state: State, time: number): boolean {
@@ -123,8 +123,8 @@ export class Roster {
     let areAllLost = true;
     for (const number of this.#awaited) {
       const worker = state.workers.get(number);
-      const keeper = this.#latest.get(number);
-      const hasListed = keeper?.isListed === true && keeper.hasVerdict;
+      const holder = this.#latest.get(number);
+      const hasListed = holder?.isListed === true && holder.hasVerdict;
       if (!worker || hasListed || isLongLost(worker, time)) this.#awaited.delete(number);
       else areAllLost &&= isLost(worker);
     }
@@ -133,12 +133,12 @@ export class Roster {
   }
 }
 
-function standingOf(keeper: Keeper, worker: Worker | undefined, time: number): Standing {
-  const isChecking = keeper.offer && !keeper.endpoint && keeper.problem === undefined;
-  if (!keeper.isOn && keeper.offer?.declined === true) return "off";
-  if (!keeper.isOn && keeper.hasVerdict && !isChecking) return "off";
+function standingOf(holder: Holder, worker: Worker | undefined, time: number): Standing {
+  const isChecking = holder.offer && !holder.endpoint && holder.problem === undefined;
+  if (!holder.isOn && holder.offer?.declined === true) return "off";
+  if (!holder.isOn && holder.hasVerdict && !isChecking) return "off";
   if (worker && isLongLost(worker, time)) return "lost";
-  if (!worker || isLost(worker) || !keeper.serves || keeper.isLeaving) return "away";
+  if (!worker || isLost(worker) || !holder.serves || holder.isLeaving) return "away";
   if (!isDraining(worker)) return "active";
   return shownState(worker) === "cordoned" ? "cordoned" : "draining";
 }

@@ -4,13 +4,13 @@ import { packHashes } from "../../../protocol/data/hash-block.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { CopyOrders } from "./copy-orders.ts";
 import { aimOf, spread, spreadOf, type Wanted } from "./copy-plan.ts";
-import type { Keeper } from "./keeper.ts";
-import { most, type Ledger } from "./ledger.ts";
+import type { Holder } from "./holder.ts";
+import { most, type LocationIndex } from "./location-index.ts";
 
 interface Wait {
   wanted: Wanted;
   /** The workers that wait, each with the number of its newest `made`. */
-  readonly makers: Map<Keeper, number>;
+  readonly makers: Map<Holder, number>;
   readonly uploads: ((isSecured: boolean) => void)[];
   /** When somebody could last send the blob. */
   seenAt: number;
@@ -26,27 +26,27 @@ interface Wait {
  */
 const listsMs = 5_000;
 
-export class Securing {
-  readonly #ledger: Ledger;
+export class Replication {
+  readonly #locations: LocationIndex;
   readonly #orders: CopyOrders;
   readonly #waits = new Map<string, Wait>();
   readonly #ordersFrom: number;
 
-  constructor(ledger: Ledger, orders: CopyOrders) {
-    this.#ledger = ledger;
+  constructor(locations: LocationIndex, orders: CopyOrders) {
+    this.#locations = locations;
     this.#orders = orders;
-    this.#ordersFrom = ledger.ports.clock.now() + listsMs;
+    this.#ordersFrom = locations.ports.clock.now() + listsMs;
   }
 
-  made(keeper: Keeper, hash: string, wanted: Wanted, n: number): void {
+  made(holder: Holder, hash: string, wanted: Wanted, n: number): void {
     const wait = this.#waitFor(hash, wanted);
-    wait.makers.set(keeper, n);
-    wait.isOld ??= !keeper.hasVerdict;
+    wait.makers.set(holder, n);
+    wait.isOld ??= !holder.hasVerdict;
     this.check(hash);
   }
 
-  released(keeper: Keeper, hash: string): void {
-    this.#waits.get(hash)?.makers.delete(keeper);
+  released(holder: Holder, hash: string): void {
+    this.#waits.get(hash)?.makers.delete(holder);
     this.check(hash);
   }
 
@@ -56,7 +56,7 @@ export class Securing {
   }
 
   #waitFor(hash: string, wanted: Wanted): Wait {
-    const seenAt = this.#ledger.ports.clock.now();
+    const seenAt = this.#locations.ports.clock.now();
     const wait: Wait = this.#waits.get(hash) ?? { wanted, makers: new Map(), uploads: [], seenAt };
     wait.wanted = most(wait.wanted, wanted);
     this.#waits.set(hash, wait);
@@ -72,7 +72,7 @@ export class Securing {
     const wait = this.#waits.get(hash);
     if (!wait) return;
     const { makers, uploads } = wait;
-    const { holders, ports, term } = this.#ledger;
+    const { holders, ports, term } = this.#locations;
     const now = ports.clock.now();
     for (const maker of makers.keys()) if (!maker.link) makers.delete(maker);
     if (uploads.length > 0) holders.keepUntil(hash, now + limits.uploadKeptMs);
@@ -95,24 +95,24 @@ export class Securing {
 
   /** Orders the next copy if one would help. Returns true once the blob is as safe as it can be. */
   #advance(hash: string, wait: Wait, now: number): boolean {
-    const { roster, ports } = this.#ledger;
+    const { membership, ports } = this.#locations;
     const { wanted } = wait;
     // The leader has the file before its standbys do, and they may be the second machine.
     if (this.#orders.isToMaster(hash)) return false;
-    const copies = this.#ledger.firmCopies(hash);
+    const copies = this.#locations.firmCopies(hash);
     if (spreadOf(copies) >= aimOf(wanted)) return true;
     const wish = { hash, copies, wanted };
     const to = this.#orders.choose(wish);
     if (to === undefined && spreadOf(copies) >= spread.machines) return true;
     if (this.#orders.has(hash)) return false;
-    const isEarly = !roster.isReady && now < this.#ordersFrom;
+    const isEarly = !membership.isReady && now < this.#ordersFrom;
     if (isEarly && (wait.isOld === true || to === "master" || to === undefined)) return false;
     if (to !== undefined) {
       this.#orders.order(hash, to);
       return false;
     }
     // A worker that has not registered yet may be the second place.
-    if (!this.#orders.canImprove(wish)) return roster.isReady || copies.length >= wanted;
+    if (!this.#orders.canImprove(wish)) return membership.isReady || copies.length >= wanted;
     wait.failingSince ??= now;
     if (now - wait.failingSince < limits.storePatienceMs) return false;
     ports.log.warn("a blob stays on one machine, because every copy of it has failed", { hash });

@@ -1,4 +1,4 @@
-// The door decides which requests are admitted (D1). It runs before routing, so it also covers unknown routes
+// The auth check decides which requests are admitted (D1). It runs before routing, so it also covers unknown routes
 // and upgrades. It reads only headers: the body of a refused request is never read.
 //
 // 1. Over plain HTTP, the Host header must be on the allow-list. This defeats DNS rebinding. TLS needs no such
@@ -11,7 +11,7 @@
 //    (login.ts) and the one-word probes (probes.ts). They are matched by exact URL before anything is decoded,
 //    so no other spelling of a route can pass as one of them.
 //
-// door.test.ts and login.test.ts cover requests forged by other sites and other ports of this host, rebound
+// auth.test.ts and login.test.ts cover requests forged by other sites and other ports of this host, rebound
 // names, stolen and planted cookies, reused and expired codes, and alternative spellings of URLs.
 
 import { timingSafeEqual } from "node:crypto";
@@ -33,7 +33,7 @@ import type { RefusalLog } from "../../access/refusal-log.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
 import { pageKeyHeader, type Login } from "./login.ts";
 
-export interface DoorOptions {
+export interface AuthOptions {
   readonly token: string;
   /** Host names without ports. */
   readonly allowedHosts: readonly string[];
@@ -53,17 +53,17 @@ export interface DoorOptions {
  * promise only if a named token has to wait for the journal, and that promise never rejects. A socket passes
  * its `access`; that of a route is checked after routing (guard.ts).
  */
-export type CheckDoor = (
+export type AuthCheck = (
   request: IncomingMessage,
   access?: Access,
 ) => Problem | undefined | Promise<Problem | undefined>;
 
-export type CheckOuterDoor = (request: IncomingMessage) => Problem | undefined;
+export type OriginCheck = (request: IncomingMessage) => Problem | undefined;
 
 const safeMethods = new Set(["GET", "HEAD", "OPTIONS"]);
 
-export function createDoor(options: DoorOptions): CheckDoor {
-  const checkPlace = createOuterDoor(options);
+export function createAuthCheck(options: AuthOptions): AuthCheck {
+  const checkPlace = createOriginCheck(options);
   const token = Buffer.from(options.token);
   const admit = (request: IncomingMessage, found: Bearer | SkeinError, access?: Access) => {
     if (found instanceof SkeinError) return refuse(request, found, options);
@@ -81,7 +81,7 @@ export function createDoor(options: DoorOptions): CheckDoor {
 }
 
 /** Creates a check of only Host and Origin, for requests that need no token. */
-export function createOuterDoor(options: DoorOptions): CheckOuterDoor {
+export function createOriginCheck(options: AuthOptions): OriginCheck {
   const hosts = new Set(options.allowedHosts.map((host) => host.toLowerCase()));
   const { others = () => [] } = options;
   return (request) => {
@@ -93,7 +93,7 @@ export function createOuterDoor(options: DoorOptions): CheckOuterDoor {
 function refuse(
   request: IncomingMessage,
   error: SkeinError,
-  options: DoorOptions,
+  options: AuthOptions,
   by?: string,
 ): Problem {
   const problem = { ...toProblem(error), instance: options.newId() };
@@ -138,7 +138,7 @@ function originHost(origin: string): string | undefined {
 
 type Identified = Bearer | SkeinError | Promise<Bearer | SkeinError>;
 
-function identify(request: IncomingMessage, own: Uint8Array, options: DoorOptions): Identified {
+function identify(request: IncomingMessage, own: Uint8Array, options: AuthOptions): Identified {
   const { authorization, upgrade } = request.headers;
   if (!authorization) {
     const session = upgrade === undefined ? options.login?.sessionOf(request) : undefined;
@@ -162,7 +162,7 @@ function identify(request: IncomingMessage, own: Uint8Array, options: DoorOption
 function byHash(
   { method, url }: IncomingMessage,
   hash: string,
-  { bearers }: DoorOptions,
+  { bearers }: AuthOptions,
 ): Identified {
   if (!bearers) return unknownToken();
   const isJoin = method === routes.join.method && url === routes.join.path;
@@ -178,7 +178,7 @@ const bearer = /^Bearer +(\S+)$/i;
 
 /**
  * Sets the CORS headers for another master's dashboard. Returns true if it answered a preflight request. Call
- * this only after the outer door has verified the origin.
+ * this only after the origin check has verified the origin.
  */
 export function handleCors(
   { method, headers }: IncomingMessage,

@@ -5,31 +5,31 @@ import type { Peer } from "../../../protocol/data/blob-messages.ts";
 import type { BlobPorts, Reader } from "./blob-ports.ts";
 import type { Place, Wanted } from "./copy-plan.ts";
 import { Holders } from "./holders.ts";
-import type { Keeper } from "./keeper.ts";
-import { Roster } from "./roster.ts";
+import type { Holder } from "./holder.ts";
+import { Membership } from "./membership.ts";
 
 /** A standby counts only beside the leader's own copy, so it does not matter which other machine it is on. */
 const farStandby: Place = { host: "another master's machine" };
 
-export class Ledger {
+export class LocationIndex {
   readonly ports: BlobPorts;
   readonly term: number;
-  readonly roster: Roster;
+  readonly membership: Membership;
   readonly holders = new Holders();
   /** Blobs that running tasks and unrecorded results need, and how many copies each worker asked for. */
-  readonly #claims = new Map<string, Map<Keeper, Wanted>>();
+  readonly #claims = new Map<string, Map<Holder, Wanted>>();
   #isOver = false;
 
   constructor(ports: BlobPorts, term: number) {
     this.ports = ports;
     this.term = term;
-    this.roster = new Roster(ports);
+    this.membership = new Membership(ports);
   }
 
   /** This master no longer leads in this term, so it gives no more orders. */
   end(): void {
     this.#isOver = true;
-    for (const keeper of this.roster.all) this.roster.close(keeper);
+    for (const holder of this.membership.all) this.membership.close(holder);
   }
 
   get isOver(): boolean {
@@ -43,21 +43,21 @@ export class Ledger {
 
   // ── who needs it ───────────────────────────────────────────────────────────────────────
 
-  claim(keeper: Keeper, hash: string, wanted: Wanted): void {
-    const claims = this.#claims.get(hash) ?? new Map<Keeper, Wanted>();
-    this.#claims.set(hash, claims.set(keeper, most(wanted, claims.get(keeper) ?? 0)));
+  claim(holder: Holder, hash: string, wanted: Wanted): void {
+    const claims = this.#claims.get(hash) ?? new Map<Holder, Wanted>();
+    this.#claims.set(hash, claims.set(holder, most(wanted, claims.get(holder) ?? 0)));
   }
 
-  release(keeper: Keeper, hash: string): void {
+  release(holder: Holder, hash: string): void {
     const claims = this.#claims.get(hash);
-    if (claims?.delete(keeper) && claims.size === 0) this.#claims.delete(hash);
+    if (claims?.delete(holder) && claims.size === 0) this.#claims.delete(hash);
   }
 
   /** A worker that comes back claims again what it still needs. */
   releaseLost(): void {
     for (const [hash, claims] of this.#claims) {
-      for (const keeper of claims.keys()) {
-        if (!keeper.link && keeper.standing !== "away") this.release(keeper, hash);
+      for (const holder of claims.keys()) {
+        if (!holder.link && holder.standing !== "away") this.release(holder, hash);
       }
     }
   }
@@ -116,7 +116,7 @@ export class Ledger {
   }
 
   /** The workers that can send the blob now. */
-  sources(hash: string): Keeper[] {
+  sources(hash: string): Holder[] {
     return this.holders.of(hash).filter(({ serves }) => serves);
   }
 
@@ -125,13 +125,13 @@ export class Ledger {
     return this.sources(hash).length > 0 || master.size(hash) !== undefined || master.finds(hash);
   }
 
-  peer(keeper: Keeper, reader: Reader, what: "data" | "store" = "data"): Peer {
-    const { id, endpoint, offer } = keeper;
+  peer(holder: Holder, reader: Reader, what: "data" | "store" = "data"): Peer {
+    const { id, endpoint, offer } = holder;
     return {
       id,
       address: (reader.isLocal ? endpoint?.local : undefined) ?? endpoint?.address ?? "",
       ...(offer?.pin !== undefined && { pin: offer.pin }),
-      grant: this.ports.grant(keeper, reader.id, what),
+      grant: this.ports.grant(holder, reader.id, what),
     };
   }
 
@@ -143,7 +143,7 @@ export class Ledger {
 
 export const most = (a: Wanted, b: Wanted): Wanted => (a > b ? a : b);
 
-/** A worker has two keepers while it sends a new list. The later one is returned. */
-export function onePerWorker(keepers: readonly Keeper[]): Keeper[] {
-  return [...new Map(keepers.map((keeper) => [keeper.id, keeper])).values()];
+/** A worker has two holders while it sends a new list. The later one is returned. */
+export function onePerWorker(holders: readonly Holder[]): Holder[] {
+  return [...new Map(holders.map((holder) => [holder.id, holder])).values()];
 }
