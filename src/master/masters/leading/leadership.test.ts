@@ -116,7 +116,7 @@ describe("a follower stands", () => {
     expect(isCandidate).toBe(false);
     inJournal.push(() => follow());
     clock.pass(200);
-    expect(stands).toBe(false); // there was news
+    expect(isCandidate).toBe(false); // there was news
     clock.pass(limits.standAfterMs + 100);
     expect(isCandidate).toBe(true);
   });
@@ -310,7 +310,7 @@ describe("a master without standbys", () => {
   });
 
   test.each([
-    ["isCandidate at once after its restart", "m2a", true],
+    ["stands at once after its restart", "m2a", true],
     ["waits for its turn if it was another master that resigned", "m1a", false],
   ])("%s", (_, incarnation, atOnce) => {
     state.term = 7;
