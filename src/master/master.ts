@@ -26,10 +26,10 @@ import { keepKnownMasters, knownMasters } from "./storage/disk/known-masters.ts"
 import { isReadOnly, OwnFolder } from "./storage/disk/own-folder.ts";
 import { lastKnownWall, MasterRetention } from "./storage/disk/retention.ts";
 import { EngineWarnings, UsageWatch } from "./storage/disk/usage-watch.ts";
-import { handOver } from "./wiring/hand-over.ts";
+import { handOver } from "./masters/leading/hand-over.ts";
 import { retentionOf } from "./storage/history/history-size.ts";
 import { openHistory } from "./storage/history/history.ts";
-import { replaceSecrets, takeKey, untilKeyIsNoted, workersNeedingTls } from "./wiring/keying.ts";
+import { replaceSecrets, takeKey, untilKeyIsNoted, workersNeedingTls } from "./masters/keying.ts";
 import { openLogStore } from "./storage/logs/log-store.ts";
 import { catchUp, copySnapshot } from "./deciding/recovery/catch-up.ts";
 import {
@@ -43,7 +43,7 @@ import { loadState } from "./deciding/recovery/load-state.ts";
 import { reconcileFolder } from "./deciding/recovery/reconcile-folder.ts";
 import { SnapshotKeeper } from "./storage/snapshots/snapshot-keeper.ts";
 import { recentSnapshots } from "./storage/snapshots/snapshots.ts";
-import { serve } from "./wiring/serve.ts";
+import { serve } from "./api/serve.ts";
 import { loopbackNames, planListening, type ListenOptions } from "../lib/port/listen-options.ts";
 import { startParts, wire } from "./wiring/wiring.ts";
 

@@ -5,7 +5,7 @@ import { createState, type State } from "../../src/core/state.ts";
 import { headWentBack } from "../../src/journal/chain.ts";
 import { JournalHalt } from "../../src/journal/halt.ts";
 import { zeroHash, type StoredBatch } from "../../src/journal/journal.ts";
-import { feedArchive } from "../../src/master/wiring/feed.ts";
+import { feedArchive } from "../../src/master/deciding/feed.ts";
 import { DigestWitness, foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import type { LoadedState } from "../../src/master/deciding/state-machine/state-machine.ts";
 import type { SimJournal } from "./journal.ts";

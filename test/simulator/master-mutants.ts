@@ -185,7 +185,7 @@ export const masterMutants: readonly Mutant[] = [
   ),
   one(
     "an ended token keeps its sessions",
-    "src/master/wiring/performing.ts",
+    "src/master/deciding/perform.ts",
     'kind === "tokensEnded")) sessions.tokensChanged(state);',
     'kind === "tokensEnded")) void state;',
     10,

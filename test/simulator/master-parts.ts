@@ -1,7 +1,7 @@
 // The types of a simulated master's parts. master-wiring.ts creates them.
 
 import type { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
-import type { PerformingParts } from "../../src/master/wiring/performing.ts";
+import type { PerformingParts } from "../../src/master/deciding/perform.ts";
 import type { ReadGate } from "../../src/master/deciding/loop/read-gate.ts";
 import type { JournalTail } from "../../src/master/deciding/loop/tail.ts";
 import type { SimDisk } from "./disk.ts";

@@ -4,7 +4,7 @@
 import { noBlobs } from "../../src/core/data/blob-facts.ts";
 import { silentLog, type Log } from "../../src/lib/log.ts";
 import { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
-import { handOverIfCutOff } from "../../src/master/wiring/hand-over.ts";
+import { handOverIfCutOff } from "../../src/master/masters/leading/hand-over.ts";
 import { Hub } from "../../src/master/deciding/hub.ts";
 import { Absences } from "../../src/master/masters/leading/absences.ts";
 import { Disputes } from "../../src/master/masters/leading/disputes.ts";
@@ -15,7 +15,7 @@ import { Loop } from "../../src/master/deciding/loop/loop.ts";
 import { ReadGate } from "../../src/master/deciding/loop/read-gate.ts";
 import { JournalTail } from "../../src/master/deciding/loop/tail.ts";
 import { Peers } from "../../src/master/masters/peers/peers.ts";
-import { adopted, perform as performDurable } from "../../src/master/wiring/performing.ts";
+import { adopted, perform as performDurable } from "../../src/master/deciding/perform.ts";
 import type { LoadedState } from "../../src/master/deciding/state-machine/state-machine.ts";
 import { Planner } from "../../src/master/controllers/schedules/planner.ts";
 import { WorkerSessions } from "../../src/master/workers/sessions.ts";

@@ -27,7 +27,7 @@ import type { Master } from "../wiring/parts.ts";
 import { InlineLogs } from "../storage/logs/inline-logs.fixture.ts";
 import { KeptLogs } from "../storage/logs/kept-logs.ts";
 import type { Standby } from "../masters/peers/peers.ts";
-import { socketsOf } from "../wiring/serve.ts";
+import { socketsOf } from "./serve.ts";
 import { serveUpgrades } from "../access/sockets/upgrades.ts";
 import { wire } from "../wiring/wiring.ts";
 import { createApi, type Api, type ApiOptions } from "./api.ts";

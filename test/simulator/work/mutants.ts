@@ -61,7 +61,7 @@ export const workMutants: readonly Mutant[] = [
   ),
   one(
     "a new leader does not look at the schedules",
-    "src/master/wiring/performing.ts",
+    "src/master/deciding/perform.ts",
     "      master.planner?.start();\n",
     "",
     3_000_015,

@@ -3,7 +3,7 @@
 
 import { hash } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { socketsOf } from "../../wiring/serve.ts";
+import { socketsOf } from "../serve.ts";
 import { firstBeat } from "../../controllers/services/services.fixture.ts";
 import { ApiWorld, commandSpec, token } from "../api-world.fixture.ts";
 import { patch, server } from "../services/service-world.fixture.ts";

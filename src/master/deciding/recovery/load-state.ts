@@ -7,7 +7,7 @@ import { zeroHash, type Journal } from "../../../journal/journal.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { PayloadStore } from "../../../payloads/payload-store.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
-import { feedArchive } from "../../wiring/feed.ts";
+import { feedArchive } from "../feed.ts";
 import type { History } from "../../storage/history/history.ts";
 import { DigestWitness, foldBatch, type Difference } from "../state-machine/replay.ts";
 import type { LoadedState } from "../state-machine/state-machine.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
-import { feedArchive } from "../../wiring/feed.ts";
+import { feedArchive } from "../../deciding/feed.ts";
 import type { ArchiveEvent } from "./archive.ts";
 import { decodeJob } from "./job-json.ts";
 

@@ -6,7 +6,7 @@ import { checkNext, headOf } from "../../../journal/chain.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Archive } from "../archive/archive.ts";
-import { feedArchive } from "../../wiring/feed.ts";
+import { feedArchive } from "../../deciding/feed.ts";
 import { listSegments } from "../history/history-folder.ts";
 import { readSegment } from "../history/segment.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";

@@ -3,8 +3,8 @@
 import { systemClock } from "../../lib/clock.ts";
 import type { Closer } from "../../lib/closer.ts";
 import { peerPath, sessionPath } from "../../protocol/routes.ts";
-import { createApi } from "../api/api.ts";
-import type { Master } from "./parts.ts";
+import { createApi } from "./api.ts";
+import type { Master } from "../wiring/parts.ts";
 import { servePeers } from "../masters/peers/peer-server.ts";
 import type { ListenPlan } from "../../lib/port/listen-options.ts";
 import { openListeners, type Listeners } from "../../lib/port/listeners.ts";

@@ -15,9 +15,9 @@ import {
   writeKeyFiles,
 } from "../storage/disk/key-files.ts";
 import { newOwnToken, otherRunning } from "../storage/disk/token.ts";
-import { KeyWatch } from "../masters/leading/key-watch.ts";
-import type { Master } from "./parts.ts";
-import type { Answering } from "../masters/peers/who-answers.ts";
+import { KeyWatch } from "./leading/key-watch.ts";
+import type { Master } from "../wiring/parts.ts";
+import type { Answering } from "./peers/who-answers.ts";
 
 export interface Starting {
   readonly master: Master;

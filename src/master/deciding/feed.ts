@@ -10,7 +10,7 @@ import { endReasons } from "../../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "../storage/archive/archive.ts";
 import { encodeJob } from "../storage/archive/job-json.ts";
 import { noteWords } from "../storage/archive/timeline/timeline-words.ts";
-import type { Hub } from "../deciding/hub.ts";
+import type { Hub } from "./hub.ts";
 
 export interface FedBatch {
   readonly index: number;

@@ -5,9 +5,9 @@ import type { Effect } from "../../core/effect.ts";
 import type { State } from "../../core/state.ts";
 import { EngineUnavailable } from "../../journal/unavailable.ts";
 import { asError } from "../../lib/as-error.ts";
-import type { Master } from "./parts.ts";
+import type { Master } from "../wiring/parts.ts";
 import { feedArchive, notifyHub } from "./feed.ts";
-import type { Durable } from "../deciding/loop/loop-ports.ts";
+import type { Durable } from "./loop/loop-ports.ts";
 import { addressesOf } from "../workers/greeting.ts";
 
 /** The parts that perform a batch. Those on disk are narrowed to the calls that the simulator fakes. */

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { createState } from "../../core/state.ts";
 import { createLog } from "../../lib/log.ts";
-import { noBatch } from "../deciding/loop/loop-ports.ts";
-import { perform, type PerformingParts } from "./performing.ts";
+import { noBatch } from "./loop/loop-ports.ts";
+import { perform, type PerformingParts } from "./perform.ts";
 
 it("logs what the journal's engine says anew after a trim, once", async () => {
   const lines: string[] = [];

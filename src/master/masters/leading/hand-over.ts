@@ -1,10 +1,10 @@
 // A leader hands over by itself in two cases: it is told to stop (L6), or many workers go silent at once while
 // a standby still hears them, so that the leader must be the one that is cut off (L8).
 
-import { regularWorkers } from "../../core/on-worker.ts";
-import { delay } from "../../lib/abort.ts";
-import { limits } from "../../protocol/limits.ts";
-import type { Master } from "./parts.ts";
+import { regularWorkers } from "../../../core/on-worker.ts";
+import { delay } from "../../../lib/abort.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Master } from "../../wiring/parts.ts";
 
 /** The successor needs only one append. After this time, the standbys are left to notice by themselves. */
 const handOverMs = 2_000;
