@@ -78,8 +78,8 @@ export interface DigestTaken {
 
 export interface JobCreated {
   readonly kind: "jobCreated";
-  /** Version 2 has `spec.scratch`, version 3 has `spec.serves`, and version 4 what `isWorkSpec` names. */
-  readonly v: 1 | 2 | 3 | 4;
+  /** It follows from the fields that the spec has: see `jobVersion`. */
+  readonly v: number;
   readonly job: JobNumber;
   readonly id: string;
   readonly spec: JobSpec;

@@ -7,7 +7,7 @@ import { armTimers } from "./arm-timers.ts";
 import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
-import { isWorkSpec } from "./masters/feature-level.ts";
+import { levelOf, specLevel } from "./masters/level-table.ts";
 import { slotsMaxOf } from "./workers/register.ts";
 import { armNames } from "./data/names.ts";
 import { isAway } from "./workers/worker.ts";
@@ -103,29 +103,31 @@ export function encodeState(state: State): Plain {
   });
 }
 
-/** Whether the state has something that came with feature level 5. */
-function usesWork(state: State): boolean {
-  if (state.schedules.size > 0) return true;
-  for (const { spec } of state.jobs.values()) if (isWorkSpec(spec)) return true;
-  for (const { flow, saves } of state.jobs.values()) if (flow !== null || saves) return true;
-  return storedPaces(state).length > 0;
-}
-
-/** Whether the state says which waits go by the wall clock. */
-function usesWallWaits(state: State): boolean {
-  for (const job of state.jobs.values()) if (job.ignoresWall ?? job.backoffWalls) return true;
-  return isWallDoubted(state);
-}
-
+/** The version is the highest feature level that a part of the state needs: that of the entry which makes it. */
 function versionFor(state: State): number {
-  if (usesWallWaits(state)) return 7;
-  for (const { holdsData } of state.workers.values()) if (holdsData) return 7;
-  if (state.troubles.size > 0) return 6;
-  if (usesWork(state)) return 5;
-  if (state.queues.has(servicesQueue)) return 4;
-  if (state.names.size > 0 || state.copiesWanted > 0) return 3;
-  for (const { data, spec } of state.jobs.values()) if (data !== null || spec.scratch) return 3;
-  return state.tokens.size === 0 && state.pin === null && state.moved === null ? 1 : 2;
+  let version = 1;
+  const needs = (level: number) => (version = Math.max(version, level));
+  if (state.tokens.size > 0) needs(levelOf("tokenMade"));
+  if (state.pin !== null) needs(levelOf("keyed"));
+  if (state.moved !== null) needs(levelOf("moved"));
+  if (state.names.size > 0) needs(levelOf("nameSet"));
+  if (state.copiesWanted > 0) needs(levelOf("partAdded", 2));
+  if (state.queues.has(servicesQueue)) needs(levelOf("serviceSet"));
+  if (storedPaces(state).length > 0) needs(levelOf("queueSet", 2));
+  if (state.troubles.size > 0) needs(levelOf("troubleSet"));
+  if (isWallDoubted(state)) needs(levelOf("delayEnded"));
+  for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
+  for (const { settings } of state.schedules.values()) {
+    needs(Math.max(levelOf("scheduleChanged"), specLevel(settings.spec)));
+  }
+  for (const job of state.jobs.values()) {
+    needs(specLevel(job.spec));
+    if (job.data !== null) needs(levelOf("partAdded", 2));
+    if (job.flow !== null) needs(levelOf("childAdded"));
+    if (job.saves) needs(levelOf("stepSaved"));
+    if (job.ignoresWall ?? job.backoffWalls) needs(levelOf("delayEnded"));
+  }
+  return version;
 }
 
 function encodeJob(job: Job): unknown {

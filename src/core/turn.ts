@@ -4,6 +4,8 @@
 import type { BlobFacts } from "./data/blob-facts.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry } from "./entry.ts";
+import { broken } from "./invariants.ts";
+import { entryLevel } from "./masters/level-table.ts";
 import type { State } from "./state.ts";
 import { noteWall } from "./wall-waits.ts";
 
@@ -45,8 +47,18 @@ export function openBatch(state: State, at: BatchPosition): void {
   state.wall = at.wall;
 }
 
-/** Adds an entry to the batch and applies it to the state. */
+/** Adds an entry to the batch and applies it to the state. Every master must be able to read it (L11). */
 export function emit(turn: Turn, entry: Entry): void {
+  const needed = entryLevel(entry);
+  const { featureLevel } = turn.state;
+  if (needed > featureLevel) {
+    broken(`${entry.kind} v${entry.v} needs feature level ${needed}, not ${featureLevel}`);
+  }
+  emitAtAnyLevel(turn, entry);
+}
+
+/** Only for a turn whose batch goes to no journal. */
+export function emitAtAnyLevel(turn: Turn, entry: Entry): void {
   if (turn.entries.length === 0) openBatch(turn.state, turn);
   turn.entries.push(entry);
   turn.fold(turn.state, entry, turn.effects);

@@ -3,12 +3,13 @@
 // clock. The leader decides in timeouts.ts whether it believes that clock.
 
 import { limits } from "../protocol/limits.ts";
+import { mayWrite } from "./masters/level-table.ts";
 import type { Job, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
 
-/** Waits go by the wall clock from feature level 7 on (L11). */
-export function hasWallWaits({ featureLevel }: State): boolean {
-  return featureLevel >= 7;
+/** Waits go by the wall clock once every master can read the entry that ends them (L11). */
+export function hasWallWaits(state: State): boolean {
+  return mayWrite(state, "delayEnded");
 }
 
 /**

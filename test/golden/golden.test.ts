@@ -2,6 +2,8 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { levelOf } from "../../src/core/masters/level-table.ts";
+import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
 import { replay, unpackBatches, untold } from "./golden.ts";
 
 const folder = new URL(".", import.meta.url);
@@ -25,6 +27,19 @@ describe("golden journals", () => {
     );
     const nowhere = told.reduce((all, some) => all.filter((kind) => some.includes(kind)));
     expect(nowhere).toEqual([]);
+  });
+
+  it("an entry has the feature level of the first release that wrote it", () => {
+    const seen = new Set<string>();
+    for (const [before, release] of releases.toSorted().entries()) {
+      const batches = unpackBatches(read(`${release}.journal`));
+      for (const { kind, v } of batches.flatMap((one) => decodeEntries(one.bytes, one.format))) {
+        const name = `${kind} v${v}`;
+        // Each release so far has brought one level.
+        if (!seen.has(name)) expect.soft(levelOf(kind, v), name).toBe(before + 1);
+        seen.add(name);
+      }
+    }
   });
 
   it("one flipped bit anywhere in a journal is noticed", () => {

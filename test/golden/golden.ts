@@ -4,7 +4,7 @@
 import { decodeBatch } from "../../src/journal/batch.ts";
 import { checkNext, headOf } from "../../src/journal/chain.ts";
 import { emptyHead, type StoredBatch } from "../../src/journal/journal.ts";
-import type { EntryKind } from "../../src/core/entry.ts";
+import { entryLevels } from "../../src/core/masters/level-table.ts";
 import { createState } from "../../src/core/state.ts";
 import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
 import { createDigestCheck, foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
@@ -20,71 +20,9 @@ export interface Outcome {
   readonly state: readonly string[];
 }
 
-/** A new kind of entry must be listed here and covered by a new golden journal. */
-const kinds: Readonly<Record<EntryKind, true>> = {
-  elected: true,
-  renewed: true,
-  resigned: true,
-  masterJoined: true,
-  masterLeft: true,
-  featureLevel: true,
-  digest: true,
-  jobCreated: true,
-  partAdded: true,
-  jobClosed: true,
-  jobStopping: true,
-  swept: true,
-  woken: true,
-  delayEnded: true,
-  retired: true,
-  forgotten: true,
-  assigned: true,
-  outcomes: true,
-  attemptFailed: true,
-  released: true,
-  unassigned: true,
-  reported: true,
-  workerRegistered: true,
-  workerChanged: true,
-  workerLost: true,
-  workerHolds: true,
-  workerForgotten: true,
-  braked: true,
-  reserved: true,
-  tokenMade: true,
-  tokenEnded: true,
-  keyed: true,
-  asked: true,
-  moved: true,
-  nameSet: true,
-  resultsFreed: true,
-  serviceSet: true,
-  replicaChanged: true,
-  childAdded: true,
-  claimed: true,
-  lent: true,
-  startedOver: true,
-  childrenLeft: true,
-  asking: true,
-  answered: true,
-  keyNoted: true,
-  roundStarted: true,
-  memberEnded: true,
-  roundEnded: true,
-  gangReserved: true,
-  stepSaved: true,
-  scheduleChanged: true,
-  scheduleFired: true,
-  troubleSet: true,
-  queueSet: true,
-  keysForgotten: true,
-  payloadsFreed: true,
-  snapshotTaken: true,
-  trimmed: true,
-};
-
+/** A new kind of entry must be covered by a new golden journal. */
 export function untold(outcome: Pick<Outcome, "kinds">): string[] {
-  return Object.keys(kinds).filter((kind) => !Object.hasOwn(outcome.kinds, kind));
+  return Object.keys(entryLevels).filter((kind) => !Object.hasOwn(outcome.kinds, kind));
 }
 
 export function packBatches(batches: readonly Uint8Array[]): Uint8Array {

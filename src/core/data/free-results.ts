@@ -14,7 +14,8 @@ import type { State } from "../state.ts";
 import { sumPayload } from "../sums.ts";
 import { emit, type Turn } from "../turn.ts";
 import { keepsAudit, type Actor } from "../audit.ts";
-import { checkDataLevel } from "../masters/feature-level.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
 import { unuse } from "./payload-uses.ts";
 
 const sliceMax = limits.sliceTasksMax;
@@ -41,7 +42,7 @@ export interface Freed {
 export function freeResults(turn: Turn, request: FreeResultsRequest): Answer<Freed> {
   const { job, id, actor, why = "asked" } = request;
   const { state } = turn;
-  const tooEarly = checkDataLevel(state, "that results were freed");
+  const tooEarly = checkLevel(state, levelOf("resultsFreed"), "that results were freed");
   if (tooEarly) return tooEarly;
   if (state.jobs.get(job)?.ended === "") {
     const hint = "Wait for it to end, or cancel it first.";

@@ -12,7 +12,8 @@ import { addTimer, takeTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import { keepsAudit } from "../audit.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
-import { checkDataLevel } from "../masters/feature-level.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
 import { findKey, rememberKey } from "../jobs/keys.ts";
 import { unuse, usePayload } from "./payload-uses.ts";
 
@@ -51,7 +52,7 @@ export function keep(turn: Turn, request: KeepRequest): Answer {
   const key = keyOf(request);
   const payloads = [...new Set(request.payloads)];
   const early =
-    checkDataLevel(state, "names") ??
+    checkLevel(state, levelOf("nameSet"), "names") ??
     checkRepeated(state, key) ??
     // A name that only seems to have expired is not free for others to replace.
     checkOwner({ state, wall: turn.believedWall }, request) ??
@@ -98,7 +99,7 @@ export function checkKeep(
   request: Omit<NameRequest, "key">,
 ): Refusal | undefined {
   return (
-    checkDataLevel(turn.state, "names") ??
+    checkLevel(turn.state, levelOf("nameSet"), "names") ??
     checkOwner(turn, request) ??
     checkLimits(turn.state, { name: request.name, value: "", payloads: [] })
   );

@@ -5,7 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { drillAmount, drillQueue, drillWorkers, taskState } from "../../protocol/model.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import type { Actor } from "../audit.ts";
-import { checkPastLevel } from "../masters/feature-level.ts";
+import { checkLevel, pastLevel } from "../masters/feature-level.ts";
 import { forgetWorker } from "../workers/forget-worker.ts";
 import { loseWorker } from "../workers/lose-worker.ts";
 import { stopJob } from "../jobs/stop.ts";
@@ -31,7 +31,7 @@ export interface BeginDrillRequest {
 export function beginDrill(turn: Turn, request: BeginDrillRequest): Answer<{ job: number }> {
   const { state } = turn;
   const { id, actor, hashes } = request;
-  const tooEarly = checkPastLevel(state, "drills");
+  const tooEarly = checkLevel(state, pastLevel, "drills");
   if (tooEarly) return tooEarly;
   const known = state.jobs.get(state.jobNumbers.get(id) ?? 0);
   if (known?.spec.queue === drillQueue && known.open) return { ok: true, job: known.number };

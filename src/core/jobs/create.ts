@@ -34,7 +34,8 @@ import type { AttemptName, Parent } from "../flows/flow.ts";
 import { createGang } from "../gangs/gang.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
 import { endJobIfDone, noteRetirable } from "./end-job.ts";
-import { checkDataLevel, checkWorkLevel, isWorkSpec } from "../masters/feature-level.ts";
+import { checkSpecLevel } from "../masters/feature-level.ts";
+import { jobVersion } from "../masters/level-table.ts";
 import { rememberKey } from "./keys.ts";
 import { ensureQueue } from "./queue.ts";
 import { refuseVersion, stopJob } from "./stop.ts";
@@ -72,8 +73,7 @@ export function checkJob(state: State, request: SubmitRequest): Refusal | undefi
     const hint = "Run `skein drill` again.";
     return refuse("conflict", "Only a drill can add a job to the queue of drills.", { hint });
   }
-  const tooEarly = spec.scratch ? checkDataLevel(state, "scratch jobs") : undefined;
-  const invalid = tooEarly ?? (isWorkSpec(spec) ? checkWorkSpec(state, spec) : undefined);
+  const invalid = checkUnique(spec) ?? checkSpecLevel(state, spec);
   return (
     invalid ?? checkGang(request) ?? checkRoom(state, request) ?? checkDependencies(state, request)
   );
@@ -89,7 +89,7 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   if (follows) waitsFor.push(follows.number);
   emit(turn, {
     kind: "jobCreated",
-    v: isWorkSpec(spec) ? 4 : spec.scratch ? 2 : 1,
+    v: jobVersion(spec),
     job: number,
     id: request.id,
     spec,
@@ -120,7 +120,7 @@ function refuseGang(turn: Turn, job: Job, size: number, isOpen: boolean): Refusa
   return refusal;
 }
 
-function checkWorkSpec(state: State, spec: JobSpec): Refusal | undefined {
+function checkUnique(spec: JobSpec): Refusal | undefined {
   if (spec.unique !== undefined && spec.onFailure === "ask") {
     const message =
       "A unique job cannot ask, because a task that asks would hold the name for days.";
@@ -130,7 +130,7 @@ function checkWorkSpec(state: State, spec: JobSpec): Refusal | undefined {
     const hint = "Give the job a unique name.";
     return refuse("invalid", "`overlap` has no meaning without `unique`.", { hint });
   }
-  return checkWorkLevel(state, "the options of this job");
+  return undefined;
 }
 
 function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {

@@ -8,7 +8,8 @@ import type { QueueFacts } from "../note.ts";
 import type { Answer } from "../refusal.ts";
 import type { Queue, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { checkWorkLevel } from "../masters/feature-level.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
 
 const defaultQueueSettings: QueueSettings = { weight: 1000, runningMax: 0, queuedMax: 0 };
 
@@ -29,7 +30,7 @@ export function setQueue(turn: Turn, request: SetQueueRequest): Answer {
   const before = turn.state.queues.get(request.name);
   const paused = request.paused ?? before?.paused ?? false;
   const { rate, ...others } = { ...defaultQueueSettings, ...before?.settings, ...request.settings };
-  const tooEarly = rate ? checkWorkLevel(turn.state, "rates") : undefined;
+  const tooEarly = rate ? checkLevel(turn.state, levelOf("queueSet", 2), "rates") : undefined;
   if (tooEarly) return tooEarly;
   emit(turn, {
     kind: "queueSet",

@@ -44,7 +44,7 @@ import { emit, type Turn } from "../turn.ts";
 import { askTasks, mayAsk } from "../flows/asking.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
-import { dataLevel } from "../masters/feature-level.ts";
+import { mayWrite } from "../masters/level-table.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { replicaEnded } from "../services/replica-ends.ts";
 import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
@@ -285,7 +285,7 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void
     micros: item.micros,
     logBytes: item.logBytes,
     error: item.value,
-    ...(lacked !== undefined && turn.state.featureLevel >= dataLevel && { v: 2, lacked }),
+    ...(lacked !== undefined && mayWrite(turn.state, "attemptFailed", 2) && { v: 2, lacked }),
   });
 }
 

@@ -6,7 +6,8 @@ import type { Keyed } from "../entry.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { checkFleetLevel } from "./feature-level.ts";
+import { checkLevel } from "./feature-level.ts";
+import { levelOf } from "./level-table.ts";
 import { markEnded } from "../tokens/token-table.ts";
 
 export interface SetKeyRequest {
@@ -20,7 +21,7 @@ export interface SetKeyRequest {
 export function setKey(turn: Turn, { pin, replace }: SetKeyRequest): Answer {
   const { state } = turn;
   if (state.pin === pin) return { ok: true };
-  const refusal = checkFleetLevel(state, "the cluster's key");
+  const refusal = checkLevel(state, levelOf("keyed"), "the cluster's key");
   if (refusal) return refusal;
   if (state.pin !== null && !replace) {
     return refuse("conflict", "This master's key is not the one that the journal names.", {

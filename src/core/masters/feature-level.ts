@@ -1,11 +1,12 @@
 // The feature level says what may be written to the journal: only what every master can read (L11). It rises
-// when a master is elected, says hello, or is forgotten, and it never drops.
+// when a master is elected, says hello, or is forgotten, and it never drops. level-table.ts says what needs which level.
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import type { FeatureLevel } from "../entry.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { MasterRecord, State } from "../state.ts";
+import { specLevel } from "./level-table.ts";
 
 /** The level that has tokens, the cluster's key, the audit, and moved journals. */
 export const fleetLevel = 2;
@@ -43,34 +44,13 @@ export function levelRaise(
   return level > state.featureLevel ? [{ kind: "featureLevel", v: 1, level }] : [];
 }
 
-/** Refuses what needs the fleet level until it is reached. `what` completes "which cannot read …". */
-export function checkFleetLevel(state: State, what: string): Refusal | undefined {
-  return checkLevel(state, fleetLevel, what);
+/** Refuses a job or a schedule whose spec some master cannot read. */
+export function checkSpecLevel(state: State, spec: JobSpec): Refusal | undefined {
+  const level = specLevel(spec);
+  return checkLevel(state, level, level === dataLevel ? "scratch jobs" : "the options of this job");
 }
 
-export function checkDataLevel(state: State, what: string): Refusal | undefined {
-  return checkLevel(state, dataLevel, what);
-}
-
-export function checkServicesLevel(state: State, what: string): Refusal | undefined {
-  return checkLevel(state, servicesLevel, what);
-}
-
-export function checkWorkLevel(state: State, what: string): Refusal | undefined {
-  return checkLevel(state, workLevel, what);
-}
-
-export function checkPastLevel(state: State, what: string): Refusal | undefined {
-  return checkLevel(state, pastLevel, what);
-}
-
-/** Whether the spec has something that came with the work level. */
-export function isWorkSpec(spec: JobSpec): boolean {
-  const { childOf, unique, overlap, gang, scheduled, concurrency } = spec;
-  if ((childOf ?? unique ?? overlap ?? scheduled ?? concurrency?.rate) !== undefined) return true;
-  return gang === true || spec.onFailure === "ask" || spec.after.some(({ on }) => on !== undefined);
-}
-
+/** Refuses what needs this level until it is reached. `what` completes "which cannot read …". */
 export function checkLevel(state: State, level: number, what: string): Refusal | undefined {
   if (state.featureLevel >= level) return undefined;
   const old = [...state.masters.values()].filter(({ levels }) => levels[1] < level);

@@ -7,7 +7,8 @@
 import { limits } from "../../protocol/limits.ts";
 import { bytesPerPayload } from "../columns.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
-import { checkWorkLevel } from "../masters/feature-level.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
 import { dataOf } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import { attemptOver, runningJob } from "../flows/children.ts";
@@ -43,7 +44,7 @@ export function checkSave(
   state: State,
   request: AttemptName & { readonly step: number },
 ): Refusal | undefined {
-  const old = checkWorkLevel(state, "saves");
+  const old = checkLevel(state, levelOf("stepSaved"), "saves");
   if (old) return old;
   const job = runningJob(state, request);
   if (!job) return attemptOver(request);

@@ -4,7 +4,8 @@
 import { limits } from "../../protocol/limits.ts";
 import { bytesPerJob } from "../columns.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
-import { checkWorkLevel } from "../masters/feature-level.ts";
+import { checkLevel, checkSpecLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
 import { findKey } from "../jobs/keys.ts";
 import type { RequestKey } from "../entry.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
@@ -47,7 +48,8 @@ export function setSchedule(turn: Turn, request: SetScheduleRequest): Changed {
   const { name, settings } = request;
   const before = state.schedules.get(name);
   const early =
-    checkWorkLevel(state, "schedules") ??
+    checkLevel(state, levelOf("scheduleChanged"), "schedules") ??
+    checkSpecLevel(state, settings.spec) ??
     checkRepeated(state, request) ??
     (before && checkOwner(before, request));
   if (early) return early;

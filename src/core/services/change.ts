@@ -3,7 +3,8 @@
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec, ServiceRoute } from "../../protocol/model.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
-import { checkServicesLevel } from "../masters/feature-level.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { jobVersion, levelOf } from "../masters/level-table.ts";
 import { findKey } from "../jobs/keys.ts";
 import { ensureQueue } from "../jobs/queue.ts";
 import { noNext, promoteNext, setRecord, withoutNext } from "./service-record.ts";
@@ -59,7 +60,7 @@ export function setService(turn: Turn, request: SetServiceRequest): Changed {
   const { state } = turn;
   const { name, by, change } = request;
   const key = keyOf(request);
-  const early = checkServicesLevel(state, "services") ?? repeated(state, key);
+  const early = checkLevel(state, levelOf("serviceSet"), "services") ?? repeated(state, key);
   if (early) return early;
   const service = state.services.get(name);
   const spec = newSpec(state, service, request);
@@ -214,7 +215,7 @@ function withNewVersion(
   const job = turn.state.nextJob;
   ensureQueue(turn, spec);
   const alone = { waitsFor: [], pairedWith: [], key: null };
-  emit(turn, { kind: "jobCreated", v: 3, job, id, spec, open: true, ...alone });
+  emit(turn, { kind: "jobCreated", v: jobVersion(spec), job, id, spec, open: true, ...alone });
   const payloads = filesOf(spec.code);
   const blobs = blobsAmong(turn.state, payloads, new Set(admitted));
   const first = { job, part: 0, ...replicaInputs(1), payloads };

@@ -9,7 +9,8 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Token, TokenEnd } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Actor } from "../audit.ts";
-import { checkFleetLevel, checkServicesLevel } from "../masters/feature-level.ts";
+import { checkLevel, servicesLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
 import { checkName, invitationName } from "./token-names.ts";
 import { checkToken, tokensNamed, tokenStatus } from "./token-table.ts";
 
@@ -35,9 +36,9 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   const { hash, role, name = invitationName(hash), connected = false } = request;
   const by = request.actor.name;
   const named = request.name !== undefined;
-  const checkLevel = role === "gateway" ? checkServicesLevel : checkFleetLevel;
+  const level = role === "gateway" ? servicesLevel : levelOf("tokenMade");
   const what = role === "gateway" ? "the tokens of gateways" : "tokens";
-  const refusal = checkLevel(turn.state, what) ?? checkShape(request);
+  const refusal = checkLevel(turn.state, level, what) ?? checkShape(request);
   if (refusal) return refusal;
   const { uses = role === "worker" && !named ? 0 : 1 } = request;
   const invitation = request.invitation ? { uses, named } : null;

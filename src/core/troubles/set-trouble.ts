@@ -1,7 +1,8 @@
 // Records the beginning and the end of a trouble (X11). The leader's watch decides what is one.
 
 import { limits } from "../../protocol/limits.ts";
-import { checkPastLevel } from "../masters/feature-level.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
 import type { Effect } from "../effect.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
@@ -18,7 +19,7 @@ export interface SetTroubleRequest {
 /** A request may come twice: only a closed trouble can begin, and only an open one can end. */
 export function setTrouble(turn: Turn, { trouble, until }: SetTroubleRequest): Answer {
   const { state } = turn;
-  const refusal = checkPastLevel(state, "troubles");
+  const refusal = checkLevel(state, levelOf("troubleSet"), "troubles");
   if (refusal) return refusal;
   const open = state.troubles.get(troubleKey(trouble));
   if ((open === undefined) !== (until === null)) return { ok: true };

@@ -1,7 +1,7 @@
 // Decides which key a starting master uses: the one in its data directory, a first one, or a replacement. The
 // state is loaded by then, so a refused start leaves no key behind.
 
-import { checkFleetLevel, fleetLevel } from "../../core/masters/feature-level.ts";
+import { checkLevel, fleetLevel } from "../../core/masters/feature-level.ts";
 import { tokenStatus } from "../../core/tokens/token-table.ts";
 import type { State } from "../../core/state.ts";
 import { delay } from "../../lib/abort.ts";
@@ -63,7 +63,7 @@ function checkNoneIsOld({ master: { loop }, running }: Starting): void {
     const runs = ([id]: [string, unknown]) => running.some(({ master }) => master.id === id);
     const old = [...state.masters].filter(runs).filter(([, { levels }]) => levels[1] < fleetLevel);
     const masters = new Map(old);
-    return old.length > 0 && checkFleetLevel({ ...state, masters }, "the cluster's key");
+    return old.length > 0 && checkLevel({ ...state, masters }, fleetLevel, "the cluster's key");
   });
   if (!refusal) return;
   throw new SkeinError("not_yet", refusal.message, {

@@ -48,8 +48,8 @@ export const serviceMutants: readonly Mutant[] = [
   one(
     "a repeated deploy is taken for a new one",
     "src/core/services/change.ts",
-    `checkServicesLevel(state, "services") ?? repeated(state, key);`,
-    `checkServicesLevel(state, "services");`,
+    `checkLevel(state, levelOf("serviceSet"), "services") ?? repeated(state, key);`,
+    `checkLevel(state, levelOf("serviceSet"), "services");`,
     2_000_003,
   ),
   one(

@@ -6,7 +6,7 @@ import { openBatch } from "../../../core/turn.ts";
 import { createDigestMemory, digest, type DigestMemory } from "../../../core/digest.ts";
 import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
-import { canRead } from "../../../core/masters/entry-versions.ts";
+import { canRead } from "../../../core/masters/level-table.ts";
 import type { State } from "../../../core/state.ts";
 import { JournalHalt } from "../../../journal/halt.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";

@@ -8,7 +8,7 @@ import { tend } from "../../../core/services/tend.ts";
 import type { State } from "../../../core/state.ts";
 import { expire } from "../../../core/timeouts.ts";
 import { nextTimerAt } from "../../../core/timers.ts";
-import { emit, type Turn } from "../../../core/turn.ts";
+import { emitAtAnyLevel, type Turn } from "../../../core/turn.ts";
 import type { WorkerInfo } from "../../../protocol/model.ts";
 import { Agenda } from "./agenda.ts";
 import type { Change } from "./change.ts";
@@ -128,13 +128,13 @@ export class Replay {
     else if (arrival.kind === "due") this.#clients.fire(turn, arrival);
     else if (arrival.kind === "worker") this.#changeWorker(turn, arrival.info, arrival.entry);
     else if (arrival.entry.kind === "queueSet") this.#setQueue(turn, arrival.entry);
-    else emit(turn, arrival.entry);
+    else emitAtAnyLevel(turn, arrival.entry);
   }
 
   /** The history has only the submits that a queue accepted, so no queue may refuse them now. */
   #setQueue(turn: Turn, entry: EntryOf<"queueSet">): void {
     const settings = { ...entry.settings, ...this.#change.queues.get(entry.name), queuedMax: 0 };
-    emit(turn, { ...entry, settings });
+    emitAtAnyLevel(turn, { ...entry, settings });
   }
 
   #changeWorker(turn: Turn, info: WorkerInfo, entry: WorkerEntry): void {
@@ -142,7 +142,7 @@ export class Replay {
     if (entry.kind === "workerRegistered") return register(turn, info);
     if (entry.kind === "workerLost") return this.#lose(turn, info);
     const worker = this.state.workers.get(this.state.workerNumbers.get(info.id) ?? 0);
-    if (worker && !isAway(worker)) emit(turn, { ...entry, worker: worker.number });
+    if (worker && !isAway(worker)) emitAtAnyLevel(turn, { ...entry, worker: worker.number });
   }
 
   /** Other tasks are on the worker than were really there, so none of them is blamed for its death. */

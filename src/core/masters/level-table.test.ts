@@ -1,0 +1,65 @@
+import { expect, test } from "vitest";
+import type { JobSpec } from "../../protocol/model.ts";
+import { Cluster, plainSpec } from "../cluster.fixture.ts";
+import type { Entry } from "../entry.ts";
+import { openTurn } from "../machine.ts";
+import { encodeState } from "../snapshot.ts";
+import { emit } from "../turn.ts";
+import { featureLevels } from "./feature-level.ts";
+import { canRead, entryLevels } from "./level-table.ts";
+
+function clusterAt(level: number): Cluster {
+  const cluster = new Cluster();
+  cluster.state.featureLevel = level;
+  return cluster;
+}
+
+const job = { job: 1, id: "a", open: true, waitsFor: [], pairedWith: [], key: null };
+
+test.each<[Entry, number]>([
+  [{ kind: "asked", v: 1, by: "ann", what: "drain", on: "w1" }, 2],
+  [{ kind: "keysForgotten", v: 2, clients: [], userKeys: [], rateKeys: [] }, 5],
+  [{ kind: "jobCreated", v: 1, ...job, spec: { ...plainSpec, scratch: true } }, 3],
+])(
+  "an entry that some master cannot read changes nothing, and stops the leader: %#",
+  (entry, level) => {
+    const { state } = clusterAt(level - 1);
+    const turn = openTurn(state, 1, 0, 0);
+    expect(() => emit(turn, entry)).toThrow(`needs feature level ${level}`);
+    expect([turn.entries, state.index]).toEqual([[], 0]);
+  },
+);
+
+test.each<[spec: Partial<JobSpec>, level: number, v: number]>([
+  [{ scratch: false, gang: false, unique: undefined }, 1, 1],
+  [{ scratch: true }, 3, 2],
+  [{ scratch: true, gang: true }, 5, 4],
+  [{ unique: "u" }, 5, 4],
+  [{ onFailure: "ask" }, 5, 4],
+  [{ concurrency: { key: "k", limit: 1 } }, 1, 1],
+  [{ concurrency: { key: "k", limit: 1, rate: { count: 1, perMs: 1_000 } } }, 5, 4],
+])("a job with %j is refused below level %i, and has version %i from then on", (spec, level, v) => {
+  for (let at = 1; at < level; at++) {
+    expect(clusterAt(at).trySubmit({ spec })).toMatchObject({ code: "not_yet" });
+  }
+  for (let at = level; at <= featureLevels[1]; at++) {
+    const cluster = clusterAt(at);
+    cluster.submit({ spec, tasks: 2 });
+    expect(cluster.entries.find(({ kind }) => kind === "jobCreated")?.v).toBe(v);
+    expect(encodeState(cluster.state)).toMatchObject({ version: level });
+  }
+});
+
+test("this build reads every level that it writes", () => {
+  const levels = Object.values(entryLevels).flatMap((versions) => Object.values(versions));
+  expect(Math.max(...levels)).toBeLessThanOrEqual(featureLevels[1]);
+});
+
+test("this build reads only the kinds and versions of the table", () => {
+  const entries = [
+    { kind: "partAdded", v: 2 },
+    { kind: "partAdded", v: 99 },
+    { kind: "constructor", v: 1 },
+  ];
+  expect(entries.map(canRead)).toEqual([true, false, false]);
+});

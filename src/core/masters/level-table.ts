@@ -1,0 +1,177 @@
+// The feature level of each entry and of each field of a job's spec (L11). Masters of different versions share a
+// journal during an upgrade, and an entry that one of them cannot read halts it. So `emit` asserts this table.
+//
+// The compiler demands a row for each new kind, version and field. A new row gets the newest level, and a row
+// never changes.
+
+import type { JobSpec } from "../../protocol/model.ts";
+import type { Entry, EntryKind } from "../entry.ts";
+import { present } from "../invariants.ts";
+import type { State } from "../state.ts";
+
+type VersionOf<Kind extends EntryKind> = Extract<Entry, { kind: Kind }>["v"];
+
+/** Kind → version → level. */
+export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>, number> } = {
+  // Masters and the journal
+  elected: { 1: 1 },
+  renewed: { 1: 1 },
+  resigned: { 1: 1 },
+  masterJoined: { 1: 1 },
+  masterLeft: { 1: 1 },
+  featureLevel: { 1: 1 },
+  digest: { 1: 1 },
+  snapshotTaken: { 1: 1 },
+  trimmed: { 1: 1 },
+  moved: { 1: 2 },
+  troubleSet: { 1: 6 },
+
+  // Jobs. `jobCreated` has one version for each level in `specLevels`.
+  jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5 },
+  partAdded: { 1: 1, 2: 3 },
+  jobClosed: { 1: 1 },
+  jobStopping: { 1: 1 },
+  swept: { 1: 1 },
+  woken: { 1: 1 },
+  delayEnded: { 1: 7 },
+  retired: { 1: 1 },
+  forgotten: { 1: 1 },
+  queueSet: { 1: 1, 2: 5 },
+  keysForgotten: { 1: 1, 2: 5 },
+
+  // Attempts
+  assigned: { 1: 1 },
+  outcomes: { 1: 1, 2: 3 },
+  attemptFailed: { 1: 1, 2: 3 },
+  released: { 1: 1 },
+  unassigned: { 1: 1 },
+  reported: { 1: 1 },
+  stepSaved: { 1: 5 },
+
+  // Workers
+  workerRegistered: { 1: 1 },
+  workerChanged: { 1: 1 },
+  workerLost: { 1: 1 },
+  workerHolds: { 1: 7 },
+  workerForgotten: { 1: 1 },
+  braked: { 1: 1 },
+  reserved: { 1: 1 },
+
+  // Access
+  tokenMade: { 1: 2 },
+  tokenEnded: { 1: 2 },
+  keyed: { 1: 2 },
+  asked: { 1: 2 },
+
+  // Data
+  payloadsFreed: { 1: 1 },
+  nameSet: { 1: 3 },
+  resultsFreed: { 1: 3 },
+
+  // Services
+  serviceSet: { 1: 4 },
+  replicaChanged: { 1: 4 },
+
+  // Flows
+  childAdded: { 1: 5 },
+  claimed: { 1: 5 },
+  lent: { 1: 5 },
+  startedOver: { 1: 5 },
+  childrenLeft: { 1: 5 },
+  asking: { 1: 5 },
+  answered: { 1: 5 },
+  keyNoted: { 1: 5 },
+
+  // Gangs
+  roundStarted: { 1: 5 },
+  memberEnded: { 1: 5 },
+  roundEnded: { 1: 5 },
+  gangReserved: { 1: 5 },
+
+  // Schedules
+  scheduleChanged: { 1: 5 },
+  scheduleFired: { 1: 5 },
+};
+
+/** Field → the level that a spec needs if the field is set. A function gives the level if it depends on the value. */
+const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSpec) => number)>> = {
+  task: 1,
+  code: 1,
+  queue: 1,
+  priority: 1,
+  needs: 1,
+  timeouts: 1,
+  retry: 1,
+  onFailure: ({ onFailure }) => (onFailure === "ask" ? 5 : 1),
+  concurrency: ({ concurrency }) => (concurrency?.rate === undefined ? 1 : 5),
+  fenced: 1,
+  delayMs: 1,
+  labels: 1,
+  after: ({ after }) => (after.some(({ on }) => on !== undefined) ? 5 : 1),
+  encoding: 1,
+  ifClientGone: 1,
+  namespace: 1,
+  by: 1,
+  parent: 1,
+  retryOf: 1,
+  traceparent: 1,
+  group: 1,
+  scratch: 3,
+  serves: 4,
+  childOf: 5,
+  unique: 5,
+  overlap: 5,
+  gang: 5,
+  scheduled: 5,
+};
+
+/** The level from which on this version of an entry may be written. */
+export function levelOf<Kind extends EntryKind>(kind: Kind, v?: VersionOf<Kind>): number;
+export function levelOf(kind: EntryKind, v = 1): number {
+  const versions: Readonly<Record<number, number>> = entryLevels[kind];
+  return versions[v] ?? Infinity;
+}
+
+/** Whether every master can read this version of an entry. */
+export function mayWrite<Kind extends EntryKind>(
+  { featureLevel }: Pick<State, "featureLevel">,
+  kind: Kind,
+  v?: VersionOf<Kind>,
+): boolean {
+  return featureLevel >= levelOf(kind, v);
+}
+
+/** Whether this build understands an entry. An entry that it does not understand must never be skipped. */
+export function canRead({ kind, v }: { readonly kind: string; readonly v: number }): boolean {
+  return Object.hasOwn(entryLevels, kind) && Object.hasOwn(entryLevels[kind as EntryKind], v);
+}
+
+/** The level that an entry needs, together with the spec that it carries. */
+export function entryLevel(entry: Entry): number {
+  const own = levelOf(entry.kind, entry.v);
+  if (entry.kind === "jobCreated") return Math.max(own, specLevel(entry.spec));
+  if (entry.kind !== "scheduleChanged" || entry.change.kind !== "set") return own;
+  return Math.max(own, specLevel(entry.change.settings.spec));
+}
+
+// The cast only restores the type of the keys. Each submit walks this list, so it leaves out the first level.
+const laterFields = (Object.keys(specLevels) as (keyof JobSpec)[])
+  .map((field) => ({ field, level: specLevels[field] }))
+  .filter(({ level }) => level !== 1);
+
+/** The level that a spec needs. A field that is false counts as not set. */
+export function specLevel(spec: JobSpec): number {
+  let needed = 1;
+  for (const { field, level } of laterFields) {
+    if ((spec[field] ?? false) === false) continue;
+    needed = Math.max(needed, typeof level === "number" ? level : level(spec));
+  }
+  return needed;
+}
+
+const jobVersions = new Map(Object.entries(entryLevels.jobCreated).map(([v, at]) => [at, +v]));
+
+/** The version of `jobCreated` that can hold this spec. */
+export function jobVersion(spec: JobSpec): number {
+  return present(jobVersions.get(specLevel(spec)), "the version of jobCreated for a spec's level");
+}
