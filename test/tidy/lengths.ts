@@ -10,6 +10,7 @@ export const functionLinesMax = 70;
 const tables = new Set([
   "src/core/entry.ts",
   "src/core/state.ts",
+  "src/master/wiring/wiring.ts",
   "src/protocol/errors.ts",
   "src/protocol/limits.ts",
   "src/protocol/model.ts",

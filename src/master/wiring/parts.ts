@@ -6,34 +6,34 @@ import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
-import type { Archive } from "../storage/archive/archive.ts";
+import type { Pools } from "../controllers/scaling/pools.ts";
+import type { Planner } from "../controllers/schedules/planner.ts";
+import type { Services } from "../controllers/services/services.ts";
 import type { Blobs } from "../data/blobs/blobs.ts";
-import type { ClusterKey } from "../storage/disk/key-files.ts";
-import type { Usage } from "../storage/disk/usage-watch.ts";
-import type { History } from "../storage/history/history.ts";
+import type { Relay } from "../data/relay/relay.ts";
 import type { Hub } from "../deciding/hub.ts";
+import type { Loop } from "../deciding/loop/loop.ts";
+import type { JournalTail } from "../deciding/loop/tail.ts";
+import type { PeerFiles } from "../deciding/recovery/peer-files.ts";
+import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
+import type { Metrics } from "../health/metrics/metrics.ts";
+import type { Series } from "../health/metrics/series.ts";
+import type { WorkerEnds } from "../health/metrics/worker-ends.ts";
+import type { Troubles } from "../health/troubles/troubles.ts";
 import type { Absences } from "../masters/leading/absences.ts";
 import type { KeyWatch } from "../masters/leading/key-watch.ts";
 import type { Leadership } from "../masters/leading/leadership.ts";
 import type { StoppedWriters } from "../masters/leading/stopped-writer.ts";
-import type { KeptLogs } from "../storage/logs/kept-logs.ts";
-import type { LogStore } from "../storage/logs/log-store.ts";
-import type { Loop } from "../deciding/loop/loop.ts";
-import type { JournalTail } from "../deciding/loop/tail.ts";
-import type { Metrics } from "../health/metrics/metrics.ts";
-import type { Series } from "../health/metrics/series.ts";
-import type { WorkerEnds } from "../health/metrics/worker-ends.ts";
-import type { PastClient } from "../past/past-client.ts";
 import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import type { Peers } from "../masters/peers/peers.ts";
-import type { PeerFiles } from "../deciding/recovery/peer-files.ts";
-import type { Relay } from "../data/relay/relay.ts";
-import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
-import type { Pools } from "../controllers/scaling/pools.ts";
-import type { Planner } from "../controllers/schedules/planner.ts";
-import type { Services } from "../controllers/services/services.ts";
+import type { PastClient } from "../past/past-client.ts";
+import type { Archive } from "../storage/archive/archive.ts";
+import type { ClusterKey } from "../storage/disk/key-files.ts";
+import type { Usage } from "../storage/disk/usage-watch.ts";
+import type { History } from "../storage/history/history.ts";
+import type { KeptLogs } from "../storage/logs/kept-logs.ts";
+import type { LogStore } from "../storage/logs/log-store.ts";
 import type { SnapshotKeeper } from "../storage/snapshots/snapshot-keeper.ts";
-import type { Troubles } from "../health/troubles/troubles.ts";
 import type { LogRelay } from "../workers/log-relay.ts";
 import type { WorkerSessions } from "../workers/sessions.ts";
 
@@ -54,7 +54,7 @@ export interface Master {
   /** This master was told to stop, so no new clients should be sent to it. */
   isLeaving: boolean;
 
-  // On disk
+  // Storage
   readonly journal: Journal;
   readonly archive: Archive;
   readonly history: History;
@@ -67,51 +67,61 @@ export interface Master {
   readonly usage: () => Usage;
   /** The condition of this master's folder. Set once the master serves. */
   folder?: { readonly trouble: string | undefined };
+  /** The logs that workers have pushed, to this master or to another. */
+  readonly keptLogs: KeptLogs;
 
-  // The state
+  // Deciding
+  /** Decides requests while this master leads, and applies the batches of others while it stands by. */
   readonly loop: Loop;
+  /** Reads new batches from the journal. */
   readonly tail: JournalTail;
+  /** Tells waiting requests and streams what is new. */
+  readonly hub: Hub;
 
   // Other masters
+  /** Decides when this master campaigns, and when it hands over. */
   readonly leadership: Leadership;
   /** Only on SQLite, where a stopped process can hold the journal's lock. */
   readonly stoppedWriters: StoppedWriters | undefined;
+  /** Forgets the masters that have been away for long. */
   readonly absences: Absences;
   /** Only in a cluster that has a key. Set before the master serves. */
   keyWatch?: KeyWatch;
   readonly peers: Peers;
   /** Turns a master's address in the journal into the one that processes on this machine should dial. */
   readonly nearest: (address: string) => string;
-  /** The payloads of the whole cluster, including those that only other masters have. */
-  readonly copies: PayloadCopies;
-  /** Reads and writes the bytes of blobs on workers. */
-  readonly relay: Relay;
   /** The files that a new master copies from this one. */
   readonly files: PeerFiles;
 
   // Workers
   readonly sessions: WorkerSessions;
-  /** Which workers have which blobs. Only a leader knows. */
-  readonly blobs: Blobs;
   /** Fetches the logs of attempts from the workers that ran them. */
   readonly logs: LogRelay;
-  /** The logs that workers have pushed, to this master or to another. */
-  readonly keptLogs: KeptLogs;
 
-  // Services
+  // Data
+  /** Which workers have which blobs. Only a leader knows. */
+  readonly blobs: Blobs;
+  /** The payloads of the whole cluster, including those that only other masters have. */
+  readonly copies: PayloadCopies;
+  /** Reads and writes the bytes of blobs on workers. */
+  readonly relay: Relay;
+
+  // Controllers
   /** The table for gateways, and what they say about calls. Only a leader knows. */
   readonly services: Services;
-  readonly planner: Planner;
   /** The pools of machines whose commands a leader hears. */
   readonly pools: Pools;
+  /** Computes when schedules are due. */
+  readonly planner: Planner;
 
-  // Readers
-  readonly hub: Hub;
-  readonly past: PastClient;
+  // Health, the past and access
+  readonly metrics: Metrics;
+  /** The recent load, for the charts of the dashboard. */
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
   readonly troubles: Troubles;
-  readonly metrics: Metrics;
+  /** Passes questions to the process that reads the past. */
+  readonly past: PastClient;
   readonly refusals: RefusalLog;
 }
 

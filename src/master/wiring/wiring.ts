@@ -1,54 +1,70 @@
-// Creates the parts of a master and connects them. Their ports look up the other parts only when called.
+// Step 2 of master.ts: creates every part of a master, and connects it to the others. `wire` lists the parts by
+// subject, and the sections below it fill in their ports in the same order. parts.ts says what each part is.
+//
+// A part reaches the world only through its ports, so the simulator can wire the same parts to a virtual one.
+// Many parts need each other. So a port looks up the other part when it is called, by `parts()`.
 
+import { createHmac } from "node:crypto";
+import { lookup } from "node:dns/promises";
+import { hostname } from "node:os";
 import { dirname } from "node:path";
-import type { ScalingTimes } from "../../autoscaler/times.ts";
+import { scalingTimes, type ScalingTimes } from "../../autoscaler/times.ts";
 import { isUsedBlob } from "../../core/data/users.ts";
 import type { State } from "../../core/state.ts";
 import { asError } from "../../lib/as-error.ts";
 import { systemClock } from "../../lib/clock.ts";
+import type { Closer } from "../../lib/closer.ts";
 import { networkId } from "../../lib/network-id.ts";
 import { stopOf } from "../../lib/own-process.ts";
-import { workerKey } from "../../payloads/transfer/grants.ts";
+import { makeGrant, workerKey } from "../../payloads/transfer/grants.ts";
 import { limits } from "../../protocol/limits.ts";
 import { RefusalLog } from "../access/refusal-log.ts";
 import { unseal } from "../access/sealing.ts";
-import { farStandbys, portProbe, wireBlobs, workerHost } from "./blob-wiring.ts";
-import { watchedProblems } from "../health/troubles/cluster-problems.ts";
 import { newJobId } from "../api/jobs/submit.ts";
-import type { Master, Stores } from "./parts.ts";
-import type { Neighbors } from "../storage/disk/neighbors.ts";
-import type { UsageWatch } from "../storage/disk/usage-watch.ts";
-import { handOverIfCutOff } from "../masters/leading/hand-over.ts";
+import { Pools } from "../controllers/scaling/pools.ts";
+import { ReplicaScaler } from "../controllers/scaling/replica-scaler.ts";
+import { Planner } from "../controllers/schedules/planner.ts";
+import { Services } from "../controllers/services/services.ts";
+import type { BlobPorts, OwnCopies } from "../data/blobs/blob-ports.ts";
+import { Blobs } from "../data/blobs/blobs.ts";
+import { ping } from "../data/blobs/ping.ts";
+import { probePort, type ProbePorts } from "../data/blobs/port-probe.ts";
+import { Relay } from "../data/relay/relay.ts";
 import { Hub } from "../deciding/hub.ts";
-import { Absences } from "../masters/leading/absences.ts";
-import { Disputes } from "../masters/leading/disputes.ts";
-import { Leadership } from "../masters/leading/leadership.ts";
-import { StoppedWriters } from "../masters/leading/stopped-writer.ts";
-import { KeptLogs } from "../storage/logs/kept-logs.ts";
 import { admit } from "../deciding/loop/admission.ts";
 import { headTerm, journalPorts } from "../deciding/loop/journal-ports.ts";
 import type { LoopPorts } from "../deciding/loop/loop-ports.ts";
 import { Loop } from "../deciding/loop/loop.ts";
 import { JournalTail } from "../deciding/loop/tail.ts";
+import { adopted, perform } from "../deciding/perform.ts";
+import { PeerFiles } from "../deciding/recovery/peer-files.ts";
+import type { LoadedState } from "../deciding/state-machine/state-machine.ts";
 import { Metrics } from "../health/metrics/metrics.ts";
 import { traceQueued } from "../health/metrics/queued-spans.ts";
 import { Series } from "../health/metrics/series.ts";
 import { WorkerEnds } from "../health/metrics/worker-ends.ts";
-import { PastClient } from "../past/past-client.ts";
+import { watchedProblems } from "../health/troubles/cluster-problems.ts";
+import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
+import { Absences } from "../masters/leading/absences.ts";
+import { Disputes } from "../masters/leading/disputes.ts";
+import { handOverIfCutOff } from "../masters/leading/hand-over.ts";
+import { Leadership } from "../masters/leading/leadership.ts";
+import { StoppedWriters } from "../masters/leading/stopped-writer.ts";
 import { PayloadCopies } from "../masters/payloads/payload-copies.ts";
+import { farStandbys, hostOf, otherMasters } from "../masters/peers/addresses.ts";
 import { peerDial } from "../masters/peers/peer-link.ts";
 import { Peers } from "../masters/peers/peers.ts";
 import { namesakeAnswers } from "../masters/peers/who-answers.ts";
-import { adopted, perform } from "../deciding/perform.ts";
-import { PeerFiles } from "../deciding/recovery/peer-files.ts";
-import { Relay } from "../data/relay/relay.ts";
-import type { LoadedState } from "../deciding/state-machine/state-machine.ts";
-import { Planner } from "../controllers/schedules/planner.ts";
-import { wireServices } from "./service-wiring.ts";
-import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
+import { PastClient } from "../past/past-client.ts";
+import type { Neighbors } from "../storage/disk/neighbors.ts";
+import { lastKnownWall, MasterRetention } from "../storage/disk/retention.ts";
+import type { UsageWatch } from "../storage/disk/usage-watch.ts";
+import { KeptLogs } from "../storage/logs/kept-logs.ts";
 import { exitDial } from "../workers/exit-probe.ts";
 import { LogRelay } from "../workers/log-relay.ts";
+import { reachableHost } from "../workers/rounds.ts";
 import { WorkerSessions } from "../workers/sessions.ts";
+import type { Master, Stores } from "./parts.ts";
 
 export interface WiringOptions extends Pick<
   Master,
@@ -69,124 +85,112 @@ export interface WiringOptions extends Pick<
   readonly halt: (why: Error) => void;
 }
 
+/** What a function below has to create its part. */
+interface Wiring extends WiringOptions, Pick<Master, "loop" | "metrics" | "nearest"> {
+  /** The whole master. It exists only when `wire` has returned, so only a port may call this. */
+  readonly parts: () => Master;
+  /** The addresses at which this process can dial the other masters. */
+  readonly otherAddresses: () => readonly string[];
+}
+
+/** Loads the state and creates all parts. The master does not campaign before `startParts`. */
 export async function wire(options: WiringOptions): Promise<Master> {
-  const { identity, version, token, dialer, settings, log, stores, dir } = options;
+  const { identity, version, token, dialer, journalUrl, settings, log, stores, dir } = options;
   const parts = () => master;
   const metrics = new Metrics();
-  const ports = loopPorts(options, parts, metrics);
-  const loop = new Loop(await options.loadState(), identity, ports);
-  const blobs = wireBlobs({ ...options, loop }, parts);
-  const logs = new LogRelay((worker, message) => parts().sessions.sendTo(worker, message));
-  const peers = wirePeers(options, parts);
+  const loop = new Loop(await options.loadState(), identity, loopPorts(options, parts, metrics));
   const nearest = (address: string) =>
     loop.peek((state) => options.neighbors?.nearest(address, state, identity) ?? address);
   const known = () => loop.peek((state) => otherMasters(state, identity.id, options.others()));
   const others = () => [...new Set(known().map(nearest))];
+  const wiring: Wiring = { ...options, loop, metrics, nearest, parts, otherAddresses: others };
+  // Some parts are given these three directly, so they come first.
+  const blobs = wireBlobs(wiring);
+  const logs = new LogRelay((worker, message) => parts().sessions.sendTo(worker, message));
+  const peers = wirePeers(wiring);
+  const live = () => peers.live();
   const master: Master = {
-    ...stores,
     identity,
     version,
     token,
     tls: undefined,
     dialer,
-    journalUrl: options.journalUrl,
+    journalUrl,
     settings,
     log,
     startedWall: systemClock.wall(),
     isLeaving: false,
+    // Storage
+    ...stores,
     usage: () => options.usage.usage,
+    keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, dialer, others, log }),
+    // Deciding
     loop,
-    tail: wireTail(options, loop),
-    leadership: wireLeadership(options, loop, parts),
-    stoppedWriters: wireStoppedWriters(options, loop, parts),
+    tail: wireTail(wiring),
+    hub: new Hub(),
+    // Other masters
+    leadership: wireLeadership(wiring),
+    stoppedWriters: wireStoppedWriters(wiring),
+    absences: new Absences({ clock: systemClock, loop, own: identity.id, live }),
     peers,
     nearest,
-    ...wirePayloads(options, { loop, peers, blobs, nearest }, others),
-    sessions: wireSessions(options, { loop, logs, blobs }, parts),
-    blobs,
-    ...wireServices({ ...options, loop, journal: stores.journal }, parts),
-    planner: wirePlanner(options, loop),
-    absences: new Absences({
-      clock: systemClock,
-      loop,
-      own: identity.id,
-      live: () => peers.live(),
-    }),
-    hub: new Hub(),
-    past: wirePast(options, parts),
-    logs,
-    keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, dialer, others, log }),
     files: new PeerFiles({ dir, journalId: stores.journal.journalId, archive: stores.archive }),
+    // Workers
+    sessions: wireSessions(wiring, blobs, logs),
+    logs,
+    // Data
+    blobs,
+    ...wirePayloads(wiring, peers, blobs),
+    // Controllers
+    ...wireServices(wiring),
+    planner: wirePlanner(wiring),
+    // Health, the past and access
+    metrics,
     series: new Series({ clock: systemClock, peek: (see) => loop.peek(see) }),
     workerEnds: new WorkerEnds(systemClock),
-    troubles: wireTroubles(options, { loop, peers, metrics }, parts),
-    metrics,
+    troubles: wireTroubles(wiring, peers),
+    past: wirePast(wiring),
     refusals: new RefusalLog({ log, metrics }, systemClock),
   };
   stores.journal.follow?.(() => master.tail.look());
-  stores.snapshots.serve(loop, { live: () => peers.live(), addresses: others });
+  stores.snapshots.serve(loop, { live, addresses: others });
   return master;
 }
 
-/** Passes the loaded state to all parts, and allows this master to stand for election. */
+/** Begins to delete old data, and makes `closer` stop the parts. It stops them from the last line to the first. */
+export function superviseParts(master: Master, closer: Closer): void {
+  closer.defer(() => master.loop.stop());
+  closer.defer(() => master.tail.stop());
+  closer.defer(() => master.leadership.stop());
+  closer.defer(() => master.absences.stop());
+  closer.defer(() => master.troubles.stop());
+  closer.defer(() => master.series.stop());
+  closer.defer(() => master.past.stop());
+  closer.defer(() => master.metrics.stop());
+  closer.defer(() => master.peers.stop("this master stops"));
+  const retention = startRetention(master);
+  closer.defer(() => retention.stop());
+  closer.defer(() => master.sessions.stop());
+  closer.defer(() => master.services.deposed());
+  closer.defer(() => master.planner.stop());
+  closer.defer(() => master.copies.stop());
+  closer.defer(() => master.relay.stop());
+}
+
+/** Passes the loaded state to all parts, and allows this master to campaign. */
 export function startParts(master: Master): void {
   master.leadership.start();
   master.loop.peek((state) => adopted(master, state));
 }
 
-function wirePast({ identity, dir, stores, log }: WiringOptions, parts: () => Master): PastClient {
-  const { history, journal } = stores;
-  return new PastClient({
-    owner: { master: identity.id, dir, journalId: journal.journalId },
-    clock: systemClock,
-    log,
-    written: () => history.written,
-    present: () => ({
-      index: history.added,
-      wall: systemClock.wall(),
-      isCurrent: parts().loop.leads || parts().leadership.leaderElsewhere() !== undefined,
-    }),
-  });
+// ── storage ──────────────────────────────────────────────────────────────────────────────
+
+function startRetention(master: Master): MasterRetention {
+  master.retentionClock.beginAt(master.loop.peek(lastKnownWall) ?? systemClock.wall());
+  return new MasterRetention({ ...master, logs: master.logStore, clock: systemClock });
 }
 
-function wirePayloads(
-  { stores, log, token, dialer, identity, dir, workersDir }: WiringOptions,
-  { loop, peers, blobs, nearest }: Pick<Master, "loop" | "peers" | "blobs" | "nearest">,
-  others: () => readonly string[],
-): Pick<Master, "copies" | "relay"> {
-  const copies = new PayloadCopies({
-    clock: systemClock,
-    log,
-    payloads: stores.payloads,
-    token,
-    dialer,
-    peers: {
-      // A second copy belongs on another machine, if a master runs on one.
-      live() {
-        const far = farStandbys({ peers, identity });
-        return far.length > 0 ? far : peers.live();
-      },
-      fetch: (standby, hashes, after) => peers.fetch(standby, hashes, after),
-    },
-    others,
-    index: () => loop.durableIndex,
-    named: () => loop.peek(keptByMasters),
-    blobs: {
-      exist: () => loop.peek(({ copiesWanted }) => copiesWanted > 0),
-      isUsed: (hash) => loop.peek((state) => isUsedBlob(state, hash)),
-      hasRoom: (bytes): boolean => relay.hasRoom(bytes),
-    },
-  });
-  const leader = () => {
-    const known = loop.peek((state) => state.leader);
-    const address = known?.id === identity.id ? undefined : known?.addresses[0];
-    return address === undefined ? undefined : nearest(address);
-  };
-  const parts = { log, loop, payloads: stores.payloads, copies, blobs };
-  const own = { dir, workersDir, retentionClock: stores.retentionClock };
-  const relay: Relay = new Relay({ ...parts, ...own, token, dialer, leader });
-  return { copies, relay };
-}
+// ── deciding ─────────────────────────────────────────────────────────────────────────────
 
 function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics): LoopPorts {
   const { stores, usage, log, halt } = options;
@@ -261,29 +265,7 @@ async function rebuild(
   }
 }
 
-function wireTroubles(
-  { identity, dir, workersDir, log }: WiringOptions,
-  { loop, peers, metrics }: Pick<Master, "loop" | "peers" | "metrics">,
-  parts: () => Master,
-): Troubles {
-  return watchTroubles({
-    clock: systemClock,
-    loop,
-    log,
-    metrics,
-    own: identity.id,
-    dataDir: workersDir === undefined ? dir : dirname(workersDir),
-    live: () => peers.live(),
-    problems: (state) => watchedProblems(parts(), state, loop.time()),
-  });
-}
-
-function wirePlanner({ usage }: WiringOptions, loop: Loop): Planner {
-  const isFull = () => usage.usage.share >= limits.refuseSubmitsAt;
-  return new Planner({ clock: systemClock, loop, newJobId, isFull });
-}
-
-function wireTail({ stores, log, halt }: WiringOptions, loop: Loop): JournalTail {
+function wireTail({ stores, loop, log, halt }: Wiring): JournalTail {
   const { journal } = stores;
   return new JournalTail({
     clock: systemClock,
@@ -296,8 +278,10 @@ function wireTail({ stores, log, halt }: WiringOptions, loop: Loop): JournalTail
   });
 }
 
-function wireLeadership(options: WiringOptions, loop: Loop, parts: () => Master): Leadership {
-  const { stores, log, identity } = options;
+// ── other masters ────────────────────────────────────────────────────────────────────────
+
+function wireLeadership(wiring: Wiring): Leadership {
+  const { stores, loop, log, identity, token, dialer, halt, parts } = wiring;
   return new Leadership({
     clock: systemClock,
     log,
@@ -308,23 +292,19 @@ function wireLeadership(options: WiringOptions, loop: Loop, parts: () => Master)
     live: () => parts().peers.live(),
     leaderCutMs: () => parts().peers.leaderCutMs(),
     askNamesake: (leader, done) => {
-      const { token, dialer } = options;
-      const asks = { token, dialer, journalId: stores.journal.journalId, identity };
+      const own = { token, dialer, journalId: stores.journal.journalId, identity };
       // This master's own address was checked before it listened. Now it would only answer itself.
       const elsewhere = leader.addresses.filter((one) => !identity.addresses.includes(one));
-      void namesakeAnswers(elsewhere, asks).then(done, () => done(false));
+      void namesakeAnswers(elsewhere, own).then(done, () => done(false));
     },
-    halt: options.halt,
+    halt,
     campaigning: () => parts().stoppedWriters?.campaigning(),
     survivesStopped: () => stores.journal.engine !== "sqlite" || identity.process !== undefined,
   });
 }
 
-function wireStoppedWriters(
-  { stores, log, identity }: WiringOptions,
-  loop: Loop,
-  parts: () => Master,
-): StoppedWriters | undefined {
+function wireStoppedWriters(wiring: Wiring): StoppedWriters | undefined {
+  const { stores, loop, log, identity, parts } = wiring;
   const { journal } = stores;
   if (journal.engine !== "sqlite") return undefined;
   return new StoppedWriters({
@@ -352,12 +332,62 @@ function lookNow({ tail }: Master, done: (answered: boolean) => void): void {
   tail.look(() => done(tail.answeredAt >= asked));
 }
 
-function wireSessions(
-  options: WiringOptions,
-  { loop, logs, blobs }: Pick<Master, "loop" | "logs" | "blobs">,
-  parts: () => Master,
-): WorkerSessions {
-  const { stores, log, version, identity, lostAfterMs } = options;
+function wirePeers(wiring: Wiring): Peers {
+  const { stores, loop, log, identity, version, nearest, halt, parts } = wiring;
+  const disputes = new Disputes({
+    log,
+    halt,
+    loop: () => loop,
+    live: () => parts().peers.live(),
+    refold: (index, done) => void stores.snapshots.refold(index).then(done, done),
+  });
+  return new Peers({
+    clock: systemClock,
+    log,
+    identity,
+    version,
+    tzdata: process.versions["tz"],
+    levels: identity.levels,
+    journalId: stores.journal.journalId,
+    leads: () => (loop.leads ? loop.peek(({ term }) => term) : 0),
+    term: () => loop.peek(({ term }) => term),
+    level: () => loop.peek(({ featureLevel }) => featureLevel),
+    standing: () => ({
+      applied: loop.durableIndex,
+      watermark: stores.archive.watermark,
+      snapshot: stores.snapshots.newest,
+      doubts: loop.doubts,
+      wall: systemClock.wall(),
+      troubles: parts().troubles.watch.offered(),
+    }),
+    heard: (workers) => loop.peek((state) => parts().sessions.hears(state, workers)),
+    dial: (address, events) => peerDial(wiring)(nearest(address), events),
+    onLeaderGone: (term) => parts().leadership.gone(term),
+    onAppended: (index) => {
+      if (index > loop.appliedIndex) parts().tail.look();
+    },
+    onHello: ({ id, incarnation, addresses, levels }) => {
+      const master = { id, incarnation, addresses, levels };
+      loop.request({ kind: "joinMaster", ...master }, 256, () => {});
+    },
+    onStanding: () => {
+      disputes.heard();
+      stores.snapshots.standbysMoved();
+    },
+    onGoodbye: (id) => parts().troubles.evidence.saidGoodbye(id),
+    onHave: (standby, hashes, applied) => parts().copies.had(standby, hashes, applied),
+    fetch: (hash, from, done) => parts().copies.fetch(hash, nearest(from), done),
+    onRefused: (code, why) => {
+      log.error("the master at the leader's address refuses this one", { code, why });
+      parts().leadership.refused(code);
+    },
+  });
+}
+
+// ── workers ──────────────────────────────────────────────────────────────────────────────
+
+function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessions {
+  const { stores, loop, log, version, identity, token, lostAfterMs, parts } = wiring;
   return new WorkerSessions({
     clock: systemClock,
     log,
@@ -370,12 +400,12 @@ function wireSessions(
     blobs,
     forPort: ({ id, incarnation }) => {
       const { tls } = parts();
-      const key = workerKey(options.token, id, incarnation);
+      const key = workerKey(token, id, incarnation);
       return { key, wall: systemClock.wall(), listens: Boolean(tls), ...(tls && { pin: tls.pin }) };
     },
-    unseal: (name, sealed) => unseal(options.token, name, sealed),
-    token: options.token,
-    probe: portProbe(identity, parts),
+    unseal: (name, sealed) => unseal(token, name, sealed),
+    token,
+    probe: portProbe(wiring),
     workAt: (replica) => parts().services.term?.workAt(replica),
     dial: exitDial(networkId()),
     onBraked: (silent) => handOverIfCutOff(parts(), silent),
@@ -386,56 +416,101 @@ function wireSessions(
   });
 }
 
-function wirePeers(options: WiringOptions, parts: () => Master): Peers {
-  const { stores, log, identity, halt } = options;
-  const disputes = new Disputes({
-    log,
-    halt,
-    loop: () => parts().loop,
-    live: () => parts().peers.live(),
-    refold: (index, done) => void stores.snapshots.refold(index).then(done, done),
-  });
-  return new Peers({
+function portProbe({ identity, parts }: Wiring): BlobPorts["probe"] {
+  const network: ProbePorts = {
+    ownHost: () => (parts().tls ? hostOf(identity) : undefined),
+    lookup: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+    ping,
+  };
+  return (port, done) => void probePort(port, network).catch(asError).then(done);
+}
+
+/** The members of a gang reach a worker at the host at which other workers fetch its blobs. */
+function workerHost(master: Master, worker: number): string | undefined {
+  const { sessions, loop, blobs, tls, identity } = master;
+  const remote = sessions.remoteOf(worker);
+  // The verdict waits for the check of the worker's port.
+  if (remote === undefined || !loop.peek((state) => sessions.isConnected(state, worker)))
+    return undefined;
+  const probed = blobs.term?.locations.membership.latest.get(worker)?.endpoint?.address;
+  return reachableHost({ remote, probed, ownHost: tls ? hostOf(identity) : undefined });
+}
+
+// ── data ─────────────────────────────────────────────────────────────────────────────────
+
+function wireBlobs(wiring: Wiring): Blobs {
+  const { loop, log, token } = wiring;
+  return new Blobs({
     clock: systemClock,
     log,
-    identity,
-    version: options.version,
-    tzdata: process.versions["tz"],
-    levels: identity.levels,
-    journalId: stores.journal.journalId,
-    leads: () => (parts().loop.leads ? parts().loop.peek(({ term }) => term) : 0),
-    term: () => parts().loop.peek(({ term }) => term),
-    level: () => parts().loop.peek(({ featureLevel }) => featureLevel),
-    standing: () => ({
-      applied: parts().loop.durableIndex,
-      watermark: stores.archive.watermark,
-      snapshot: stores.snapshots.newest,
-      doubts: parts().loop.doubts,
-      wall: systemClock.wall(),
-      troubles: parts().troubles.watch.offered(),
-    }),
-    heard: (workers) => parts().loop.peek((state) => parts().sessions.hears(state, workers)),
-    dial: (address, events) => peerDial(options)(parts().nearest(address), events),
-    onLeaderGone: (term) => parts().leadership.gone(term),
-    onAppended: (index) => {
-      if (index > parts().loop.appliedIndex) parts().tail.look();
-    },
-    onHello: ({ id, incarnation, addresses, levels }) => {
-      const master = { id, incarnation, addresses, levels };
-      parts().loop.request({ kind: "joinMaster", ...master }, 256, () => {});
-    },
-    onStanding: () => {
-      disputes.heard();
-      stores.snapshots.standbysMoved();
-    },
-    onGoodbye: (id) => parts().troubles.evidence.saidGoodbye(id),
-    onHave: (standby, hashes, applied) => parts().copies.had(standby, hashes, applied),
-    fetch: (hash, from, done) => parts().copies.fetch(hash, parts().nearest(from), done),
-    onRefused: (code, why) => {
-      log.error("the master at the leader's address refuses this one", { code, why });
-      parts().leadership.refused(code);
+    loop,
+    master: ownCopies(wiring),
+    probe: portProbe(wiring),
+    grant({ id, incarnation }, to, what) {
+      const until = systemClock.wall() + limits.grantMs;
+      return makeGrant(workerKey(token, id, incarnation), { to, what, until });
     },
   });
+}
+
+function ownCopies({ identity, nearest, stores, parts }: Wiring): OwnCopies {
+  return {
+    id: identity.id,
+    host: process.env["SKEIN_HOSTNAME"] || hostname(),
+    farStandbys: () => farStandbys(parts()).map(({ incarnation }) => incarnation),
+    isOnFarStandby(hash) {
+      const confirmed = parts().copies.standbysWith(hash);
+      return farStandbys(parts()).some((standby) => confirmed.includes(standby.id));
+    },
+    address(isLocal) {
+      const [address = ""] = identity.addresses;
+      return isLocal ? nearest(address) : address;
+    },
+    size: (hash) => stores.payloads.size(hash),
+    finds: (hash) => parts().relay.leftovers.has(hash),
+    hasRoom: (bytes) => parts().relay.hasRoom(bytes),
+    take: (hash, size, done) => void parts().relay.take({ hash, size }).then(done),
+  };
+}
+
+function wirePayloads(
+  wiring: Wiring,
+  peers: Peers,
+  blobs: Blobs,
+): Pick<Master, "copies" | "relay"> {
+  const { stores, loop, log, token, dialer, identity, nearest, dir, workersDir } = wiring;
+  const copies = new PayloadCopies({
+    clock: systemClock,
+    log,
+    payloads: stores.payloads,
+    token,
+    dialer,
+    peers: {
+      // A second copy belongs on another machine, if a master runs on one.
+      live() {
+        const far = farStandbys({ peers, identity });
+        return far.length > 0 ? far : peers.live();
+      },
+      fetch: (standby, hashes, after) => peers.fetch(standby, hashes, after),
+    },
+    others: wiring.otherAddresses,
+    index: () => loop.durableIndex,
+    named: () => loop.peek(keptByMasters),
+    blobs: {
+      exist: () => loop.peek(({ copiesWanted }) => copiesWanted > 0),
+      isUsed: (hash) => loop.peek((state) => isUsedBlob(state, hash)),
+      hasRoom: (bytes): boolean => relay.hasRoom(bytes),
+    },
+  });
+  const leader = () => {
+    const known = loop.peek((state) => state.leader);
+    const address = known?.id === identity.id ? undefined : known?.addresses[0];
+    return address === undefined ? undefined : nearest(address);
+  };
+  const parts = { log, loop, payloads: stores.payloads, copies, blobs };
+  const own = { dir, workersDir, retentionClock: stores.retentionClock };
+  const relay: Relay = new Relay({ ...parts, ...own, token, dialer, leader });
+  return { copies, relay };
 }
 
 /** A blob is yielded as undefined, so that the caller can pause in a long run of them. */
@@ -443,14 +518,66 @@ function* keptByMasters({ payloads }: State): Generator<string | undefined> {
   for (const [hash, { copies }] of payloads) yield copies === undefined ? hash : undefined;
 }
 
-/** The addresses of other masters: the leader's, then those in the state, then those known at startup. */
-function otherMasters(
-  { leader, masters }: State,
-  own: string,
-  named: readonly string[],
-): readonly string[] {
-  const known = [...(leader ? [leader] : []), ...masters.values()].filter(({ id }) => id !== own);
-  const addresses = new Set([...known.flatMap((master) => master.addresses), ...named]);
-  for (const address of masters.get(own)?.addresses ?? []) addresses.delete(address);
-  return [...addresses];
+// ── controllers ──────────────────────────────────────────────────────────────────────────
+
+function wireServices(wiring: Wiring): Pick<Master, "services" | "pools"> {
+  const { stores, loop, log, token, parts, scalingTimes: times = scalingTimes() } = wiring;
+  const services: Services = new Services({
+    clock: systemClock,
+    log,
+    loop,
+    headTerm: (done) => headTerm(stores.journal, done),
+    key: createHmac("sha256", token).update("skein key for calls").digest("base64url"),
+    grant: ({ id, incarnation }, to) =>
+      makeGrant(workerKey(token, id, incarnation), { to, what: "calls" }),
+    onWaiting: (name) => scaler.wake(name),
+  });
+  const scaler = new ReplicaScaler({
+    clock: systemClock,
+    loop,
+    times,
+    loadOf: (name) => services.loadOf(name),
+    coresOf: (job, task) => parts().sessions.serving.coresOf(job, task),
+    hasSilentGateway: () => services.term?.hasSilentGateway ?? true,
+  });
+  services.watch(() => scaler.changed());
+  const isStopped = () => parts().usage().share >= limits.stopDispatchAt;
+  const lastCopiesOn = (worker: number) => parts().blobs.lastCopiesOn(worker);
+  return { services, pools: new Pools({ loop, times, isStopped, lastCopiesOn }) };
+}
+
+function wirePlanner({ usage, loop }: Wiring): Planner {
+  const isFull = () => usage.usage.share >= limits.refuseSubmitsAt;
+  return new Planner({ clock: systemClock, loop, newJobId, isFull });
+}
+
+// ── health and the past ──────────────────────────────────────────────────────────────────
+
+function wireTroubles(wiring: Wiring, peers: Peers): Troubles {
+  const { identity, loop, metrics, dir, workersDir, log, parts } = wiring;
+  return watchTroubles({
+    clock: systemClock,
+    loop,
+    log,
+    metrics,
+    own: identity.id,
+    dataDir: workersDir === undefined ? dir : dirname(workersDir),
+    live: () => peers.live(),
+    problems: (state) => watchedProblems(parts(), state, loop.time()),
+  });
+}
+
+function wirePast({ identity, loop, dir, stores, log, parts }: Wiring): PastClient {
+  const { history, journal } = stores;
+  return new PastClient({
+    owner: { master: identity.id, dir, journalId: journal.journalId },
+    clock: systemClock,
+    log,
+    written: () => history.written,
+    present: () => ({
+      index: history.added,
+      wall: systemClock.wall(),
+      isCurrent: loop.leads || parts().leadership.leaderElsewhere() !== undefined,
+    }),
+  });
 }

@@ -1,0 +1,142 @@
+// Step 1 of master.ts: opens the data directory, the journal and this master's own files. Files that are ahead of
+// the journal are set aside first, and those that lag behind it are copied from other masters.
+
+import { join } from "node:path";
+import { openJournal } from "../../journal/engines.ts";
+import type { Closer } from "../../lib/closer.ts";
+import { openConservativeClock } from "../../lib/conservative-clock.ts";
+import { readJoinedMaster, writeJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
+import type { Log } from "../../lib/log.ts";
+import { openPayloadStore } from "../../payloads/payload-store.ts";
+import { catchUp, copySnapshot } from "../deciding/recovery/catch-up.ts";
+import { onceEngineAnswers } from "../deciding/recovery/engine-wait.ts";
+import { checkJournal, copyFiles, copyPayloads } from "../deciding/recovery/first-copy.ts";
+import { reconcileFolder } from "../deciding/recovery/reconcile-folder.ts";
+import { openArchive } from "../storage/archive/sqlite/sqlite-archive.ts";
+import { openDataDir, type DataDir } from "../storage/disk/data-dir.ts";
+import { journalUrlOf } from "../storage/disk/journal-url.ts";
+import { knownMasters } from "../storage/disk/known-masters.ts";
+import { retentionOf } from "../storage/history/history-size.ts";
+import { openHistory } from "../storage/history/history.ts";
+import { openLogStore } from "../storage/logs/log-store.ts";
+import { SnapshotKeeper } from "../storage/snapshots/snapshot-keeper.ts";
+import { recentSnapshots } from "../storage/snapshots/snapshots.ts";
+import type { Master, Stores } from "./parts.ts";
+
+export interface StoreOptions {
+  readonly dataDir: string;
+  readonly id?: string;
+  /** Defaults to the data directory's token. Masters on several machines must share one. */
+  readonly token?: string | undefined;
+  readonly log: Log;
+  /** A journal URL (see journal/engines.ts). Defaults to SQLite in the data directory. */
+  readonly journalUrl?: string | undefined;
+  /** Addresses of other masters to copy from, in addition to those in the data directory. */
+  readonly join?: readonly string[] | undefined;
+  /** The disk space of the history. It replaces the limit of age, and the master remembers it. */
+  readonly historyBytes?: number | undefined;
+  /** How much the journal grows between snapshots. */
+  readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
+  /** Aborts a start that is waiting for the journal's engine. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export const defaultId = "m1";
+
+/** Locks this master's folder in the data directory, and finds the cluster's token. */
+export async function openFolder(options: StoreOptions, opening: Closer): Promise<DataDir> {
+  const { dataDir, id = defaultId, token } = options;
+  const onWait = (by: string) =>
+    options.log.warn("waiting for an earlier master of this directory, which is ending", { by });
+  const dir = await openDataDir({ root: dataDir, id, token, onWait });
+  opening.defer(() => dir.release());
+  if (dir.tokenRepaired) {
+    const why =
+      "a power failure can cause this; programs that have the old token must be given this one";
+    options.log.warn("the token file was empty, so a new token was written", {
+      file: join(dataDir, "token"),
+      why,
+    });
+  }
+  if (dir.tokenDiffers) {
+    const why = "the token that was given wins; programs that read the file are refused";
+    options.log.warn("the data directory has a different token", {
+      file: join(dataDir, "token"),
+      why,
+    });
+  }
+  return dir;
+}
+
+export async function openStores(
+  options: StoreOptions,
+  dir: DataDir,
+  opening: Closer,
+): Promise<Stores> {
+  const { log } = options;
+  const retain = retentionOf(dir.own, options.historyBytes, log);
+  const journalUrl = journalUrlOf(dir, options.journalUrl);
+  const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
+  for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
+  const { journalId } = journal;
+  const joined = joinedAs(options);
+  if (joined) checkJournal(joined, journalId, dir.root);
+  const remembered = [...knownMasters(dir.own), ...(joined?.masters ?? [])];
+  // Repairing and copying must finish before the affected files are opened.
+  const others = {
+    dir: dir.own,
+    journal,
+    addresses: () => [...new Set([...othersNamed(options, dir), ...remembered])],
+    token: dir.token,
+    dialer: dir.dialer,
+    log,
+  };
+  const known = await onceEngineAnswers(() => reconcileFolder(others), options);
+  if (known) opening.use(known);
+  const copyWhatLacks = joined && joined.payloadsLacking === undefined ? copyFiles : catchUp;
+  await onceEngineAnswers<unknown>(() => copyWhatLacks(others), options);
+  const path = join(dir.own, "archive.db");
+  const archive = known ?? opening.use(await openArchive({ path, journalId }));
+  const payloads = await openPayloadStore({ dir: join(dir.own, "payloads"), log });
+  const retentionClock = opening.use(await openConservativeClock(join(dir.own, "clock")));
+  const historyDir = join(dir.own, "history");
+  const recent = () => recentSnapshots(join(dir.own, "snapshots"), journalId);
+  const keepHistory = {
+    dir: historyDir,
+    journalId,
+    retain,
+    snapshots: recent,
+    log,
+    retentionClock,
+  };
+  const history = opening.use(await openHistory(keepHistory));
+  const { bytes, batches } = options.snapshotEvery ?? {};
+  const every = { everyBytes: bytes, everyBatches: batches };
+  const copy = (known: readonly string[]) =>
+    copySnapshot({ ...others, addresses: () => [...known, ...others.addresses()] });
+  const keep = { dir: dir.own, journal, archive, history, log, copy, ...every };
+  const snapshots = opening.use(new SnapshotKeeper(keep));
+  const logStore = opening.use(
+    await openLogStore({ dir: join(dir.own, "logs"), log, retentionClock }),
+  );
+  return { journal, archive, history, payloads, snapshots, logStore, retentionClock };
+}
+
+/** A master that has joined copies the large values only once it has loaded the state, which names them. */
+export async function completeCopy(options: StoreOptions, { copies }: Master): Promise<void> {
+  const joined = joinedAs(options);
+  if (!joined || joined.payloadsLacking === 0) return;
+  const payloadsLacking = await copyPayloads(copies, options.signal);
+  writeJoinedMaster(options.dataDir, { ...joined, payloadsLacking });
+}
+
+/** Returns the record of the join, if this is the master that joined. */
+function joinedAs({ dataDir, id = defaultId }: StoreOptions): JoinedMaster | undefined {
+  const joined = readJoinedMaster(dataDir);
+  return joined?.id === id ? joined : undefined;
+}
+
+/** The addresses from --join, and those that other masters published in the data directory. */
+export function othersNamed({ join: named = [] }: StoreOptions, dir: DataDir): readonly string[] {
+  return [...named, ...dir.others()];
+}
