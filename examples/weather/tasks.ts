@@ -23,7 +23,7 @@ export const forecast = defineTask({
     const model = new ShallowWater(size, firstRow, firstRowOf(gang.rank + 1) - firstRow);
 
     // After a restart, all ranks get the same step: the newest that every one of them has saved.
-    const saved = await ctx.saved<Band>();
+    const saved = await ctx.lastCheckpoint<Band>();
     if (saved) model.band = saved.value;
     const began = performance.now();
     for (let step = (saved?.step ?? 0) + 1; step <= steps; step++) {
@@ -33,7 +33,7 @@ export const forecast = defineTask({
       model.turnWind();
       ctx.progress((100 * step) / steps);
       if (step % saveEvery !== 0 || step === steps) continue;
-      await ctx.save(step, model.band);
+      await ctx.checkpoint(step, model.band);
       // Only a rank's last two saves are kept, so none may get further ahead.
       await gang.barrier();
       if (pause && !saved) await waitForKill(step, ctx.signal);

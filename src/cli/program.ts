@@ -6,7 +6,7 @@ import { Cli, type CliFlags } from "./invocation/cli.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
-import { described, showOptions } from "./invocation/options.ts";
+import { described, showOptions, subcommand } from "./invocation/options.ts";
 
 type Define = (command: Command, cli: Cli) => void;
 
@@ -62,7 +62,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "token",
-      summary: "create, list, end tokens",
+      summary: "create, list, revoke tokens",
       load: async () => (await import("./commands/fleet/token.ts")).defineToken,
     },
     {
@@ -348,7 +348,7 @@ function calledOf(program: Command, argv: readonly string[]): string {
   let command = program;
   let called = program.name();
   for (const word of argv.filter((arg) => !arg.startsWith("-"))) {
-    const child = command.commands.find((one) => one.name() === word);
+    const child = subcommand(command, word);
     if (!child) break;
     command = child;
     called += ` ${word}`;

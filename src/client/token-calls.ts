@@ -1,5 +1,6 @@
-// The calls that make, list and end tokens. Each is safe to repeat, so none needs an idempotency key.
+// The calls that create, list and revoke tokens. Each is safe to repeat, so none needs an idempotency key.
 
+import type { Added } from "../protocol/added.ts";
 import type {
   EndedTokensView,
   JoinedView,
@@ -11,12 +12,12 @@ import type { StatusView } from "../protocol/views.ts";
 import type { AskRoute, RouteBody } from "./ask.ts";
 import type { CallOptions } from "./calls.ts";
 
-export interface TokenClient {
+export interface TokenClient extends Added<AddedTokenCalls> {
   /** The name and role of this client's token. */
   whoami(options?: CallOptions): Promise<WhoamiView>;
   /** Registers a new token by its hash. This client's token must be an invitation. */
   join(body: RouteBody<"join">, options?: CallOptions): Promise<JoinedView>;
-  /** Ends this client's token. It also succeeds if the token has already ended. */
+  /** Revokes this client's token. It also succeeds if the token has already ended. */
   leave(options?: CallOptions): Promise<void>;
   /** Lists the tokens and invitations that work. `all` adds those that have ended. */
   tokens(
@@ -25,8 +26,13 @@ export interface TokenClient {
   ): Promise<{ readonly items: readonly TokenView[] }>;
   /** Registers a token or an invitation by the hash of its secret. */
   makeToken(body: RouteBody<"makeToken">, options?: CallOptions): Promise<TokenView>;
-  /** Ends all tokens and invitations of a name. */
+  /** The older name of `revokeTokens`. */
   endTokens(name: string, options?: CallOptions): Promise<EndedTokensView>;
+}
+
+interface AddedTokenCalls {
+  /** Revokes all tokens and invitations of a name. */
+  readonly revokeTokens: (name: string, options?: CallOptions) => Promise<EndedTokensView>;
 }
 
 export function tokenCalls(askAny: AskRoute) {
@@ -37,6 +43,8 @@ export function tokenCalls(askAny: AskRoute) {
       return explainOld(error, askAny, options);
     }
   };
+  const revokeTokens: TokenClient["endTokens"] = (name, options) =>
+    ask("endTokens", { params: { name } }, options);
   return {
     whoami: (options) => ask("whoami", {}, options),
     join: (body, options) => ask("join", { json: body }, options),
@@ -51,7 +59,8 @@ export function tokenCalls(askAny: AskRoute) {
     tokens: (query, options) =>
       ask("tokens", { query: { all: query?.all ? "1" : undefined } }, options),
     makeToken: (body, options) => ask("makeToken", { json: body }, options),
-    endTokens: (name, options) => ask("endTokens", { params: { name } }, options),
+    revokeTokens,
+    endTokens: revokeTokens,
   } satisfies TokenClient;
 }
 

@@ -258,14 +258,14 @@ export const errorKinds = {
     5,
     false,
     "The task could wait forever",
-    "Submit the job with `outlive`, and let another job come `after` it.",
+    "Submit the job with `detached`, and let another job come `after` it.",
   ),
   too_deep: kind(
     409,
     5,
     false,
     "Children are nested too deeply",
-    "Use a loop in one task instead of recursion, or submit the job with `outlive`.",
+    "Use a loop in one task instead of recursion, or submit the job with `detached`.",
   ),
   // Services
   unknown_service: kind(

@@ -2,6 +2,7 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
+import { runWithAliases, withOlderNames } from "./aliases.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
 import { taskMark, withModule, type Task, type TaskPolicy } from "./task.ts";
@@ -64,9 +65,9 @@ export function defineTask(
     [taskMark]: true,
     kind: "function",
     name: checkName(name),
-    policy: withCoresAsNumber(policy),
+    policy: withCoresAsNumber(withOlderNames(policy)),
     input,
-    run,
+    run: runWithAliases(run),
     setup,
   };
   const defined = withModule(withCodec(task), module ?? callerUrl(defineTask));
@@ -114,7 +115,7 @@ export function defineCommand<Input = unknown>(
     [taskMark]: true,
     kind: "command",
     name: checkName(name),
-    policy: withCoresAsNumber(policy),
+    policy: withCoresAsNumber(withOlderNames(policy)),
     input,
     command,
   };
@@ -123,8 +124,11 @@ export function defineCommand<Input = unknown>(
 /** Programs read `task.policy.needs.cpu` as a number. */
 function withCoresAsNumber(policy: TaskPolicy<Cores>): TaskPolicy {
   const { needs } = policy;
-  if (typeof needs?.cpu !== "string") return policy as TaskPolicy; // only `cpu` differs
-  return { ...policy, needs: { ...needs, cpu: parseCores(needs.cpu) } };
+  const cpu = needs?.cpu;
+  const plain =
+    typeof cpu === "string" ? { ...policy, needs: { ...needs, cpu: parseCores(cpu) } } : policy;
+  // The types differ only in `cpu`, and in "hold", which the caller has replaced.
+  return plain as TaskPolicy;
 }
 
 function checkName(name: string): string {

@@ -2,6 +2,7 @@
 // of the SDK, so that bundles do not include a client. Add no name at the top level: it could rename a user's own.
 
 import { SkeinError } from "../protocol/errors.ts";
+import { skeinWithAliases } from "./aliases.ts";
 
 export { defineCommand, defineTask } from "./define-task.ts";
 export { isTask } from "./task.ts";
@@ -20,13 +21,13 @@ Object.defineProperty(SkeinError, Symbol.hasInstance, {
 
 interface Slot {
   readonly loading: boolean;
-  readonly connect?: (options: unknown) => unknown;
+  readonly connect?: (options: unknown) => Promise<unknown>;
 }
 
 /** Returns `ctx.skein`. At a module's top level it throws `inside_task`, because loading must not submit work. */
 export function connect(options: unknown = {}): unknown {
   const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as Slot | undefined;
-  if (slot?.connect && !slot.loading) return slot.connect(options);
+  if (slot?.connect && !slot.loading) return slot.connect(options).then(skeinWithAliases);
   if (slot && !slot.loading) {
     throw new SkeinError("inside_task", "This worker is too old for connect() inside a task.", {
       hint: "Upgrade it to Skein 0.5.0 or later.",

@@ -14,6 +14,7 @@ import type { StoredFile } from "../files/stored-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { StoredPayload } from "../protocol/model.ts";
 import { RecordReader } from "../protocol/outcome-stream.ts";
+import { isDetached } from "./aliases.ts";
 import { bundleTask } from "./bundling/bundle.ts";
 import { filesOf } from "./data/files.ts";
 import type { KeepOptions } from "./data/names.ts";
@@ -392,8 +393,8 @@ export class Skein implements AsyncDisposable {
     return this.#parent?.track(change) ?? change;
   }
 
-  #mayBeClaimed({ outlive }: SubmitOptions<Cores>): boolean {
-    return !outlive && submitsChildren(this.client);
+  #mayBeClaimed(options: SubmitOptions<Cores>): boolean {
+    return !isDetached(options) && submitsChildren(this.client);
   }
 
   /** A job that was skipped to belongs to an earlier submit, so this one's signal does not cancel it. */

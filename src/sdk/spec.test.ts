@@ -16,7 +16,12 @@ const needs: Unset<TaskNeeds> = {
   custom: undefined,
   labels: undefined,
 };
-const timeouts: Unset<TaskTimeouts> = { queued: undefined, run: undefined, silence: undefined };
+const timeouts: Unset<TaskTimeouts> = {
+  queued: undefined,
+  run: undefined,
+  idle: undefined,
+  silence: undefined,
+};
 const retry: Unset<TaskRetry> = {
   attempts: undefined,
   backoff: undefined,

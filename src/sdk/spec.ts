@@ -4,6 +4,7 @@ import { parseRate } from "../protocol/data/rate.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
 import type { Concurrency, Dependency, Overlap } from "../protocol/model.ts";
+import { withOlderNames } from "./aliases.ts";
 import type { Task, TaskConcurrency, TaskNeeds, TaskPolicy } from "./task.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 
@@ -37,6 +38,8 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
    */
   readonly overlap?: Overlap | undefined;
   /** Inside a task: the job is not its child, so it goes on if the task fails. The task cannot wait for it. */
+  readonly detached?: boolean | undefined;
+  /** The older name of `detached`. */
   readonly outlive?: boolean | undefined;
   /** Aborting it cancels the job. */
   readonly signal?: AbortSignal | undefined;
@@ -49,11 +52,12 @@ type Code = JobSpecInput["code"];
 export function toSpec(
   task: Task<never, unknown>,
   code: Code,
-  options: SubmitOptions<Cores>,
+  submitted: SubmitOptions<Cores>,
 ): JobSpecInput {
-  const { policy } = task;
+  const policy = withOlderNames(task.policy);
+  const options = withOlderNames(submitted);
   checkNames("", policy, policyNames);
-  checkNames("", options, submitNames);
+  checkNames("", options, submitNames, ["outlive"]);
   const spec: Mutable<JobSpecInput> = { task: task.name, code };
   for (const given of [policy, options]) {
     checkObject("timeouts", given.timeouts, '{ run: "10m" }');
@@ -64,7 +68,7 @@ export function toSpec(
   const timeouts = merged(policy.timeouts, options.timeouts);
   const retry = merged(policy.retry, options.retry);
   const needs = merged(policy.needs, options.needs);
-  checkNames("timeouts.", timeouts, ["queued", "run", "silence"]);
+  checkNames("timeouts.", timeouts, ["queued", "run", "idle"], ["silence"]);
   checkNames("retry.", retry, ["attempts", "backoff", "backoffMax", "finalErrors"]);
   const concurrency = options.concurrency ?? policy.concurrency;
   const onFailure = options.onFailure ?? policy.onFailure;
@@ -129,7 +133,7 @@ const submitNames: readonly string[] = [
   ...policyNames,
   ...(["queue", "priority", "key", "labels"] satisfies (keyof SubmitOptions)[]),
   ...(["delay", "after", "signal"] satisfies (keyof SubmitOptions)[]),
-  ...(["unique", "overlap", "outlive"] satisfies (keyof SubmitOptions)[]),
+  ...(["unique", "overlap", "detached"] satisfies (keyof SubmitOptions)[]),
   // Only `map` uses this option.
   "onJob",
 ];
@@ -140,8 +144,15 @@ function merged<T extends object>(definition: T | undefined, options: T | undefi
 }
 
 /** Rejects unknown names at run time. A misspelled need would otherwise let the task run anywhere. */
-export function checkNames(where: string, given: object, names: readonly string[]): void {
-  const wrong = Object.keys(given).find((name) => !names.includes(name));
+export function checkNames(
+  where: string,
+  given: object,
+  names: readonly string[],
+  olderNames: readonly string[] = [],
+): void {
+  const wrong = Object.keys(given).find(
+    (name) => !names.includes(name) && !olderNames.includes(name),
+  );
   if (wrong === undefined) return;
   const known = names.map((name) => `${where}${name}`).join(", ");
   throw new SkeinError("invalid", `There is no ${where || "option "}${wrong}.`, {

@@ -31,7 +31,7 @@ interface SetupCalls {
 export interface TaskContext<Setup = undefined> extends SetupContext, Added<TaskCalls> {
   /** Aborted when this attempt is cancelled or runs out of time; its process is killed soon after. */
   readonly signal: AbortSignal;
-  /** Reports progress from 0 to 100, with an optional status. It also resets the silence timeout. */
+  /** Reports progress from 0 to 100, with an optional status. It also resets the idle timeout. */
   progress(percent: number, message?: string): void;
   /** The job's id. */
   readonly job: string;
@@ -75,12 +75,16 @@ interface TaskCalls {
    * result may be, and is copied at once. Steps are whole numbers from 0, and must not go down.
    *
    * @example
-   * let { step, value: model } = (await ctx.saved<Model>()) ?? { step: 0, value: start };
-   * while (step < 100) await ctx.save(++step, (model = train(model)));
+   * let { step, value: model } = (await ctx.lastCheckpoint<Model>()) ?? { step: 0, value: start };
+   * while (step < 100) await ctx.checkpoint(++step, (model = train(model)));
    */
-  readonly save: (step: number, value: unknown) => Promise<void>;
-  /** Returns the last save of this task, or undefined. In a gang, it is of the newest step that all ranks have. */
-  readonly saved: <Value = unknown>() => Promise<Saved<Value> | undefined>;
+  readonly checkpoint: (step: number, value: unknown) => Promise<void>;
+  /** Returns this task's last checkpoint, or undefined. In a gang, it is the newest step that all ranks have. */
+  readonly lastCheckpoint: <Value = unknown>() => Promise<Saved<Value> | undefined>;
+  /** The older name of `checkpoint`. */
+  readonly save: TaskCalls["checkpoint"];
+  /** The older name of `lastCheckpoint`. */
+  readonly saved: TaskCalls["lastCheckpoint"];
 }
 
 /**

@@ -34,6 +34,8 @@ export interface TaskTimeouts {
   /** The longest run time of one attempt. */
   readonly run?: Duration | undefined;
   /** The longest time that an attempt may run without output or progress. */
+  readonly idle?: Duration | undefined;
+  /** The older name of `idle`. */
   readonly silence?: Duration | undefined;
 }
 
@@ -62,7 +64,10 @@ interface LimitAsNumber {
   readonly limit?: any;
 }
 
-/** The settings for running a task. A submit can override each of them. */
+/** Programs of earlier releases read `onFailure` as one of three words, so only what Skein takes has the fourth. */
+type Hold<Cpu> = Cpu extends string ? "hold" : never;
+
+/** The settings for running a task. A submit can override each of them. Skein takes `TaskPolicy<Cores>`. */
 export interface TaskPolicy<Cpu = number> {
   readonly needs?: TaskNeeds<Cpu> | undefined;
   readonly timeouts?: TaskTimeouts | undefined;
@@ -71,9 +76,10 @@ export interface TaskPolicy<Cpu = number> {
   readonly concurrency?: (TaskConcurrency & LimitAsNumber) | undefined;
   /**
    * What happens when a task has failed for good. "continue" (the default) lets the others go on, and "stop"
-   * cancels them. With "ask", the task waits up to 7 days for somebody to retry or cancel it.
+   * cancels them. With "hold", the task waits up to 7 days for somebody to retry or cancel it. "ask" is the older
+   * name of "hold".
    */
-  readonly onFailure?: "continue" | "stop" | "ask" | undefined;
+  readonly onFailure?: "continue" | "stop" | Hold<Cpu> | "ask" | undefined;
   /** All tasks of the job start together and restart together. A task's number is its rank. */
   readonly gang?: boolean | undefined;
   /** Only the latest attempt's outcome counts. */

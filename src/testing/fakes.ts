@@ -12,12 +12,13 @@ import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { eitherName } from "../sdk/aliases.ts";
 import type { CommandResult, Saved, TaskContext } from "../sdk/index.ts";
 import { SlotGang } from "../worker/slots/gang/gang.ts";
 
 /**
- * Makes the context of a first attempt, with the members in `given` instead of its own. `put`, `save` and
- * `saved` work in memory, nothing is kept under any name, and the log is dropped. `skein` must be given.
+ * Makes the context of a first attempt, with the members in `given` instead of its own. `put` and
+ * checkpoints work in memory, nothing is kept under any name, and the log is dropped. `skein` must be given.
  *
  * @example
  * const ctx = fakeTaskContext({ attempt: 2, setup: { model } });
@@ -28,6 +29,13 @@ export function fakeTaskContext<Setup = undefined>(
 ): Required<TaskContext<Setup>> {
   const ignore = () => {};
   let last: Saved | undefined;
+  const checkpoint =
+    eitherName(["checkpoint", given.checkpoint], ["save", given.save]) ??
+    (async (step: number, value: unknown) => void (last = { step, value: copied(value) }));
+  const lastCheckpoint =
+    eitherName(["lastCheckpoint", given.lastCheckpoint], ["saved", given.saved]) ??
+    // As in a task, the caller names the type.
+    (async <Value>() => last && { step: last.step, value: copied(last.value) as Value });
   const own: Required<Omit<TaskContext, "skein">> = {
     job: "0000000000000001",
     task: 0,
@@ -46,9 +54,10 @@ export function fakeTaskContext<Setup = undefined>(
       const source = await openSource(from, options);
       return fileInMemory(refOf(source, stored(await buffer(source.read()))));
     },
-    save: async (step, value) => void (last = { step, value: copied(value) }),
-    // As in a task, the caller names the type.
-    saved: async <Value>() => last && { step: last.step, value: copied(last.value) as Value },
+    checkpoint,
+    save: checkpoint,
+    lastCheckpoint,
+    saved: lastCheckpoint,
   };
   const context = { ...own, ...Object.fromEntries(Object.entries(given).filter(isGiven)) };
   // The getter is not enumerable, so that the context can be spread and compared.

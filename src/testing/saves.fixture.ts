@@ -30,8 +30,9 @@ export const hurries = defineTask({
   name: "hurries",
   async run(_: null, ctx) {
     // The first value is stored before it is saved, so the others could overtake it.
-    for (const step of [0, 1, 2]) void ctx.save(step, "x".repeat(step === 0 ? 100_000 : step));
-    return ctx.saved();
+    for (const step of [0, 1, 2])
+      void ctx.checkpoint(step, "x".repeat(step === 0 ? 100_000 : step));
+    return ctx.lastCheckpoint();
   },
 });
 

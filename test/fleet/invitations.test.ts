@@ -138,7 +138,7 @@ describe("a joined worker", () => {
     const line = await other.invite("--uses 1");
     await desk.says(line, 5, /another cluster[^]*skein leave/);
     await desk.says(`join ${other.address}`, 7, "It is another cluster");
-    await desk.says("leave", 0, "The token has ended");
+    await desk.says("leave", 0, "The token is revoked");
     await desk.work(line);
     expect(await one.holders()).toEqual([]);
   });
@@ -171,7 +171,7 @@ describe("a person", () => {
   test("who lost a token gets a new one, and the old one is refused", async () => {
     const [cluster, desk] = [await listeningCluster(), new Desk()];
     await desk.says(`${await cluster.invite("ana")} --as film`, 0);
-    await cluster.desk.says("token end ana", 0);
+    await cluster.desk.says("token revoke ana", 0);
     await desk.says("status", 4, /ended this token at/);
     await desk.says(await cluster.invite("ana"), 0, "SKEIN_URL=film");
     await desk.says("job list", 0);
@@ -183,9 +183,9 @@ describe("a person", () => {
     await desk.says(await cluster.invite("ana --role admin"), 0);
     await desk.says("token create nightly", 0);
     const job = (await desk.skein("run --detach -- true")).stdout.slice(0, 8);
-    await cluster.desk.says("token end ana", 0, new RegExp(`1 job of ana[^]*${job}[^]*nightly`));
+    await cluster.desk.says("token revoke ana", 0, new RegExp(`1 job of ana[^]*${job}[^]*nightly`));
     await cluster.desk.says("job list --filter by:ana", 0, job);
-    await cluster.desk.says("token list --all", 0, /ana +admin +token.*ended by/);
+    await cluster.desk.says("token list --all", 0, /ana +admin +token.*revoked by/);
     await desk.says("leave", 0);
     expect(desk.files()).toEqual([]);
   });
@@ -204,7 +204,7 @@ describe("a person", () => {
     await desk.says(await cluster.invite("ana"), 0);
     await cluster.stop();
     await desk.says("leave", 7, /No master answers[^]*--force/);
-    await desk.says("leave --force", 0, /has not ended[^]*skein token end ana/);
+    await desk.says("leave --force", 0, /is not revoked[^]*skein token revoke ana/);
     expect(desk.files()).toEqual([]);
   });
 });

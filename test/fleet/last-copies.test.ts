@@ -17,7 +17,7 @@ test("`leave` refuses a last copy, `token end` names it, and a new invitation br
 
   await b.says("leave", 5, /Worker b may have the last copy[^]*--force/);
   expect(existsSync(join(b.dataDir, "joined"))).toBe(true);
-  await b.says("leave --force", 0, "The token has ended");
+  await b.says("leave --force", 0, "The token is revoked");
   await cluster.desk.says("token end c", 0, "Worker c may have the last copy");
   await c.work(await line("c"));
   await cluster.desk.says(`data get model ${join(c.home, "model")}`, 0);

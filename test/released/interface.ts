@@ -55,7 +55,9 @@ function commandLines(command: Command, path = command.name()): string[] {
       ...(standard === undefined ? [] : [`${path} ${long ?? ""} is ${standard} unless given`]),
     ];
   });
-  const below = commands.flatMap((one) => commandLines(one, `${path} ${one.name()}`));
+  const below = commands.flatMap((one) =>
+    [one.name(), ...one.aliases()].flatMap((name) => commandLines(one, `${path} ${name}`)),
+  );
   return [path, ...words, ...flags, ...below];
 }
 

@@ -61,9 +61,7 @@ test.for(releases)("a type of %s can be read and written as it was", async (rele
   await write(join(project.folder, "then"), then);
   const now = declarationsIn(join(root, "dist"));
   await write(join(project.folder, "now"), now);
-  // A program reads added members as if they were required, which the programs show.
-  const required = "export type Added<T> = T; export type AddedList<T> = T;";
-  await write(join(project.folder, "full"), new Map(now).set("protocol/added.d.ts", required));
+  await write(join(project.folder, "full"), new Map(now).set("protocol/added.d.ts", asRead(then)));
 
   const said = await project.compile();
   expect(said.match(/^(?!checks\.ts| |$).*/gm)).toBeNull();
@@ -73,6 +71,15 @@ test.for(releases)("a type of %s can be read and written as it was", async (rele
     new Set(known[release]),
   );
 });
+
+/** A program reads the added members that its release has as if they were required. It knows no others. */
+function asRead(release: ReadonlyMap<string, string>): string {
+  const members = [...release.values()].join("").matchAll(/^ +(?:readonly )?(\w+)[?:(<]/gm);
+  const names = new Set([...members].map(([, name]) => `"${name}"`));
+  return `type Known = ${[...names].join(" | ")};
+    export type Added<T> = Partial<Omit<T, Known>> & Pick<T, keyof T & Known>;
+    export type AddedList<T> = T;`;
+}
 
 /** The declarations that the entry points reach, by path. */
 function declarationsIn(dist: string): ReadonlyMap<string, string> {

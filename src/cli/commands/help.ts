@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { exitCodeTexts } from "../process/exit-codes.ts";
-import { described, showOptions } from "../invocation/options.ts";
+import { described, showOptions, subcommand } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import type { Style } from "../text/style.ts";
 
@@ -25,7 +25,7 @@ export function defineHelp(help: Command, cli: Cli): void {
       if (page) return void cli.print(page(cli.out));
       let command = help.parent ?? help;
       for (const word of words) {
-        const child = command.commands.find((one) => one.name() === word);
+        const child = subcommand(command, word);
         if (!child) {
           throw usageError(
             `There is no help on "${words.join(" ")}".`,

@@ -11,6 +11,7 @@ import type { JobHandle, TaskHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { noInputFor, Skein } from "../../sdk/skein.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
+import type { Cores } from "../../sdk/units.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
 import { checkAmountNames } from "../submit/amount-names.ts";
@@ -21,7 +22,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { followTask } from "../task-output/follow-task.ts";
 import { duration, plural, shortId } from "../text/format.ts";
 import { onInterrupts } from "../process/interrupts.ts";
-import { outliveOption, replacedText, skippedText, wasSkipped } from "../submit/flow-submit.ts";
+import { detachedOption, replacedText, skippedText, wasSkipped } from "../submit/flow-submit.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";
 import { clusterOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { sendStdin } from "../submit/send-stdin.ts";
@@ -96,7 +97,7 @@ async function runCommand(
   options: RunOptions,
   cli: Cli,
 ): Promise<Succeeded | undefined> {
-  const wanted = { ...toSubmitOptions(options), ...outliveOption(options, skein.client) };
+  const wanted = { ...toSubmitOptions(options), ...detachedOption(options, skein.client) };
   const files = await commandFiles(cli, skein.client, options, { shared: false });
   const stop = new AbortController();
   const leave = new AbortController();
@@ -147,7 +148,7 @@ async function submit(
   skein: Skein,
   task: Task<unknown, CommandResult>,
   size: number | undefined,
-  options: SubmitOptions,
+  options: SubmitOptions<Cores>,
 ): Promise<TaskHandle<CommandResult> | JobHandle<CommandResult>> {
   if (size === undefined) return skein.submit(task, undefined, options);
   const inputs = Array.from({ length: size }, () => noInputFor(task));

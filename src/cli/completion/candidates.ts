@@ -1,6 +1,7 @@
 // Finds completion candidates by walking Commander's command tree along the words before the cursor.
 
 import type { Argument, Command, Option } from "commander";
+import { subcommand } from "../invocation/options.ts";
 
 export interface Candidate {
   readonly value: string;
@@ -82,7 +83,7 @@ function walk(program: Command, words: readonly string[]): Spot {
       if (named && value !== undefined) place[named.attributeName()] = value;
       else if (named?.required) option = named;
     } else {
-      const child = args === 0 ? command.commands.find((one) => one.name() === word) : undefined;
+      const child = args === 0 ? subcommand(command, word) : undefined;
       if (child) command = child;
       else args++;
     }
@@ -127,7 +128,7 @@ function wordsAt({ command, args, used }: Spot, current: string): Omit<Candidate
   if (kind) return { items, kind };
   if (command.parent?.name() === "data" && name !== "path")
     return { items, kind: name === "name" ? "names" : "namesAndJobs" };
-  if (command.name() === "end") return { items, kind: "tokens" };
+  if (command.name() === "revoke") return { items, kind: "tokens" };
   if (["name", "address", "token"].includes(name)) return { items };
   if (name !== "topic") return { items, files: true };
   const all = command.parent?.commands.filter((one) => !isHidden(one)) ?? [];

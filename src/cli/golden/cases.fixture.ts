@@ -26,6 +26,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("run --out . --detach -- ls"),
     line("run --overlap skip -- ls"),
     line("run --on-failure retry -- ls"),
+    line("run --idle-timeout 1m --silence 2m -- ls"),
     line("run --unique ci/main --overlap skip --detach -- make"),
     line("run --concurrency 4 -- ls"),
     line("run --rate 100/1m -- ls"),
@@ -34,7 +35,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   map: [
     line("map square.ts --input 1..3"),
     line("map square.ts --input 1..3 --detach", { json: true }),
-    line("map square.ts --input 1..3 --stop --on-failure ask"),
+    line("map square.ts --input 1..3 --stop --on-failure hold"),
     line("map none.ts --input 1..3"),
   ],
   gateway: [
@@ -290,7 +291,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("token create ci --via http://skein.example.com"),
   ],
   "token list": [line("token list")],
-  "token end": [line("token end ana"), line("token end nobody", { real: true })],
+  "token revoke": [line("token revoke ana"), line("token end nobody", { real: true })],
   // A unit names this machine's paths, so systemd/systemd.test.ts checks it instead.
   systemd: [line("systemd master --lisen"), line("systemd master --listen --new-key")],
   // A drill starts processes and prints times, so test/processes/drill.test.ts runs it instead.

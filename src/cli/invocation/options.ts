@@ -96,6 +96,18 @@ export function oneOf(...words: readonly string[]): WordParser {
   return Object.assign(parse, { words });
 }
 
+/** Also accepts the older name of a word, which errors and completion leave out. */
+export function orOlder(parse: WordParser, older: string): WordParser {
+  return Object.assign((text: string) => (text === older ? text : parse(text)), {
+    words: parse.words,
+  });
+}
+
+/** Finds a subcommand by its name or by an older one. */
+export function subcommand(parent: Command, word: string): Command | undefined {
+  return parent.commands.find((one) => one.name() === word || one.aliases().includes(word));
+}
+
 /** Parses a comma-separated list of these words. */
 export function someOf(...words: readonly string[]): (text: string) => readonly string[] {
   return (text) => {

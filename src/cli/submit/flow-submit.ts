@@ -5,12 +5,12 @@ import { submitsChildren } from "../../sdk/submit/parent.ts";
 import { shortId } from "../text/format.ts";
 import type { JobOptions } from "./job-options.ts";
 
-/** `--detach` means `outlive` inside a task. Elsewhere the field is left out, since older masters reject it. */
-export function outliveOption(
+/** `--detach` means `detached` inside a task. Elsewhere the option is left out, since older masters reject it. */
+export function detachedOption(
   { detach }: { readonly detach?: boolean },
   client: Client,
-): { readonly outlive?: true } {
-  return detach && submitsChildren(client) ? { outlive: true } : {};
+): { readonly detached?: true } {
+  return detach && submitsChildren(client) ? { detached: true } : {};
 }
 
 /** Whether the submit returned an earlier job. Ctrl-C must leave that job alone. */

@@ -2,13 +2,14 @@
 
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { parseRate } from "../../protocol/data/rate.ts";
-import { failureModes, overlaps, type Overlap } from "../../protocol/model.ts";
+import { overlaps, type Overlap } from "../../protocol/model.ts";
+import { eitherName } from "../../sdk/aliases.ts";
 import type { TaskConcurrency, TaskNeeds } from "../../sdk/task.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
-import { amountOf } from "../../sdk/units.ts";
+import { amountOf, parseDuration, type Cores } from "../../sdk/units.ts";
 import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { usageError } from "../text/errors.ts";
-import { collected, oneOf, pairs, wholeNumber } from "../invocation/options.ts";
+import { collected, oneOf, orOlder, pairs, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 
 export interface JobOptions {
@@ -25,13 +26,14 @@ export interface JobOptions {
   readonly backoff?: string;
   readonly backoffMax?: string;
   readonly timeout?: string;
+  readonly idleTimeout?: string;
   readonly silence?: string;
   readonly queuedTimeout?: string;
   readonly delay?: string;
   readonly scratch?: boolean;
   readonly after?: readonly string[];
   readonly afterEnd?: readonly string[];
-  readonly onFailure?: (typeof failureModes)[number];
+  readonly onFailure?: SubmitOptions<Cores>["onFailure"];
   readonly unique?: string;
   readonly overlap?: Overlap;
 }
@@ -68,7 +70,8 @@ export function jobOptions(command: Command): Command {
     .addOption(option("--backoff <time>", "delay before the first retry (default: 1s)"))
     .addOption(option("--backoff-max <time>", "it doubles up to this (default: 1m, or --backoff)"))
     .addOption(option("--timeout <time>", "time limit for one attempt: 90s, 10m"))
-    .addOption(option("--silence <time>", "time limit without output or progress"))
+    .addOption(option("--idle-timeout <time>", "time limit without output or progress"))
+    .addOption(option("--silence <time>", "the older name of --idle-timeout").hideHelp())
     .addOption(option("--queued-timeout <time>", "time limit for waiting in the queue"))
     .addOption(option("--delay <time>", "start no sooner than this"))
     .addOption(option("--after <job>", "start only after that job succeeds").argParser(collected))
@@ -78,8 +81,8 @@ export function jobOptions(command: Command): Command {
     .addOption(
       option(
         "--on-failure <what>",
-        "continue (default), stop the job, or ask for a retry",
-      ).argParser(oneOf(...failureModes)),
+        "continue (default), stop the job, or hold the task for a manual retry",
+      ).argParser(orOlder(oneOf("continue", "stop", "hold"), "ask")),
     )
     .addOption(option("--unique <name>", "run only one of your jobs with this name at a time"))
     .addOption(
@@ -101,7 +104,7 @@ function keyAndLimit(text: string): KeyLimit {
   throw new InvalidArgumentError("Write a key of your choice and a limit, such as db=4.");
 }
 
-export function toSubmitOptions(options: JobOptions): SubmitOptions {
+export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
   const { queue, priority, key, delay, onFailure, unique, overlap } = options;
   if (overlap !== undefined && unique === undefined) {
     const hint = `Name the jobs that must not overlap: --unique NAME --overlap ${overlap}`;
@@ -126,7 +129,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
     needs: needsOf(options),
     timeouts: set({
       run: options.timeout,
-      silence: options.silence,
+      idle: idleMs(options),
       queued: options.queuedTimeout,
     }),
     retry: set({
@@ -135,6 +138,12 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
       backoffMax: options.backoffMax,
     }),
   };
+}
+
+function idleMs({ idleTimeout, silence }: JobOptions): number | undefined {
+  const parsed = (flag: string, text: string | undefined) =>
+    [flag, text === undefined ? undefined : parseDuration(text, flag)] as const;
+  return eitherName(parsed("--idle-timeout", idleTimeout), parsed("--silence", silence));
 }
 
 interface KeyLimit {

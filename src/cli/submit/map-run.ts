@@ -17,7 +17,7 @@ import { count, duration, plural, shortId } from "../text/format.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
 import type { CommandFlags } from "./command-options.ts";
-import { outliveOption, replacedText, skippedText, wasSkipped } from "./flow-submit.ts";
+import { detachedOption, replacedText, skippedText, wasSkipped } from "./flow-submit.ts";
 import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { MapWatch } from "./map-watch.ts";
 import { isOwnExit } from "../text/task-error.ts";
@@ -112,7 +112,7 @@ export class MapRun {
     const { stop } = this.#options;
     const job = await this.#skein.map(task, inputs.items, {
       ...toSubmitOptions(this.#options),
-      ...outliveOption(this.#options, this.#skein.client),
+      ...detachedOption(this.#options, this.#skein.client),
       ...(stop ? { onFailure: "stop" } : {}),
       signal: AbortSignal.any([this.#feeding.signal, this.#cli.io.signal]),
       onJob: (handle) => {

@@ -45,7 +45,7 @@ export function checkChild(
 ): Refusal | undefined {
   const family = job.flow?.families.get(task);
   if (spec.unique !== undefined) {
-    const hint = "Submit it with `outlive`, or use a concurrency key.";
+    const hint = "Submit it with `detached`, or use a concurrency key.";
     return refuse("invalid", "A child cannot have a unique name.", { hint });
   }
   if ((spec.childOf?.depth ?? 0) > limits.childDepthMax) {
@@ -71,7 +71,7 @@ function checkKept(state: State, spec: JobSpec, job: Job, task: number): Refusal
   if (needed === undefined) return undefined;
   const keeper = keeperOf(state, job, task) ?? "";
   return refuse("cannot_wait", `${keeper} while it waits, and this child needs ${needed}.`, {
-    hint: "Let only the child need it, or submit the job with `outlive` and do not wait for it.",
+    hint: "Let only the child need it, or submit the job with `detached` and do not wait for it.",
   });
 }
 

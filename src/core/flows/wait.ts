@@ -38,7 +38,7 @@ export function checkWait(
 
 export function strangerWait(what: string): Refusal {
   return refuse("cannot_wait", `A task may wait only for its own children, and ${what} is none.`, {
-    hint: "Put what must follow into a job that comes `after` that one, and submit it with `outlive`.",
+    hint: "Put what must follow into a job that comes `after` that one, and submit it with `detached`.",
   });
 }
 

@@ -47,7 +47,7 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
   const isCommand = job.spec.code.kind === "command";
   if (parent.outlive) {
     return parent.waits && !isCommand
-      ? strangerWait("a job with `outlive`")
+      ? strangerWait("a job with `detached`")
       : submitJob(turn, request);
   }
   const answer = claim(turn, request, job, parent) ?? addChild(turn, request, job, parent);

@@ -58,7 +58,7 @@ describe("a bundle", () => {
     expect(exports).toEqual(["square"]);
     const text = Buffer.from(bytes).toString();
     expect(text).not.toMatch(/undici|esbuild|createClient/);
-    expect(bytes.length).toBeLessThan(75_000);
+    expect(bytes.length).toBeLessThan(85_000);
     expect(await evaluate(file, "[m.square.name, m.square.run(7)]")).toBe('["square",49]');
     expect(await evaluate(file, 'm.square[Symbol.for("skein.task")]')).toBe("true");
   });

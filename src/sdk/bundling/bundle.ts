@@ -231,7 +231,7 @@ async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
 }
 
 /**
- * Moves the code for values and files into a scope of its own. esbuild renames a user's `read` or `tag` if
+ * Moves the code for values, files and aliases into a scope of its own. esbuild renames a user's `read` or `tag` if
  * Skein's part has that name at its top level. The user's code would then differ from what an older version
  * bundled, and a program that is run again with its key would not find its job (same-code.ts).
  */
@@ -239,8 +239,10 @@ function withValuesEnclosed(source: string): string {
   // esbuild starts each module with a comment that holds its path.
   const modules = source.split(/^(?=\/\/ )/m);
   const isEnclosed = (text: string) =>
-    /^\/\/ \S*\/(?:stored-file|task-codec|codec|encode|decode|binary|values)\.[jt]s\n/.test(text);
-  const names = "{ withCodec, StoredFile }";
+    /^\/\/ (?:\S*\/)?(?:aliases|stored-file|task-codec|codec|encode|decode|binary|values)\.[jt]s\n/.test(
+      text,
+    );
+  const names = "{ withCodec, StoredFile, withOlderNames, runWithAliases, skeinWithAliases }";
   const enclosed = `(() => {\n${modules.filter(isEnclosed).join("")}return ${names};\n})()`;
   return `${modules.filter((text) => !isEnclosed(text)).join("")}var ${names} = ${enclosed};\n`;
 }

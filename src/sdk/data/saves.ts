@@ -1,4 +1,4 @@
-// `ctx.save` and `ctx.saved`. A saved value travels as a kept value does.
+// `ctx.checkpoint` and `ctx.lastCheckpoint`. A saved value travels as a kept value does.
 
 import type { Client } from "../../client/index.ts";
 import { decodeValue } from "../../protocol/data/decode.ts";
@@ -6,7 +6,7 @@ import type { StoredPayload } from "../../protocol/model.ts";
 import { filesOf } from "./files.ts";
 import { lineFor } from "./names.ts";
 
-/** What a task has saved with `ctx.save`. */
+/** What a task has saved with `ctx.checkpoint`. */
 export interface Saved<Value = unknown> {
   readonly step: number;
   readonly value: Value;

@@ -18,6 +18,7 @@ import { systemClock, type Clock } from "../../lib/clock.ts";
 import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Dependency } from "../../protocol/model.ts";
+import { isDetached } from "../aliases.ts";
 import { packedBefore } from "../bundling/same-code.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
 import type { InputPart } from "./inputs.ts";
@@ -317,7 +318,7 @@ export class JobWriter {
       spec: after.length > 0 ? { ...spec, after } : spec,
       key: this.#plan.options.key,
       open: more.open,
-      outlive: this.#plan.options.outlive || undefined,
+      outlive: isDetached(this.#plan.options) || undefined,
       payloads: more.payloads?.length ? more.payloads : undefined,
     };
   }

@@ -40,11 +40,15 @@ interface LeaveOptions {
 const exitMs = 30_000;
 
 export function defineLeave(leave: Command, cli: Cli): void {
-  described(leave, "Leave a cluster: drain the worker, end this machine's token, and delete it.", [
-    "skein leave",
-    "skein leave film         one of several joined clusters",
-    "skein leave --force      the cluster no longer exists",
-  ]);
+  described(
+    leave,
+    "Leave a cluster: drain the worker, revoke this machine's token, and delete it.",
+    [
+      "skein leave",
+      "skein leave film         one of several joined clusters",
+      "skein leave --force      the cluster no longer exists",
+    ],
+  );
   jsonOption(leave)
     .argument("[cluster]", "the name or address of a joined cluster")
     .option(
@@ -54,7 +58,7 @@ export function defineLeave(leave: Command, cli: Cli): void {
     )
     .option(
       "--force",
-      "delete the token here even if it cannot be ended, or the worker has the last copy of data",
+      "delete the token here even if it cannot be revoked, or the worker has the last copy of data",
     )
     .option("--data <dir>", "data directory of the worker that leaves (SKEIN_DATA)");
   showOptions(leave).action((named: string | undefined, options: LeaveOptions) =>
@@ -78,12 +82,12 @@ async function runLeave(named: string | undefined, options: LeaveOptions, cli: C
   const { ok, warn } = cli.err.symbols;
   if (ended)
     return cli.say(
-      `${ok} ${joined.name} has left ${shortAddress(joined.url)}. The token has ended.`,
+      `${ok} ${joined.name} has left ${shortAddress(joined.url)}. The token is revoked.`,
     );
   cli.say(
-    `${warn} The token is deleted here, but it has not ended. ${failure?.message ?? "Its file was damaged."}`,
+    `${warn} The token is deleted here, but it is not revoked. ${failure?.message ?? "Its file was damaged."}`,
   );
-  cli.say(`An admin can end it with \`skein token end ${joined?.name ?? "NAME"}\`.`);
+  cli.say(`An admin can revoke it with \`skein token revoke ${joined?.name ?? "NAME"}\`.`);
 }
 
 function chooseFile(named: string | undefined, { data }: LeaveOptions, cli: Cli): string {

@@ -1,4 +1,4 @@
-// skein token create|list|end.
+// skein token create|list|revoke.
 
 import type { Command } from "commander";
 import { addresses } from "../../../client/paths.ts";
@@ -22,14 +22,14 @@ import { ago, between, duration, plural, shortId } from "../../text/format.ts";
 import { table } from "../../text/render.ts";
 
 export function defineToken(token: Command, cli: Cli): void {
-  described(showOptions(token), "Create, list and end tokens.", [
+  described(showOptions(token), "Create, list and revoke tokens.", [
     "skein token create ci --for 90d",
     "skein token list",
-    "skein token end ana",
+    "skein token revoke ana",
   ]);
   defineCreate(token.command("create"), cli);
   defineList(token.command("list"), cli);
-  defineEnd(token.command("end"), cli);
+  defineRevoke(token.command("revoke").alias("end"), cli);
 }
 
 const roles = [...tokenRoles, "gateway"];
@@ -50,7 +50,7 @@ function defineCreate(create: Command, cli: Cli): void {
   jsonOption(create)
     .argument("<name>", "shown with its jobs and in the events", tokenName)
     .option("--role <role>", roles.join(", "), oneOf(...roles), "submitter")
-    .option("--for <time>", "how long the token works (default: until it is ended)", lifetime)
+    .option("--for <time>", "how long the token works (default: until it is revoked)", lifetime)
     .option("--via <url>", "for use through a proxy that ends TLS at this URL", proxyUrl);
   clusterOptions(create).action((name: string, options: CreateOptions) =>
     createToken(name, options, cli),
@@ -86,7 +86,7 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
   else {
     const lasts = made.expires
       ? `for ${between(made.created, made.expires, cli.io.now())}`
-      : "until it is ended";
+      : "until it is revoked";
     cli.say(
       `${cli.err.symbols.ok} The token of ${name} (${role}) works ${lasts}. It is shown only now.`,
     );
@@ -151,22 +151,22 @@ function kindOf({ invitation, usesLeft }: TokenView): string {
 }
 
 function endOf({ state, ended, expires }: TokenView, now: number): string {
-  if (ended) return `ended by ${whom(ended.by)} ${ago(ended.at, now)}`;
+  if (ended) return `revoked by ${whom(ended.by)} ${ago(ended.at, now)}`;
   if (state !== "active") return state;
   return expires === null ? "never" : `in ${duration(Date.parse(expires) - now)}`;
 }
 
-function defineEnd(end: Command, cli: Cli): void {
-  described(end, "End every token and invitation of a name. Its jobs go on.", [
-    "skein token end ana",
+function defineRevoke(revoke: Command, cli: Cli): void {
+  described(revoke, "Revoke every token and invitation of a name. Its jobs keep running.", [
+    "skein token revoke ana",
   ]);
-  jsonOption(end).argument("<name>", "a name from `skein token list`", tokenName);
-  clusterOptions(end).action(async (name: string, options: ClusterOptions) => {
+  jsonOption(revoke).argument("<name>", "a name from `skein token list`", tokenName);
+  clusterOptions(revoke).action(async (name: string, options: ClusterOptions) => {
     const client = await cli.client(options);
-    const ended = await client.endTokens(name, { signal: cli.io.signal });
+    const ended = await client.revokeTokens(name, { signal: cli.io.signal });
     if (options.json) cli.json(ended);
-    else sayEnded(ended, cli);
-    // A token may have been stolen, so it ends even then. The check fails if it was the caller's own.
+    else sayRevoked(ended, cli);
+    // A token may have been stolen, so it is revoked even then. The check fails if it was the caller's own.
     const isWorker = ended.ended.some(({ role, invitation }) => role === "worker" && !invitation);
     if (isWorker && (await hasLastCopies(client, name).catch(() => false))) {
       const what = `Worker ${name} may have the last copy of data that is needed. Keep its disk.`;
@@ -177,9 +177,9 @@ function defineEnd(end: Command, cli: Cli): void {
   });
 }
 
-function sayEnded(ended: EndedTokensView, cli: Cli): void {
+function sayRevoked(ended: EndedTokensView, cli: Cli): void {
   const { name, jobs, jobsTotal, made, services = [], schedules = [] } = ended;
-  cli.say(`${cli.err.symbols.ok} Every token of ${name} has ended.`);
+  cli.say(`${cli.err.symbols.ok} Every token of ${name} is revoked.`);
   if (jobsTotal > 0) {
     const text = `${plural(jobsTotal, "job")} of ${name} will go on.`;
     cli.sayNext(text, ["cancel", `skein job cancel --filter ${shellWord(`by:${name}`)}`]);
@@ -197,8 +197,8 @@ function sayEnded(ended: EndedTokensView, cli: Cli): void {
   }
   if (made.length === 0) return;
   cli.sayNext(`${plural(made.length, "token")} that ${name} made will still work.`, [
-    "end",
-    "skein token end NAME",
+    "revoke",
+    "skein token revoke NAME",
   ]);
   cli.print(tokenTable(made, cli));
 }

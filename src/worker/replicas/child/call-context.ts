@@ -53,13 +53,21 @@ export class CallContext {
     return (this.#controller ??= new AbortController()).signal;
   }
 
-  /** A call has no next attempt that could go on from a save. */
+  /** A call has no next attempt that could go on from a checkpoint. */
   get save(): () => Promise<void> {
     return async () => {};
   }
 
   get saved(): () => Promise<undefined> {
     return async () => undefined;
+  }
+
+  get checkpoint(): () => Promise<void> {
+    return this.save;
+  }
+
+  get lastCheckpoint(): () => Promise<undefined> {
+    return this.saved;
   }
 
   /** A call runs alone. */

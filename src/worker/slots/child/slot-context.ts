@@ -79,7 +79,7 @@ export class SlotTaskContext {
     return this.#runner.skeinOf(this.#attempt).skein;
   }
 
-  /** Reports progress from 0 to 100 and resets the silence timeout. */
+  /** Reports progress from 0 to 100 and resets the idle timeout. */
   progress(percent: number, message?: string): void {
     if (this.#runner.running === this.#attempt) sendProgress(this.#runner, percent, message);
   }
@@ -98,6 +98,14 @@ export class SlotTaskContext {
 
   get saved(): SlotSkein["saved"] {
     return () => this.#runner.skeinOf(this.#attempt).saved();
+  }
+
+  get checkpoint(): SlotTaskContext["save"] {
+    return this.save;
+  }
+
+  get lastCheckpoint(): SlotSkein["saved"] {
+    return this.saved;
   }
 
   get kept(): (name: string) => Promise<unknown> {

@@ -24,6 +24,8 @@ export interface SlotMark {
   loading: boolean;
   /** Tells a definition that this slot calls its codec. */
   readonly codecs: true;
+  /** Tells a definition that `ctx` knows the names in src/sdk/aliases.ts. */
+  readonly aliases: true;
   /** `defineTask` calls this. */
   readonly note: (task: TaskDefinition) => void;
   /** `connect` calls this. */
@@ -75,6 +77,7 @@ const definedTasks: TaskDefinition[] = [];
 const mark: SlotMark = {
   loading: false,
   codecs: true,
+  aliases: true,
   // Another slot would not find a definition that is made later.
   note: (task) => void (mark.loading && definedTasks.push(task)),
 };

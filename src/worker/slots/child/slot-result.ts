@@ -80,11 +80,11 @@ export function endTooLarge(runner: Runner, attempt: RunnerAttempt, size: string
   runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
 }
 
-/** Writes the value of `ctx.save` as a result is written. @throws SkeinError `invalid`, `too_large` */
+/** Writes the value of `ctx.checkpoint` as a result is written. @throws SkeinError `invalid`, `too_large` */
 export function encodeSave(task: TaskDefinition, step: number, value: unknown): Uint8Array {
   if (!Number.isSafeInteger(step) || step < 0) {
-    throw new SkeinError("invalid", "The step of ctx.save must be a whole number from 0.", {
-      hint: "Call it as ctx.save(step, value).",
+    throw new SkeinError("invalid", "The step of a checkpoint must be a whole number from 0.", {
+      hint: "Call it as ctx.checkpoint(step, value).",
     });
   }
   try {

@@ -1,0 +1,108 @@
+// Five things have a usual name and an older one. Masters, workers and `task.policy` know the older one, so it
+// is what gets passed on. This file is part of every bundle, so keep its imports small.
+//
+//   onFailure: "hold"  "ask"        timeouts.idle       timeouts.silence      detached  outlive
+//   ctx.checkpoint     ctx.save     ctx.lastCheckpoint  ctx.saved
+
+import { SkeinError } from "../protocol/errors.ts";
+import type { TaskPolicy } from "./task.ts";
+import { parseDuration, type Cores } from "./units.ts";
+
+interface Options extends TaskPolicy<Cores> {
+  readonly detached?: boolean | undefined;
+  readonly outlive?: boolean | undefined;
+}
+
+type Older<Policy> = Policy & Pick<TaskPolicy, "onFailure">;
+
+/** Returns the value that is given under either name. @throws SkeinError `invalid` if the two differ. */
+export function eitherName<Value>(
+  [name, value]: readonly [string, Value | undefined],
+  [olderName, olderValue]: readonly [string, Value | undefined],
+): Value | undefined {
+  if (value === undefined || olderValue === undefined || value === olderValue) {
+    return value ?? olderValue;
+  }
+  throw new SkeinError("invalid", `${name} and ${olderName} have different values.`, {
+    hint: `They are two names for one setting. Leave out ${olderName}.`,
+  });
+}
+
+export function isDetached({ detached, outlive }: Options): boolean {
+  return eitherName(["detached", detached], ["outlive", outlive]) ?? false;
+}
+
+/** Returns the policy with the older names. */
+export function withOlderNames<Policy extends TaskPolicy<Cores>>(given: Policy): Older<Policy> {
+  // The compiler does not narrow `given` by one of its fields.
+  const policy = (
+    given.onFailure === "hold" ? { ...given, onFailure: "ask" } : given
+  ) as Older<Policy>;
+  if (!policy.timeouts || !Object.hasOwn(policy.timeouts, "idle")) return policy;
+  const { idle, ...timeouts } = policy.timeouts;
+  if (idle === undefined) return { ...policy, timeouts };
+  const { silence = idle } = timeouts;
+  eitherName(
+    ["timeouts.idle", parseDuration(idle, "timeouts.idle")],
+    ["timeouts.silence", parseDuration(silence, "timeouts.silence")],
+  );
+  return { ...policy, timeouts: { ...timeouts, silence } };
+}
+
+// ── workers up to 0.6.0: `ctx` and `ctx.skein` are their code, so the bundle translates ─────
+
+function isOlderSlot(): boolean {
+  const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as { aliases?: true } | undefined;
+  return slot !== undefined && !slot.aliases;
+}
+
+type Run = (input: never, ctx: never) => unknown;
+
+/** A slot recognizes a definition by its functions, so each gets only one wrapper. */
+const wrappers = new WeakMap<Run, Run>();
+
+/** Returns the function itself, except in an older slot. */
+export function runWithAliases(run: Run): Run {
+  if (!isOlderSlot() || typeof run !== "function") return run;
+  const wrapper: Run = wrappers.get(run) ?? ((input, ctx) => run(input, contextWithAliases(ctx)));
+  wrappers.set(run, wrapper);
+  return wrapper;
+}
+
+function contextWithAliases<Context extends object>(ctx: Context): Context {
+  const get = (_: Context, name: string | symbol): unknown => {
+    if (name === "checkpoint") return Reflect.get(ctx, "save");
+    if (name === "lastCheckpoint") return Reflect.get(ctx, "saved");
+    const value: unknown = Reflect.get(ctx, name);
+    if (name === "skein") return skeinWithAliases(value);
+    // This method reads private fields, which a proxy does not have.
+    return name === "progress" && typeof value === "function" ? value.bind(ctx) : value;
+  };
+  return ctx && new Proxy(ctx, { get });
+}
+
+/** The position of the submit options among a method's arguments. */
+const optionsAt = new Map<string | symbol, number>([
+  ["submit", 2],
+  ["run", 2],
+  ["map", 2],
+  ["schedule", 4],
+]);
+
+/** Returns the connection itself, except in an older slot. */
+export function skeinWithAliases(skein: unknown): unknown {
+  if (!isOlderSlot() || typeof skein !== "object" || skein === null) return skein;
+  const get = (_: object, name: string | symbol): unknown => {
+    const member: unknown = Reflect.get(skein, name);
+    const position = optionsAt.get(name);
+    if (position === undefined || typeof member !== "function") return member;
+    return async (...values: Options[]): Promise<unknown> =>
+      member(...values.map((value, at) => (at === position && value ? forOlder(value) : value)));
+  };
+  return new Proxy(skein, { get });
+}
+
+function forOlder(given: Options): Options {
+  const { detached: _, ...options } = withOlderNames(given);
+  return { ...options, outlive: isDetached(given) };
+}
