@@ -1,4 +1,4 @@
-// The body of POST /v1/worker-logs: a sequence of log pieces (docs/logs.md). Sizes are in bytes, big endian:
+// The body of POST /v1/worker-logs: a sequence of log pieces (docs/internals/logs.md). Sizes are in bytes, big endian:
 //
 //   1 flags    1: the log ends here. 2: possibly pushed before. 4, 8: stdout, stderr start in mid-line.
 //              16: the log keeps only its newest output. 32: the output before this piece was dropped

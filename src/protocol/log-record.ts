@@ -4,7 +4,7 @@
 //   1 stdout, 2 stderr    printed bytes
 //   3 time                8 bytes: the worker's wall time in ms. Later records were printed then or after.
 //   4 missing             8 bytes: the position to resume from; then a sentence about output that is, or may
-//                         be, lost (docs/logs.md). Used only in responses.
+//                         be, lost (docs/internals/logs.md). Used only in responses.
 //   5, 6 picked           search matches in stdout, stderr. 8 bytes: the position to resume from; then the
 //                         lines. Used only in responses.
 

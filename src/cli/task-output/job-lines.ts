@@ -25,7 +25,7 @@ export interface JobLinesOptions {
 
 const pageLines = 1_000;
 const lookMs = 1_000;
-/** How many line ids to remember. A line can arrive twice if a master stops responding (docs/logs.md). */
+/** How many line ids to remember. A line can arrive twice if a master stops responding (docs/internals/logs.md). */
 const knownMax = 200_000;
 
 export async function showJobLines(

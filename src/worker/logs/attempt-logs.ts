@@ -5,7 +5,7 @@
 // - At the size limit, a final record states that the log was truncated. A rolling log drops its oldest
 //   output instead (log-parts.ts).
 // - Pending output is bounded. Above the limit (`behind`), the worker stops reading from slots.
-// - Only output that is on disk is passed on to be pushed to masters (docs/logs.md).
+// - Only output that is on disk is passed on to be pushed to masters (docs/internals/logs.md).
 // - A log has only complete records. A partial write is rolled back, and a line notes the missing output.
 
 import { statSync } from "node:fs";

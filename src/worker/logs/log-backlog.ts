@@ -1,4 +1,4 @@
-// Tracks task output that has not been pushed to the masters yet (docs/logs.md).
+// Tracks task output that has not been pushed to the masters yet (docs/internals/logs.md).
 //
 // - Memory is bounded. Above `logShipBytesMax`, only positions are kept and the bytes are reread from disk.
 //   Above `logShipAttemptsMax`, only job ids are kept and their folders are scanned later.

@@ -1,4 +1,4 @@
-// Pushes task output to two masters in the background (docs/logs.md).
+// Pushes task output to two masters in the background (docs/internals/logs.md).
 //
 // - One body is in flight at a time, at no more than `logPushSecondBytes` per second. This leaves the network
 //   and the process free for sessions and results.

@@ -1,4 +1,4 @@
-// GET /v1/jobs/:job/logs: lines of all attempts of a job, merged by the time they were printed (docs/logs.md).
+// GET /v1/jobs/:job/logs: lines of all attempts of a job, merged by the time they were printed (docs/internals/logs.md).
 
 import type { JobLogsView } from "../../../protocol/views.ts";
 import { lineId, type LogLine } from "../../storage/logs/log-calls.ts";

@@ -1,4 +1,4 @@
-// Gets one log to one reader from the best source (docs/logs.md). In order of preference, the sources are
+// Gets one log to one reader from the best source (docs/internals/logs.md). In order of preference, the sources are
 // this master's complete copy, the worker, this master's partial copy, and the other masters' copies.
 //
 // - Each position is sent once. A gap becomes a record that reports it and gives the next position.

@@ -1,4 +1,4 @@
-// The routes by which masters read each other's logs (docs/logs.md). They use only this master's disk.
+// The routes by which masters read each other's logs (docs/internals/logs.md). They use only this master's disk.
 //
 //   GET /v1/peer/logs?ask=             a log's bytes from a position, or the next bytes after a gap
 //   GET /v1/peer/log-lines?ask=        a page of a job's lines

@@ -1,4 +1,4 @@
-// POST /v1/worker-logs: receives the output of attempts from their worker (docs/logs.md).
+// POST /v1/worker-logs: receives the output of attempts from their worker (docs/internals/logs.md).
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";

@@ -1,4 +1,4 @@
-// Reads stored logs for the API, from this master and from the others (docs/logs.md).
+// Reads stored logs for the API, from this master and from the others (docs/internals/logs.md).
 
 import { unlessAborted } from "../../../lib/abort.ts";
 import type { Log } from "../../../lib/log.ts";
@@ -109,7 +109,7 @@ export class KeptLogs {
     for (let at = 0; at < lines.length; at += askedMax) {
       const ask = { job, from, lines: lines.slice(at, at + askedMax) };
       const asked = others.map((address) =>
-        // If this fails, some lines may be delivered twice (see docs/logs.md).
+        // If this fails, some lines may be delivered twice (see docs/internals/logs.md).
         this.#fetchJson<string[]>(address, peerLogPaths.given, ask).catch(() => undefined),
       );
       const answers = [await this.ownGiven(ask), ...(await Promise.all(asked))];

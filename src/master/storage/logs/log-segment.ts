@@ -313,7 +313,7 @@ function configure(db: DatabaseSyncInstance): void {
   db.exec("PRAGMA page_size = 16384");
   db.exec("PRAGMA auto_vacuum = INCREMENTAL");
   db.exec("PRAGMA journal_mode = WAL");
-  // A process crash loses nothing. docs/logs.md describes what a power failure can lose.
+  // A process crash loses nothing. docs/internals/logs.md describes what a power failure can lose.
   db.exec("PRAGMA synchronous = NORMAL");
   db.exec("PRAGMA wal_autocheckpoint = 500");
   db.exec("PRAGMA journal_size_limit = 16777216");

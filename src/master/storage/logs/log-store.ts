@@ -1,4 +1,4 @@
-// Stores the output of attempts on this master's disk (docs/logs.md). A worker thread does the I/O.
+// Stores the output of attempts on this master's disk (docs/internals/logs.md). A worker thread does the I/O.
 
 import { statfs } from "node:fs/promises";
 import type { Worker } from "node:worker_threads";
