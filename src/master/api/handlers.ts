@@ -48,7 +48,13 @@ import { handleErrors } from "./pictures/errors.ts";
 import { handleGraph } from "./pictures/graph.ts";
 import { handleGrid } from "./pictures/grid.ts";
 import { handleStream } from "./pictures/stream.ts";
-import { scheduleHandlers } from "./schedules/handlers.ts";
+import {
+  handlePauseSchedule,
+  handleRemoveSchedule,
+  handleRunSchedule,
+  handleSetSchedule,
+} from "./schedules/change.ts";
+import { handleSchedule, handleSchedules } from "./schedules/get.ts";
 import { handleGatewayBeat, handleGateways } from "./services/gateways.ts";
 import { handleService, handleServices } from "./services/get.ts";
 import { handleRemoveService } from "./services/remove.ts";
@@ -67,85 +73,20 @@ import { handleLoginCode } from "./tokens/login-code.ts";
 import { handleEndTokens, handleLeave, handleMakeToken, handleTokens } from "./tokens/tokens.ts";
 import { handleWhoami } from "./tokens/whoami.ts";
 
-export function createHandlers(
-  version: string,
-  overview: Overview,
-  streams: EventStreams,
-): Handlers {
-  return {
-    submit: handleSubmit,
-    submitJobs: handleSubmitJobs,
-    part: handlePart,
-    close: handleClose,
-    jobs: handleJobs,
-    job: handleJob,
-    cancelJob: handleCancelJob,
-    retryJob: handleRetryJob,
-    cancelJobs: handleCancelJobs,
-    retryJobs: handleRetryJobs,
-    outcomes: handleOutcomes,
-    results: handleResults,
+const handlers = {
+  submit: handleSubmit,
+  submitJobs: handleSubmitJobs,
+  part: handlePart,
+  close: handleClose,
+  jobs: handleJobs,
+  job: handleJob,
+  cancelJob: handleCancelJob,
+  retryJob: handleRetryJob,
+  cancelJobs: handleCancelJobs,
+  retryJobs: handleRetryJobs,
+  outcomes: handleOutcomes,
+  results: handleResults,
 
-    ...dataHandlers,
-
-    ...taskHandlers,
-
-    logs: handleLogs,
-    jobLogs: handleJobLogs,
-    pushLogs: handlePushLogs,
-
-    events: (context, call) => handleEvents(context, call, streams),
-    incidents: handleIncidents,
-    report: handleReport,
-
-    stream: handleStream,
-    grid: handleGrid,
-    errors: handleErrors,
-    graph: handleGraph,
-
-    version: handleVersion,
-    probe: handleProbe,
-    status: handleStatus,
-    workers: handleWorkers,
-    worker: handleWorker,
-    cordonWorker: handleCordonWorker,
-    forgetWorker: handleForgetWorker,
-    drainWorker: handleDrainWorker,
-    masters: handleMasters,
-    stepDown: handleStepDown,
-    queues: handleQueues,
-    queue: handleQueue,
-    setQueue: handleSetQueue,
-    overview: () => handleOverview(overview),
-    series: handleSeries,
-    whatIf: handleWhatIf,
-
-    ...serviceHandlers,
-    ...scheduleHandlers,
-
-    ...tokenHandlers,
-
-    atMoment: handleMoment,
-
-    loginCode: handleLoginCode,
-    openapi: handleOpenapi(version),
-    reference: handleReference(version),
-  };
-}
-
-const taskHandlers = {
-  jobAttempts: handleJobAttempts,
-  tasks: handleTasks,
-  findTasks: handleFindTasks,
-  task: handleTask,
-  cancelTask: handleCancelTask,
-  retryTask: handleRetryTask,
-  waits: handleWaits,
-  why: handleWhy,
-  workerAttempts: handleWorkerAttempts,
-};
-
-const dataHandlers = {
   putPayload: handlePutPayload,
   payload: handlePayload,
   postPayload: handlePostPayload,
@@ -162,9 +103,45 @@ const dataHandlers = {
   save: handleSave,
   removeName: handleRemoveName,
   freeResults: handleFreeResults,
-};
 
-const serviceHandlers = {
+  jobAttempts: handleJobAttempts,
+  tasks: handleTasks,
+  findTasks: handleFindTasks,
+  task: handleTask,
+  cancelTask: handleCancelTask,
+  retryTask: handleRetryTask,
+  waits: handleWaits,
+  why: handleWhy,
+  workerAttempts: handleWorkerAttempts,
+
+  logs: handleLogs,
+  jobLogs: handleJobLogs,
+  pushLogs: handlePushLogs,
+
+  incidents: handleIncidents,
+  report: handleReport,
+
+  stream: handleStream,
+  grid: handleGrid,
+  errors: handleErrors,
+  graph: handleGraph,
+
+  version: handleVersion,
+  probe: handleProbe,
+  status: handleStatus,
+  workers: handleWorkers,
+  worker: handleWorker,
+  cordonWorker: handleCordonWorker,
+  forgetWorker: handleForgetWorker,
+  drainWorker: handleDrainWorker,
+  masters: handleMasters,
+  stepDown: handleStepDown,
+  queues: handleQueues,
+  queue: handleQueue,
+  setQueue: handleSetQueue,
+  series: handleSeries,
+  whatIf: handleWhatIf,
+
   services: handleServices,
   service: handleService,
   serviceWhy: handleServiceWhy,
@@ -175,13 +152,36 @@ const serviceHandlers = {
   poolBeat: handlePoolBeat,
   beginDrill: handleBeginDrill,
   endDrill: handleEndDrill,
-};
+  schedules: handleSchedules,
+  schedule: handleSchedule,
+  setSchedule: handleSetSchedule,
+  pauseSchedule: handlePauseSchedule,
+  removeSchedule: handleRemoveSchedule,
+  runSchedule: handleRunSchedule,
 
-const tokenHandlers = {
   whoami: handleWhoami,
   join: handleJoin,
   leave: handleLeave,
   tokens: handleTokens,
   makeToken: handleMakeToken,
   endTokens: handleEndTokens,
+
+  atMoment: handleMoment,
+
+  loginCode: handleLoginCode,
 };
+
+/** Adds the few handlers that need more than a request. */
+export function createHandlers(
+  version: string,
+  overview: Overview,
+  streams: EventStreams,
+): Handlers {
+  return {
+    ...handlers,
+    events: (context, call) => handleEvents(context, call, streams),
+    overview: () => handleOverview(overview),
+    openapi: handleOpenapi(version),
+    reference: handleReference(version),
+  };
+}

@@ -11,7 +11,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { When } from "../../protocol/past/as-of.ts";
 import type { Moment } from "./moments.ts";
-import type { Span } from "./read-questions.ts";
+import type { Span } from "./questions.ts";
 import { waited } from "./waited.ts";
 
 const second = 1_000;

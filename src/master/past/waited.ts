@@ -9,7 +9,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { taskState } from "../../protocol/model.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import type { Moments } from "./moments.ts";
-import type { Span, Waited, WaitedQuestion } from "./read-questions.ts";
+import type { Span, Waited, WaitedQuestion } from "./questions.ts";
 import { waitReason, type WaitReason } from "./wait-reason.ts";
 
 type Reader = Pick<Moments, "at">;

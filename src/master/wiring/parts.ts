@@ -18,7 +18,7 @@ import type { PeerFiles } from "../deciding/recovery/peer-files.ts";
 import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
 import type { Metrics } from "../health/metrics/metrics.ts";
 import type { Series } from "../health/metrics/series.ts";
-import type { WorkerEnds } from "../health/metrics/worker-ends.ts";
+import type { WorkerEnds } from "../health/troubles/worker-ends.ts";
 import type { Troubles } from "../health/troubles/troubles.ts";
 import type { Absences } from "../masters/leading/absences.ts";
 import type { KeyWatch } from "../masters/leading/key-watch.ts";

@@ -42,7 +42,7 @@ import type { LoadedState } from "../deciding/state-machine/state-machine.ts";
 import { Metrics } from "../health/metrics/metrics.ts";
 import { traceQueued } from "../health/metrics/queued-spans.ts";
 import { Series } from "../health/metrics/series.ts";
-import { WorkerEnds } from "../health/metrics/worker-ends.ts";
+import { WorkerEnds } from "../health/troubles/worker-ends.ts";
 import { watchedProblems } from "../health/troubles/cluster-problems.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
 import { Absences } from "../masters/leading/absences.ts";

@@ -7,8 +7,15 @@
 // - An invalid message causes a refusal, because the worker would send it again. Human-readable text that is
 //   merely too long is truncated.
 
-import type { Incarnation, WorkerId } from "../../protocol/ids.ts";
-import { workerIdPattern, hashPattern, namePattern } from "../../protocol/ids.ts";
+import type { BlobNews } from "../../protocol/data/blob-messages.ts";
+import { blockHashesMax, hashBytes, isHashBlock } from "../../protocol/data/hash-block.ts";
+import {
+  hashPattern,
+  namePattern,
+  workerIdPattern,
+  type Incarnation,
+  type WorkerId,
+} from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { WorkerLoad, WorkerMessage } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
@@ -18,20 +25,21 @@ import {
   outcomeItem,
   storedBit,
 } from "../../protocol/outcome-block.ts";
+import { exposedMax, isReplicaAddress } from "../../protocol/services/replica-address.ts";
 import {
-  truncateText,
   asFields,
+  checkText,
+  checkWhole,
+  incarnationPattern,
   isWhole,
   list,
   MessageError,
-  checkText,
+  shown,
   textMax,
-  checkWhole,
+  truncateText,
   wrong,
+  type Fields,
 } from "../access/sockets/message-fields.ts";
-import { incarnationPattern, shown, type Fields } from "../access/sockets/message-fields.ts";
-import { checkBlobNews, checkOffer } from "./blob-checks.ts";
-import { checkReplicaLoads, checkServing } from "./serving-checks.ts";
 
 interface Life {
   readonly id: WorkerId;
@@ -260,4 +268,135 @@ function shortenedLoad({ ailing, unstored = [], ...load }: WorkerLoad): WorkerLo
       ? {}
       : { unstored: said.map((one) => ({ ...one, why: truncateText(one.why, textMax) })) }),
   };
+}
+
+// ── blobs ────────────────────────────────────────────────────────────────────────────────
+
+function checkBlobNews(kind: BlobNews["kind"], message: Fields): void {
+  checkWhole(message, "term");
+  switch (kind) {
+    case "have":
+      return checkHave(message);
+    case "made":
+      checkHash(message);
+      checkWhole(message, "seen");
+      checkWhole(message, "size");
+      if (message["n"] !== undefined) checkWhole(message, "n");
+      return checkFlag(message, "scratch");
+    case "seek":
+      checkHash(message);
+      return checkFlag(message, "slice");
+    case "spare":
+      if (message["bytes"] !== undefined) checkWhole(message, "bytes");
+      return void countHashes(message, "hashes");
+    case "release":
+      return void countHashes(message, "hashes");
+    case "stock":
+      return checkStock(message);
+  }
+}
+
+export function checkOffer(offer: Fields): void {
+  checkPort(offer);
+  checkFlag(offer, "declined");
+  checkRoom(offer);
+}
+
+function checkPort(offer: Fields): void {
+  const { port } = offer;
+  if (!isWhole(port) || port < 1 || port > 65_535) throw wrong("port", port, "1 to 65535");
+  for (const name of ["advertise", "pin"]) if (offer[name] !== undefined) checkText(offer, name);
+}
+
+function checkHave(have: Fields): void {
+  checkWhole(have, "seen");
+  countHashes(have, "gone");
+  checkFlag(have, "last");
+  const sizes = list(have, "sizes");
+  if (sizes.length !== countHashes(have, "hashes") || !sizes.every(isWhole)) {
+    throw wrong("sizes", sizes, "one size for each hash");
+  }
+}
+
+function checkStock(stock: Fields): void {
+  checkRoom(stock);
+  checkWhole(stock, "sentBytes");
+  checkWhole(stock, "receivedBytes");
+  for (const item of list(stock, "fetching")) {
+    const progress = asFields(item, "fetching");
+    checkHash(progress);
+    checkWhole(progress, "size");
+    checkWhole(progress, "bytes");
+    for (const id of list(progress, "from")) {
+      if (typeof id !== "string" || !namePattern.test(id)) throw wrong("from", id, "a name");
+    }
+  }
+}
+
+function checkRoom(of: Fields): void {
+  const room = asFields(of["room"], "room");
+  checkWhole(room, "bytes");
+  const { percent } = room;
+  if (typeof percent !== "number" || !(percent >= 0 && percent <= 100)) {
+    throw wrong("percent", percent, "0 to 100");
+  }
+}
+
+function countHashes(of: Fields, name: string): number {
+  const block = of[name];
+  if (!isHashBlock(block)) throw wrong(name, block, `a block of at most ${blockHashesMax} hashes`);
+  return block.length / hashBytes;
+}
+
+function checkHash({ hash }: Fields): void {
+  if (typeof hash !== "string" || !hashPattern.test(hash)) throw wrong("hash", hash, "a hash");
+}
+
+function checkFlag(of: Fields, name: string): void {
+  const flag = of[name];
+  if (flag !== undefined && typeof flag !== "boolean") throw wrong(name, flag, "true or false");
+}
+
+// ── replicas ─────────────────────────────────────────────────────────────────────────────
+
+/** What a worker says about its replicas goes into the journal, and gateways dial it. */
+function checkServing(serving: Fields): void {
+  if (serving["port"] !== undefined) checkPort(asFields(serving["port"], "port"));
+  for (const item of list(serving, "replicas")) {
+    const replica = asFields(item, "replicas");
+    const { state, local } = replica;
+    for (const name of ["job", "task", "attempt"]) checkWhole(replica, name);
+    if (state !== "ready" && state !== "sick") throw wrong("state", state, "ready or sick");
+    if (typeof local !== "string" || !isReplicaAddress(local)) {
+      throw wrong("local", local, "the loopback port or the socket of a replica");
+    }
+    checkFunctions(list(replica, "functions"));
+    if (replica["exposed"] !== undefined) checkExposed(list(replica, "exposed"));
+  }
+}
+
+function checkExposed(exposed: readonly unknown[]): void {
+  const isAddress = (one: unknown) => typeof one === "string" && /^[\da-f:.[\]]{1,64}$/.test(one);
+  if (exposed.length > exposedMax || !exposed.every(isAddress)) {
+    throw wrong("exposed", exposed, `at most ${exposedMax} IP addresses with ports`);
+  }
+}
+
+function checkFunctions(functions: readonly unknown[]): void {
+  const { functionsMax } = limits;
+  if (functions.length > functionsMax)
+    throw wrong("functions", functions.length, `at most ${functionsMax}`);
+  for (const item of functions) {
+    const { name, repeatable } = asFields(item, "functions");
+    if (typeof name !== "string" || !namePattern.test(name) || typeof repeatable !== "boolean") {
+      throw wrong("functions", item, "{name, repeatable}");
+    }
+  }
+}
+
+function checkReplicaLoads(load: Fields): void {
+  for (const item of list(load, "replicas")) {
+    const replica = asFields(item, "replicas");
+    for (const name of ["job", "task", "attempt", "cpu"]) checkWhole(replica, name);
+  }
 }

@@ -2,7 +2,7 @@
 
 import { get, type OutgoingHttpHeaders } from "node:http";
 import { connect, type NetConnectOpts } from "node:net";
-import { healthHeader } from "./shared/wire.ts";
+import { healthHeader } from "./wire.ts";
 
 export interface Fault {
   /** `late`: nothing came in time. `closed`: nothing listens. `refused`: a 3xx or 4xx, which time will not mend. */

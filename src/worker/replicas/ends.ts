@@ -5,7 +5,7 @@ import { endReasons, type TaskError } from "../../protocol/model.ts";
 import { exitCause } from "../slots/parent/exit-cause.ts";
 import type { ChildExit } from "../slots/parent/slot-child.ts";
 import type { Fault } from "./checks.ts";
-import type { StartStep } from "./shared/wire.ts";
+import type { StartStep } from "./wire.ts";
 
 export interface ReplicaEnd {
   readonly code: number;

@@ -8,7 +8,7 @@
 
 import { cookieName, markProcess } from "../slots/shared/process-tree.ts";
 import { ReplicaHost } from "./child/replica-host.ts";
-import type { ReplicaOrder } from "./shared/wire.ts";
+import type { ReplicaOrder } from "./wire.ts";
 
 const host = new ReplicaHost(
   (order) => void serve(order),

@@ -12,7 +12,7 @@ import { makeSlotFolder, recordGroup } from "../slots/parent/slot-folder.ts";
 import { removeFiles } from "../slots/parent/slot-folder.ts";
 import { shortFolder } from "../slots/shared/short-folder.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
-import type { FromReplica, ToReplica } from "./shared/wire.ts";
+import type { FromReplica, ToReplica } from "./wire.ts";
 
 /** What cannot be changed once Node runs. */
 export interface NodeSettings {

@@ -32,7 +32,7 @@ import { HealthWatch } from "./health-watch.ts";
 import type { ReplicaPorts } from "./ports.ts";
 import { cpuMsOf, exposedBy, listenersOf } from "./processes.ts";
 import { ReplicaProcess } from "./replica-process.ts";
-import type { FromReplica } from "./shared/wire.ts";
+import type { FromReplica } from "./wire.ts";
 import type { SpareProcess } from "./spare-process.ts";
 
 export interface ReplicaSupport extends SlotSupport {

@@ -16,7 +16,7 @@ import type { Bearer } from "../../access/bearer.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { withScheduled } from "../../workers/orders.ts";
-import { retryAsking } from "../tasks/retry-asking.ts";
+import { retryAsking } from "./retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";

@@ -5,7 +5,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { MomentRoute } from "../../../protocol/past/as-of.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import type { Moment, Moments } from "../../past/moments.ts";
-import type { MomentAnswer, MomentRead } from "../../past/read-questions.ts";
+import type { MomentAnswer, MomentRead } from "../../past/questions.ts";
 import { queueDetail, queuesPage } from "../cluster/queues.ts";
 import { recordedWorker, workerDetail, workersPage } from "../cluster/workers.ts";
 import { wholeJobView } from "../jobs/view.ts";

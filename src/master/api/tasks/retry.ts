@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import { retryAsking } from "./retry-asking.ts";
+import { retryAsking } from "../jobs/retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { findOwnJob } from "../jobs/owner.ts";

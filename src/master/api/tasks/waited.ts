@@ -3,8 +3,8 @@
 
 import type { FastifyReply } from "fastify";
 import type { AsOf } from "../../../protocol/past/as-of.ts";
+import type { Span, Waited } from "../../past/questions.ts";
 import type { AttemptRecord } from "../../storage/archive/archive.ts";
-import type { Span, Waited } from "../../past/read-questions.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { untilClosed } from "../http/open-requests.ts";
 import { runMsOf } from "../jobs/outcome-json.ts";

@@ -5,7 +5,7 @@ import { type SlotTaskLog, taskLog } from "../../slots/child/slot-context.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
 import type { SlotSkein } from "../../slots/child/slot-skein.ts";
 import { SlotGang } from "../../slots/gang/gang.ts";
-import type { ReplicaOrder } from "../shared/wire.ts";
+import type { ReplicaOrder } from "../wire.ts";
 
 /** A replica's ways to stored files and to the masters. */
 export interface ReplicaAccess {

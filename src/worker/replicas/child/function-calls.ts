@@ -19,7 +19,7 @@ import {
 } from "../../slots/child/slot-module.ts";
 import { serialise } from "../../slots/child/slot-result.ts";
 import { toTaskError } from "../../slots/shared/task-errors.ts";
-import type { ReplicaOrder } from "../shared/wire.ts";
+import type { ReplicaOrder } from "../wire.ts";
 import { CallContext, type ReplicaAccess } from "./call-context.ts";
 import { type Handler, sendJson, sendProblem } from "./module-server.ts";
 

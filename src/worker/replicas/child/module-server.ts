@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { callHeaders } from "../../../protocol/services/calls.ts";
-import { healthHeader, type ReplicaOrder } from "../shared/wire.ts";
+import { healthHeader, type ReplicaOrder } from "../wire.ts";
 
 /** Calls `returned` when the user's code has returned or thrown. It must not throw. */
 export type Handler = (

@@ -8,7 +8,7 @@ import { killSlot } from "../../slots/child/kill-slot.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
 import { encodeSlotFrame, SlotFrameReader } from "../../slots/shared/frames.ts";
 import { cell, cellBytes } from "../../slots/shared/rows.ts";
-import type { FromReplica, ReplicaOrder, ToReplica } from "../shared/wire.ts";
+import type { FromReplica, ReplicaOrder, ToReplica } from "../wire.ts";
 
 export class ReplicaHost {
   /** What the order to stop does. It must lead to `exit`, or else the worker kills the slot. */

@@ -13,7 +13,7 @@ import { slotFolder } from "../../slots/child/own-folder.ts";
 import { cookieName, killGroup, listPids, processesOf } from "../../slots/shared/process-tree.ts";
 import { tryKill } from "../../slots/shared/process-tree.ts";
 import type { SlotCode } from "../../slots/shared/wire.ts";
-import type { ReplicaOrder } from "../shared/wire.ts";
+import type { ReplicaOrder } from "../wire.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 type Command = Extract<SlotCode, { kind: "command" }>;

@@ -14,7 +14,7 @@ import {
 import { makeBlocking } from "../../slots/child/slot-print.ts";
 import { cookieName } from "../../slots/shared/process-tree.ts";
 import { toTaskError } from "../../slots/shared/task-errors.ts";
-import type { ReplicaOrder } from "../shared/wire.ts";
+import type { ReplicaOrder } from "../wire.ts";
 import type { ReplicaAccess } from "./call-context.ts";
 import type { Fetch } from "./fetch-handler.ts";
 import type { ReplicaHost } from "./replica-host.ts";

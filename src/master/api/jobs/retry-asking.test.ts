@@ -5,7 +5,7 @@ import { MemoryStore } from "../../../journal/memory.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { holder, said } from "../tokens/holders.fixture.ts";
-import { fail, jobsThat, listed, running, succeed, viewOf } from "../flows/flow-world.fixture.ts";
+import { fail, jobsThat, listed, running, succeed, viewOf } from "./flow-world.fixture.ts";
 
 let store: MemoryStore;
 let world: ApiWorld;

@@ -2,8 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { packHashes, unpackHashes } from "../../protocol/data/hash-block.ts";
 import { MessageError } from "../access/sockets/message-fields.ts";
-import { checkOffer } from "./blob-checks.ts";
-import { WorkerMessages } from "./worker-messages.ts";
+import { checkOffer, WorkerMessages } from "./worker-messages.ts";
 
 const hash = "0123456789abcdef".repeat(4);
 const hashes = packHashes([hash]);

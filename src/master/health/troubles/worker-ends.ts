@@ -10,7 +10,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import type { JobNumber, WorkerNumber } from "../../../protocol/ids.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
-import { BoundedNames } from "./bounded-names.ts";
+import { BoundedNames } from "../metrics/bounded-names.ts";
 
 interface Ends {
   ended: number;
