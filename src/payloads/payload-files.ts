@@ -17,6 +17,7 @@ import { syncFolder } from "../lib/files/whole-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
+import { sizeText } from "../protocol/text.ts";
 
 export interface Places {
   readonly dir: string;
@@ -89,8 +90,7 @@ export async function checkPayloadSpace(
   });
   const free = Math.max(0, bavail * bsize - limits.diskReserveBytes);
   if (bytes <= free) return;
-  const megabytes = (n: number): string => `${Math.floor(n / 1e6)} MB`;
-  const message = `Payload ${hash} has ${megabytes(bytes)}, and the disk has room for ${megabytes(free)}`;
+  const message = `Payload ${hash} has ${sizeText(bytes)}, and the disk has room for ${sizeText(free)}`;
   throw new SkeinError("journal_full", message, { hint: roomHint, retryAfter: 5 });
 }
 

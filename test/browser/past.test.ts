@@ -4,6 +4,7 @@ import type { Page, Request } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { SkeinError, toProblem } from "../../src/protocol/errors.ts";
 import type { ReportView } from "../../src/protocol/past/incident-routes.ts";
+import { age } from "../../src/protocol/text.ts";
 import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
 import { passNight, type Night } from "./past.fixture.ts";
 
@@ -174,10 +175,10 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     await page.clock.install();
     await go(page, then(`/jobs/${night.waiting}`));
     const { created } = await dashboard.client.job(night.waiting);
-    const seconds = Math.floor((Date.parse(night.at) - Date.parse(created)) / 1_000);
+    const before = age(Date.parse(night.at) - Date.parse(created));
     await shows(page, "paused");
     await page.clock.fastForward("30:00");
-    expect(await page.locator(`time[datetime="${created}"]`).innerText()).toBe(`${seconds} s ago`);
+    expect(await page.locator(`time[datetime="${created}"]`).innerText()).toBe(`${before} ago`);
     await page.keyboard.press("c");
     await page.getByRole("dialog").locator("code").first().waitFor();
     expect(await page.getByRole("dialog").locator("code").allInnerTexts()).toEqual([

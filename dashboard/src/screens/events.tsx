@@ -3,13 +3,14 @@
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import type { EventView } from "../../../src/client/index.ts";
 import { eventKinds } from "../../../src/protocol/event.ts";
+import { shortId } from "../../../src/protocol/text.ts";
 import { useAccess } from "../api/access.ts";
 import { filterOption, toggled, valuesOf } from "../api/filter.ts";
 import { isRefused } from "../api/lists.ts";
 import { usePages } from "../api/pages.ts";
 import { useEvents } from "../api/queries.ts";
 import { useCli } from "../ui/cli.tsx";
-import { clockTime, exactTime, shortId } from "../ui/format.ts";
+import { clockTime, exactTime } from "../ui/format.ts";
 import { Ago, Empty, Loaded, Loading, Name, Refused, Trouble } from "../ui/parts.tsx";
 import { Table, type Column } from "../ui/table.tsx";
 import { ServiceLink } from "../ui/service-link.tsx";

@@ -3,12 +3,12 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import type { MasterView } from "../../../src/client/index.ts";
+import { count, duration, plural, sizeText } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
 import { useMasters, useStatus } from "../api/queries.ts";
 import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
-import { bytes, count, duration, plural } from "../ui/format.ts";
 import { Card, Fact, For, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
 import { State } from "../ui/states.tsx";
 
@@ -41,11 +41,11 @@ export function Masters() {
             <Fact name="Engine">{status.data.journal.engine}</Fact>
             <Fact name="Batches">{count(status.data.journal.index)}</Fact>
             <Fact name="Trimmed to">{count(status.data.journal.trimmed)}</Fact>
-            <Fact name="Size">{bytes(status.data.journal.bytes ?? 0)}</Fact>
+            <Fact name="Size">{sizeText(status.data.journal.bytes ?? 0)}</Fact>
             <Fact name="Snapshot">
               {status.data.snapshot ? `at ${count(status.data.snapshot.index)}` : "none yet"}
             </Fact>
-            <Fact name="State in memory">{bytes(status.data.stateBytes)}</Fact>
+            <Fact name="State in memory">{sizeText(status.data.stateBytes)}</Fact>
             <Fact name="Cluster">
               <code>{status.data.journal.id}</code>
             </Fact>

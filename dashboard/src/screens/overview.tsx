@@ -2,12 +2,13 @@
 
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
+import { count, duration, shortId } from "../../../src/protocol/text.ts";
 import { useAccess } from "../api/access.ts";
 import { useOverview, useSeries, useStatus } from "../api/queries.ts";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import type { OverviewView, SeriesView } from "../../../src/client/index.ts";
 import { useCli } from "../ui/cli.tsx";
-import { count, duration, percent, rate, shortId } from "../ui/format.ts";
+import { percent, rate } from "../ui/format.ts";
 import { headlineOf } from "../ui/headline.ts";
 import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";

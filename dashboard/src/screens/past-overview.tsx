@@ -1,10 +1,10 @@
 // The Overview of a moment. It is made of the status, because rates and charts are not part of the state.
 
 import { Link } from "@tanstack/react-router";
+import { count } from "../../../src/protocol/text.ts";
 import { useJobs, useStatus, useWorkers } from "../api/queries.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
 import { useCli } from "../ui/cli.tsx";
-import { count } from "../ui/format.ts";
 import { Card, Empty, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Running } from "./overview.tsx";
 import { ServicesCard } from "./services/services-card.tsx";

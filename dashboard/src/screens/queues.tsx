@@ -7,13 +7,14 @@ import type { QueueView } from "../../../src/client/index.ts";
 import { rateText } from "../../../src/protocol/data/rate.ts";
 import { isTerm } from "../../../src/protocol/filter-fields.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
+import { count } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
 import { useIsPast } from "../api/moment.ts";
 import { useQueues } from "../api/queries.ts";
 import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
-import { count, wholePercents } from "../ui/format.ts";
+import { wholePercents } from "../ui/format.ts";
 import { Command, Empty, Fact, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
 import { State } from "../ui/states.tsx";
 

@@ -5,13 +5,13 @@ import { useState } from "react";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import { isTerm } from "../../../src/protocol/filter-fields.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
+import { shortId } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
 import { useMoment } from "../api/moment.ts";
 import { useQueues, useWorkers } from "../api/queries.ts";
 import { useRead } from "../api/reads.ts";
 import { useServices } from "../api/services.ts";
 import { Dialog } from "../ui/dialog.tsx";
-import { shortId } from "../ui/format.ts";
 
 interface Hit {
   readonly to: string;

@@ -2,6 +2,7 @@
 
 import { Link, Outlet, useNavigate, useRouterState } from "@tanstack/react-router";
 import { useEffect, useMemo, useState, useSyncExternalStore } from "react";
+import { duration } from "../../../src/protocol/text.ts";
 import { headlineOf } from "../ui/headline.ts";
 import { useAccess } from "../api/access.ts";
 import { freshness } from "../api/freshness.ts";
@@ -12,7 +13,6 @@ import { useMasters, useOverview, useStatusAt } from "../api/queries.ts";
 import { isLoggedOut, subscribeLogin, whyLoggedOut } from "../api/logged-out.ts";
 import { logOut } from "../api/session.ts";
 import { LoginNeeded } from "../screens/login.tsx";
-import { duration } from "../ui/format.ts";
 import { Icon, type IconName } from "../ui/icons.tsx";
 import { useNow } from "../ui/parts.tsx";
 import { CliDialog, CliProvider } from "../ui/cli.tsx";

@@ -1,7 +1,7 @@
 // The sentence about the cluster's health, for the Overview and for the top of all other screens.
 
 import type { OverviewView } from "../../../src/client/index.ts";
-import { plural } from "./format.ts";
+import { plural } from "../../../src/protocol/text.ts";
 
 /** Shows only the worst problem. `where` says where the others are listed. */
 export function headlineOf({ attention, verdict }: OverviewView, where: string): string {

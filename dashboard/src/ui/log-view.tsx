@@ -3,10 +3,10 @@
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { useEffect, useMemo, useRef, useState } from "react";
 import { limits } from "../../../src/protocol/limits.ts";
+import { count, plural, shortId, sizeText } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
 import { isPaused } from "../api/pause.ts";
 import { runsOf } from "./ansi.ts";
-import { bytes, count, plural } from "./format.ts";
 import { fieldsOf } from "./log-fields.ts";
 import { messageOf } from "./parts.tsx";
 
@@ -75,12 +75,12 @@ export function LogView(props: {
           onChange={(event) => setFind(event.target.value)}
         />
         <span className="dim num">
-          {found}, {bytes(log.size)}
+          {found}, {sizeText(log.size)}
           {log.done ? "" : ", live"}
         </span>
         <span className="grow" />
         <code className="dim">
-          skein logs {job.slice(0, 8)}/{task}
+          skein logs {shortId(job)}/{task}
         </code>
       </header>
       {log.isCut ? (

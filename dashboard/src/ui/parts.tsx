@@ -5,10 +5,11 @@ import { Link } from "@tanstack/react-router";
 import { useEffect, useState, type ReactNode } from "react";
 import { SkeinError } from "../../../src/client/index.ts";
 import { errorKinds } from "../../../src/protocol/errors.ts";
+import { age, count, shortId } from "../../../src/protocol/text.ts";
 import { visibleText } from "../../../src/protocol/visible-text.ts";
 import { toNow, useIsPast, useShownTime } from "../api/moment.ts";
 import { pastKey } from "../api/reads.ts";
-import { count, exactTime, localTimes, roughly, shortId } from "./format.ts";
+import { exactTime, localTimes } from "./format.ts";
 import { Icon } from "./icons.tsx";
 
 /** Returns the current time, and re-renders every second. */
@@ -31,7 +32,7 @@ export function Ago({ at }: { readonly at: string | null }) {
   const ms = Math.max(0, now - Date.parse(at));
   return (
     <time dateTime={at} title={exactTime(at)}>
-      {ms < 1_000 && !isPast ? "now" : `${roughly(ms)} ago`}
+      {ms < 1_000 && !isPast ? "now" : `${age(ms)} ago`}
     </time>
   );
 }
@@ -42,7 +43,7 @@ export function For({ since }: { readonly since: string }) {
   const ms = Math.max(0, useShownTime() - Date.parse(since));
   return (
     <time dateTime={since} title={`Since ${exactTime(since)}`}>
-      {roughly(ms)}
+      {age(ms)}
     </time>
   );
 }

@@ -1,7 +1,8 @@
 // A small SVG chart with two axes, which shows the value under the pointer.
 
 import { useId, useState, type PointerEvent } from "react";
-import { clockTime, roughly } from "./format.ts";
+import { age } from "../../../src/protocol/text.ts";
+import { clockTime } from "./format.ts";
 
 export interface SparkProps {
   readonly title: string;
@@ -68,7 +69,7 @@ export function Spark(props: SparkProps) {
           )}
         </svg>
         <p className="axis x" aria-hidden="true">
-          <span>{points.length < 2 ? "" : `${roughly(points.length * stepMs)} ago`}</span>
+          <span>{points.length < 2 ? "" : `${age(points.length * stepMs)} ago`}</span>
           <span>now</span>
         </p>
       </div>

@@ -1,7 +1,7 @@
 // Shows each state as a word, a symbol and a color, so that no user depends on just one of them.
 
 import { endStates, isEndState, taskStates, type TaskCounts } from "../../../src/protocol/model.ts";
-import { count } from "./format.ts";
+import { count } from "../../../src/protocol/text.ts";
 
 type Tone = "ok" | "bad" | "lost" | "run" | "retry" | "idle" | "block" | "warn" | "off";
 

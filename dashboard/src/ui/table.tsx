@@ -11,9 +11,9 @@ import {
   type KeyboardEvent,
   type ReactNode,
 } from "react";
+import { count } from "../../../src/protocol/text.ts";
 import { useWidth } from "./canvas.ts";
 import { fitting } from "./columns.ts";
-import { count } from "./format.ts";
 import { holdBack } from "./held.ts";
 
 export interface Column<Row> {

@@ -11,8 +11,9 @@ import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { gapsText } from "../doctor/backups.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { bytes, count, homePath, plural } from "../text/format.ts";
+import { count, plural, sizeText } from "../../protocol/text.ts";
 import { clusterOptions, described, jsonOption, showOptions } from "../invocation/options.ts";
+import { homePath } from "../text/render.ts";
 
 export function defineBackup(backup: Command, cli: Cli): void {
   described(backup, "Back up the whole cluster to a file while it keeps running.", [
@@ -54,7 +55,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
 
 function sayMade(cli: Cli, path: string, made: BackedUp): void {
   const { ok, warn } = cli.err.symbols;
-  const what = `${bytes(made.bytes)}, up to batch ${count(made.index)}`;
+  const what = `${sizeText(made.bytes)}, up to batch ${count(made.index)}`;
   const place = homePath(made.file, cli.io.env["HOME"]);
   const text = `${ok} ${place}: ${what}, ${plural(made.payloads, "payload")}.`;
   cli.sayNext(text, ["restore", `skein restore ${path} --data DIR`]);

@@ -8,7 +8,7 @@ import { candidatesFor } from "../completion/candidates.ts";
 import type { Candidate, Kind, ClusterFlags } from "../completion/candidates.ts";
 import { filesMark, scripts, shells, type Shell } from "../completion/scripts.ts";
 import { findCluster } from "../connection/connection.ts";
-import { bytes, plural, shortId } from "../text/format.ts";
+import { plural, shortId, sizeText } from "../../protocol/text.ts";
 import { described, showOptions } from "../invocation/options.ts";
 import { httpTransportBy } from "../connection/http-transport.ts";
 
@@ -107,7 +107,7 @@ const asked: Readonly<
     // Other people choose these names, and bash inserts a candidate without quoting it.
     return items
       .filter(({ name }) => /^[\p{L}\p{N}_.][\p{L}\p{M}\p{N}_.,+@:=-]*$/u.test(name))
-      .map(({ name, kind, size }) => ({ value: name, text: `${kind}, ${bytes(size)}` }));
+      .map(({ name, kind, size }) => ({ value: name, text: `${kind}, ${sizeText(size)}` }));
   },
   namesAndJobs: async (...call) =>
     (await Promise.all([asked.names(...call), asked.jobs(...call)])).flat(),

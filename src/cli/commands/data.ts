@@ -20,7 +20,7 @@ import { clusterOptions, described, dryRunOption, excludeOption } from "../invoc
 import { jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { usageError } from "../text/errors.ts";
-import { bytes, count, duration, plural, shortId } from "../text/format.ts";
+import { count, duration, plural, shortId, sizeText } from "../../protocol/text.ts";
 import { hasEnded } from "../text/job-text.ts";
 
 export function defineData(data: Command, cli: Cli): void {
@@ -80,7 +80,7 @@ function definePut(put: Command, cli: Cli): void {
       });
       if (options.json) return cli.json({ ...kept, hash: file.hash });
       const lasts = forMs === undefined ? "until it is removed" : `for ${duration(forMs)}`;
-      cli.say(`${cli.err.symbols.ok} ${name} (${bytes(file.size)}) is kept ${lasts}.`);
+      cli.say(`${cli.err.symbols.ok} ${name} (${sizeText(file.size)}) is kept ${lasts}.`);
     },
   );
 }
@@ -180,7 +180,7 @@ const whatStays =
 async function removeName(client: Client, name: string, dryRun: boolean, signal: AbortSignal) {
   if (dryRun) {
     const { size } = await client.nameInfo(name, { signal });
-    return { item: { name }, text: `Would remove ${name} (${bytes(size)}).` };
+    return { item: { name }, text: `Would remove ${name} (${sizeText(size)}).` };
   }
   await client.removeName(name, { signal });
   return { item: { name }, text: `${name} was removed.` };
@@ -203,7 +203,7 @@ function freedText({ job, payloads, bytes: size, shared }: FreedView): string {
   const id = shortId(job);
   if (payloads + shared === 0)
     return `Nothing was freed: job ${id} has no large inputs or results, and no files.`;
-  const freed = `The stored inputs and results of job ${id}${size > 0 ? ` (${bytes(size)})` : ""} were freed`;
+  const freed = `The stored inputs and results of job ${id}${size > 0 ? ` (${sizeText(size)})` : ""} were freed`;
   if (shared === 0) return `${freed}.`;
   if (payloads === 0) return `No room was freed: names or other jobs use all data of job ${id}.`;
   return `${freed}, except ${count(shared)} that a name or another job uses.`;

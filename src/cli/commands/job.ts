@@ -12,17 +12,16 @@ import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import {
-  fromNow,
   ago,
   between,
-  bytes,
   count,
   duration,
-  homePath,
+  fromNow,
   labelText,
   plural,
   shortId,
-} from "../text/format.ts";
+  sizeText,
+} from "../../protocol/text.ts";
 import {
   filterOption,
   filterQuery,
@@ -43,7 +42,7 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { fieldList, state, table } from "../text/render.ts";
+import { fieldList, homePath, state, table } from "../text/render.ts";
 import {
   askingSteps,
   askingText,
@@ -422,7 +421,7 @@ function defineReport(report: Command, cli: Cli): void {
     const size = Buffer.byteLength(page);
     if (options.json) return cli.json({ file, bytes: size, job: facts.job.id });
     const place = homePath(file, cli.io.env["HOME"]);
-    const what = `${plural(facts.job.tasks, "task")}, ${bytes(size)}`;
+    const what = `${plural(facts.job.tasks, "task")}, ${sizeText(size)}`;
     cli.say(`${cli.err.symbols.ok} ${place}: ${what}. Open it in a browser.`);
   });
 }

@@ -9,7 +9,7 @@ import { parseSince } from "../past/moment-flag.ts";
 import { usageError } from "../text/errors.ts";
 import { followTask, isMissing, printedNothing, writeRecord } from "../task-output/follow-task.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
-import { shortId } from "../text/format.ts";
+import { shortId } from "../../protocol/text.ts";
 import { showJobLines } from "../task-output/job-lines.ts";
 import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";

@@ -11,7 +11,7 @@ import { checkAmountNames } from "../submit/amount-names.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
-import { plural } from "../text/format.ts";
+import { plural } from "../../protocol/text.ts";
 import { allOf, readInputs, readRowFiles, type MapInputs } from "../inputs/inputs.ts";
 import { jobOptions } from "../submit/job-options.ts";
 import { loadTask } from "../submit/load-task.ts";

@@ -19,7 +19,6 @@ import type { LogFlags } from "../daemon/daemon.ts";
 import { historyBytesOf, historyOption, type HistoryFlag } from "../daemon/history-flag.ts";
 import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
-import { homePath } from "../text/format.ts";
 import {
   collected,
   described,
@@ -27,6 +26,7 @@ import {
   showOptions,
   wholeNumber,
 } from "../invocation/options.ts";
+import { homePath } from "../text/render.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
 import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
 

@@ -7,7 +7,7 @@ import type { Rate } from "../../protocol/model.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
-import { count, thousandths } from "../text/format.ts";
+import { count, thousandths } from "../../protocol/text.ts";
 import { filterOption, filterQuery, printPage, sayPart, take } from "../invocation/lists.ts";
 import type { FilterOptions } from "../invocation/lists.ts";
 import {

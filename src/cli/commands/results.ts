@@ -6,7 +6,7 @@ import { lineageOf } from "../../sdk/results/whole.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { plural, shortId } from "../text/format.ts";
+import { plural, shortId } from "../../protocol/text.ts";
 import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";

@@ -20,7 +20,7 @@ import type { ClusterOptions } from "../connection/connection.ts";
 import { Quit, usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { followTask } from "../task-output/follow-task.ts";
-import { duration, plural, shortId } from "../text/format.ts";
+import { duration, plural, shortId } from "../../protocol/text.ts";
 import { onInterrupts } from "../process/interrupts.ts";
 import { detachedOption, replacedText, skippedText, wasSkipped } from "../submit/flow-submit.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";

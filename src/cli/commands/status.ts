@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { AnyView } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { fromLeader } from "../connection/connection.ts";
-import { ago, bytes, count, plural } from "../text/format.ts";
+import { ago, count, plural, sizeText } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import { jobCountsText } from "../text/job-text.ts";
@@ -46,7 +46,7 @@ function statusPage(view: Status, cli: Cli): string {
   const snapshot =
     view.snapshot === null ? "no snapshot yet" : `snapshot at ${count(view.snapshot.index)}`;
   const batches = plural(journal.index, "batch", "batches");
-  const size = journal.bytes === undefined ? "" : bytes(journal.bytes);
+  const size = journal.bytes === undefined ? "" : sizeText(journal.bytes);
   const page = fieldList(
     [
       ["workers", [`${workers.active} active`, ...ill].join(", ")],
@@ -59,7 +59,7 @@ function statusPage(view: Status, cli: Cli): string {
       ["version", master && `${master.version} (node ${master.node}, pid ${master.pid})`],
       ["journal", [journal.engine, batches, size, snapshot].filter(Boolean).join(", ")],
       ["history", historyText(view, cli)],
-      ["memory", `${bytes(view.stateBytes)} of state`],
+      ["memory", `${sizeText(view.stateBytes)} of state`],
       ["survives", view.survives],
     ],
     style,
@@ -86,7 +86,7 @@ function servicesText({ services = {} }: Status): string {
 /** Empty if the master does not say. */
 function historyText({ history }: Status, cli: Cli): string {
   if (!history) return "";
-  const space = `${bytes(history.bytes)} of ${bytes(history.bytesMax)}`;
+  const space = `${sizeText(history.bytes)} of ${sizeText(history.bytesMax)}`;
   return `begins ${ago(history.since, cli.now())}, ${space}`;
 }
 

@@ -7,7 +7,7 @@ import { placeholderText } from "../../protocol/data/command-input.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
-import { between, duration, shortId } from "../text/format.ts";
+import { between, duration, shortId } from "../../protocol/text.ts";
 import { filterOption, filterQuery, printPage, sayPart, take } from "../invocation/lists.ts";
 import type { FilterOptions } from "../invocation/lists.ts";
 import {

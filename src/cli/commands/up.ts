@@ -14,7 +14,7 @@ import { levelOption, ownedOption, listenForShutdown } from "../daemon/daemon.ts
 import type { ShutdownRequests } from "../daemon/daemon.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { duration, homePath, plural } from "../text/format.ts";
+import { duration, plural } from "../../protocol/text.ts";
 import { historyOption, historyWords, type HistoryFlag } from "../daemon/history-flag.ts";
 import { drainMs, LaptopCluster } from "../daemon/laptop-cluster.ts";
 import {
@@ -29,6 +29,7 @@ import { limitOptions, limitWords, type LimitFlags } from "../daemon/limit-flags
 import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandbox-flag.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
+import { homePath } from "../text/render.ts";
 
 interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, HistoryFlag {
   readonly logLevel: string;

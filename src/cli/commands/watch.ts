@@ -7,7 +7,7 @@ import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { transportTo, type ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { duration } from "../text/format.ts";
+import { duration } from "../../protocol/text.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { askingIn, askingNotice } from "../task-output/say-asking.ts";

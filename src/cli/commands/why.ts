@@ -7,7 +7,7 @@ import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { parseServiceName } from "../services/service-name.ts";
 import { failureAdvice } from "../submit/unsent-files.ts";
 import { usageError } from "../text/errors.ts";
-import { count, duration, shortId } from "../text/format.ts";
+import { count, duration, shortId } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";

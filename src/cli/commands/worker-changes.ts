@@ -5,7 +5,7 @@ import type { Client } from "../../client/index.ts";
 import { forEach } from "../invocation/bulk.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
-import { plural } from "../text/format.ts";
+import { plural } from "../../protocol/text.ts";
 import { clusterOptions, described, dryRunOption, jsonOption } from "../invocation/options.ts";
 
 interface ChangeOptions extends ClusterOptions {

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { AnyView, ListedAttemptView } from "../../client/index.ts";
 import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
-import { ago, amount, count, duration, labelText, plural, shortId } from "../text/format.ts";
+import { ago, amount, count, duration, labelText, plural, shortId } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
 import type { Step } from "../text/wrap.ts";

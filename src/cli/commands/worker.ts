@@ -11,7 +11,7 @@ import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { runWorker, workerOptions, type WorkerFlags } from "../daemon/run-worker.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { bytes, amount, count, duration, labelText, plural } from "../text/format.ts";
+import { amount, count, duration, labelText, plural, sizeText } from "../../protocol/text.ts";
 import {
   filterOption,
   filterQuery,
@@ -226,7 +226,7 @@ function sayDrained(worker: Listed, options: DrainOptions, cli: Cli): void {
 
 function copyingText({ copying }: Listed): string {
   if (!copying) return "";
-  const what = `${plural(copying.blobs, "blob")} (${bytes(copying.bytes)})`;
+  const what = `${plural(copying.blobs, "blob")} (${sizeText(copying.bytes)})`;
   return ` ${what} ${copying.blobs === 1 ? "is" : "are"} being copied to other workers.`;
 }
 

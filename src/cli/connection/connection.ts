@@ -18,7 +18,7 @@ import { portDefault, urlOfAddress } from "../../sdk/address.ts";
 import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "../../sdk/locate.ts";
 import { checkTokenIsWhole, parseMasters, type Located } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
-import { duration } from "../text/format.ts";
+import { duration } from "../../protocol/text.ts";
 import { showingSafely } from "../text/visible-view.ts";
 import { httpTransportBy } from "./http-transport.ts";
 

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { SkeinError } from "../../protocol/errors.ts";
+import { listed } from "../../protocol/text.ts";
 
 export interface ListenFlags {
   readonly listen?: string | true | undefined;
@@ -28,8 +29,7 @@ export function listenWords({ listen, advertise, cert, key }: ListenFlags): stri
 
 /** The warning for a master that was started without --listen after workers have joined. */
 export function shutOutText(workers: readonly string[], command: "up" | "master"): string {
-  const more = workers.length > 3 ? ` and ${workers.length - 3} more` : "";
-  const who = `${workers.slice(0, 3).join(", ")}${more} ${workers.length > 1 ? "have" : "has"}`;
+  const who = `${listed(workers, 3)} ${workers.length > 1 ? "have" : "has"}`;
   return `${who} joined and cannot reach this master. Start it with \`skein ${command} --listen\`.`;
 }
 

@@ -10,7 +10,7 @@ import type { CommandFile, StoredPayload } from "../../protocol/model.ts";
 import { FilesToSave } from "../../sdk/data/save-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
-import { shortId } from "../text/format.ts";
+import { shortId } from "../../protocol/text.ts";
 import { isFolder, makeFolder, saySaved } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
 

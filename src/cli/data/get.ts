@@ -16,7 +16,7 @@ import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { oneTask } from "../invocation/pick-task.ts";
 import { usageError } from "../text/errors.ts";
-import { shortId } from "../text/format.ts";
+import { shortId } from "../../protocol/text.ts";
 import { hasEnded } from "../text/job-text.ts";
 import { isFolder, makeFolder, saySaved } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";

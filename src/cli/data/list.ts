@@ -3,7 +3,7 @@
 import { whom } from "../../protocol/access/whom.ts";
 import type { NameDetailView, NameView } from "../../protocol/data/data-views.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { ago, bytes, duration, plural, shortId } from "../text/format.ts";
+import { ago, duration, plural, shortId, sizeText } from "../../protocol/text.ts";
 import { fieldList, table } from "../text/render.ts";
 import { oneLine } from "./transfer.ts";
 
@@ -15,7 +15,7 @@ export function namesTable(names: readonly NameView[], cli: Cli): string {
     [
       { title: "NAME", cell: ({ name }) => name, shrinks: true },
       { title: "KIND", cell: kindOf },
-      { title: "SIZE", cell: ({ size }) => bytes(size), align: "right" },
+      { title: "SIZE", cell: ({ size }) => sizeText(size), align: "right" },
       { title: "BY", cell: ({ by }) => by, shrinks: true },
       { title: "KEPT", cell: ({ kept }) => ago(kept, now), spare: true },
       { title: "EXPIRES", cell: (view) => expiryOf(view, now) },
@@ -31,7 +31,7 @@ export function namePage(view: NameDetailView, cli: Cli): string {
     [
       ["name", view.name, "verbatim"],
       ["kind", kindOf(view)],
-      ["size", bytes(view.size)],
+      ["size", sizeText(view.size)],
       ["kept", `${ago(view.kept, now)} by ${whom(view.by)}`],
       ["expires", expiryOf(view, now)],
       ["used by", view.jobs.map(shortId).join(", ") || "no job"],
@@ -42,7 +42,7 @@ export function namePage(view: NameDetailView, cli: Cli): string {
   const files = table<Payload>(
     [
       { title: "FILE", cell: ({ name }) => oneLine(name ?? "(the value)"), shrinks: true },
-      { title: "SIZE", cell: ({ size }) => (size === null ? "" : bytes(size)), align: "right" },
+      { title: "SIZE", cell: ({ size }) => (size === null ? "" : sizeText(size)), align: "right" },
       { title: "COPIES", cell: (payload) => copiesOf(payload, cli), prose: true },
     ],
     view.payloads,

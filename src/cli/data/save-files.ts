@@ -5,7 +5,7 @@ import { makeDir } from "../../lib/files/make-dir.ts";
 import type { SavedFile } from "../../sdk/data/save-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
-import { bytes, plural } from "../text/format.ts";
+import { plural, sizeText } from "../../protocol/text.ts";
 import { oneLine } from "./transfer.ts";
 
 export async function makeFolder(path: string): Promise<void> {
@@ -23,5 +23,5 @@ export function saySaved(files: readonly SavedFile[], folder: string, cli: Cli):
   const what =
     only && files.length === 1 ? only.path : `${plural(files.length, "file")} in ${folder}`;
   const size = files.reduce((sum, file) => sum + file.size, 0);
-  cli.say(`${cli.err.symbols.ok} Saved ${oneLine(what)} (${bytes(size)}).`);
+  cli.say(`${cli.err.symbols.ok} Saved ${oneLine(what)} (${sizeText(size)}).`);
 }

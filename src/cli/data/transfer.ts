@@ -14,7 +14,7 @@ import type { FilesToSave, SavedFile } from "../../sdk/data/save-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { Quit } from "../text/errors.ts";
-import { bytes, duration } from "../text/format.ts";
+import { duration, sizeText } from "../../protocol/text.ts";
 import { truncate } from "../text/render.ts";
 
 const redrawMs = 100;
@@ -91,11 +91,11 @@ export class Transfer implements Disposable {
     if (title !== this.#step.title) this.#step = { title, began: now, drawn: -Infinity };
     if (now - this.#step.drawn < redrawMs) return;
     this.#step.drawn = now;
-    const parts = [size ? `${bytes(done)} of ${bytes(size)}` : bytes(done)];
+    const parts = [size ? `${sizeText(done)} of ${sizeText(size)}` : sizeText(done)];
     const spentMs = now - this.#step.began;
     // The first second only fills buffers, so its speed means nothing.
     if (spentMs >= 1_000) {
-      parts.push(`${bytes((done / spentMs) * 1_000)}/s`);
+      parts.push(`${sizeText((done / spentMs) * 1_000)}/s`);
       if (size) parts.push(`${duration(((size - done) / done) * spentMs)} left`);
     }
     cli.progress(`${title}: ${parts.join(", ")}`);

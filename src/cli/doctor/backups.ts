@@ -4,6 +4,7 @@ import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Gap } from "../../master/storage/backup/blobs.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { listed, shortId } from "../../protocol/text.ts";
 
 export interface FoundBackup {
   readonly file: string;
@@ -65,14 +66,13 @@ const gapWords: Readonly<Record<Gap["kind"], (name: string) => string>> = {
   name: (name) => `the data named ${JSON.stringify(name)}`,
   schedule: (name) => `code or inputs of schedule ${name}`,
   service: (name) => `code or files of service ${name}`,
-  job: (id) => `data of the unfinished job ${id.slice(0, 8)}`,
-  saves: (id) => `saves of job ${id.slice(0, 8)}`,
-  results: (id) => `results of job ${id.slice(0, 8)} that another job needs`,
+  job: (id) => `data of the unfinished job ${shortId(id)}`,
+  saves: (id) => `checkpoints of job ${shortId(id)}`,
+  results: (id) => `results of job ${shortId(id)} that another job needs`,
 };
 
 /** Completes "It lacks …". */
 export function gapsText(gaps: readonly Gap[]): string {
-  const shown = gaps.slice(0, gapsShownMax).map(({ kind, name }) => gapWords[kind](name));
-  const more = gaps.length > gapsShownMax ? ` and ${gaps.length - gapsShownMax} more` : "";
-  return shown.join(", ") + more;
+  const phrases = gaps.map(({ kind, name }) => gapWords[kind](name));
+  return listed(phrases, gapsShownMax);
 }

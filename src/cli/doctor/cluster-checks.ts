@@ -1,7 +1,7 @@
 // Cluster checks: pure functions of the responses and measurements that examine.ts collects.
 
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
-import { count, duration, plural } from "../text/format.ts";
+import { count, duration, plural } from "../../protocol/text.ts";
 import { gapsText, type FoundBackup } from "./backups.ts";
 import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
 

@@ -2,7 +2,7 @@
 
 import { type Capacity, usable } from "../../lib/capacity.ts";
 import type { FileSystem } from "../../lib/files/file-systems.ts";
-import { bytes, duration, plural } from "../text/format.ts";
+import { duration, plural, sizeText } from "../../protocol/text.ts";
 import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
 
 const nodeMin = [20, 19] as const;
@@ -59,7 +59,7 @@ const freeBad = 64 * 2 ** 20;
 const freeWarn = 2 * 2 ** 30;
 
 export function checkDiskFree({ dir, freeBytes, totalBytes }: DataDirFacts): Finding {
-  const what = `${bytes(freeBytes)} of ${bytes(totalBytes)} free at ${dir}`;
+  const what = `${sizeText(freeBytes)} of ${sizeText(totalBytes)} free at ${dir}`;
   const todo = "Make room there, or move the data directory.";
   if (freeBytes < freeBad) {
     return bad("disk space", what, "A master with a full disk assigns nothing.", todo);
@@ -144,11 +144,11 @@ const offeredShare = 0.8;
 
 export function checkMemory(capacity: Capacity): Finding {
   const { memoryBytes } = usable(capacity);
-  const offers = `a worker offers ${bytes(memoryBytes * offeredShare)}`;
+  const offers = `a worker offers ${sizeText(memoryBytes * offeredShare)}`;
   const limited = capacity.cgroupMemoryBytes !== undefined;
   const what = limited
-    ? `${bytes(memoryBytes)} of the machine's ${bytes(capacity.memoryBytes)} are allowed here`
-    : bytes(memoryBytes);
+    ? `${sizeText(memoryBytes)} of the machine's ${sizeText(capacity.memoryBytes)} are allowed here`
+    : sizeText(memoryBytes);
   return ok("memory", `${what}, ${offers}`);
 }
 

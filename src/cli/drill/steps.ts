@@ -4,7 +4,7 @@
 import { statFields } from "../../lib/proc.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { count, duration, plural } from "../text/format.ts";
+import { count, duration, plural } from "../../protocol/text.ts";
 import type { Stage } from "./stage.ts";
 
 export interface Check {

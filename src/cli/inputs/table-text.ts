@@ -5,7 +5,7 @@ import { pipeline, Readable } from "node:stream";
 import type { Options } from "csv-parse";
 import { objectInOrder } from "../../protocol/data/exact-json.ts";
 import { limits } from "../../protocol/limits.ts";
-import { plural } from "../text/format.ts";
+import { plural } from "../../protocol/text.ts";
 import { usageError } from "../text/errors.ts";
 import { tooLarge } from "./decoded.ts";
 

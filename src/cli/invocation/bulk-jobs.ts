@@ -5,7 +5,7 @@ import type { BulkView } from "../../client/index.ts";
 import type { Cli } from "./cli.ts";
 import { usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { plural, shortId } from "../text/format.ts";
+import { plural, shortId } from "../../protocol/text.ts";
 
 export interface BulkOptions {
   readonly filter?: string;

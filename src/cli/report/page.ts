@@ -6,7 +6,7 @@ import { version } from "../../lib/version.ts";
 import { commandLine } from "../../protocol/command-line.ts";
 import { endStates, type TaskState } from "../../protocol/model.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
-import { between, count, duration, plural, shortId } from "../text/format.ts";
+import { between, count, duration, plural, shortId } from "../../protocol/text.ts";
 import { attemptsOf, percentile, slowest, jobVerdict, workerShares, type Facts } from "./facts.ts";
 import { drawGrid } from "./grid-picture.ts";
 import { markup, Html, jsonData, named, visible } from "./html.ts";

@@ -13,7 +13,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { clusterOptions, jsonOption } from "../invocation/options.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { Quit } from "../text/errors.ts";
-import { duration, plural } from "../text/format.ts";
+import { duration, plural } from "../../protocol/text.ts";
 import { truncate } from "../text/render.ts";
 import type { Step } from "../text/wrap.ts";
 

@@ -5,7 +5,7 @@ import type { ServiceVersionView } from "../../protocol/services/service-views.t
 import { newestVersion, replicaLabel } from "../../protocol/services/service-words.ts";
 import { exposureText, replicasText } from "../../protocol/services/service-words.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { ago, amount, between, count, duration, labelText } from "../text/format.ts";
+import { ago, amount, between, count, duration, labelText } from "../../protocol/text.ts";
 import { fieldList, state, table } from "../text/render.ts";
 import type { Style } from "../text/style.ts";
 import { linesOf } from "../text/wrap.ts";

@@ -13,7 +13,7 @@ import { followAttempt, writeRecord } from "../task-output/follow-task.ts";
 import { noticeAsking } from "../task-output/say-asking.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { count, duration, plural, shortId } from "../text/format.ts";
+import { count, duration, plural, shortId } from "../../protocol/text.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
 import type { CommandFlags } from "./command-options.ts";

@@ -6,7 +6,7 @@ import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { count, duration, shortId } from "../text/format.ts";
+import { count, duration, shortId } from "../../protocol/text.ts";
 import { bar } from "../text/render.ts";
 import { describeTaskError } from "../text/task-error.ts";
 

@@ -5,7 +5,7 @@ import { delay } from "../../lib/abort.ts";
 import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { answerSteps, askingSteps, askingText } from "../text/job-text.ts";
-import { shortId } from "../text/format.ts";
+import { shortId } from "../../protocol/text.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
 
 const lookMs = 1_000;

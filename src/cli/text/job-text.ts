@@ -2,7 +2,7 @@
 
 import type { JobView, TaskView } from "../../client/index.ts";
 import { isEndState, taskStates } from "../../protocol/model.ts";
-import { count, plural, shortId } from "./format.ts";
+import { count, plural, shortId } from "../../protocol/text.ts";
 import { state } from "./render.ts";
 import type { Style } from "./style.ts";
 import type { Step } from "./wrap.ts";

@@ -163,3 +163,8 @@ export function bar(share: number, width: number, style: Style): string {
   const { barFull, barEmpty } = style.symbols;
   return style.green(barFull.repeat(full)) + style.dim(barEmpty.repeat(width - full));
 }
+
+/** Abbreviates the home directory as ~. */
+export function homePath(path: string, home: string | undefined): string {
+  return home && path.startsWith(`${home}/`) ? `~${path.slice(home.length)}` : path;
+}

@@ -2,36 +2,12 @@ import { expect, test } from "vitest";
 import { SkeinError } from "../../protocol/errors.ts";
 import { describeError, exitCodeOf } from "./errors.ts";
 import { fakeIo } from "../fakes.fixture.ts";
-import { bytes, count, duration, shortId } from "./format.ts";
 import { bar, truncate, table } from "./render.ts";
 import { styleFor } from "./style.ts";
 import { stepLines, wrapped } from "./wrap.ts";
 
 const plain = styleFor(fakeIo().stdout, {}, { noColor: true, ascii: false });
 const ascii = styleFor(fakeIo().stdout, {}, { noColor: true, ascii: true });
-
-test("times, sizes and counts read as people write them", () => {
-  const times = [0, 4.4, 400, 9_940, 12_000, 59_600, 130_000, 11_100_000, 187_200_000];
-  expect(times.map(duration)).toEqual([
-    "0 ms",
-    "4 ms",
-    "0.4 s",
-    "9.9 s",
-    "12 s",
-    "1m",
-    "2m 10s",
-    "3h 5m",
-    "2d 4h",
-  ]);
-  expect([0, 1_000, 1_536, 12 * 2 ** 30].map(bytes)).toEqual([
-    "0 B",
-    "1000 B",
-    "1.5 KiB",
-    "12 GiB",
-  ]);
-  expect([0, 999, 1_000, 1_234_567].map(count)).toEqual(["0", "999", "1,000", "1,234,567"]);
-  expect(shortId("4f2a91c0d1e2f3a4")).toBe("4f2a91c0");
-});
 
 test("sentences break between words, and never inside a command", () => {
   const text = "  Start one with `skein up --masters 3`, or name another.";

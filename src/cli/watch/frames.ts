@@ -12,7 +12,7 @@ import { jobTitle } from "../../protocol/command-line.ts";
 import { servicesQueue } from "../../protocol/model.ts";
 import { replicasText, worstFirst } from "../../protocol/services/service-words.ts";
 import { serviceTable } from "../services/service-text.ts";
-import { between, count, duration, plural, shortId } from "../text/format.ts";
+import { between, count, duration, plural, shortId } from "../../protocol/text.ts";
 import { bar, truncate, state } from "../text/render.ts";
 import { widthOf, type Style } from "../text/style.ts";
 import { askingText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";

@@ -13,7 +13,7 @@ import { clientOf } from "../connection/connection.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import { take } from "../invocation/lists.ts";
 import { usageError } from "../text/errors.ts";
-import { count, duration } from "../text/format.ts";
+import { count, duration } from "../../protocol/text.ts";
 
 export interface WaitOptions extends ReadOptions {
   readonly wait?: boolean;

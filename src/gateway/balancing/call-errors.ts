@@ -2,6 +2,7 @@
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
+import { count, listed, plural } from "../../protocol/text.ts";
 import type { Call, Replica } from "./call.ts";
 import type { NoResend } from "./resend.ts";
 import type { Service } from "./service.ts";
@@ -9,9 +10,8 @@ import type { Service } from "./service.ts";
 const namesShownMax = 20;
 
 export function unknownService(name: string, names: readonly string[]): SkeinError {
-  const more = names.length > namesShownMax ? ` and ${names.length - namesShownMax} more` : "";
-  const shown = names.slice(0, namesShownMax).join(", ");
-  const there = names.length === 0 ? "No service runs." : `There are: ${shown}${more}.`;
+  const there =
+    names.length === 0 ? "No service runs." : `There are: ${listed(names, namesShownMax)}.`;
   const message = `Nothing here answers to ${JSON.stringify(name.slice(0, 128))}. ${there}`;
   return new SkeinError("unknown_service", message);
 }
@@ -23,14 +23,14 @@ export function serviceRemoved({ entry }: Service): SkeinError {
 /** `busy` are the replicas that would get the call if they had room. */
 export function serviceFull({ entry, line }: Service, busy: readonly Replica[]): SkeinError {
   const { name, replicasMax } = entry;
-  const calls = counted(busy[0]?.listing.version.concurrency ?? 0, "call");
-  const waiting = `${grouped(line.size)} more ${line.size === 1 ? "waits" : "wait"}`;
+  const calls = plural(busy[0]?.listing.version.concurrency ?? 0, "call");
+  const waiting = `${count(line.size)} more ${line.size === 1 ? "waits" : "wait"}`;
   const state =
     busy.length === 0
       ? `${name} has no ready replica yet`
       : busy.length === 1
         ? `The only replica of ${name} has ${calls}`
-        : `All ${grouped(busy.length)} replicas of ${name} have ${calls} each`;
+        : `All ${count(busy.length)} replicas of ${name} have ${calls} each`;
   const more = Math.min(limits.replicasMax, 2 * Math.max(1, replicasMax));
   return new SkeinError("service_full", `${state}${line.size > 0 ? `, and ${waiting}` : ""}.`, {
     hint: `Allow more replicas: \`skein service set ${name} --replicas 1..${more}\`.`,
@@ -93,12 +93,4 @@ function nameOf(service: string, replica: Replica): string {
 
 function logsHint(service: string): string {
   return `Look at \`skein logs ${service}\`.`;
-}
-
-function counted(count: number, noun: string): string {
-  return `${grouped(count)} ${noun}${count === 1 ? "" : "s"}`;
-}
-
-function grouped(count: number): string {
-  return String(count).replace(/\B(?=(\d{3})+$)/g, ",");
 }

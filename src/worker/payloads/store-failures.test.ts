@@ -14,7 +14,7 @@ function patient(size = 400_000_000) {
 
 test("a full disk is waited for, with words, and then no more", () => {
   const { clock, said, patience } = patient();
-  const why = "the master's disk has no room for its 400 MB";
+  const why = "the master's disk has no room for its 381 MiB";
   for (let ms = 0; ms < limits.storePatienceMs; ms += 5_000) {
     patience.failed(full);
     clock.pass(5_000);
@@ -60,5 +60,5 @@ test("a master that stops leading is no trouble of the result", () => {
 test("any other trouble that a master has with it is told in its words", () => {
   const { said, patience } = patient(20_000);
   patience.failed({ status: 500, code: "internal", detail: "EIO: i/o error, write." });
-  expect(said).toEqual(["the master cannot store its 20 kB: EIO: i/o error, write"]);
+  expect(said).toEqual(["the master cannot store its 20 KiB: EIO: i/o error, write"]);
 });

@@ -7,6 +7,7 @@ import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { UnstoredResult } from "../../protocol/messages.ts";
+import { sizeText } from "../../protocol/text.ts";
 import type { LeaderFailure } from "./master-http.ts";
 
 export interface StoreDeadlineOptions {
@@ -15,7 +16,7 @@ export interface StoreDeadlineOptions {
   readonly size: number;
   /** Failures other than a full disk never last longer than `storePatienceMs`. */
   readonly forMs?: number;
-  /** Called on each failure with a phrase such as "the master's disk has no room for its 400 MB". */
+  /** Called on each failure with a phrase such as "the master's disk has no room for its 381 MiB". */
   readonly onWaits: (why: string) => void;
 }
 
@@ -52,12 +53,6 @@ function whyOf({ status, code, detail }: LeaderFailure, size: number): string | 
   if (status === 507) return `the master's disk has no room for its ${sizeText(size)}`;
   if (code !== "internal" && code !== "stalled") return undefined;
   return `the master cannot store its ${sizeText(size)}: ${detail.replace(/\.$/, "")}`;
-}
-
-/** Formats a size in decimal units, such as "400 MB". */
-export function sizeText(bytes: number): string {
-  if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`;
-  return bytes < 1e9 ? `${Math.round(bytes / 1e6)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
 }
 
 /** A few examples are enough to show the problem. */

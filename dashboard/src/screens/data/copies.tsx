@@ -1,7 +1,7 @@
 // Lists stored payloads with the places of their copies.
 
 import type { CopiesView } from "../../../../src/client/index.ts";
-import { bytes } from "../../ui/format.ts";
+import { sizeText } from "../../../../src/protocol/text.ts";
 import { Name } from "../../ui/parts.tsx";
 
 type Payload = CopiesView & { readonly name?: string | null };
@@ -14,7 +14,7 @@ export function Copies({ payloads }: { readonly payloads: readonly Payload[] }) 
         return (
           <li key={hash}>
             {name ? <Name text={name} /> : <code title={hash}>{hash.slice(0, 12)}</code>}
-            {size === null ? null : <span className="dim num">{bytes(size)}</span>}
+            {size === null ? null : <span className="dim num">{sizeText(size)}</span>}
             {places.length > 0 ? (
               <span>on {places.join(", ")}</span>
             ) : (

@@ -2,9 +2,9 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { BlobsView } from "../../../../src/client/index.ts";
+import { count, sizeText } from "../../../../src/protocol/text.ts";
 import { useBlobs } from "../../api/queries.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { bytes, count } from "../../ui/format.ts";
 import { Card, Empty, Fact, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { Copies } from "./copies.tsx";
@@ -36,7 +36,7 @@ function Summary({ view }: { readonly view: BlobsView }) {
     <Card title="Blobs" note="files and values above 64 KiB" wide>
       <dl className="facts big">
         <Fact name="In use">{count(view.blobs)}</Fact>
-        <Fact name="Size">{bytes(view.bytes)}</Fact>
+        <Fact name="Size">{sizeText(view.bytes)}</Fact>
         <Fact name="With one copy">{count(view.oneCopy)}</Fact>
         <Fact name="Without a copy">
           <span className={view.noCopy > 0 ? "tone-bad" : undefined}>{count(view.noCopy)}</span>
@@ -95,14 +95,14 @@ const columns: readonly Column<Store>[] = [
     ),
   },
   { ...figure, id: "blobs", head: "Blobs", from: 480, cell: (row) => count(row.blobs) },
-  { ...figure, id: "size", head: "Size", cell: (row) => bytes(row.bytes) },
-  { ...figure, id: "room", head: "Room", cell: (row) => bytes(row.roomBytes) },
-  { ...figure, id: "sent", head: "Sent", from: 680, cell: (row) => bytes(row.sentBytes) },
+  { ...figure, id: "size", head: "Size", cell: (row) => sizeText(row.bytes) },
+  { ...figure, id: "room", head: "Room", cell: (row) => sizeText(row.roomBytes) },
+  { ...figure, id: "sent", head: "Sent", from: 680, cell: (row) => sizeText(row.sentBytes) },
   {
     ...figure,
     id: "received",
     head: "Received",
     from: 680,
-    cell: (row) => bytes(row.receivedBytes),
+    cell: (row) => sizeText(row.receivedBytes),
   },
 ];

@@ -2,8 +2,9 @@
 
 import { Link } from "@tanstack/react-router";
 import type { NameView } from "../../../../src/client/index.ts";
+import { shortId, sizeText } from "../../../../src/protocol/text.ts";
 import { useNameInfo, useNames } from "../../api/queries.ts";
-import { bytes, exactTime, shortId } from "../../ui/format.ts";
+import { exactTime } from "../../ui/format.ts";
 import { NamedList } from "../../ui/named-list.tsx";
 import { Ago, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import type { Column } from "../../ui/table.tsx";
@@ -50,7 +51,7 @@ function Details({ name }: { readonly name: string }) {
 
 const columns: readonly Column<NameView>[] = [
   { id: "kind", head: "Kind", width: "56px", cell: ({ kind }) => kind },
-  { id: "size", head: "Size", width: "84px", end: true, cell: ({ size }) => bytes(size) },
+  { id: "size", head: "Size", width: "84px", end: true, cell: ({ size }) => sizeText(size) },
   { id: "by", head: "By", from: 800, width: "100px", cell: ({ by }) => <Name text={by} /> },
   { id: "kept", head: "Kept", from: 480, width: "96px", cell: ({ kept }) => <Ago at={kept} /> },
   {

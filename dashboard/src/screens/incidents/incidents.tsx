@@ -3,9 +3,10 @@
 import { Link } from "@tanstack/react-router";
 import type { IncidentView } from "../../../../src/protocol/past/incident-routes.ts";
 import { pastLimits } from "../../../../src/protocol/past/past-limits.ts";
+import { count, duration } from "../../../../src/protocol/text.ts";
 import { useIncidents } from "../../api/incidents.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { count, dayAndTime, duration, exactTime, localTimes } from "../../ui/format.ts";
+import { dayAndTime, exactTime, localTimes } from "../../ui/format.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { SpanForm } from "./span-form.tsx";

@@ -2,8 +2,9 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
+import { count, plural } from "../../../../src/protocol/text.ts";
 import { useTasks } from "../../api/queries.ts";
-import { count, exactTime, plural } from "../../ui/format.ts";
+import { exactTime } from "../../ui/format.ts";
 import { Card, Loading, Trouble } from "../../ui/parts.tsx";
 
 const namedMax = 5;

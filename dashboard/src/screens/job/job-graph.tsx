@@ -2,8 +2,8 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JobGraphView, JobView } from "../../../../src/client/index.ts";
+import { count, shortId } from "../../../../src/protocol/text.ts";
 import { useGraph } from "../../api/queries.ts";
-import { count, shortId } from "../../ui/format.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { shownState, State } from "../../ui/states.tsx";
 

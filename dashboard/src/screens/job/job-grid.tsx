@@ -5,9 +5,9 @@ import { useNavigate } from "@tanstack/react-router";
 import { useCallback, useState, type PointerEvent } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { pictureStates } from "../../../../src/protocol/picture-states.ts";
+import { count, plural } from "../../../../src/protocol/text.ts";
 import { useGrid, type TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
-import { count, plural } from "../../ui/format.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { lookOf, wordOf } from "../../ui/states.tsx";
 

@@ -2,8 +2,8 @@
 
 import { useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
+import { count } from "../../../../src/protocol/text.ts";
 import { useTask, useTasks } from "../../api/queries.ts";
-import { count } from "../../ui/format.ts";
 import { Empty, Loading } from "../../ui/parts.tsx";
 import { LogView } from "../../ui/log-view.tsx";
 import { wordOf } from "../../ui/states.tsx";

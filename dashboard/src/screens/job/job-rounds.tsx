@@ -2,9 +2,9 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
+import { plural } from "../../../../src/protocol/text.ts";
 import { useRounds } from "../../api/queries.ts";
 import type { GangRound, Place } from "../../api/rounds.ts";
-import { plural } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 

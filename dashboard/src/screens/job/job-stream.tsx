@@ -6,10 +6,10 @@ import { useNavigate } from "@tanstack/react-router";
 import { useCallback, useEffect, useMemo, useState } from "react";
 import type { KeyboardEvent, PointerEvent, RefObject } from "react";
 import type { JobView, StreamView } from "../../../../src/client/index.ts";
+import { count, duration, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { useTaskStream } from "../../api/queries.ts";
 import { useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
-import { count, duration, plural } from "../../ui/format.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { lookOf, wordOf } from "../../ui/states.tsx";
 import {

@@ -2,9 +2,10 @@
 
 import { Link } from "@tanstack/react-router";
 import type { ErrorGroupsView, JobView } from "../../../../src/client/index.ts";
+import { count, plural } from "../../../../src/protocol/text.ts";
 import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
-import { count, percent, plural } from "../../ui/format.ts";
+import { percent } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
 import { shownCounts } from "../../ui/states.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";

@@ -7,6 +7,7 @@ import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
+import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useLiveJob } from "../../api/live.ts";
@@ -16,7 +17,7 @@ import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
-import { count, duration, exactTime, percent, plural, rate, shortId } from "../../ui/format.ts";
+import { exactTime, percent, rate } from "../../ui/format.ts";
 import {
   Ago,
   Command,

@@ -2,10 +2,11 @@
 
 import { useMemo, useState } from "react";
 import type { JobView, LogLineView } from "../../../../src/client/index.ts";
+import { plural, shortId } from "../../../../src/protocol/text.ts";
 import { isRefused } from "../../api/lists.ts";
 import { useJobLogs } from "../../api/queries.ts";
 import { runsOf } from "../../ui/ansi.ts";
-import { clockTime, plural } from "../../ui/format.ts";
+import { clockTime } from "../../ui/format.ts";
 import { Lines, shortened, type Line } from "../../ui/log-view.tsx";
 import { Loading, Refused, Trouble } from "../../ui/parts.tsx";
 
@@ -26,7 +27,7 @@ export function MergedLogs({ job }: { readonly job: JobView }) {
           {hasNextPage ? ", and perhaps more" : ""}
         </span>
         <span className="grow" />
-        <code className="dim">skein logs {job.id.slice(0, 8)}</code>
+        <code className="dim">skein logs {shortId(job.id)}</code>
       </header>
       {[...missing].map((text) => (
         <p key={text} className="note partial" role="note">

@@ -4,7 +4,7 @@ import { Link } from "@tanstack/react-router";
 import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
-import { count } from "../../ui/format.ts";
+import { count } from "../../../../src/protocol/text.ts";
 import { Ago, Command, Fact, Id, Name } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";

@@ -4,11 +4,11 @@
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { SkeinError, type BulkView } from "../../../../src/client/index.ts";
+import { count, plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { useStatus } from "../../api/queries.ts";
 import { Dialog } from "../../ui/dialog.tsx";
-import { count, plural, shortId } from "../../ui/format.ts";
 import { messageOf } from "../../ui/parts.tsx";
 
 interface Bulk {

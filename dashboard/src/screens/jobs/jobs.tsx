@@ -5,6 +5,7 @@ import { useMemo, useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { jobTitle } from "../../../../src/protocol/command-line.ts";
 import { jobStates } from "../../../../src/protocol/model.ts";
+import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { filterOption, termsOf, valuesOf, without, withValues } from "../../api/filter.ts";
@@ -15,7 +16,7 @@ import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { count, duration, exactTime, plural, shortId } from "../../ui/format.ts";
+import { exactTime } from "../../ui/format.ts";
 import {
   Ago,
   Command,

@@ -7,11 +7,12 @@ import { commandLine } from "../../../../src/protocol/command-line.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { localTime, missedWords } from "../../../../src/protocol/schedules/schedule-words.ts";
 import { overlapWords, timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
+import { age, plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { useIsPast, useShownTime } from "../../api/moment.ts";
 import { useSchedule } from "../../api/queries.ts";
-import { exactTime, plural, roughly, shortId } from "../../ui/format.ts";
+import { exactTime } from "../../ui/format.ts";
 import { Fact, Loading, messageOf, Name, Trouble, useNow } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 
@@ -134,7 +135,7 @@ export function Until({ at }: { readonly at: string }) {
   const isPast = useIsPast();
   return (
     <time dateTime={at} title={exactTime(at)}>
-      {ms < 1_000 && !isPast ? "now" : `in ${roughly(ms)}`}
+      {ms < 1_000 && !isPast ? "now" : `in ${age(ms)}`}
     </time>
   );
 }

@@ -7,11 +7,11 @@ import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
 import type { ServiceVersionView } from "../../../../src/client/index.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { newestVersion } from "../../../../src/protocol/services/service-words.ts";
+import { plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { serviceQueries } from "../../api/live.ts";
 import { Dialog } from "../../ui/dialog.tsx";
-import { plural } from "../../ui/format.ts";
 import { messageOf } from "../../ui/parts.tsx";
 
 interface Of {

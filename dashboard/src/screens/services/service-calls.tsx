@@ -1,7 +1,8 @@
 // A service's calls, failures, latency and replicas over time.
 
 import type { AnyView } from "../../../../src/client/index.ts";
-import { count, latency, percent, plural, rate, roughly } from "../../ui/format.ts";
+import { age, count, plural } from "../../../../src/protocol/text.ts";
+import { latency, percent, rate } from "../../ui/format.ts";
 import { Spark } from "../../ui/spark.tsx";
 
 type Point = NonNullable<AnyView<"service">["series"]>[number];
@@ -64,7 +65,7 @@ export function Calls({ service }: { readonly service: AnyView<"service"> }) {
       <p className="note">
         Now {plural(running, "call")} in flight, {count(waiting)} waiting
         {sockets > 0 ? `, ${plural(sockets, "WebSocket")}` : ""}. The charts show the last{" "}
-        {roughly(spanMs)}.
+        {age(spanMs)}.
       </p>
     </div>
   );

@@ -3,8 +3,8 @@
 import { useMemo, useState } from "react";
 import type { AnyView, ServiceVersionView } from "../../../../src/client/index.ts";
 import { newestVersion } from "../../../../src/protocol/services/service-words.ts";
+import { plural } from "../../../../src/protocol/text.ts";
 import { useVersionLines } from "../../api/services.ts";
-import { plural } from "../../ui/format.ts";
 import { Lines } from "../../ui/log-view.tsx";
 import { Card, Loading, Trouble } from "../../ui/parts.tsx";
 import { Find, linesOf } from "../job/merged-logs.tsx";

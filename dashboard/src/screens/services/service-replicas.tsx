@@ -3,7 +3,7 @@
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { AnyView } from "../../../../src/client/index.ts";
 import { replicaLabel } from "../../../../src/protocol/services/service-words.ts";
-import { count } from "../../ui/format.ts";
+import { count } from "../../../../src/protocol/text.ts";
 import { Ago, Card, Empty, Name } from "../../ui/parts.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";

@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { AnyView, ServiceVersionView } from "../../../../src/client/index.ts";
-import { amount, count, duration, shortId } from "../../ui/format.ts";
+import { amount, count, duration, shortId } from "../../../../src/protocol/text.ts";
 import { Ago, Card, Name } from "../../ui/parts.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { ReturnTo } from "./service-actions.tsx";

@@ -2,8 +2,9 @@
 
 import { Link } from "@tanstack/react-router";
 import { replicasText, worstFirst } from "../../../../src/protocol/services/service-words.ts";
+import { count } from "../../../../src/protocol/text.ts";
 import { useServices } from "../../api/services.ts";
-import { count, rate } from "../../ui/format.ts";
+import { rate } from "../../ui/format.ts";
 import { Card } from "../../ui/parts.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";

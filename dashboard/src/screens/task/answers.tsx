@@ -2,9 +2,9 @@
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
+import { count, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
-import { count, plural } from "../../ui/format.ts";
 import { messageOf } from "../../ui/parts.tsx";
 
 /** Retry needs no confirmation, because a task that fails again only asks again. */

@@ -2,8 +2,8 @@
 
 import { Link } from "@tanstack/react-router";
 import type { AnyView } from "../../../../src/client/index.ts";
+import { count } from "../../../../src/protocol/text.ts";
 import { useIsPast } from "../../api/moment.ts";
-import { count } from "../../ui/format.ts";
 import { Command, Loading, Name } from "../../ui/parts.tsx";
 
 type WhyView = AnyView<"why">;

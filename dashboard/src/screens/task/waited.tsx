@@ -2,8 +2,8 @@
 // asks only when the user does.
 
 import { useState } from "react";
+import { duration } from "../../../../src/protocol/text.ts";
 import { useWaited } from "../../api/queries.ts";
-import { duration } from "../../ui/format.ts";
 import { Card, Loading, Trouble } from "../../ui/parts.tsx";
 
 export function Waited({ job, task }: { readonly job: string; readonly task: number }) {

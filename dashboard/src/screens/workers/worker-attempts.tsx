@@ -2,8 +2,8 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { ListedAttemptView } from "../../../../src/client/index.ts";
+import { count, duration, shortId } from "../../../../src/protocol/text.ts";
 import { useWorkerAttempts } from "../../api/queries.ts";
-import { count, duration, shortId } from "../../ui/format.ts";
 import { Ago, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";

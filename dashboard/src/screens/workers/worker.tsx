@@ -4,13 +4,13 @@ import { Link, useNavigate, useParams } from "@tanstack/react-router";
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
+import { amount, count, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { useWorker } from "../../api/queries.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
-import { amount, count, plural } from "../../ui/format.ts";
 import {
   Card,
   Empty,

@@ -2,11 +2,12 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { AnyItem } from "../../../../src/client/index.ts";
+import { amount, count, plural } from "../../../../src/protocol/text.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { useWorkers } from "../../api/queries.ts";
 import { AddMachine } from "../../ui/add-machine.tsx";
 import { useCli } from "../../ui/cli.tsx";
-import { amount, count, percent, plural } from "../../ui/format.ts";
+import { percent } from "../../ui/format.ts";
 import { Command, Empty, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";

@@ -12,7 +12,8 @@ import { shellWord } from "../../connection/invitation.ts";
 import { makeLog } from "../../daemon/daemon.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
-import { homePath, plural } from "../../text/format.ts";
+import { plural } from "../../../protocol/text.ts";
+import { homePath } from "../../text/render.ts";
 
 interface MoveFlags {
   readonly data?: string;

@@ -27,7 +27,7 @@ import { hasLastCopies, lookAt, lookMs, soon } from "../../joining/last-copies.t
 import { workerRuns } from "../../joining/place.ts";
 import { clientAt } from "../../joining/redeem.ts";
 import { usageError } from "../../text/errors.ts";
-import { plural } from "../../text/format.ts";
+import { plural } from "../../../protocol/text.ts";
 
 interface LeaveOptions {
   readonly data?: string;

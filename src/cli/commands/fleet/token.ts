@@ -18,7 +18,7 @@ import {
 import { hasLastCopies } from "../../joining/last-copies.ts";
 import { lifetime, tokenName, tokenRoles, warnOfExposedSecrets } from "../../joining/terms.ts";
 import { usageError } from "../../text/errors.ts";
-import { ago, between, duration, plural, shortId } from "../../text/format.ts";
+import { ago, between, duration, plural, shortId } from "../../../protocol/text.ts";
 import { table } from "../../text/render.ts";
 
 export function defineToken(token: Command, cli: Cli): void {

@@ -10,7 +10,7 @@ import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
 import { parseMoment } from "../../past/moment-flag.ts";
 import { usageError } from "../../text/errors.ts";
-import { between, plural } from "../../text/format.ts";
+import { between, plural } from "../../../protocol/text.ts";
 import { fieldList, table, type PageField } from "../../text/render.ts";
 import { linesOf, wrapped } from "../../text/wrap.ts";
 

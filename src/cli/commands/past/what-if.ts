@@ -10,7 +10,7 @@ import { localError } from "../../past/look-back.ts";
 import { parseMoment } from "../../past/moment-flag.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
 import { usageError } from "../../text/errors.ts";
-import { count, duration, plural } from "../../text/format.ts";
+import { count, duration, plural } from "../../../protocol/text.ts";
 import { table } from "../../text/render.ts";
 import { linesOf } from "../../text/wrap.ts";
 import { weightOf } from "../queue.ts";

@@ -9,7 +9,7 @@ import {
 } from "../../../protocol/schedules/schedule-words.ts";
 import { timingText } from "../../../protocol/schedules/schedule-words.ts";
 import type { Cli } from "../../invocation/cli.ts";
-import { ago, duration, labelText, plural, shortId } from "../../text/format.ts";
+import { ago, duration, labelText, plural, shortId } from "../../../protocol/text.ts";
 import { fieldList, state, table } from "../../text/render.ts";
 
 export function scheduleTable(schedules: readonly ScheduleView[], cli: Cli): string {

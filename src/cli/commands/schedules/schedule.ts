@@ -16,7 +16,7 @@ import {
 } from "../../invocation/options.ts";
 import { wholeNumber } from "../../invocation/options.ts";
 import { usageError } from "../../text/errors.ts";
-import { plural, shortId } from "../../text/format.ts";
+import { plural, shortId } from "../../../protocol/text.ts";
 import { stepsText } from "../../text/wrap.ts";
 import { nextSentence, schedulePage, scheduleTable } from "./schedule-text.ts";
 import { defineSet } from "./set.ts";

@@ -1,4 +1,5 @@
-// Formats numbers, times and names for display.
+// Writes counts, sizes, durations, ids and lists, so that they read the same in every part of Skein.
+// The core uses this file, so nothing here may depend on a clock or a locale.
 
 /** "4 ms", "0.4 s", "12 s", "2m 10s", "3h", "2d 4h". */
 export function duration(ms: number): string {
@@ -18,13 +19,34 @@ function both(large: number, unit: string, small: number, smaller: string): stri
   return small === 0 ? `${large}${unit}` : `${large}${unit} ${small}${smaller}`;
 }
 
-/** Formats an age in one unit: "12 s ago", "2m ago". Returns "" for null. */
+/** Like `duration`, for an outage. It is never less than "0.1 s", because it is not measured more exactly. */
+export function took(ms: number): string {
+  return duration(Math.max(100, ms));
+}
+
+/** Writes an estimate, which is rounded up to one unit: "less than a second", "90 s", "5 min", "4 days". */
+export function lasting(ms: number): string {
+  if (ms < 1_000) return "less than a second";
+  const seconds = Math.ceil(ms / 1_000);
+  if (seconds <= 120) return `${seconds} s`;
+  const minutes = Math.ceil(seconds / 60);
+  if (minutes <= 120) return `${minutes} min`;
+  const hours = Math.ceil(minutes / 60);
+  return hours <= 72 ? `${hours} h` : `${Math.ceil(hours / 24)} days`;
+}
+
+/** Writes an age, which is rounded down to one unit: "12 s", "2m", "3h", "2d". */
+export function age(ms: number): string {
+  if (ms < 60_000) return `${Math.floor(ms / 1_000)} s`;
+  if (ms < 3_600_000) return `${Math.floor(ms / 60_000)}m`;
+  return ms < 86_400_000 ? `${Math.floor(ms / 3_600_000)}h` : `${Math.floor(ms / 86_400_000)}d`;
+}
+
+/** "just now", "12 s ago", "2m ago". Returns "" for null. */
 export function ago(iso: string | null, now: number): string {
   if (iso === null) return "";
   const ms = now - Date.parse(iso);
-  if (ms < 1_000) return "just now";
-  const [large = ""] = duration(ms).split(/(?<=[mhd]) /);
-  return `${large} ago`;
+  return ms < 1_000 ? "just now" : `${age(ms)} ago`;
 }
 
 /** Like `ago`, for a time that may be still to come: "in 6d 23h". */
@@ -39,9 +61,11 @@ export function between(from: string | null, to: string | null, now: number): st
   return duration(Math.max(0, (to === null ? now : Date.parse(to)) - Date.parse(from)));
 }
 
-/** "1,000". */
+/** "1,000", "0.125". */
 export function count(n: number): string {
-  return String(n).replace(/\B(?=(\d{3})+$)/g, ",");
+  return String(Number(n.toFixed(3))).replace(/\d+/, (whole) =>
+    whole.replace(/\B(?=(\d{3})+$)/g, ","),
+  );
 }
 
 /** "1 task", "2 tasks". */
@@ -49,9 +73,15 @@ export function plural(n: number, one: string, many = `${one}s`): string {
   return `${count(n)} ${n === 1 ? one : many}`;
 }
 
+/** Names the first `max` and counts the rest: "a, b", "a, b, c, d, e and 3 more". */
+export function listed(names: readonly string[], max = 5): string {
+  const shown = names.slice(0, max).join(", ");
+  return names.length > max ? `${shown} and ${count(names.length - max)} more` : shown;
+}
+
 /** "512 B", "1.5 KiB", "12 GiB". */
-export function bytes(n: number): string {
-  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+export function sizeText(n: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
   let value = n;
   let unit = 0;
   while (value >= 1_023.5 && unit < units.length - 1) {
@@ -68,7 +98,7 @@ export function thousandths(n: number): string {
 
 /** Formats a resource amount given in thousandths. The unit of memory is MiB. */
 export function amount(name: string, n: number): string {
-  return name === "memory" ? bytes((n / 1_000) * 2 ** 20) : thousandths(n);
+  return name === "memory" ? sizeText((n / 1_000) * 2 ** 20) : thousandths(n);
 }
 
 /** Shortens a job id to a prefix that identifies it and that all commands accept. */
@@ -80,9 +110,4 @@ export function labelText(labels: Readonly<Record<string, string>>): string {
   return Object.entries(labels)
     .map(([name, value]) => `${name}=${value}`)
     .join(" ");
-}
-
-/** Abbreviates the home directory as ~. */
-export function homePath(path: string, home: string | undefined): string {
-  return home && path.startsWith(`${home}/`) ? `~${path.slice(home.length)}` : path;
 }
