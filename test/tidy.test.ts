@@ -17,6 +17,7 @@ import { checkFolderCircles, checkFolderSizes } from "./tidy/folders.ts";
 import { checkLayers } from "./tidy/layers.ts";
 import { checkLengths, checkNames } from "./tidy/lengths.ts";
 import { checkDeadFiles, checkDefaultExports, checkPackages } from "./tidy/modules.ts";
+import { checkParsedSentences } from "./tidy/sentences.ts";
 import { describeFinding, readRepository, type Rule } from "./tidy/source.ts";
 import { checkCertificateChecks } from "./tidy/tls.ts";
 import {
@@ -37,6 +38,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["every cited rule number is defined, and only once", checkRuleNumbers],
   ["every cited document is in the repository", checkCitedDocuments],
   ["the core has no clock, chance, locale or waiting", checkCoreWords],
+  ["no code parses a message of Skein", checkParsedSentences],
   ["files and functions are short enough to read", checkLengths],
   ["file names are in kebab-case", checkNames],
   ["exports have names", checkDefaultExports],

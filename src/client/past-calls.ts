@@ -5,6 +5,7 @@
 //   passed on (X9).
 
 import { SkeinError, type ErrorCode } from "../protocol/errors.ts";
+import { lacksRoute } from "../protocol/old-messages.ts";
 import { atHeader, isMomentRoute, parseWhen, type AsOf } from "../protocol/past/as-of.ts";
 import { pastLimits } from "../protocol/past/past-limits.ts";
 import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
@@ -82,8 +83,7 @@ export function askWhatIf(
     // Responses are trusted and not validated.
     read: async (_, response) => JSON.parse(await response.text()) as WhatIfView,
   }).catch((error: unknown) => {
-    const isOld = error instanceof SkeinError && error.message.startsWith("There is no route");
-    throw isOld ? cannotLookBack(master) : error;
+    throw lacksRoute(error) ? cannotLookBack(master) : error;
   });
 }
 

@@ -1,6 +1,7 @@
 // Uploads and downloads stored payloads, in one piece or as streams.
 
 import { SkeinError } from "../protocol/errors.ts";
+import { lacksRoute } from "../protocol/old-messages.ts";
 import type { AskRoute, RouteBody } from "./ask.ts";
 import type { Caller, CallOptions, CallRequest } from "./calls.ts";
 import { addresses, pathOf } from "./paths.ts";
@@ -152,7 +153,7 @@ function readRequest(hash: string, { range }: ReadOptions): CallRequest {
 
 /** An older master lacks the routes for data, so it cannot say by itself that it is too old. */
 export function explainOldMaster(error: unknown): never {
-  if (!(error instanceof SkeinError) || !error.message.startsWith("There is no route")) throw error;
+  if (!lacksRoute(error)) throw error;
   const message = "A master is older than 0.3.0, so the cluster cannot keep files and names.";
   throw new SkeinError("not_yet", message, { cause: error });
 }

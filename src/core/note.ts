@@ -7,7 +7,7 @@ import type { ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { Stopped, Token } from "./state.ts";
 import type { ScheduleNote } from "./schedules/schedule.ts";
 import type { TroubleNote } from "./troubles/trouble.ts";
-import type { QueueSettings } from "../protocol/model.ts";
+import type { LossCause, QueueSettings } from "../protocol/model.ts";
 
 export type Note =
   | {
@@ -26,6 +26,8 @@ export type Note =
       readonly about: "worker.lost" | "worker.gone";
       readonly worker: string;
       readonly reason: string;
+      /** Absent for a goodbye, and below feature level 7. */
+      readonly cause?: LossCause;
       /** The number of tasks that will start elsewhere. */
       readonly tasks: number;
     }

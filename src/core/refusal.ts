@@ -14,12 +14,14 @@ export interface Refusal {
   readonly leader?: string;
   /** With `key_reused`: the job that was created with the key. */
   readonly job?: number;
+  /** With `start_failed`: the kind of the version's failure. */
+  readonly failure?: string;
 }
 
 export function refuse(
   code: ErrorCode,
   message: string,
-  more: Pick<Refusal, "hint" | "retryAfter" | "leader" | "job"> = {},
+  more: Pick<Refusal, "hint" | "retryAfter" | "leader" | "job" | "failure"> = {},
 ): Refusal {
   return { ok: false, code, message, ...more };
 }

@@ -384,6 +384,8 @@ export interface ErrorDetails {
   readonly waits?: true;
   /** With `task_failed` from a call: what the function threw. The caller gets it as the cause. */
   readonly thrown?: Thrown;
+  /** With `start_failed`: the version's program `ended`, was `not_ready`, or found `no_room`. */
+  readonly failure?: string;
 }
 
 /** A call that was refused with `waits` asks again after this long. */
@@ -455,6 +457,7 @@ export interface Problem {
   readonly ended?: true;
   readonly waits?: true;
   readonly thrown?: Thrown;
+  readonly failure?: string;
 }
 
 export function toProblem(error: SkeinError): Problem {
@@ -475,6 +478,7 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.thrown && { thrown: error.details.thrown }),
     ...(error.details.ended ? { ended: true } : {}),
     ...(error.details.waits && { waits: true }),
+    ...(error.details.failure !== undefined && { failure: error.details.failure }),
   };
 }
 
@@ -492,6 +496,7 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(problem.thrown && { cause: errorOf(problem.thrown) }),
     ...(problem.ended === true ? { ended: true } : {}),
     ...(problem.waits === true && { waits: true }),
+    ...(typeof problem.failure === "string" && { failure: problem.failure }),
   });
 }
 

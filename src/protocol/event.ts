@@ -1,5 +1,7 @@
 // The kinds, levels, and topics of timeline events. See docs/reference/events.md.
 
+import type { LossCause } from "./model.ts";
+
 /** Job events are frequent, whereas cluster events are rare. */
 const jobEventKinds = [
   "job.created",
@@ -42,6 +44,16 @@ export type EventKind = (typeof eventKinds)[number];
 
 export const eventLevels = ["info", "warn", "bad"] as const;
 export type EventLevel = (typeof eventLevels)[number];
+
+/** What code needs to know of a row, so that it never reads the row's text. Archives store this as JSON. */
+export interface EventFacts {
+  /** With `service.changed`: the service's name. */
+  readonly service?: string;
+  /** With `worker.lost`: how the loss was found, and how many tasks the worker held. */
+  readonly loss?: { readonly cause: LossCause; readonly tasks: number };
+  /** With `queue.changed`: the queue was created, and came with no settings. */
+  readonly isOnlyCreated?: boolean;
+}
 
 /** The topics of the event stream, in addition to "job:ID". */
 export const eventTopics = [

@@ -489,3 +489,12 @@ export type TokenRole = (typeof tokenRoles)[number];
 
 /** The name of the cluster's own token, as in a job's `by`. No other token can have it. */
 export const ownTokenName = "token";
+
+/**
+ * How the leader found that a worker was lost. `silence`: it gave no sign for too long. `exit`: its session and its
+ * port closed. `absence`: it had no session, and its port was closed. `restart`: a new process took its place.
+ */
+export type LossCause = "silence" | "exit" | "absence" | "restart";
+
+/** The fields from which a trouble's sentences were written. `FactsOf` in past/troubles.ts has their names. */
+export type Facts = Readonly<Record<string, string | number | boolean>>;

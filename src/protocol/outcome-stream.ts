@@ -6,7 +6,7 @@
 //
 // index.n is the position to resume from. Each task appears in exactly one block of its job's stream.
 
-import { ByteReader, ByteWriter } from "./varint.ts";
+import { ByteReader, ByteWriter, EndsEarly } from "./varint.ts";
 
 export interface Position {
   readonly index: number;
@@ -68,7 +68,7 @@ function readRecord(reader: ByteReader): OutcomeRecord | undefined {
     const length = reader.varint();
     return { kind: "block", at, block: reader.bytes(length) };
   } catch (error) {
-    if (error instanceof RangeError && error.message === "a block ends too early") return undefined;
+    if (error instanceof EndsEarly) return undefined;
     throw error;
   }
 }

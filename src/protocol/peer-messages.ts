@@ -5,6 +5,7 @@
 // payload copy), and it may arrive late, twice, or never. See docs/internals/protocol-of-masters.md.
 
 import type { Incarnation, PayloadHash, WorkerNumber } from "./ids.ts";
+import type { Facts } from "./model.ts";
 
 export const peerProtocol = { min: 1, max: 1 } as const;
 
@@ -53,6 +54,8 @@ export interface PeerTrouble {
   readonly level: "warn" | "bad";
   readonly text: string;
   readonly hint: string | null;
+  /** Masters before 0.7.0 neither send nor read them. */
+  readonly facts?: Facts;
   /** How long ago it was first seen, and last seen. */
   readonly firstMs: number;
   readonly lastMs: number;

@@ -72,7 +72,7 @@ export class ByteReader {
     const bytes = this.#bytes;
     let at = this.offset;
     for (let left = varints; left > 0; at++) {
-      if (at >= bytes.length) throw new RangeError("a block ends too early");
+      if (at >= bytes.length) throw new EndsEarly();
       if ((bytes[at] ?? 0) < 0x80) left--;
     }
     this.offset = at;
@@ -85,14 +85,14 @@ export class ByteReader {
 
   byte(): number {
     const byte = this.#bytes[this.offset];
-    if (byte === undefined) throw new RangeError("a block ends too early");
+    if (byte === undefined) throw new EndsEarly();
     this.offset++;
     return byte;
   }
 
   bytes(count: number): Uint8Array {
     const end = this.offset + count;
-    if (end > this.#bytes.length) throw new RangeError("a block ends too early");
+    if (end > this.#bytes.length) throw new EndsEarly();
     const view = this.#bytes.subarray(this.offset, end);
     this.offset = end;
     return view;
@@ -100,5 +100,12 @@ export class ByteReader {
 
   get left(): number {
     return this.#bytes.length - this.offset;
+  }
+}
+
+/** A reader of a stream waits for more bytes after this error. */
+export class EndsEarly extends RangeError {
+  constructor() {
+    super("a block ends too early");
   }
 }

@@ -385,8 +385,11 @@ export const eventSchema = z.object({
   worker: z.string().optional(),
   queue: z.string().optional(),
   master: z.string().optional(),
+  service: z.string().optional(),
   /** The name of the token that asked for it. */
   by: z.string().optional(),
+  /** For a lost worker: the cause (silence, exit, absence or restart), and the number of tasks that it held. */
+  loss: z.object({ cause: z.string(), tasks: z.int() }).optional(),
   /** For the beginning and the end of a trouble. It began before its event was recorded. */
   trouble: z
     .object({
@@ -395,6 +398,8 @@ export const eventSchema = z.object({
       /** Whole sentences. The event of the end has the final numbers. */
       text: z.string(),
       hint: z.string().nullable(),
+      /** What the text says, as fields. Only some troubles have them, and only since 0.7.0. */
+      facts: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])).optional(),
       since: z.string(),
       until: z.string().nullable(),
     })

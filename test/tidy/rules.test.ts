@@ -21,6 +21,7 @@ import { importsOf } from "./imports.ts";
 import { checkLayers } from "./layers.ts";
 import { checkLengths, checkNames } from "./lengths.ts";
 import { checkDeadFiles, checkDefaultExports, checkPackages } from "./modules.ts";
+import { checkParsedSentences } from "./sentences.ts";
 import { describeFinding, readRepository, sourceOf, type Rule } from "./source.ts";
 import { checkCertificateChecks } from "./tls.ts";
 import { tokensOf } from "./tokens.ts";
@@ -368,4 +369,25 @@ it("one connection in one file may go without a certificate check", () => {
   const files = { "src/lib/tls/pinned.ts": off + on + off, "src/sdk/a.ts": on + off };
   const places = found(checkCertificateChecks, files).map((finding) => finding.split(" ")[0]);
   expect(places).toEqual(["src/lib/tls/pinned.ts:3", "src/sdk/a.ts:2"]);
+});
+
+describe("parsed sentences", () => {
+  const writer = { "src/master/a.ts": "const text = `Job ${id} brought new code`;" };
+  const count = (code: string, path = "src/cli/b.ts") =>
+    found(checkParsedSentences, { ...writer, [path]: code }).length;
+
+  it.each([
+    'text.includes("new code")',
+    "/(\\w+) brought new/.exec(text)",
+    'error?.message?.startsWith("Job")',
+    "/silent/.test(row.reason)",
+    'error.message === "it broke"',
+  ])("finds %s, except in the file for old messages and in tests", (code) => {
+    const paths = ["dashboard/src/b.tsx", "src/protocol/old-messages.ts", "src/cli/b.test.ts"];
+    expect([count(code), ...paths.map((path) => count(code, path))]).toEqual([1, 1, 0, 0]);
+  });
+
+  it("leaves punctuation and the words of other programs alone", () => {
+    expect(count('message.replace(/\\.$/, ""); stderr.includes("out of memory");')).toBe(0);
+  });
 });

@@ -114,13 +114,7 @@ function Chips({ filter, isTeam }: { readonly filter: string; readonly isTeam: b
 
 const idOf = ({ id }: EventView): string => id;
 
-/** An event has no field for its service, but each of these sentences begins with the name. */
-const serviceOf = ({ kind, text }: EventView): string | undefined =>
-  kind === "service.changed" ? /^Service ([a-z0-9-]+)/.exec(text)?.[1] : undefined;
-
-function linkOf(event: EventView): string | undefined {
-  const { job, worker } = event;
-  const service = serviceOf(event);
+function linkOf({ service, job, worker }: EventView): string | undefined {
   if (service !== undefined) return `/services/${service}`;
   if (job !== undefined) return `/jobs/${job}`;
   return worker === undefined ? undefined : `/workers/${encodeURIComponent(worker)}`;
@@ -188,8 +182,7 @@ const columns: readonly Column<EventView>[] = [
     head: "Subject",
     width: "110px",
     cell: (event) => {
-      const { job, worker, queue, master } = event;
-      const service = serviceOf(event);
+      const { service, job, worker, queue, master } = event;
       if (service !== undefined) return <ServiceLink name={service} />;
       return job !== undefined ? (
         <Link to="/jobs/$job" params={{ job }}>

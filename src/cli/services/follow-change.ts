@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { keptEnding } from "../../protocol/old-messages.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
 import type { ServiceChangedView } from "../../protocol/services/service-views.ts";
 import { exposureText } from "../../protocol/services/service-words.ts";
@@ -124,7 +125,7 @@ function withFolderHint(error: unknown, { code }: ServiceChangeInput): unknown {
   if (!(error instanceof SkeinError) || error.code !== "start_failed") return error;
   if (code?.kind !== "command" || code.files?.length) return error;
   // A program that runs, but is not ready, has found its files.
-  if (!error.message.includes("did not start: it ended")) return error;
+  if (!keptEnding(error)) return error;
   const hint = `The command ran in an empty folder. To send your files along, add \`--dir .\`\n${error.hint}`;
   return new SkeinError(error.code, error.message, { ...error.details, hint });
 }

@@ -51,9 +51,9 @@ export interface WorkerFacts {
   readonly unstored?: string | undefined;
   /** Says which file a task waits for and where its copies are, in whole sentences. */
   readonly absent?: (hash: string) => string | undefined;
+  /** A pool is getting a worker, so nobody should start one by hand. */
+  readonly isWorkerComing?: boolean;
 }
-
-export const startWorkerAdvice = "Start one: skein worker";
 
 export function explain(
   state: State,
@@ -76,15 +76,16 @@ function reasonsFor(
   job: Job,
   task: number,
   time: number,
-  { ailing, absent, wall }: WorkerFacts,
+  said: WorkerFacts,
 ): Reason[] {
+  const { absent, wall } = said;
   const byte = stateOf(job.tasks, task);
   if (byte >= taskState.succeeded) return [ended(job, task)];
   if (job.stopping !== null) {
     return [reason("stopping", `The job is being stopped: ${stoppedText(job.stopping)}.`)];
   }
   if (isAsking(job, task)) return [reason("asks", askText(job, task, time))];
-  if (byte === taskState.ready) return ready(state, job, time, ailing);
+  if (byte === taskState.ready) return ready(state, job, time, said);
   const left = waitLeft(state, job, task, { time, wall });
   return byte === taskState.backoff
     ? [backoff(job, task, left, absent)]
@@ -222,7 +223,7 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
   return reasons;
 }
 
-function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing"]): Reason[] {
+function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[] {
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const tooFew = job.gang ? allowanceTexts(state, job) : [];
   const reasons = tooFew.map((text) => reason("gang", text));
@@ -243,25 +244,27 @@ function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing
     reasons.push(reason("concurrency", text));
   }
   for (const text of rateSentences(state, job, time)) reasons.push(reason("rate", text));
-  const lacking = job.gang && roomText(state, job, time, ailing);
+  const lacking = job.gang && roomText(state, job, time, said.ailing);
   for (const text of [heldBackText(state, job), lacking]) {
     if (text !== undefined) reasons.push(reason("gang", text));
   }
   // Room for one of its tasks does not make a gang the next in line.
   const isNext = !reasons.some(({ rule }) => rule === "gang");
-  const refusals = byWorkers(state, job, ailing).filter(({ rule }) => isNext || rule !== "order");
+  const refusals = byWorkers(state, job, said).filter(({ rule }) => isNext || rule !== "order");
   // The limit of a queue or key passes, so it is not what matters if no worker could ever run the task.
   const isHopeless = !queue.paused && !job.gang && refusals.every(({ rule }) => rankOf(rule) === 2);
   return isHopeless ? [...refusals, ...reasons] : [...reasons, ...refusals];
 }
 
 /** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */
-function byWorkers(state: State, job: Job, ailing: WorkerFacts["ailing"] = new Map()): Reason[] {
+function byWorkers(state: State, job: Job, said: WorkerFacts): Reason[] {
+  const { ailing = new Map<number, string>(), isWorkerComing } = said;
   const workers = [...state.workers.values()].filter(
     (worker) => worker.state !== "gone" && isOnSameSide(job, worker),
   );
   if (workers.length === 0) {
-    return [reason("workers", `No worker has joined. ${startWorkerAdvice}`)];
+    const advice = isWorkerComing ? "" : " Start one: skein worker";
+    return [reason("workers", `No worker has joined.${advice}`)];
   }
   const own = classFor(state, job);
   const refused = new Map<string, { filter: string; workers: string[] }>();

@@ -65,7 +65,7 @@ export function deployOutcome(
   const message = `${name} v${version} did not start: ${text}.${rest}`;
   if (kind === "conflict") return refuse("conflict", message, { hint: renameHint });
   const hint = kind === "no_room" ? `skein worker list` : `skein logs ${name} --version ${version}`;
-  return refuse("start_failed", message, { hint });
+  return refuse("start_failed", message, { hint, failure: kind });
 }
 
 export const renameHint = "Give the task another name, or remove the other service.";

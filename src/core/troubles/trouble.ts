@@ -1,5 +1,7 @@
 // A trouble is something that `skein status` reports as wrong. The journal says when it began and ended (X11).
 
+import type { Facts } from "../../protocol/model.ts";
+
 export interface Trouble {
   /** A key of `troubleSubjects`. A newer master may have written a name that this version does not know. */
   readonly name: string;
@@ -10,6 +12,8 @@ export interface Trouble {
   readonly text: string;
   /** A command that helps, if there is one. */
   readonly hint: string | null;
+  /** The core only keeps these. They are absent for most kinds of trouble, and below feature level 7. */
+  readonly facts?: Facts;
   /** When it began, in wall-clock time. This is earlier than the batch that records it. */
   readonly since: number;
 }

@@ -169,6 +169,9 @@ interface Exchange {
   readonly onEnd: (error: Error | undefined) => void;
 }
 
+/** The peer speaks HTTP/2, but it is not etcd. */
+export class NotGrpc extends EngineUnavailable {}
+
 type Unavailable = (why: string, cause?: unknown) => EngineUnavailable;
 
 /** Reads one reply: headers, messages, and a status in the headers or after the last message. */
@@ -186,7 +189,8 @@ class Reply {
     stream.on("response", (headers) => {
       const type = headers["content-type"] ?? "";
       if (headers[":status"] !== 200 || !type.startsWith("application/grpc")) {
-        this.#settle(unavailable(`answers HTTP ${headers[":status"]}, not gRPC`));
+        const { message, cause } = unavailable(`answers HTTP ${headers[":status"]}, not gRPC`);
+        this.#settle(new NotGrpc(message, { cause }));
         stream.close(constants.NGHTTP2_CANCEL);
       } else this.#readStatus(headers);
     });

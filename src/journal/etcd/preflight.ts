@@ -5,6 +5,7 @@ import { asError } from "../../lib/as-error.ts";
 import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 import type { EtcdClient } from "./client.ts";
+import { NotGrpc } from "./connection.ts";
 import { hiddenLeader, type Dialled, type Trouble } from "./dial.ts";
 import { EtcdRefusal } from "./errors.ts";
 import { membersAnswer, methods, opPut, range, txn, valueIs } from "./messages.ts";
@@ -163,7 +164,7 @@ const networkCodes: ReadonlySet<string> = new Set([
 function isNetworkTrouble(error: Error): boolean {
   if (!(error instanceof EngineUnavailable)) return false;
   const cause = error.cause;
-  if (!(cause instanceof Error)) return !/not gRPC/.test(error.message);
+  if (!(cause instanceof Error)) return !(error instanceof NotGrpc);
   return !("code" in cause) || networkCodes.has(String(cause.code));
 }
 

@@ -12,6 +12,7 @@ import { fastify, type FastifyInstance } from "fastify";
 import type { RequestListener, Server } from "node:http";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { SkeinError, type Problem } from "../../protocol/errors.ts";
+import { noRouteText } from "../../protocol/old-messages.ts";
 import { Bearers } from "../access/bearers.ts";
 import { JournalEnd } from "../access/journal-end.ts";
 import { Passes } from "../access/passes.ts";
@@ -205,7 +206,7 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
   });
   app.setErrorHandler(createErrorHandler(master, master.nearest));
   app.setNotFoundHandler((request, reply) => {
-    const message = `There is no route ${request.method} ${request.url.slice(0, 200)}.`;
+    const message = `${noRouteText} ${request.method} ${request.url.slice(0, 200)}.`;
     const hint = "GET /v1/openapi.json lists all routes.";
     return sendProblem(reply, new SkeinError("not_found", message, { hint }));
   });

@@ -5,7 +5,7 @@ import { explain, type Reason } from "../../core/explain/explain.ts";
 import { inLine } from "../../core/explain/in-line.ts";
 import { nextStartAt } from "../../core/rates/pace.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
-import { couldEverRun, isSuitable, words } from "../../core/placement/filters.ts";
+import { couldEverRun, isSuitable, quantity, words } from "../../core/placement/filters.ts";
 import type { Amount, Job, State, Worker } from "../../core/state.ts";
 import { isHiddenLabel } from "../../protocol/model.ts";
 
@@ -103,6 +103,8 @@ function lackedByAll(
 
 /** "8 GiB" says "memory" by itself. */
 function amountsText(amounts: readonly Amount[]): string {
-  const each = amounts.map(([name, amount]) => words(name, amount).replace(/ memory$/, ""));
+  const each = amounts.map(([name, amount]) =>
+    (name === "memory" ? quantity : words)(name, amount),
+  );
   return each.join(" and ") || "a slot";
 }

@@ -30,6 +30,40 @@ export const troubleSubjects = {
 } as const;
 export type TroubleName = keyof typeof troubleSubjects;
 
+/**
+ * What incidents need to know of a trouble, so that they never read its text. The journal stores these facts. So
+ * never change the meaning of one, and make a new fact of a released trouble optional.
+ */
+export interface FactsOf {
+  /** `reason` is the worker's own, without its advice. */
+  readonly WorkerAiling: { readonly reason: string };
+  readonly WorkerFailing: {
+    /** Other workers have finished the same tasks. */
+    readonly isCompared: boolean;
+    /** The first few names of the failing tasks, as a list to print, and the number of all. */
+    readonly taskNames: string;
+    readonly taskCount: number;
+    readonly failed: number;
+  };
+  readonly TaskFailing: {
+    /** The job with which the failures began, and whether it brought new code. */
+    readonly job: string;
+    readonly hasNewCode: boolean;
+    /** The task fails on `failing` of the `workers` that run it. `firstWorker` is one on which it fails. */
+    readonly failing: number;
+    readonly workers: number;
+    readonly firstWorker: string;
+  };
+  /** `wall` and `by` are absent if no master saw the pause. `by` is empty in a cluster without an audit. */
+  readonly QueuePaused: { readonly reason: string; readonly wall?: number; readonly by?: string };
+  readonly ArchiveTrouble: { readonly refusesSubmits: boolean };
+  /** `isJournal` says that the engine's quota runs out, and not a disk. */
+  readonly DiskFull: { readonly isJournal: boolean; readonly refusesSubmits: boolean };
+  readonly JournalSlow: { readonly usualMs: number };
+  readonly EventLoopLag: { readonly usualMs: number };
+  readonly MasterAway: { readonly wasStopped: boolean; readonly leavesNoStandby: boolean };
+}
+
 export function isTroubleName(name: string): name is TroubleName {
   return Object.hasOwn(troubleSubjects, name);
 }

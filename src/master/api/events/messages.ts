@@ -16,6 +16,7 @@ export function message(event: string, data: object, at?: Position): Buffer {
 
 export function eventView(row: TimelineRow): EventView {
   const { wall, kind, level, text, job, worker, queue, master, by, trouble } = row;
+  const { service, loss } = row.facts ?? {};
   return {
     id: formatPosition(row),
     at: new Date(wall).toISOString(),
@@ -26,7 +27,9 @@ export function eventView(row: TimelineRow): EventView {
     ...(worker !== "" && { worker }),
     ...(queue !== "" && { queue }),
     ...(master !== "" && { master }),
+    ...(service !== undefined && { service }),
     ...(by !== undefined && { by }),
+    ...(loss && { loss }),
     ...(trouble && { trouble }),
   };
 }

@@ -237,6 +237,7 @@ const problemSchema: Json = {
     },
     ended: { type: "boolean", description: "For unauthorized: the token has ended or expired" },
     waits: { type: "boolean", description: "For the pass of a task: ask again until it works" },
+    failure: { type: "string", description: "For start_failed: ended, not_ready or no_room" },
     errors: {
       type: "array",
       items: {

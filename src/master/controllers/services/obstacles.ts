@@ -1,7 +1,7 @@
 // Why a service does not answer. The core explains what the journal shows. This file adds what only a master
 // knows: whether it hears a gateway, whether the secrets can still be opened, and what the pools are doing.
 
-import { listed, startWorkerAdvice } from "../../../core/explain/explain.ts";
+import { listed } from "../../../core/explain/explain.ts";
 import { explainService, type ServiceExplanation } from "../../../core/services/explain.ts";
 import { jobOf, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
 import { servesOf, targetOf } from "../../../core/services/replicas.ts";
@@ -25,14 +25,13 @@ export function explained(
   service: Service,
   time: number,
 ): ServiceExplanation {
-  const said = explainService(state, service, time, { ailing: sessions.conditions.ailing(state) });
   const waits = replicasOf(state, service).findLast(needsRoom);
   const machines = waits ? pools.newsFor(state, waits.job).map(({ text }) => text) : [];
   const [first, ...more] = machines;
+  const facts = { ailing: sessions.conditions.ailing(state), isWorkerComing: first !== undefined };
+  const said = explainService(state, service, time, facts);
   if (first === undefined) return said;
-  // Nobody should start a worker by hand while a pool is getting one.
-  const verdict = `${said.verdict.replace(` ${startWorkerAdvice}.`, "")} ${first}`;
-  return { ...said, verdict, reasons: [...more, ...said.reasons] };
+  return { ...said, verdict: `${said.verdict} ${first}`, reasons: [...more, ...said.reasons] };
 }
 
 export function missingGateway({ services }: Pick<Master, "services">): Obstacle | undefined {

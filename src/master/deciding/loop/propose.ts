@@ -47,5 +47,6 @@ export function toError(refusal: Refusal): SkeinError {
     ...(refusal.hint === undefined ? {} : { hint: refusal.hint }),
     ...(refusal.retryAfter === undefined ? {} : { retryAfter: refusal.retryAfter }),
     ...(refusal.leader === undefined ? {} : { leader: refusal.leader }),
+    ...(refusal.failure === undefined ? {} : { failure: refusal.failure }),
   });
 }

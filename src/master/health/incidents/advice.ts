@@ -1,5 +1,5 @@
-// Says what to do about a finding. The advice depends on the cluster as it is now, because a report may be
-// read long after: nobody should cordon a worker that has recovered, or start a master that runs.
+// The advice that is too long for the table in kinds.ts. Advice depends on the cluster as it is now, because a
+// report may be read long after: nobody should cordon a worker that has recovered, or start a master that runs.
 // Each piece of advice has an action. A guess only says why that action is worth it.
 
 import { listed } from "../../../core/explain/explain.ts";
@@ -10,7 +10,7 @@ import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { counted } from "../../storage/archive/timeline/timeline-words.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
 import { sizeText } from "../../data/relay/words.ts";
-import { goesOn, type Finding } from "./finding.ts";
+import { factsOf, goesOn, hasNewCode, isLonely, type Finding } from "./finding.ts";
 
 export type Advice = ReportView["todo"][number];
 
@@ -36,77 +36,28 @@ export interface Now {
   readonly remedies: ReadonlyMap<string, readonly Advice[]>;
 }
 
-export function adviceFor(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
-  const { kind, about } = finding;
-  switch (kind) {
-    case "LeaderLost":
-    case "LeaderSilent":
-      return aboutLeader(finding, now);
-    case "WorkerLost":
-      return [...removal(about, now), say(lossText(finding))];
-    case "WorkerFailing":
-      return about.flatMap((id) => aboutFailing(id, finding, now, facts));
-    case "TaskFailing":
-      return aboutTask(finding, now, facts);
-    case "MasterAway":
-      return startAgain(
-        about.filter((id) => now.down.has(id) || isForgotten(id, finding, now)),
-        now,
-      );
-    default: {
-      const lost = kind === "WorkersSilent" ? removal(about, now) : [];
-      return [
-        ...whereToLook(finding, now),
-        ...lost,
-        ...(goesOn(finding) ? remedy(finding, now) : []),
-      ];
-    }
-  }
-}
-
-function say(text: string, command: string | null = null): Advice {
+export function say(text: string, command: string | null = null): Advice {
   return { text, command };
 }
 
-function lookAtMachine(ids: readonly string[]): string {
+export function lookAtMachine(ids: readonly string[]): string {
   return `Look in the system log of ${listed(ids)} for swapping, sleep, overload or a network failure. Probably one of these caused the silence.`;
 }
 
-/** The search for a cause is worth it even when the trouble is over. */
-function whereToLook({ kind, about }: Finding, { journal }: Now): Advice[] {
+export function aboutSlowJournal({ about }: Finding, { journal }: Now): Advice[] {
   const who = listed(about);
-  switch (kind) {
-    case "WorkersSilent":
-      return [
-        say(
-          "Check the network and the power where these workers are. Probably one of the two failed.",
-        ),
-      ];
-    case "WorkerSilent":
-      return [say(lookAtMachine(about))];
-    case "EventLoopLag":
-      return [
-        say(
-          `Check the load and the memory of the machine of ${who}. Probably it was too busy, or it swapped.`,
-        ),
-      ];
-    case "JournalSlow":
-      return [
-        say(
-          journal.engine === "etcd"
-            ? `Check the disks of etcd, which holds the journal, and the network from ${who} to etcd. Probably one of them was slow.`
-            : `Look for what else writes to the disk of ${who} that holds the journal's SQLite file. Probably that disk was busy.`,
-        ),
-      ];
-    default:
-      return [];
-  }
+  const text =
+    journal.engine === "etcd"
+      ? `Check the disks of etcd, which holds the journal, and the network from ${who} to etcd. Probably one of them was slow.`
+      : `Look for what else writes to the disk of ${who} that holds the journal's SQLite file. Probably that disk was busy.`;
+  return [say(text)];
 }
 
 /** Work stops when the reserve is gone, or when the journal takes too much of the room that it could have. */
-function aboutSpace({ about, said = "" }: Finding, { own, journal, freeBytes }: Now): string {
+export function aboutSpace(finding: Finding, { own, journal, freeBytes }: Now): string {
+  const { about } = finding;
   const isEtcd = journal.engine === "etcd";
-  if (isEtcd && said.startsWith("The journal")) {
+  if (isEtcd && factsOf(finding, "DiskFull").isJournal) {
     return `Raise etcd's quota with --quota-backend-bytes, until the journal takes less than ${pastLimits.diskFullShare * 100} % of it.`;
   }
   const forJournal = isEtcd ? 0 : journal.bytes * (1 / pastLimits.diskFullShare - 1);
@@ -116,77 +67,17 @@ function aboutSpace({ about, said = "" }: Finding, { own, journal, freeBytes }: 
   return `Free space on the disk with the data directory of ${listed(about)}. Skein needs ${sizeText(needed)} free${more}.`;
 }
 
-function remedy(finding: Finding, now: Now): Advice[] {
-  const { kind, about, hint = null } = finding;
-  const canHandOver = now.masters.size > 1 && about.length === 1 && about[0] === now.leader;
-  const stepDown = canHandOver
-    ? [say("Let another master lead meanwhile.", "skein master step-down")]
-    : [];
-  switch (kind) {
-    case "DiskFull":
-      return [
-        say(`${aboutSpace(finding, now)} Results are kept, and work then goes on by itself.`),
-      ];
-    case "ArchiveTrouble":
-      return [
-        say(`Free or repair the disk of ${listed(about)}. The master tries again by itself.`),
-        ...stepDown,
-      ];
-    case "EventLoopLag":
-      return stepDown;
-    case "JournalSlow":
-      return [];
-    case "QueuePaused":
-      return about
-        .filter((queue) => now.pausedQueues.has(queue))
-        .map((queue) =>
-          say(
-            "Resume the queue, if the reason for the pause has passed.",
-            `skein queue resume ${queue}`,
-          ),
-        );
-    case "NothingFits":
-      return about.flatMap((task) => now.remedies.get(task) ?? []);
-    case "NoGateway":
-      return [say("Start a gateway.", "skein gateway")];
-    case "ResultsWait":
-      return [say("Free space on the disks of the masters. The results are then stored.")];
-    case "DataUnreadable":
-      return [
-        say("Keep the disks of the workers that are away. To see which to start:", "skein status"),
-      ];
-    case "ClockSkew":
-      return [say("Run NTP on the machine of every master.")];
-    case "NoWorker":
-      return [...now.workers.values()].includes("active")
-        ? []
-        : [say("Give the tasks a worker.", hint ?? "skein worker")];
-    case "ServiceShort":
-      return about.map((service) => say("Ask why replicas are missing.", `skein why ${service}`));
-    case "ScheduleStopped":
-      return [say("Let the schedule make its runs again.", hint)];
-    case "TokenEnding":
-      return [say(`Make a new token for ${listed(about)}.`, hint)];
-    case "WorkerAiling":
-      return about
-        .slice(0, 3)
-        .map((id) =>
-          say(
-            `Log in to the machine of ${id}, and mend what keeps it from starting tasks. To see its reason:`,
-            `skein worker get ${id}`,
-          ),
-        );
-    case "WorkerSilent":
-    case "WorkersSilent": {
-      const isAnySilent = about.some((id) => now.workers.get(id) === "suspect");
-      return isAnySilent ? [say("See which workers are still silent.", "skein worker list")] : [];
-    }
-    default:
-      return [say("See whether it still goes on.", hint ?? "skein status")];
-  }
+export function stepDown({ about }: Finding, { masters, leader }: Now): Advice[] {
+  const canHandOver = masters.size > 1 && about.length === 1 && about[0] === leader;
+  return canHandOver ? [say("Let another master lead meanwhile.", "skein master step-down")] : [];
 }
 
-function aboutLeader(finding: Finding, now: Now): Advice[] {
+export function stillSilent({ about }: Finding, { workers }: Now): Advice[] {
+  const isAnySilent = about.some((id) => workers.get(id) === "suspect");
+  return isAnySilent ? [say("See which workers are still silent.", "skein worker list")] : [];
+}
+
+export function aboutLeader(finding: Finding, now: Now): Advice[] {
   const { about, alsoDown = [], fate, back, since, noStandby } = finding;
   const [old = ""] = about;
   if (fate === "silent") {
@@ -229,8 +120,10 @@ function aboutLeader(finding: Finding, now: Now): Advice[] {
   return [...startAgain(away, now), ...shared, log, ...standby];
 }
 
-function isForgotten(id: string, { fate }: Finding, now: Now): boolean {
-  return fate === "gone" && !now.masters.has(id);
+export function aboutAbsence({ about, fate }: Finding, now: Now): Advice[] {
+  const isForgotten = (id: string) => fate === "gone" && !now.masters.has(id);
+  const away = about.filter((id) => now.down.has(id) || isForgotten(id));
+  return startAgain(away, now);
 }
 
 function startAgain(ids: readonly string[], { own, leader, masters }: Now): Advice[] {
@@ -243,14 +136,14 @@ function startAgain(ids: readonly string[], { own, leader, masters }: Now): Advi
   return [say(text, "skein master list")];
 }
 
-function removal(ids: readonly string[], now: Now): Advice[] {
+export function removal(ids: readonly string[], now: Now): Advice[] {
   const lost = ids.filter((id) => now.workers.get(id) === "lost");
   if (lost.length === 0) return [];
   const text = `Start ${listed(lost)} again. If ${lost.length === 1 ? "it is" : "they are"} gone for good:`;
   return [say(text, `skein worker remove ${lost.slice(0, 20).join(" ")}`)];
 }
 
-function lossText({ about, fate }: Finding): string {
+export function lossText({ about, fate }: Finding): string {
   const who = listed(about);
   if (fate === "silent") return lookAtMachine(about);
   if (fate !== "died")
@@ -258,7 +151,7 @@ function lossText({ about, fate }: Finding): string {
   return `Read the log of ${who}. If the log ends without an error, the process was killed, perhaps for lack of memory.`;
 }
 
-function aboutFailing(
+export function aboutFailing(
   id: string,
   finding: Finding,
   now: Now,
@@ -280,23 +173,18 @@ function aboutFailing(
   if (state === "lost") return [look];
   if (!goesOn(finding))
     return [say(`${look.text} The failures have stopped, so ${id} needs no cordon now.`)];
-  const isCompared = !finding.text.startsWith("Task");
-  const text = isCompared
-    ? `Keep tasks away from ${id}.`
-    : `Cordon ${id}. If the task then works, it was ${id}.`;
+  const text = isLonely(finding)
+    ? `Cordon ${id}. If the task then works, it was ${id}.`
+    : `Keep tasks away from ${id}.`;
   return [say(text, `skein worker cordon ${id}`), look];
 }
 
-/** The short id of the job with which a task began to fail. The trouble's hint names it. */
-export function firstFailingJob({ kind, hint }: Finding): string | undefined {
-  return kind === "TaskFailing" ? hint?.split(" ").at(-1) : undefined;
+/** The short id of the job with which a task began to fail. */
+export function firstFailingJob(finding: Finding): string | undefined {
+  return factsOf(finding, "TaskFailing").job?.slice(0, 8);
 }
 
-export function hasNewCode({ kind, text }: Finding): boolean {
-  return kind === "TaskFailing" && text.includes("brought new code");
-}
-
-function aboutTask(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
+export function aboutTask(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
   const job = firstFailingJob(finding);
   if (!hasNewCode(finding)) {
     const text =

@@ -62,10 +62,8 @@ export function changesOf(
   const isTold = ({ kind, worker, wall }: TimelineRow) =>
     kind === "worker.joined" && versions.some((one) => one.worker === worker && one.wall === wall);
   // The first job of a queue creates it. That changes nothing, unless the queue came with settings.
-  const isNoise = ({ kind, text }: TimelineRow) =>
-    kind === "queue.changed" && text.endsWith(" was created");
   return [
-    ...ofRows(rows.filter((row) => !isTold(row) && !isNoise(row))),
+    ...ofRows(rows.filter((row) => !isTold(row) && !row.facts?.isOnlyCreated)),
     ...newCode.map(ofCode),
     ...versions.map(ofVersion),
   ].toSorted((a, b) => a.wall - b.wall);

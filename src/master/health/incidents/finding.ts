@@ -1,7 +1,10 @@
 // A finding is one thing that went wrong: a leader that ended, lost workers, or a trouble.
 
 import { listed } from "../../../core/explain/explain.ts";
+import type { Facts } from "../../../protocol/model.ts";
+import { oldTroubleFacts } from "../../../protocol/old-messages.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
+import type { FactsOf } from "../../../protocol/past/troubles.ts";
 
 export interface Finding {
   /** A trouble's name, or WorkerLost, LeaderLost or LeaderSilent. */
@@ -23,8 +26,12 @@ export interface Finding {
   /** The words of a trouble, and the command that `skein status` suggested for it. */
   readonly said?: string;
   readonly hint?: string | null;
+  /** What the journal has of a trouble's facts. Read them with `factsOf`. */
+  readonly facts?: Facts | undefined;
   /** What became of a leader or a worker. */
   readonly fate?: Fate;
+  /** Another master took over from this leader. */
+  readonly wasReplaced?: boolean;
   /** The standbys that went down with a leader. */
   readonly alsoDown?: readonly string[];
   /** When that leader or worker was back, or null if it is not. */
@@ -38,6 +45,26 @@ export interface Finding {
  * `all`: every master's process ended. `journal`: masters were alive, and none of them could write.
  */
 export type Fate = "died" | "silent" | "gone" | "all" | "journal";
+
+/** The facts of a trouble with this name. An old trouble has only some of them, and another finding has none. */
+export function factsOf<Name extends keyof FactsOf>(
+  { kind, facts, said = "", hint = null }: Pick<Finding, "kind" | "facts" | "said" | "hint">,
+  name: Name,
+): Partial<FactsOf[Name]> {
+  // The finder of this name wrote the facts.
+  return (kind === name ? (facts ?? oldTroubleFacts(name, said, hint)) : {}) as Partial<
+    FactsOf[Name]
+  >;
+}
+
+export function hasNewCode(finding: Finding): boolean {
+  return factsOf(finding, "TaskFailing").hasNewCode === true;
+}
+
+/** Whether the finding is about one failing worker that cannot be compared with another. */
+export function isLonely(finding: Finding): boolean {
+  return finding.about.length === 1 && factsOf(finding, "WorkerFailing").isCompared === false;
+}
 
 /** Makes `others` a part of `root`, which then goes on as long as any of them. */
 export function absorb(root: Finding, others: readonly Finding[]): Finding {

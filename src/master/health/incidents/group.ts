@@ -6,7 +6,8 @@ import { formatPosition } from "../../../protocol/outcome-stream.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { subjectOf } from "../../../protocol/past/troubles.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
-import { absorb, endOf, type Finding } from "./finding.ts";
+import { absorb, endOf, factsOf, type Finding } from "./finding.ts";
+import { rankOf } from "./kinds.ts";
 import { withEchoes } from "./leaders.ts";
 import { mergeLosses } from "./lost-workers.ts";
 import { mergeTroubles } from "./trouble-findings.ts";
@@ -18,35 +19,6 @@ export interface Incident {
   readonly findings: readonly Finding[];
 }
 
-/** A kind can cause those after it, but seldom those before it. */
-const rootsFirst = [
-  "FolderDeleted",
-  "DiskFull",
-  "ArchiveTrouble",
-  "ResultsWait",
-  "JournalEngine",
-  "LeaderLost",
-  "LeaderSilent",
-  "WorkersSilent",
-  "WorkerLost",
-  "WorkerAiling",
-  "WorkerSilent",
-  "DataUnreadable",
-  "WorkerFailing",
-  "TaskFailing",
-  "QueuePaused",
-  "MasterAway",
-  "JournalSlow",
-  "EventLoopLag",
-  "ClockSkew",
-  "NoWorker",
-  "NothingFits",
-  "ServiceShort",
-  "NoGateway",
-  "TokenEnding",
-  "ScheduleStopped",
-  "TasksHeld",
-];
 /** The kinds of which each kind can be an echo, if it is about the same worker or master. */
 const rootsOfEchoes = new Map([
   ["MasterAway", ["LeaderLost", "LeaderSilent"]],
@@ -155,17 +127,12 @@ function rootFirst(findings: readonly Finding[]): Finding[] {
 }
 
 /** Delays of a tenth of a second do not explain why a leader was silent for longer than its lease. */
-function couldCostTerm({ kind, about, said = "" }: Finding, leader: Finding): boolean {
-  if (kind !== "JournalSlow" && kind !== "EventLoopLag") return false;
-  const usualMs = Number(/([\d,]+) ms/.exec(said)?.[1]?.replaceAll(",", ""));
-  return about.some((id) => leader.about.includes(id)) && usualMs >= limits.renewMs;
+function couldCostTerm(finding: Finding, leader: Finding): boolean {
+  const name = finding.kind === "JournalSlow" ? "JournalSlow" : "EventLoopLag";
+  const { usualMs = 0 } = factsOf(finding, name);
+  return finding.about.some((id) => leader.about.includes(id)) && usualMs >= limits.renewMs;
 }
 
 function byRank(a: Finding, b: Finding): number {
   return rankOf(a) - rankOf(b) || a.since - b.since;
-}
-
-/** A kind that only a newer version knows comes last. */
-function rankOf({ kind }: Finding): number {
-  return rootsFirst.includes(kind) ? rootsFirst.indexOf(kind) : rootsFirst.length;
 }

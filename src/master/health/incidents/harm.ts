@@ -5,9 +5,8 @@ import { took } from "../../../protocol/past/took.ts";
 import { counted } from "../../storage/archive/timeline/timeline-words.ts";
 import type { Ends, Failures, SpanFacts, Suspects } from "../../past/incident-facts.ts";
 import { goesOn, type Finding } from "./finding.ts";
+import { kindOf } from "./kinds.ts";
 
-/** Findings of these kinds keep tasks waiting. With any other, a queue is normal (X13). */
-const blocking = ["DiskFull", "ArchiveTrouble", "NoWorker", "QueuePaused", "WorkersSilent"];
 /** A shorter span says nothing about the pace. */
 const paceSpanMs = 10_000;
 export const jobsNamed = 10;
@@ -26,7 +25,7 @@ export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefine
   }
   const hasBlamed = blamed.attempts + blamed.tasks > 0;
   if (hasBlamed) harm.push(failuresText(blamed));
-  if (waitingMax > 0 && findings.some(({ kind }) => blocking.includes(kind))) {
+  if (waitingMax > 0 && findings.some((one) => kindOf(one).blocksTasks)) {
     harm.push(`Up to ${counted(waitingMax, "task")} waited.`);
   }
   if (findings.some(({ kind }) => !kind.startsWith("Leader"))) harm.push(...slowdown(facts));

@@ -115,6 +115,7 @@ export function leaderFinding(takeover: Takeover, evidence: LeaderEvidence): Fin
   return {
     kind: fate === "silent" || fate === "journal" ? "LeaderSilent" : "LeaderLost",
     about: [old.master],
+    wasReplaced: old.master !== next.master,
     ...(fate === "all" && { alsoDown: standbys }),
     text: isAlone && fate === "died" ? aloneText(facts) : textOf(fate, facts),
     since: last,
@@ -236,7 +237,7 @@ export function withEchoes(leader: Finding, echoes: readonly Finding[]): Finding
     return { ...one, proof: [`${old} was out of touch from ${sentenceTime(one.since)}${to}.`] };
   };
   // Only a return shows that a process stayed alive. One that was elected again has said so already.
-  const isBack = leader.fate === "silent" && leader.text.includes(" took over");
+  const isBack = leader.fate === "silent" && leader.wasReplaced;
   const back = ` ${old} came back${end === undefined ? "" : ` at ${sentenceTime(end)}`}.`;
   return {
     ...absorb(leader, echoes.map(retold)),

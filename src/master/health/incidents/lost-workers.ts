@@ -6,9 +6,6 @@ import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import { absorb, named, type Fate, type Finding } from "./finding.ts";
 
-/** The end of the row's text, which timeline-words.ts writes. */
-const lossPattern = / is lost: (.*?)(; it held .*)?$/s;
-
 /** `rows` are those about workers and masters, oldest first. `leaders` are the findings about leaders. */
 export function lostWorkersIn(
   rows: readonly TimelineRow[],
@@ -44,21 +41,20 @@ function restartsIn(rows: readonly TimelineRow[]): number[] {
 }
 
 function isPlanned(row: TimelineRow, before: TimelineRow | undefined, restarts: number[]): boolean {
-  const [, reason = "", held] = lossPattern.exec(row.text) ?? [];
+  const { cause, tasks = 0 } = row.facts?.loss ?? {};
   // People drain a machine in order to switch it off.
-  if (before?.kind === "worker.draining" && !held) return true;
+  if (before?.kind === "worker.draining" && tasks === 0) return true;
   // A worker that was stopped while no master ran had nobody to say goodbye to.
   const restart = restarts.findLast((wall) => wall <= row.wall) ?? -Infinity;
   const hasJoinedSince = before?.kind === "worker.joined" && before.wall >= restart;
   if (row.wall - restart > pastLimits.incidentJoinMs || hasJoinedSince) return false;
-  return /started anew|no open session/.test(reason) || (reason.includes("silent") && !held);
+  return cause === "restart" || cause === "absence" || (cause === "silence" && tasks === 0);
 }
 
 function lossOf(row: TimelineRow, before?: TimelineRow, after?: TimelineRow): Finding {
-  const [, reason = ""] = lossPattern.exec(row.text) ?? [];
   const isBack = after?.kind === "worker.back" || after?.kind === "worker.joined";
   const since = before?.kind === "worker.suspect" ? before.wall : row.wall;
-  const wasSilent = reason.includes("silent") && after?.kind !== "worker.joined";
+  const wasSilent = row.facts?.loss?.cause === "silence" && after?.kind !== "worker.joined";
   const finding: Finding = {
     kind: "WorkerLost",
     about: [row.worker],

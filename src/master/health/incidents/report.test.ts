@@ -177,12 +177,12 @@ describe("advice", () => {
 
 test("a queue that was only created is no change, but one that came with settings is", async () => {
   const story = failing();
-  const [row] = story.rows;
-  for (const text of ["Queue default was created", "Queue film was created, was paused"]) {
-    if (row) story.rows.push({ ...row, kind: "queue.changed", text });
-  }
+  const after = { weight: 1, runningMax: 0, queuedMax: 0, paused: false, pausedReason: "" };
+  const created = { about: "queue.changed", before: null } as const;
+  story.at(0).note({ ...created, queue: "default", after });
+  story.note({ ...created, queue: "film", after: { ...after, paused: true } });
   expect((await reportOn(story)).before.map(({ text }) => text)).toEqual([
-    "Queue film was created, was paused.",
+    "Queue film was created, is paused.",
   ]);
 });
 

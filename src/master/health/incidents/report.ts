@@ -6,11 +6,12 @@ import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import { counted } from "../../storage/archive/timeline/timeline-words.ts";
 import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
-import { adviceFor, retries, type Advice, type Now } from "./advice.ts";
+import { retries, type Advice, type Now } from "./advice.ts";
 import { changesOf, type Change } from "./changes.ts";
 import { goesOn, stopOf, type Finding } from "./finding.ts";
 import type { Incident } from "./group.ts";
 import { comparisons, harmOf, jobsNamed } from "./harm.ts";
+import { adviceFor } from "./kinds.ts";
 import { inWords } from "./trouble-findings.ts";
 import { unknownsOf } from "./unknowns.ts";
 

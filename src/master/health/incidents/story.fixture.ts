@@ -2,6 +2,7 @@
 
 import type { Note } from "../../../core/note.ts";
 import { holds } from "../../../protocol/filter.ts";
+import type { Facts } from "../../../protocol/model.ts";
 import type { TroubleName } from "../../../protocol/past/troubles.ts";
 import type { TimelineQuery, TimelineRow } from "../../storage/archive/archive.ts";
 import { noteWords } from "../../storage/archive/timeline/timeline-words.ts";
@@ -78,15 +79,16 @@ export class Story {
   trouble(
     name: TroubleName,
     about: string,
-    said: { since: number; until?: number; text?: string; hint?: string },
+    said: { since: number; until?: number; text?: string; hint?: string; facts?: Facts },
   ): this {
-    const { text = `${name} of ${about}.`, hint = null } = said;
+    const { text = `${name} of ${about}.`, hint = null, facts } = said;
     const trouble = {
       name,
       about,
       level: "warn",
       text,
       hint,
+      ...(facts && { facts }),
       since: noon + said.since * 1_000,
     } as const;
     const until = said.until === undefined ? null : noon + said.until * 1_000;

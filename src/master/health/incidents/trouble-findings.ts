@@ -1,14 +1,16 @@
 // Makes a finding of the two rows of each trouble. The trouble's own words speak of the present and have the
 // numbers of their moment. So they serve as proof, and a trouble that has stopped gets a sentence in the past.
 
-import { listed } from "../../../core/explain/explain.ts";
 import { isDrillWorker } from "../../../protocol/model.ts";
+import { retellOldTrouble } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import type { TroubleName } from "../../../protocol/past/troubles.ts";
+import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { took } from "../../../protocol/past/took.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
-import { absorb, named, type Finding } from "./finding.ts";
+import { failingTaskText, lonelyWorkerText, pausedQueueText } from "../troubles/sentences.ts";
+import { absorb, factsOf, isLonely, named, type Finding } from "./finding.ts";
+import { kindOf } from "./kinds.ts";
 
 /** The leader looks for troubles once a second, so their times differ a little from those of other rows. */
 const noticedMs = 5_000;
@@ -28,8 +30,13 @@ export function troublesIn(rows: readonly TimelineRow[], stoppedAt: StoppedAt): 
     const silences = trouble.name === "WorkersSilent" && !begun ? silentAt(rows, since) : [];
     const first = Math.min(since, ...silences.map(({ wall }) => wall));
     const noted = trouble.until === null ? `At ${sentenceTime(row.wall)}` : "While it went on,";
-    const finding: Finding = {
+    const recorded = {
       kind: trouble.name,
+      said: trouble.text,
+      hint: trouble.hint,
+      facts: trouble.facts,
+    };
+    const finding: Finding = {
       about:
         trouble.about === "" ? silences.map(({ worker }) => worker).toSorted() : [trouble.about],
       since: first,
@@ -37,13 +44,12 @@ export function troublesIn(rows: readonly TimelineRow[], stoppedAt: StoppedAt): 
       rows: [row],
       recorded: row.wall,
       ...begun,
+      ...recorded,
       text: "",
-      said: trouble.text,
       until: trouble.until === null ? null : Date.parse(trouble.until),
       stopped: trouble.until === null ? stoppedAt(trouble) : undefined,
-      hint: trouble.hint,
       proof: [`${noted} the master noted: ${trouble.text}`],
-      ...(trouble.text.endsWith("No other master stands by.") && { noStandby: "meanwhile" }),
+      ...(factsOf(recorded, "MasterAway").leavesNoStandby && { noStandby: "meanwhile" }),
     };
     findings.set(key, finding);
   }
@@ -80,69 +86,41 @@ export function inWords(finding: Finding): Finding {
   return { ...finding, text: sentenceOf(finding) };
 }
 
-type Sentence = (about: readonly string[], was: string) => string;
-
-const ofWorkers = (about: readonly string[]) => named("Worker", about);
-const ofMasters = (about: readonly string[]) => named("Master", about);
-
-/** `was` is the form of "to be" that fits the subject and the time. */
-const sentences: Readonly<Partial<Record<TroubleName, Sentence>>> = {
-  NoWorker: (_, was) => `No worker ${was} there for the tasks that waited`,
-  WorkerSilent: (about, was) => `${ofWorkers(about)} ${was} silent`,
-  WorkerAiling: (about, was) => `${ofWorkers(about)} ${was} unable to start anything`,
-  WorkerFailing: (about, was) =>
-    `${ofWorkers(about)} ${was} failing tasks that other workers finish`,
-  NothingFits: (about, was) => `Task ${listed(about)} ${was} waiting for a worker that fits it`,
-  ArchiveTrouble: (about, was) => `${ofMasters(about)} ${was} unable to write to the archive`,
-  DiskFull: (about, was) => `${ofMasters(about)} ${was} short of disk space`,
-  FolderDeleted: (about, was) => `${ofMasters(about)} ${was} running with a deleted folder`,
-  ResultsWait: (_, was) => `No master ${was} able to store the results of some tasks`,
-  DataUnreadable: (_, was) => `Some stored data ${was} unreadable`,
-  NoGateway: (_, was) => `No gateway ${was} in touch with the leader`,
-  JournalEngine: (about, was) => `${ofMasters(about)} ${was} warned by the journal's engine`,
-  JournalSlow: (about, was) => `${ofMasters(about)} ${was} waiting for a slow journal`,
-  EventLoopLag: (about, was) => `${ofMasters(about)} ${was} slow to respond`,
-  MasterAway: (about, was) => `${ofMasters(about)} ${was} away`,
-  ClockSkew: (about, was) => `${ofMasters(about)} ${was} running with a wrong clock`,
-  ServiceShort: (about, was) => `Service ${listed(about)} ${was} short of replicas`,
-  ScheduleStopped: (about, was) => `Schedule ${listed(about)} ${was} unable to make its runs`,
-  TokenEnding: (about, was) => `The last token of ${listed(about)} ${was} near or past its end`,
-  TasksHeld: (_, was) => `The cluster ${was} refusing the calls of running tasks`,
-};
-
 function sentenceOf(finding: Finding): string {
-  const { kind, about, said: text = "", since, fate } = finding;
+  const { kind, about, said = "", since, fate } = finding;
   const until = finding.until ?? finding.stopped ?? null;
   if (fate === "gone")
-    return `${ofMasters(about)} stayed away for so long that the cluster stopped waiting.`;
+    return `${named("Master", about)} stayed away for so long that the cluster stopped waiting.`;
   const isMany = about.length > 1;
   const lasted = until === null ? "" : ` for ${took(until - since)}`;
-  // These say what no sentence here could: where the workers are, which job it was, and who paused.
-  const isLonely = kind === "WorkerFailing" && !isMany && text.startsWith("Task");
-  if (kind === "WorkersSilent" || kind === "TaskFailing" || isLonely) {
-    const told = text.replace(/ [\d,]+ of [\d,]+ attempts failed\.$/, "");
-    return lasted ? `${inThePast(told)} This went on${lasted}.` : told;
+  // These say more than the sentence of a kind could: where the workers are, which job it was, and who paused.
+  if (kind === "WorkersSilent" || kind === "TaskFailing" || isLonely(finding)) {
+    return lasted ? `${retold(finding, true)} This went on${lasted}.` : retold(finding, false);
   }
-  if (kind === "QueuePaused" && lasted) {
-    return `${inThePast(text.replace(/ [\d,]+ tasks? waits?\.$/, ""))} Tasks waited${lasted}.`;
-  }
+  if (kind === "QueuePaused" && lasted) return `${retold(finding, true)} Tasks waited${lasted}.`;
   const hasOwnWords = until === null && !isMany && kind !== "WorkerFailing";
-  const sentence = Object.entries(sentences).find(([name]) => name === kind)?.[1];
-  if (!sentence || hasOwnWords) return text;
+  const { sentence } = kindOf(finding);
+  if (!sentence || hasOwnWords) return said;
   const [present, past] = isMany ? ["are", "were"] : ["is", "was"];
-  return `${sentence(about, until === null ? present : past)}${lasted}${isMany ? "" : complaintIn(text)}.`;
+  const { reason } = factsOf(finding, "WorkerAiling");
+  const reported = reason === undefined || isMany ? "" : `. It reported: ${reason}`;
+  return `${sentence(about, until === null ? present : past)}${lasted}${reported}.`;
 }
 
-function inThePast(said: string): string {
-  return said
-    .replace(/^(Task \S+) has failed/, "$1 failed")
-    .replace("its code has not changed", "its code had not changed")
-    .replace("has finished one since", "finished one meanwhile")
-    .replace(/^(Queue \S+) is paused/, "$1 was paused");
+/** A trouble's own sentence, without the counts of its moment. */
+function retold(finding: Finding, isOver: boolean): string {
+  const { kind, said = "" } = finding;
+  const [who = ""] = finding.about;
+  if (kind === "WorkersSilent") return said;
+  if (hasFacts(finding, "TaskFailing")) return failingTaskText(who, finding.facts, isOver);
+  if (hasFacts(finding, "WorkerFailing")) return lonelyWorkerText(who, finding.facts, isOver);
+  if (hasFacts(finding, "QueuePaused")) return pausedQueueText(who, finding.facts, isOver);
+  return retellOldTrouble(said, isOver);
 }
 
-/** An ailing worker's reason, without what it tells people to do. */
-function complaintIn(said: string): string {
-  const why = / can start nothing now: (.*?)(?:;|\.$)/s.exec(said)?.[1];
-  return why === undefined ? "" : `. It reported: ${why}`;
+function hasFacts<Name extends keyof FactsOf>(
+  finding: Finding,
+  name: Name,
+): finding is Finding & { readonly facts: FactsOf[Name] } {
+  return finding.kind === name && finding.facts !== undefined;
 }

@@ -2,28 +2,11 @@
 
 import { listed } from "../../../core/explain/explain.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
-import { hasNewCode, type Now } from "./advice.ts";
-import { goesOn, type Finding } from "./finding.ts";
+import type { Now } from "./advice.ts";
+import { factsOf, goesOn, hasNewCode, type Finding } from "./finding.ts";
+import { kindOf } from "./kinds.ts";
 
 const unexplainedMax = 5;
-
-/** What happened, for the kinds whose own words give no reason. */
-const riddles: Readonly<Record<string, (who: string, finding: Finding) => string>> = {
-  LeaderLost: (who, { fate }) =>
-    fate === "all" ? "all masters were down" : `${who} ${fate === "died" ? "died" : "went away"}`,
-  LeaderSilent: (who, { fate }) =>
-    fate === "journal" ? "no master could write" : `${who} fell silent`,
-  WorkerLost: (who, { fate }) => (fate === "died" ? `${who} ended` : `${who} fell silent`),
-  WorkerSilent: (who) => `${who} fell silent`,
-  WorkersSilent: () => "the workers fell silent",
-  WorkerFailing: (who) => `tasks failed on ${who}`,
-  TaskFailing: (who) => `task ${who} failed`,
-  MasterAway: (who) => `${who} went away`,
-  JournalSlow: (who) => `the journal of ${who} was slow`,
-  EventLoopLag: (who) => `${who} responded late`,
-  FolderDeleted: (who) => `the folder of ${who} was deleted`,
-  NoGateway: () => "no gateway was in touch",
-};
 
 export function unknownsOf(
   findings: readonly Finding[],
@@ -38,7 +21,7 @@ export function unknownsOf(
   }
   const hasErrors = facts !== undefined && facts.blamed.errors.length > 0;
   const unexplained = findings.flatMap((finding, i) => {
-    const what = riddles[finding.kind]?.(listed(finding.about), finding);
+    const what = kindOf(finding).unexplained?.(listed(finding.about), finding);
     if (what === undefined || isExplained(finding, findings.slice(0, i))) return [];
     return hasErrors && finding.kind.endsWith("Failing")
       ? [`Only the errors can tell why ${what}.`]
@@ -56,8 +39,8 @@ export function unknownsOf(
 
 /** `earlier` are the likelier roots. A slow journal or loop comes before a leader only if it can cost a term. */
 function isExplained(finding: Finding, earlier: readonly Finding[]): boolean {
-  const { kind, about, said = "" } = finding;
-  if (kind === "MasterAway") return said.includes(" was stopped");
+  const { kind, about } = finding;
+  if (kind === "MasterAway") return factsOf(finding, kind).wasStopped === true;
   if (kind !== "LeaderSilent") return hasNewCode(finding);
   return earlier.some(
     (one) =>
@@ -67,9 +50,8 @@ function isExplained(finding: Finding, earlier: readonly Finding[]): boolean {
 }
 
 function unrecorded(findings: readonly Finding[]): string[] {
-  const refuses = ({ kind, said = "" }: Finding) =>
-    (kind === "DiskFull" && /so no task starts|so submits are refused/.test(said)) ||
-    (kind === "ArchiveTrouble" && said.includes("cannot be written"));
+  const refuses = (one: Finding) =>
+    factsOf(one, "DiskFull").refusesSubmits ?? factsOf(one, "ArchiveTrouble").refusesSubmits;
   const isLeaderless = findings.some(({ kind }) => kind.startsWith("Leader"));
   const whether = "Only your programs' logs show whether one came.";
   return [

@@ -9,6 +9,7 @@ import { numberText } from "../../data/relay/words.ts";
 import { asTrouble, placeOf, shortId, warn, type Ages, type Problem } from "./problem.ts";
 import { tasksMin } from "./recent-attempts.ts";
 import type { Ends, Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
+import { failingTaskText, lonelyWorkerText } from "./sentences.ts";
 
 /** The failures that a task needs to be blamed, and those that a worker needs. */
 const taskFailuresMin = 10;
@@ -107,19 +108,17 @@ function taskProblem(
   now: number,
 ): Problem {
   const id = streak.newCode?.id ?? streak.firstJob;
-  const every = all === 2 ? "both workers" : `all ${all} workers`;
-  const many = failing.length === all ? every : `${failing.length} of ${all} workers`;
-  const where = all === 1 ? `${listed(failing)}, the only worker that ran it,` : many;
-  const code = streak.newCode ? "which brought new code" : "although its code has not changed";
-  const since = `since job ${shortId(id)}, ${code}`;
-  const text = `Task ${task} has failed on ${where} ${since}. ${ratioText(untilLastFailure(streak))} attempts failed.`;
+  const spread = { failing: failing.length, workers: all, firstWorker: failing[0] ?? "" };
+  const facts = { job: id, hasNewCode: streak.newCode !== undefined, ...spread };
+  const text = `${failingTaskText(task, facts)} ${ratioText(untilLastFailure(streak))} attempts failed.`;
   const cancels = streak.newCode && jobs.get(streak.newCode.number)?.ended === "";
   const problem = warn(
     text,
     `skein job ${cancels ? "cancel" : "get"} ${shortId(id)}`,
     `/jobs/${id}`,
   );
-  return asTrouble(problem, { name: "TaskFailing", about: task, ages: agesOf([streak], now) });
+  const ages = agesOf([streak], now);
+  return asTrouble(problem, { name: "TaskFailing", about: task, facts, ages });
 }
 
 // ── workers ──────────────────────────────────────────────────────────────────────────────
@@ -180,14 +179,19 @@ function workerProblem({ info: { id } }: Worker, all: readonly Charge[], now: nu
   const compared = all.filter(({ elsewhere }) => elsewhere.succeeded > 0);
   const streaks = (compared.length > 0 ? compared : all).map(({ streak }) => streak);
   const own = sum(streaks.map(untilLastFailure));
-  const tasks = `${all.length === 1 ? "Task" : "Tasks"} ${listed(all.map(({ task }) => task))}`;
-  const text =
-    compared.length > 0
-      ? `Worker ${id} is failing tasks that other workers finish. It failed ${ratioText(own)} attempts. ` +
-        `Other workers failed ${ratioText(sum(compared.map(({ elsewhere }) => elsewhere)))} of the same tasks.`
-      : `${tasks} failed ${numberText(own.failed)} times, always on ${id}. No other worker has finished one since.`;
+  const tasks = { taskNames: listed(all.map(({ task }) => task)), taskCount: all.length };
+  const facts = { isCompared: compared.length > 0, ...tasks, failed: own.failed };
+  const text = facts.isCompared
+    ? `Worker ${id} is failing tasks that other workers finish. It failed ${ratioText(own)} attempts. ` +
+      `Other workers failed ${ratioText(sum(compared.map(({ elsewhere }) => elsewhere)))} of the same tasks.`
+    : lonelyWorkerText(id, facts);
   const problem = warn(text, `skein worker cordon ${id}`, placeOf([id]));
-  return asTrouble(problem, { name: "WorkerFailing", about: id, ages: agesOf(streaks, now) });
+  return asTrouble(problem, {
+    name: "WorkerFailing",
+    about: id,
+    facts,
+    ages: agesOf(streaks, now),
+  });
 }
 
 // ── numbers ──────────────────────────────────────────────────────────────────────────────

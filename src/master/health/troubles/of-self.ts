@@ -65,7 +65,8 @@ function ofDisk({ id, leads, share, space, archive }: SelfFacts): Problem[] {
   // All masters share the journal, so the leader speaks for them.
   const isShared = !isArchive && share > pastLimits.diskFullShare;
   if (isShared && !leads) return [problem];
-  return [asTrouble(problem, { name: "DiskFull", about: id, text, size: share })];
+  const facts = { isJournal: !isDisk, refusesSubmits: share >= limits.refuseSubmitsAt };
+  return [asTrouble(problem, { name: "DiskFull", about: id, facts, text, size: share })];
 }
 
 function consequence(share: number): string {
@@ -84,7 +85,8 @@ function sizesText(space: Space | undefined): string {
 }
 
 function ofArchive({ id, archive, index }: SelfFacts): Problem[] {
-  const trouble = { name: "ArchiveTrouble", about: id } as const;
+  const facts = { refusesSubmits: archive.trouble !== undefined };
+  const trouble = { name: "ArchiveTrouble", about: id, facts } as const;
   if (archive.trouble) {
     const why = `cannot be written: ${archive.trouble.message}.`;
     const text = `The archive of ${id} ${why}`;
@@ -114,11 +116,12 @@ function ofSpeed({ id, now, lag, slowAppends }: SelfFacts): Problem[] {
   if (!spell) return [];
   const { count, totalMs, longestMs, firstAt, lastAt } = spell;
   const longest = `up to ${numberText(Math.round(longestMs))} ms`;
-  const usual = count === 0 ? "" : `about ${numberText(Math.round(totalMs / count))} ms, and `;
+  const usualMs = Math.round(count === 0 ? longestMs : totalMs / count);
+  const usual = count === 0 ? "" : `about ${numberText(usualMs)} ms, and `;
   const text = lag
     ? `Master ${id} responds late: its event loop lags by ${usual}${longest}.`
     : `The journal of ${id} is slow: appends take ${usual}${longest}.`;
   const ages = { firstMs: now - firstAt, lastMs: now - lastAt };
   const name = lag ? "EventLoopLag" : "JournalSlow";
-  return [asTrouble(warn(text, null, link), { name, about: id, ages })];
+  return [asTrouble(warn(text, null, link), { name, about: id, facts: { usualMs }, ages })];
 }

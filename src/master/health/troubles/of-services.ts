@@ -75,8 +75,8 @@ function shortage(
   const waits = all.findLast(needsRoom);
   const isHopeless = waits && isStuck(state, waits.job, ailing);
   if (word !== "failed" && word !== "short" && !isHopeless) return undefined;
-  const verdict = verdictOf();
-  const text = `Service ${verdict.startsWith(`${name} `) ? "" : `${name} `}${verdict}`;
+  // The verdict on a deploy begins with the version, and every other with the service's name.
+  const text = `Service ${word === "deploying" ? `${name} ` : ""}${verdictOf()}`;
   const answers = all.some(isHealthy);
   const problem = {
     level: answers ? "warn" : "bad",

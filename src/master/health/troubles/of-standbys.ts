@@ -24,23 +24,24 @@ export function ofStandbys(
   const left = here.size === 1 ? "No other master stands by" : `${here.size} masters are left`;
   const absences = away.map((about) => {
     const excuse = excuseOf(about);
+    const facts = { wasStopped: excuse === "stopped", leavesNoStandby: here.size === 1 };
     // The leader cannot tell a master that died from one that hangs or is cut off.
-    const what =
-      excuse === "stopped"
-        ? "was stopped, and has not come back"
-        : "is away: the leader does not hear from it";
+    const what = facts.wasStopped
+      ? "was stopped, and has not come back"
+      : "is away: the leader does not hear from it";
     const problem = warn(`Master ${about} ${what}. ${left}.`, "skein master list", link);
     const patienceMs = excuse ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
-    return asTrouble(patient(problem), { name: "MasterAway", about, patienceMs });
+    return asTrouble(patient(problem), { name: "MasterAway", about, facts, patienceMs });
   });
   return [...live.flatMap(sentBy), ...absences, ...ofClocks(leader?.id ?? "", live)];
 }
 
 function sentBy({ id: about, troubles = [] }: Standby): Problem[] {
-  return troubles.flatMap(({ name, level, text, hint, firstMs, lastMs }) => {
+  return troubles.flatMap(({ name, level, text, hint, facts, firstMs, lastMs }) => {
     if (!isTroubleName(name)) return [];
     const ages = { firstMs, lastMs };
-    return asTrouble({ level, text, hint, link }, { name, about, ages });
+    const trouble = { name, about, level, text, hint, ages, ...(facts && { facts }) };
+    return { level, text, hint, link, troubles: [trouble] };
   });
 }
 

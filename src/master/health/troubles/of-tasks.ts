@@ -2,16 +2,16 @@
 // queue. Waiting for busy workers is normal, however long it takes (X13).
 
 import { explain } from "../../../core/explain/explain.ts";
-import { timeOfDay } from "../../../core/explain/silence.ts";
 import { isStuck, stuckTasks, type StuckTasks } from "../../../core/explain/stuck.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Queue, State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
-import { whom } from "../../../protocol/access/whom.ts";
-import { servicesQueue, taskState } from "../../../protocol/model.ts";
+import { servicesQueue, taskState, type Facts } from "../../../protocol/model.ts";
+import { retellOldTrouble } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { asTrouble, shortId, tasksWait, warn, type Problem } from "./problem.ts";
+import { pausedQueueText } from "./sentences.ts";
 
 /** Reports tasks that no worker will take, however long they wait. `isScaled` is as for `ofWorkers`. */
 export function ofStuck(
@@ -68,20 +68,24 @@ export function ofQueues(state: State, pauses?: ReadonlyMap<string, Pause>): Pro
     .map((queue) => {
       const { name, waiting } = queue;
       const line = `Queue "${name}" is paused, and ${tasksWait(waiting)} in it.`;
-      const text = `${pausedText(state, queue, pauses?.get(name))} ${tasksWait(waiting)}.`;
-      const patienceMs = pastLimits.troubleReturnMs;
+      const { told, facts } = pauseOf(state, queue, pauses?.get(name));
+      const text = `${told} ${tasksWait(waiting)}.`;
       const problem = warn(line, `skein queue resume ${name}`, "/queues");
-      return asTrouble(problem, { name: "QueuePaused", about: name, text, patienceMs });
+      const words = { level: problem.level, text, hint: problem.hint, ...(facts && { facts }) };
+      const patienceMs = pastLimits.troubleReturnMs;
+      return { ...problem, troubles: [{ name: "QueuePaused", about: name, ...words, patienceMs }] };
     });
 }
 
-function pausedText(state: State, { name, pausedReason }: Queue, pause?: Pause): string {
-  const why = pausedReason && `: ${JSON.stringify(pausedReason)}`;
-  if (pause) {
-    const what = pause.by ? `${whom(pause.by)} paused queue ${name}` : `Queue ${name} was paused`;
-    return `${what.replace(/^the /, "The ")} at ${timeOfDay(pause.wall)}${why}.`;
-  }
-  // This master has started since the pause, but an earlier leader may have recorded who asked for it.
-  const open = state.troubles.get(troubleKey({ name: "QueuePaused", about: name }));
-  return open?.text.replace(/ \d+ tasks? waits?\.$/, "") ?? `Queue ${name} is paused${why}.`;
+/** A pause that an older version has recorded keeps its sentence, and has no facts. */
+function pauseOf(
+  { troubles }: State,
+  { name, pausedReason: reason }: Queue,
+  pause?: Pause,
+): { readonly told: string; readonly facts?: Facts } {
+  // If this master has started since the pause, an earlier leader may have recorded who asked for it.
+  const open = pause ? undefined : troubles.get(troubleKey({ name: "QueuePaused", about: name }));
+  if (open && !open.facts) return { told: retellOldTrouble(open.text, false) };
+  const facts = { reason, ...open?.facts, ...pause };
+  return { told: pausedQueueText(name, facts), facts };
 }

@@ -8,7 +8,9 @@ import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillQueue, isDrillWorker, servicesQueue } from "../../../protocol/model.ts";
+import { withoutAdvice } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { inQueues } from "../metrics/series.ts";
 import { asTrouble, bad, placeOf, tasksWait, warn } from "./problem.ts";
 import type { Problem, Sighting } from "./problem.ts";
@@ -101,9 +103,10 @@ export function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Pro
     const cannot = `can start nothing now: ${why}.`;
     const who =
       ids.length === 1 ? `Worker ${listed(ids)}` : `${ids.length} workers (${listed(ids)})`;
+    const facts: FactsOf["WorkerAiling"] = { reason: withoutAdvice(why) };
     const troubles = ids.map((about): Sighting => {
       const [text, hint] = [`Worker ${about} ${cannot}`, `skein worker get ${about}`];
-      return { name: "WorkerAiling", about, level: "bad", text, hint };
+      return { name: "WorkerAiling", about, facts, level: "bad", text, hint };
     });
     return { ...bad(`${who} ${cannot}`, null, placeOf(ids)), troubles };
   });

@@ -1,7 +1,8 @@
 // A problem is one line of `skein status`. It names the troubles that it stands for, so the status and the
 // journal have one source and cannot disagree.
 
-import type { TroubleName } from "../../../protocol/past/troubles.ts";
+import type { Facts } from "../../../protocol/model.ts";
+import type { FactsOf, TroubleName } from "../../../protocol/past/troubles.ts";
 
 export interface Words {
   readonly level: "warn" | "bad";
@@ -24,6 +25,7 @@ export interface Problem extends Words {
 export interface Sighting extends Words {
   readonly name: TroubleName;
   readonly about: string;
+  readonly facts?: Facts;
   /** How long it must last to be journaled, if that is not `troubleAfterMs`. */
   readonly patienceMs?: number;
   /** How long ago its first and its last evidence came. A finder that gives this has applied its own patience. */
@@ -49,10 +51,17 @@ export function warn(
   return { level: "warn", text, hint, link };
 }
 
+/** A trouble's name, with the facts that `FactsOf` demands of it. */
+type Named =
+  | { readonly name: Exclude<TroubleName, keyof FactsOf> }
+  | {
+      [Name in keyof FactsOf]: { readonly name: Name; readonly facts: FactsOf[Name] };
+    }[keyof FactsOf];
+
 /** Makes the problem stand for one trouble. The trouble has the problem's words, unless it brings its own. */
 export function asTrouble(
   problem: Problem,
-  trouble: Pick<Sighting, "name" | "about"> & Partial<Sighting>,
+  trouble: Named & Pick<Sighting, "about"> & Partial<Sighting>,
 ): Problem {
   const { level, text, hint } = problem;
   return { ...problem, troubles: [{ level, text, hint, ...trouble }] };

@@ -98,9 +98,9 @@ export class TroubleWatch {
     const now = this.#ports.clock.now();
     return [...this.#seen.values()]
       .filter((seen) => seen.hasLasted && this.#isOwn(seen.trouble))
-      .map(({ trouble: { name, level, text, hint }, firstAt, lastAt }) => {
+      .map(({ trouble: { name, level, text, hint, facts }, firstAt, lastAt }) => {
         const ages = { firstMs: Math.round(now - firstAt), lastMs: Math.round(now - lastAt) };
-        return { name, level, text, hint, ...ages };
+        return { name, level, text, hint, ...(facts && { facts }), ...ages };
       });
   }
 
@@ -161,12 +161,13 @@ export class TroubleWatch {
   }
 
   #found(sighting: Sighting, now: number): void {
-    const { name, about, level, ages, size = 0 } = sighting;
+    const { name, about, level, facts, ages, size = 0 } = sighting;
     const { firstMs = 0, lastMs = 0 } = ages ?? {};
     const { wall } = this.#looked;
     const text = truncateText(sighting.text, pastLimits.troubleTextMax);
     const hint = sighting.hint && truncateText(sighting.hint, pastLimits.troubleTextMax);
-    const trouble = { name, about, level, text, hint, since: Math.round(wall - firstMs) };
+    const since = Math.round(wall - firstMs);
+    const trouble = { name, about, level, text, hint, ...(facts && { facts }), since };
     const key = troubleKey(trouble);
     const seen = this.#seen.get(key) ?? newSeen(trouble, now - firstMs);
     this.#seen.set(key, seen);

@@ -113,14 +113,24 @@ function checkTroubles(troubles: readonly unknown[]): void {
   if (troubles.length > limits.troublesMax) throw new MessageError("too many troubles");
   for (const raw of troubles) {
     const trouble = asFields(raw, "a trouble");
-    const { level, hint } = trouble;
+    const { level, hint, facts } = trouble;
     if (level !== "warn" && level !== "bad") throw wrong("level", level, "warn or bad");
     checkText(trouble, "name");
     checkText(trouble, "text", pastLimits.troubleTextMax);
     if (hint !== null) checkText(trouble, "hint", pastLimits.troubleTextMax);
     checkWhole(trouble, "firstMs");
     checkWhole(trouble, "lastMs");
+    if (facts !== undefined) checkFacts(asFields(facts, "facts"));
   }
+}
+
+function checkFacts(facts: Fields): void {
+  const isPlain = (value: unknown) =>
+    typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
+  const areFit =
+    Object.values(facts).every(isPlain) &&
+    JSON.stringify(facts).length <= pastLimits.troubleTextMax;
+  if (!areFit) throw wrong("facts", facts, "a few texts, numbers and flags");
 }
 
 function range(message: Fields, name: string): void {

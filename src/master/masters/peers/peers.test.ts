@@ -39,7 +39,7 @@ test("what a standby has is known soon after it changes", () => {
 test("a standby's troubles reach the leader, and leave it again", () => {
   leader.elect(1, standby);
   const words = { name: "DiskFull", level: "bad", text: "It is full.", hint: null } as const;
-  const troubles = [{ ...words, firstMs: 12_000, lastMs: 0 }];
+  const troubles = [{ ...words, facts: { usualMs: 900 }, firstMs: 12_000, lastMs: 0 }];
   standby.standing = { ...standby.standing, troubles };
   net.clock.pass(1_000);
   expect(leader.peers.live()).toMatchObject([{ troubles }]);

@@ -24,7 +24,7 @@ import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import type { StoreError } from "../store-error.ts";
 import type { RanTask } from "./ran-tasks.ts";
-import type { EventKind, EventLevel } from "../../../protocol/event.ts";
+import type { EventFacts, EventKind, EventLevel } from "../../../protocol/event.ts";
 import type { EventView } from "../../../protocol/views.ts";
 
 export interface Archive extends ArchiveReads {
@@ -367,6 +367,7 @@ export interface TimelineEvent {
   /** The name of the token that asked for it. Rows that have it are the audit (D8). */
   readonly by?: string;
   readonly trouble?: NonNullable<EventView["trouble"]>;
+  readonly facts?: EventFacts;
 }
 
 /** `n` counts the rows of a batch from 1. */

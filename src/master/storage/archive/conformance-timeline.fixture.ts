@@ -49,6 +49,15 @@ export const timelineCases: readonly ArchiveCase[] = [
     },
   },
   {
+    name: "a row keeps its facts, whatever its text says",
+    async run({ open }) {
+      await using archive = await open();
+      const facts = { loss: { cause: "absence", tasks: 2 } } as const;
+      archive.add(1, 1_000, [{ ...noteEvent("w1"), about: "worker.lost", facts }]);
+      deepEqual((await all(archive))[0]?.facts, facts);
+    },
+  },
+  {
     name: "rows of the timeline follow from what is added, in its order, each in its place",
     async run({ open }) {
       await using archive = await open();

@@ -13,7 +13,7 @@ import {
   sqliteExtendedCode,
 } from "../../../../lib/files/sqlite-code.ts";
 import type { Agreed } from "../archive.ts";
-import { auditColumn, layouts, troubleColumn } from "./layouts.ts";
+import { auditColumn, layouts, jsonColumns } from "./layouts.ts";
 import { describeCause, StoreError } from "../../store-error.ts";
 
 export interface ArchiveConnection {
@@ -105,11 +105,11 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
     if (version < layouts.length) db.exec(`PRAGMA user_version = ${layouts.length}`);
     const hasAudit = single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'timeline_principal'");
     if (!hasAudit) db.exec(auditColumn);
-    const hasTrouble = single(
-      db,
-      "SELECT 1 FROM pragma_table_info('timeline') WHERE name = 'trouble'",
-    );
-    if (!hasTrouble) db.exec(troubleColumn);
+    for (const name of jsonColumns) {
+      if (single(db, `SELECT 1 FROM pragma_table_info('timeline') WHERE name = '${name}'`))
+        continue;
+      db.exec(`ALTER TABLE timeline ADD COLUMN ${name} TEXT NOT NULL DEFAULT ''`);
+    }
     db.exec("COMMIT");
   } catch (error) {
     if (db.isTransaction) db.exec("ROLLBACK");

@@ -89,5 +89,5 @@ export const auditColumn = `
   CREATE INDEX timeline_principal ON timeline (principal) WHERE principal <> '';
 `;
 
-/** Adds the fields of a trouble, as JSON. It is not a numbered layout, for the same reason. */
-export const troubleColumn = "ALTER TABLE timeline ADD COLUMN trouble TEXT NOT NULL DEFAULT ''";
+/** The columns that hold the fields of a row as JSON. They are in no numbered layout, for the same reason. */
+export const jsonColumns = ["trouble", "facts"] as const;

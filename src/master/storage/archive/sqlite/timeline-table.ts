@@ -2,7 +2,8 @@
 
 import type { Term } from "../../../../protocol/filter.ts";
 import type { StatementSyncInstance } from "@photostructure/sqlite";
-import { eventGroupOf, eventGroups } from "../../../../protocol/event.ts";
+import { eventGroupOf, eventGroups, type EventFacts } from "../../../../protocol/event.ts";
+import { oldRowFacts } from "../../../../protocol/old-messages.ts";
 import type { Position } from "../../../../protocol/outcome-stream.ts";
 import { single, type ArchiveConnection } from "./connection.ts";
 import { blockAt } from "./task-reads.ts";
@@ -10,12 +11,13 @@ import type { TimelinePage, TimelineQuery, TimelineRow, TimelineSpan } from "../
 import { afterIndex, higher } from "../timeline/timeline-order.ts";
 
 const columns =
-  "at >> 20 AS idx, at & 1048575 AS n, wall, kind, level, text, job, worker, queue, master, principal, trouble";
+  "at >> 20 AS idx, at & 1048575 AS n, wall, kind, level, text, job, worker, queue, master, principal, trouble, facts";
 
-type StoredRow = Omit<TimelineRow, "index" | "by" | "trouble"> & {
+type StoredRow = Omit<TimelineRow, "index" | "by" | "trouble" | "facts"> & {
   readonly idx: number;
   readonly principal: string;
   readonly trouble: string;
+  readonly facts: string;
 };
 
 export class TimelineTable {
@@ -55,6 +57,7 @@ export class TimelineTable {
       master,
       by,
       row.trouble ? JSON.stringify(row.trouble) : "",
+      row.facts ? JSON.stringify(row.facts) : "",
     );
   }
 
@@ -118,10 +121,12 @@ function parsed(floor: string): Position {
   return { index, n };
 }
 
-function toRow({ idx, principal, trouble, ...row }: StoredRow): TimelineRow {
+function toRow({ idx, principal, trouble, facts: json, ...row }: StoredRow): TimelineRow {
   // `insert` wrote this JSON.
   const more = trouble && { trouble: JSON.parse(trouble) as NonNullable<TimelineRow["trouble"]> };
-  return { ...row, index: idx, ...(principal && { by: principal }), ...more };
+  const facts = json ? (JSON.parse(json) as EventFacts) : oldRowFacts(row.kind, row.text);
+  const by = principal && { by: principal };
+  return { ...row, index: idx, ...by, ...more, ...(facts && { facts }) };
 }
 
 /** Columns that a filter may name. */
@@ -152,8 +157,8 @@ function prepareAll({ db }: ArchiveConnection) {
   return {
     setMeta: prepare("UPDATE meta SET value = ? WHERE key = ?"),
     insert: prepare(
-      "INSERT INTO timeline (at, wall, kind, many, level, text, job, worker, queue, master, principal, trouble) " +
-        "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+      "INSERT INTO timeline (at, wall, kind, many, level, text, job, worker, queue, master, principal, trouble, facts) " +
+        "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
     ),
     after: prepare(`SELECT ${columns} FROM timeline WHERE at > ? ORDER BY at LIMIT ?`),
     count: prepare("SELECT count(*) AS kept FROM timeline WHERE many = ?"),

@@ -148,7 +148,7 @@ function writeNote(writer: ByteWriter, note: Noted): void {
   for (const field of [note.text, note.job, note.worker, note.queue, note.master, note.by ?? ""]) {
     writeText(writer, field);
   }
-  writeText(writer, note.trouble ? JSON.stringify(note.trouble) : "");
+  writeText(writer, JSON.stringify({ trouble: note.trouble, facts: note.facts }));
 }
 
 function readNote(reader: ByteReader): Noted {
@@ -159,10 +159,9 @@ function readNote(reader: ByteReader): Noted {
   const [job, worker] = [readText(reader), readText(reader)];
   const [queue, master] = [readText(reader), readText(reader)];
   const by = readText(reader);
-  const json = readText(reader);
   // `writeNote` wrote this JSON.
-  const trouble = json && { trouble: JSON.parse(json) as NonNullable<Noted["trouble"]> };
-  const more = { ...(by && { by }), ...trouble };
+  const fields = JSON.parse(readText(reader)) as Pick<Noted, "trouble" | "facts">;
+  const more = { ...(by && { by }), ...fields };
   return { kind: "note", about, level, text, job, worker, queue, master, ...more };
 }
 

@@ -9,6 +9,7 @@ import { isDrillWorker, endReason, type EndState } from "../../../../protocol/mo
 import type { TimelineEvent } from "../archive.ts";
 import { decodeJob, type JobRecord } from "../job-json.ts";
 import { whom } from "../../../../protocol/access/whom.ts";
+import { oldLossCause } from "../../../../protocol/old-messages.ts";
 import { askedWords, dataWords, tokenEndedWords, tokenMadeWords } from "./audit-words.ts";
 import { scheduleWords } from "./schedule-words.ts";
 import { serviceWords } from "./service-words.ts";
@@ -38,8 +39,11 @@ export function noteWords(
     }
     case "worker.gone":
       return ofWorker(note.worker, kind, "info", `has left${held(note.tasks)}`);
-    case "worker.lost":
-      return ofWorker(note.worker, kind, "bad", `is lost: ${note.reason}${held(note.tasks)}`);
+    case "worker.lost": {
+      const { worker, reason, tasks, cause = oldLossCause(reason) } = note;
+      const facts = { loss: { cause, tasks } };
+      return { ...ofWorker(worker, kind, "bad", `is lost: ${reason}${held(tasks)}`), facts };
+    }
     case "job.cancelled": {
       const text = `Job ${job.id} is stopped: ${stoppedText(note)}`;
       return { ...nobody, kind, level: "warn", text, job: job.id, queue: job.queue };
@@ -70,7 +74,7 @@ export function noteWords(
     case "data.freed":
       return { ...nobody, kind, level: "info", ...dataWords(note) };
     case "service.changed":
-      return { ...nobody, kind, ...serviceWords(note) };
+      return { ...nobody, kind, ...serviceWords(note), facts: { service: note.record.name } };
     case "schedule.changed":
     case "schedule.skipped":
     case "schedule.missed":
@@ -132,7 +136,9 @@ function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts)
       : changesOf(before, after);
   const text = `Queue ${queue} ${changes.length === 0 ? "is unchanged" : changes.join(", ")}`;
   const pausedNow = after.paused && !before?.paused;
-  return { ...nobody, kind: "queue.changed", level: pausedNow ? "warn" : "info", text, queue };
+  const level = pausedNow ? "warn" : "info";
+  const facts = { isOnlyCreated: before === null && changes.length === 1 };
+  return { ...nobody, kind: "queue.changed", level, text, queue, facts };
 }
 
 function changesOf(before: QueueFacts, after: QueueFacts): string[] {

@@ -8,7 +8,7 @@ import type { TimelineEvent } from "../archive.ts";
 type Words = Partial<TimelineEvent> & Pick<TimelineEvent, "level" | "text">;
 
 export function troubleWords({ trouble, until }: TroubleNote): Words {
-  const { name, about, level, text, hint, since } = trouble;
+  const { name, about, level, text, hint, facts, since } = trouble;
   const subject = subjectOf(name);
   const times = { since: isoOf(since), until: until === null ? null : isoOf(until) };
   // No row of the timeline ends with a full stop.
@@ -19,7 +19,7 @@ export function troubleWords({ trouble, until }: TroubleNote): Words {
     worker: subject === "worker" ? about : "",
     queue: subject === "queue" ? about : "",
     master: subject === "master" ? about : "",
-    trouble: { name, about, text, hint, ...times },
+    trouble: { name, about, text, hint, ...(facts && { facts }), ...times },
   };
 }
 

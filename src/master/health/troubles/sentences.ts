@@ -1,0 +1,48 @@
+// The sentences that both a finder and an incident's report need. Each is written from the facts of its trouble,
+// and in the past tense if the trouble is over.
+
+import { timeOfDay } from "../../../core/explain/silence.ts";
+import { whom } from "../../../protocol/access/whom.ts";
+import { ownTokenName } from "../../../protocol/model.ts";
+import type { FactsOf } from "../../../protocol/past/troubles.ts";
+import { numberText } from "../../data/relay/words.ts";
+import { shortId } from "./problem.ts";
+
+export function failingTaskText(
+  task: string,
+  facts: FactsOf["TaskFailing"],
+  isOver = false,
+): string {
+  const { job, hasNewCode, failing, workers, firstWorker } = facts;
+  const every = workers === 2 ? "both workers" : `all ${workers} workers`;
+  const many = failing === workers ? every : `${failing} of ${workers} workers`;
+  const where = workers === 1 ? `${firstWorker}, the only worker that ran it,` : many;
+  const [failed, has] = isOver ? ["failed", "had"] : ["has failed", "has"];
+  const code = hasNewCode ? "which brought new code" : `although its code ${has} not changed`;
+  return `Task ${task} ${failed} on ${where} since job ${shortId(job)}, ${code}.`;
+}
+
+/** For a failing worker that cannot be compared with another. */
+export function lonelyWorkerText(
+  worker: string,
+  facts: FactsOf["WorkerFailing"],
+  isOver = false,
+): string {
+  const { taskNames, taskCount, failed } = facts;
+  const tasks = `${taskCount === 1 ? "Task" : "Tasks"} ${taskNames}`;
+  const finished = isOver ? "finished one meanwhile" : "has finished one since";
+  return `${tasks} failed ${numberText(failed)} times, always on ${worker}. No other worker ${finished}.`;
+}
+
+export function pausedQueueText(
+  queue: string,
+  facts: FactsOf["QueuePaused"],
+  isOver = false,
+): string {
+  const { reason, wall, by } = facts;
+  const why = reason && `: ${JSON.stringify(reason)}`;
+  if (wall === undefined) return `Queue ${queue} ${isOver ? "was" : "is"} paused${why}.`;
+  const who = by === ownTokenName ? `T${whom(by).slice(1)}` : by;
+  const what = who ? `${who} paused queue ${queue}` : `Queue ${queue} was paused`;
+  return `${what} at ${timeOfDay(wall)}${why}.`;
+}
