@@ -162,7 +162,7 @@ export const routes = {
     only: ownJobs,
     status: 201,
     summary:
-      "Create a new job from the inputs whose tasks did not succeed; if the job has not ended, retry its tasks that ask",
+      "Create a new job from the inputs whose tasks did not succeed; if the job has not ended, retry its held tasks",
     params: jobPath,
     body: z.strictObject({}).default({}),
     answer: jobSchema,
@@ -181,7 +181,7 @@ export const routes = {
     path: "/v1/jobs:retry",
     may: may.submit,
     only: ownJobs,
-    summary: "Retry all jobs that match a filter and ended without success, or have tasks that ask",
+    summary: "Retry all jobs that match a filter and ended without success, or have held tasks",
     // With the `upTo` of a dry run, a request that is sent twice does not retry its own retries.
     body: z.strictObject({ ...bulkBody, upTo: z.int().min(0).optional() }),
     answer: bulkSchema,

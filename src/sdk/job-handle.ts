@@ -229,7 +229,7 @@ export class JobHandle<out Output> {
 
   /**
    * Creates a new job from the inputs whose tasks did not succeed. Its tasks are renumbered from 0. If the
-   * job has not ended, its tasks that ask get another attempt instead, and the handle is for the same job.
+   * job has not ended, its held tasks get another attempt instead, and the handle is for the same job.
    *
    * @example
    * const again = await job.retry();

@@ -54,7 +54,7 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     await expect.poll(() => rowsOf(page).count(), patiently).toBe(1);
     await page.getByRole("link", { name: "and 2 children" }).click();
     await expect.poll(() => rowsOf(page).count(), patiently).toBe(3);
-    await rowsOf(page).filter({ hasText: "asking" }).getByRole("link").click();
+    await rowsOf(page).filter({ hasText: "held" }).getByRole("link").click();
     await page.getByRole("link", { name: `${flow.parent.slice(0, 8)}/0` }).click();
     await page.locator(".head-line").getByText("asleep").waitFor();
   });
@@ -63,15 +63,15 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     const page = await dashboard.page();
     await go(page, `/jobs/${flow.asking}?tab=grid`);
     expect(await page.locator("canvas").getAttribute("aria-label")).toBe(
-      "12 tasks: 9 succeeded, 3 asking",
+      "12 tasks: 9 succeeded, 3 held",
     );
-    expect(await page.locator(".grid .legend li").allInnerTexts()).toEqual(["asking", "succeeded"]);
+    expect(await page.locator(".grid .legend li").allInnerTexts()).toEqual(["held", "succeeded"]);
   });
 
   test("a viewer sees which tasks ask, and cannot answer", async () => {
     const page = await dashboard.pageOf(await dashboard.token("vic", "viewer"));
     await go(page, `/jobs/${flow.asking}?tab=tasks`);
-    await rowsOf(page).filter({ hasText: "asking" }).nth(2).waitFor();
+    await rowsOf(page).filter({ hasText: "held" }).nth(2).waitFor();
     expect(await page.getByRole("checkbox").count()).toBe(0);
     expect(await page.getByRole("button", { name: /^Retry/ }).count()).toBe(0);
   });

@@ -115,10 +115,10 @@ describe.skipIf(chromiumFound === undefined)(
       const page = await dashboard.pageOf(await dashboard.token("leaver", "operator"));
       const token = await dashboard.token("boss", "admin");
       await createClient({ masters: dashboard.cluster.urls, token }).endTokens("leaver");
-      await page.getByText("boss ended this token").waitFor();
+      await page.getByText("boss revoked this token").waitFor();
       expect(await page.getByRole("navigation").count()).toBe(0);
       await page.reload();
-      await page.getByText("boss ended this token").waitFor();
+      await page.getByText("boss revoked this token").waitFor();
       await paste(page, token);
       await page.getByTitle("Logged in as boss, admin").waitFor();
     });

@@ -53,7 +53,7 @@ const ofServices: readonly Screen[] = [
 
 const ofFlow = (parent: string, asking: string): readonly Screen[] => [
   ["flow-parent", `/jobs/${parent}`, "lends"],
-  ["flow-children", `/jobs/${parent}?tab=children`, "asking"],
+  ["flow-children", `/jobs/${parent}?tab=children`, "held"],
   ["flow-tasks", `/jobs/${asking}?tab=tasks`, "Attempt"],
 ];
 

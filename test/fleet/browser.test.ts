@@ -131,7 +131,8 @@ describe.skipIf(!mayRun)(
       expect([...asked]).toEqual([link.origin]);
 
       for (const name of ["ana", "bo"]) await client.endTokens(name);
-      for (const page of pages) await page.getByText(/ended this token|token was ended/).waitFor();
+      for (const page of pages)
+        await page.getByText(/revoked this token|token was revoked/).waitFor();
     });
   },
 );

@@ -172,7 +172,7 @@ describe("a person", () => {
     const [cluster, desk] = [await listeningCluster(), new Desk()];
     await desk.says(`${await cluster.invite("ana")} --as film`, 0);
     await cluster.desk.says("token revoke ana", 0);
-    await desk.says("status", 4, /ended this token at/);
+    await desk.says("status", 4, /revoked this token at/);
     await desk.says(await cluster.invite("ana"), 0, "SKEIN_URL=film");
     await desk.says("job list", 0);
     await desk.says("worker drain w1", 4, "ana is a submitter; only an operator");

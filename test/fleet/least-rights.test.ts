@@ -40,5 +40,5 @@ test("a submitter and a worker pass code, large values, results and logs without
   const leaving = createClient({ masters, token: ci.text });
   await leaving.leave();
   await leaving.leave();
-  await expect(leaving.whoami()).rejects.toThrow("ci ended this token");
+  await expect(leaving.whoami()).rejects.toThrow("ci revoked this token");
 });

@@ -103,7 +103,9 @@ test("tokens and their ends survive a restart from a snapshot", async () => {
   }
   await using next = await startMaster(options);
   expect(await audit({ ...kept, url: next.url }, "token")).not.toEqual([]);
-  await expect(skein({ ...ended, url: next.url }, "job list")).rejects.toThrow("ended this token");
+  await expect(skein({ ...ended, url: next.url }, "job list")).rejects.toThrow(
+    "revoked this token",
+  );
 });
 
 test("a standby lists each change that a person asked for, once, under her name", async () => {
@@ -137,7 +139,7 @@ test("a standby lists each change that a person asked for, once, under her name"
       "ana cordoned worker w1",
       "ana uncordoned worker w1",
       "ana drained worker w1",
-      "ana ended the token of ci",
+      "ana revoked the token of ci",
       "ana asked for the step-down of master m1",
     ]);
   expect(await audit(standby, "ci")).toEqual([`Job ${other} "true" was submitted by ci: 1 task`]);

@@ -59,7 +59,11 @@ const other: Look = { tone: "off", sign: "·" };
 
 export const lookOf = (state: string): Look => looks[state] ?? other;
 
-const words: Readonly<Record<string, string>> = { backoff: "retrying", given_back: "given back" };
+const words: Readonly<Record<string, string>> = {
+  asking: "held",
+  backoff: "retrying",
+  given_back: "given back",
+};
 export const wordOf = (state: string): string => words[state] ?? state;
 
 export function ServiceState({ state }: { readonly state: string }) {

@@ -45,7 +45,7 @@ import { jobArgument } from "../invocation/id-arguments.ts";
 import { fieldList, homePath, state, table } from "../text/render.ts";
 import {
   askingSteps,
-  askingText,
+  heldText,
   doneTasks,
   failedSteps,
   hasEnded,
@@ -137,7 +137,7 @@ function jobTable(jobs: readonly JobView[], cli: Cli): string {
   return table<JobView>(
     [
       { title: "JOB", cell: (job) => shortId(job.id) },
-      { title: "STATE", cell: (job) => state(job.asks ? "asking" : job.state, style) },
+      { title: "STATE", cell: (job) => state(job.asks ? "held" : job.state, style) },
       { title: "TASK", cell: jobTitle, shrinks: true },
       { title: "QUEUE", cell: (job) => job.queue, shrinks: true },
       {
@@ -219,7 +219,7 @@ function jobPage(job: JobView, cli: Cli): string {
       ["folder", job.cwd, "verbatim"],
       ["queue", job.priority === 0 ? job.queue : `${job.queue}, priority ${job.priority}`],
       ["tasks", `${count(job.tasks)}: ${jobCountsText(job, style)}`],
-      ["asks", asks && `${askingText(asks.tasks)} what to do, until ${asks.until}`],
+      ["held", asks && `${heldText(asks.tasks)}, until ${asks.until}`],
       ["attempts", `${count(job.attempts)} assigned${lost}`],
       ["run time", `${duration(job.runMs)} across all attempts`],
       ["created", `${job.created} (${ago(job.created, now)})`],
@@ -329,7 +329,7 @@ function bulkOptions(command: Command): Command {
 function defineRetry(retry: Command, cli: Cli): void {
   const about =
     "Retry the tasks that did not succeed, as a new job.\n" +
-    "If the job has not ended, its tasks that ask get another attempt in the same job.";
+    "If the job has not ended, its held tasks get another attempt in the same job.";
   described(retry, about, [
     "skein job retry 4f2a",
     "skein job retry - < ids.txt",

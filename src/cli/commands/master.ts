@@ -87,7 +87,7 @@ export function defineMaster(master: Command, cli: Cli): void {
         .option("--allow-host <name>", "a Host header to accept; may be repeated", collected)
         .option(
           "--new-key",
-          "after a leak: replace the cluster's key and token, and end all tokens",
+          "after a leak: replace the cluster's key and token, and revoke all tokens",
         )
         .option("--strict-queues", "refuse queues that do not exist"),
     ),

@@ -67,7 +67,7 @@ function statusPage(view: Status, cli: Cli): string {
   const steps: readonly Step[] = [
     ["workers", "skein worker list"],
     ["jobs", "skein job list"],
-    ...(view.asks ? [["asking", "skein job list --filter asks:true"] as const] : []),
+    ...(view.asks ? [["held", "skein job list --filter asks:true"] as const] : []),
     ...(view.services ? [["services", "skein service list"] as const] : []),
   ];
   const verdict = wrapped(cli.past?.localText(view.verdict) ?? view.verdict, style.width).join(

@@ -158,8 +158,8 @@ function defineCancel(cancel: Command, cli: Cli): void {
 
 function defineRetry(retry: Command, cli: Cli): void {
   const about =
-    "Give a task that asks another attempt, in its own job.\n" +
-    "A task asks if it has failed for good, and its job has --on-failure ask.";
+    "Give a held task another attempt, in its own job.\n" +
+    "A task is held if its last attempt has failed and its job has --on-failure hold.";
   described(retry, about, ["skein task retry 4f2a/17"]);
   clusterOptions(jsonOption(oneTaskArgument(retry))).action(
     async (text: string, options: ClusterOptions) => {

@@ -62,7 +62,7 @@ export function defineWhy(why: Command, cli: Cli): void {
       number = telling.task.task;
       if (job.tasks > 1) {
         const { task, like } = telling;
-        const word = task.asks ? "asking" : task.state;
+        const word = task.asks ? "held" : task.state;
         const [is, are] =
           word === "succeeded" || word === "failed" ? ["has", "have"] : ["is", "are"];
         const all = jobCountsText(job, cli.out);

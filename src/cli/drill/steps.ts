@@ -99,7 +99,7 @@ export async function handOver(stage: Stage, cli: Cli): Promise<Check[]> {
       kept: restarted === 0,
       text:
         restarted === 0
-          ? `The ${before.tasks} running tasks went on.`
+          ? `The ${before.tasks} running tasks kept running.`
           : `${plural(restarted, "running task")} had to start again.`,
       ...untimed,
     },

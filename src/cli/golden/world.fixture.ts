@@ -154,8 +154,7 @@ const ranThere: readonly ListedAttemptView[] = [
   message: error === null ? null : rangeError.message,
 }));
 
-const failure =
-  "Its code threw an error: frame 17 is outside 1..16. That is its outcome, after 412 ms.";
+const failure = "Its code threw an error: frame 17 is outside 1..16. It ran for 412 ms.";
 const noReasons = { reasons: [], line: null, forecast: null, change: [], attempts: [] };
 const whys: Readonly<Record<string, WhyView>> = {
   "4f2a91c0d1e2f3a4/0": {
@@ -184,7 +183,7 @@ const whys: Readonly<Record<string, WhyView>> = {
       {
         attempt: 1,
         worker: "laptop",
-        text: "Its command exited with a code other than 0: exit code 3. That is its outcome, after 412 ms.",
+        text: "Its command exited with a code other than 0: exit code 3. It ran for 412 ms.",
       },
     ],
   },

@@ -9,7 +9,7 @@ import { usageError } from "../text/errors.ts";
 const unfit: Readonly<Record<string, string>> = {
   "up --json": "it would print the cluster's token into the system's log",
   "join --json": "on a master it would print the cluster's token into the system's log",
-  "--new-key": "every restart would end all tokens",
+  "--new-key": "every restart would revoke all tokens",
   "--exit-with-stdin": "a service has no stdin",
   "--remove-data": "every stop would delete the data",
 };

@@ -98,7 +98,7 @@ test.each([
   [`worker --label ${secret}`, "cannot hold a token"],
   ["master --journal etcd://root:ssssssss@a:2379/skein", "URL with a password"],
   ["master --journal etcds://a:2379/skein?ca=ca.pem", "relative path"],
-  ["master --listen --new-key", "would end all tokens"],
+  ["master --listen --new-key", "would revoke all tokens"],
   ["up --json", "the cluster's token"],
   ["worker --label a=b\nUser=root", "control character"],
   ["--memory-max 0% up", "from 1% to 100%"],

@@ -4,7 +4,7 @@ import type { Client, JobView, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { answerSteps, askingSteps, askingText } from "../text/job-text.ts";
+import { answerSteps, askingSteps, heldText } from "../text/job-text.ts";
 import { shortId } from "../../protocol/text.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
 
@@ -15,7 +15,7 @@ export function sayTaskAsks(task: TaskDetailView, cli: Cli): void {
   const error = taskError(last?.error);
   const why = error ? `: ${describeTaskError(error, last?.reason ?? null)}` : "";
   const name = `${shortId(task.job)}/${task.task}`;
-  const text = `${cli.err.symbols.warn} Task ${name} failed and asks what to do${why}`;
+  const text = `${cli.err.symbols.warn} Task ${name} failed and is held for a manual retry${why}`;
   cli.sayNext(text, ...answerSteps(task));
 }
 
@@ -40,7 +40,7 @@ export function askingNotice(cli: Cli): (job: JobView | undefined) => void {
   return (job) => {
     if (job?.asks && job.id !== told) {
       const name = `${shortId(job.id)} (${job.task})`;
-      const text = `Job ${name} waits for you: ${askingText(job.asks.tasks)} what to do.`;
+      const text = `Job ${name} waits for you: ${heldText(job.asks.tasks)}.`;
       cli.sayNext(`${cli.err.symbols.warn} ${text}`, ...askingSteps(job));
     }
     told = job?.id;

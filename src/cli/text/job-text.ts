@@ -35,7 +35,7 @@ interface Counted extends Pick<JobView, "counts" | "asleep"> {
 /** Like `countsText`, but counts the tasks that ask or sleep apart from the others. */
 export function jobCountsText({ counts, asks, asleep = 0 }: Counted, style: Style): string {
   const asking = asks?.tasks ?? 0;
-  const apart = Object.entries({ asking, sleeping: asleep }).flatMap(([word, n]) =>
+  const apart = Object.entries({ held: asking, sleeping: asleep }).flatMap(([word, n]) =>
     n > 0 ? [`${count(n)} ${state(word, style)}`] : [],
   );
   const rest = { backoff: counts.backoff - asking, assigned: counts.assigned - asleep };
@@ -62,13 +62,13 @@ export function failedSteps(job: FailedJob): readonly Step[] {
 
 /** The API keeps the states `backoff` and `assigned` for these tasks, which would hide what they wait for. */
 export function shownState(task: Pick<TaskView, "state" | "asks" | "asleep">): string {
-  if (task.asks) return "asking";
+  if (task.asks) return "held";
   return task.asleep ? "sleeping" : task.state;
 }
 
-/** "1 task asks", "2 tasks ask". */
-export function askingText(tasks: number): string {
-  return plural(tasks, "task asks", "tasks ask");
+/** "1 task is held for a manual retry". */
+export function heldText(tasks: number): string {
+  return `${plural(tasks, "task is", "tasks are")} held for a manual retry`;
 }
 
 /** Suggests commands for a job whose tasks ask. */

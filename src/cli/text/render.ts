@@ -139,7 +139,7 @@ export function state(word: string, style: Style): string {
     lost: style.red,
     suspect: style.yellow,
     backoff: style.yellow,
-    asking: style.red,
+    held: style.red,
     sleeping: style.cyan,
     draining: style.yellow,
     cordoned: style.yellow,

@@ -15,7 +15,7 @@ import { serviceTable } from "../services/service-text.ts";
 import { between, count, duration, plural, shortId } from "../../protocol/text.ts";
 import { bar, truncate, state } from "../text/render.ts";
 import { widthOf, type Style } from "../text/style.ts";
-import { askingText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
+import { heldText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
 
 const labelColumns = 9;
@@ -292,7 +292,7 @@ function errorLines(job: JobView, errors: ErrorGroupsView | undefined, style: St
 
 function askingLines({ id, task, asks }: JobView, style: Style): string[] {
   if (!asks) return [];
-  const text = `${task}: ${askingText(asks.tasks)} what to do.   retry: skein job retry ${shortId(id)}`;
+  const text = `${task}: ${heldText(asks.tasks)}.   retry: skein job retry ${shortId(id)}`;
   return ["", `${style.symbols.warn} ${text}`];
 }
 
@@ -340,7 +340,7 @@ export function jobLine(job: JobView): string {
     `${doneTasks(job)}/${job.tasks} done`,
     `${counts.assigned} assigned`,
     `${counts.failed} failed`,
-    ...(job.asks ? [`${job.asks.tasks} asking`] : []),
+    ...(job.asks ? [`${job.asks.tasks} held`] : []),
   ];
   return parts.join("  ");
 }

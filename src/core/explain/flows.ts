@@ -23,7 +23,7 @@ export function askText({ id, tasks, flow }: Job, task: number, time: number): s
   const how = endReason(tasks.run?.reason[task] ?? 0).text;
   const failed = failures > 1 ? `It failed ${failures} times, last because` : "It failed because";
   const left = timeText((flow?.askUntil ?? 0) - time);
-  return `${failed} ${how}, and asks what to do: skein task retry ${id}/${task}. In ${left} it ends as failed.`;
+  return `${failed} ${how}, and is held for a manual retry: skein task retry ${id}/${task}. In ${left} it ends as failed.`;
 }
 
 function timeText(ms: number): string {

@@ -57,7 +57,7 @@ describe("asking", () => {
     cluster.end(job, error, 1);
     cluster.wait(86_400_000);
     expect(cluster.why(job, 1)).toBe(
-      `It failed 2 times, last because its code threw an error, and asks what to do: skein task retry ${job.id}/1. In 6 days it ends as failed.`,
+      `It failed 2 times, last because its code threw an error, and is held for a manual retry: skein task retry ${job.id}/1. In 6 days it ends as failed.`,
     );
     expect(retry(cluster, job)).toEqual({ ok: true, retried: 1 });
     cluster.end(job, 0, 1);

@@ -123,7 +123,7 @@ function refuseGang(turn: Turn, job: Job, size: number, isOpen: boolean): Refusa
 function checkUnique(spec: JobSpec): Refusal | undefined {
   if (spec.unique !== undefined && spec.onFailure === "ask") {
     const message =
-      "A unique job cannot ask, because a task that asks would hold the name for days.";
+      "A unique job cannot hold failed tasks, because a held task would block the name for days.";
     return refuse("invalid", message, { hint: "Leave out one of the two options." });
   }
   if (spec.overlap !== undefined && spec.unique === undefined) {
@@ -322,7 +322,7 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
   if (request.part !== job.parts.length) {
     return refuse(
       "part_gap",
-      `Part ${request.part} of job ${job.id} came before part ${job.parts.length}.`,
+      `Part ${request.part} of job ${job.id} arrived before part ${job.parts.length}.`,
     );
   }
   if (job.tasks.count + request.input.count > limits.tasksPerJobMax) {

@@ -25,7 +25,7 @@ export function setKey(turn: Turn, { pin, replace }: SetKeyRequest): Answer {
   if (refusal) return refusal;
   if (state.pin !== null && !replace) {
     return refuse("conflict", "This master's key is not the one that the journal names.", {
-      hint: "Copy tls.key and tls.pem from another master, or start with --new-key, which ends all tokens.",
+      hint: "Copy tls.key and tls.pem from another master, or start with --new-key, which revokes all tokens.",
     });
   }
   emit(turn, { kind: "keyed", v: 1, pin, endsTokens: replace });

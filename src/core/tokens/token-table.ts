@@ -39,7 +39,7 @@ export function checkToken(token: Token | undefined, wall: number): Refusal | un
   const status = tokenStatus(token, wall);
   if (status === "valid") return undefined;
   const what = token.invitation ? "invitation" : "token";
-  const why = { ended: "was ended", expired: "has expired", usedUp: "is used up" }[status];
+  const why = { ended: "was revoked", expired: "has expired", usedUp: "is used up" }[status];
   return refuse("unauthorized", `This ${what} ${why}.`, {
     hint: "Run `skein invite` on a machine of the cluster.",
   });

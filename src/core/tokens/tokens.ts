@@ -161,7 +161,7 @@ function findRoom(turn: Turn, role: TokenRole): Answer<{ forgets: string | null 
   }
   if (role !== "worker" && tokens.size < limits.tokensMax) return { ok: true, forgets: null };
   return refuse("conflict", `The cluster has ${tokens.size} tokens, and no room for another.`, {
-    hint: "End unused tokens and invitations with `skein token end NAME`. They make room a day later.",
+    hint: "Revoke unused tokens and invitations with `skein token revoke NAME`. They stop counting a day later.",
   });
 }
 
@@ -177,7 +177,7 @@ export interface EndTokensRequest {
 export function endTokens(turn: Turn, request: EndTokensRequest): Answer<{ ended: Token[] }> {
   const { name, hash, actor } = request;
   if (name === ownTokenName) {
-    return refuse("conflict", "The cluster's own token cannot be ended.", {
+    return refuse("conflict", "The cluster's own token cannot be revoked.", {
       hint: "To replace it, stop all masters and start one with --new-key.",
     });
   }

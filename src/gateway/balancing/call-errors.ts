@@ -83,7 +83,7 @@ export function callTimeout({ request: { service } }: Call, replica: Replica): S
 }
 
 export function clientStalled(): SkeinError {
-  const message = `No byte of the request's body came for ${limits.clientStalledMs / 1_000} s.`;
+  const message = `No byte of the request's body arrived for ${limits.clientStalledMs / 1_000} s.`;
   return new SkeinError("bad_request", message, { hint: "Send the request again, and whole." });
 }
 

@@ -34,7 +34,7 @@ function endWords({ by, why, wall }: TokenEnd, what: string, now: number): strin
   const when = at(wall, now);
   switch (why) {
     case "asked":
-      return `${by === ownTokenName ? "An admin" : by} ended this ${what} ${when}.`;
+      return `${by === ownTokenName ? "An admin" : by} revoked this ${what} ${when}.`;
     case "replaced":
       return `This ${what} ended ${when}, when a worker of the same name got a new one.`;
     case "keyed":

@@ -21,7 +21,7 @@ export const flowRoutes = {
     path: "/v1/jobs/:job/tasks/:task/retry",
     may: may.submit,
     only: "A submitter may change only the jobs of its own name.",
-    summary: "Give a task that asks another attempt in its own job",
+    summary: "Give a held task another attempt in its own job",
     params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
     body: z.strictObject({}).default({}),
     answer: taskSchema,

@@ -133,7 +133,7 @@ export const scheduleRoutes = {
     method: "DELETE",
     path,
     ...byOwner,
-    summary: "Remove a schedule; its jobs go on",
+    summary: "Remove a schedule; its jobs keep running",
     answer: z.object({ name: z.string(), done: z.boolean() }),
   },
   runSchedule: {

@@ -34,7 +34,7 @@ export function localTime({ timezone }: Pick<ScheduleView, "timezone">, iso: str
 export const overlapWords: Readonly<Record<ScheduleView["overlap"], string>> = {
   follow: "a run waits for the one before it",
   replace: "a run cancels the one before it",
-  skip: "a run is skipped while the one before it goes on",
+  skip: "a run is skipped if the previous one has not ended",
   allow: "runs may overlap",
 };
 

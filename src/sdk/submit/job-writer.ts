@@ -305,7 +305,7 @@ export class JobWriter {
 
   #keyReused({ id }: JobView, cause?: unknown): SkeinError {
     const key = JSON.stringify(this.#plan.options.key);
-    const message = `The key ${key} stands for job ${id}, which has different or fewer inputs.`;
+    const message = `The key ${key} already belongs to job ${id}, which has different or fewer inputs.`;
     return new SkeinError("key_reused", message, { cause });
   }
 

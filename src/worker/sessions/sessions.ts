@@ -69,7 +69,7 @@ const endedHint =
 const cloneHint =
   "If one machine is a copy of the other, join again on the copy, with a line from `skein invite` and --id NAME. " +
   "Do not run `skein leave` there, which would end the original too.";
-const doctorHint = "If this goes on, run `skein doctor` on this machine.";
+const doctorHint = "If this continues, run `skein doctor` on this machine.";
 const unknownHint =
   "If the cluster was restored from a backup, join again with a line from `skein invite`.";
 

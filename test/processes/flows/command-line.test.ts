@@ -72,7 +72,7 @@ test.each(["run", "map --input 1..1"])(
     expect(await start(named() ?? "").code).toBe(0);
     expect(await waiting.code).toBe(0);
     expect(waiting.said.stdout).toBe("mended\n");
-    expect(waiting.said.stderr.match(/what to do/g)).toHaveLength(1);
+    expect(waiting.said.stderr.match(/for a manual retry/g)).toHaveLength(1);
   },
 );
 

@@ -14,7 +14,7 @@ export function AskingCard({ job, asks }: { readonly job: string; readonly asks:
   const first = tasks.data?.pages[0]?.items.slice(0, namedMax);
   const until = exactTime(asks.until).replace(/:\d\d\.\d+/, "");
   return (
-    <Card title="Tasks that ask" note={`without an answer, they end as failed at ${until}`} wide>
+    <Card title="Held tasks" note={`unless they are retried, they end as failed at ${until}`} wide>
       {tasks.error && !first ? <Trouble error={tasks.error} what="The tasks" /> : null}
       {tasks.isPending ? <Loading what="tasks" /> : null}
       <ul className="asking">

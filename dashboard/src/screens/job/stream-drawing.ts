@@ -2,8 +2,8 @@
 
 import type { StreamView } from "../../../../src/client/index.ts";
 import { pictureStates } from "../../../../src/protocol/picture-states.ts";
-import { duration } from "../../../../src/protocol/text.ts";
 import { themeColour, type Canvas } from "../../ui/canvas.ts";
+import { latency } from "../../ui/format.ts";
 import { lookOf } from "../../ui/states.tsx";
 
 export const namesPx = 120;
@@ -221,7 +221,7 @@ function drawAxis({ context, height }: Canvas, scale: Scale): void {
     if (x > left + width - 34) continue;
     context.fillStyle = text;
     context.fillText(
-      at === 0 ? "0" : duration(at).replace(".0 ", " "),
+      at === 0 ? "0" : latency(at).replace(".0 ", " "),
       x + 3,
       height - axisPx / 2 + 3,
     );

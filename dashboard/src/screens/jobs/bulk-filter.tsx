@@ -88,7 +88,7 @@ export function ConfirmFilter(props: {
 
 export function retryQuestion(jobs: number, someAsk: boolean): string {
   if (!someAsk) return `Submit ${plural(jobs, "new job")} of the tasks that did not succeed?`;
-  return `Retry ${plural(jobs, "job")}? Tasks that ask run again in their own job. A job that has ended is retried as a new one.`;
+  return `Retry ${plural(jobs, "job")}? Held tasks run again in their own job. A job that has ended is retried as a new one.`;
 }
 
 function Outcome({ outcome }: { readonly outcome: BulkView }) {

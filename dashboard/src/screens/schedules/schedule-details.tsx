@@ -98,7 +98,7 @@ function Actions({ schedule: { name, paused } }: { readonly schedule: ScheduleVi
   const run = useMutation({
     mutationFn: async () => {
       const { id, skipped } = await client.runSchedule(name);
-      if (skipped) throw new Error(`No run was made, because job ${shortId(id)} has not ended.`);
+      if (skipped) throw new Error(`No run was started, because job ${shortId(id)} has not ended.`);
       await navigate({ to: "/jobs/$job", params: { job: id } });
     },
   });

@@ -102,7 +102,7 @@ function Reproduce({ id }: { readonly id: string }) {
 
 function changesOf(id: string) {
   return [
-    { does: "Retry it, if it asks", command: `skein task retry ${id}` },
+    { does: "Retry it, if it is held", command: `skein task retry ${id}` },
     { does: "Cancel it alone", command: `skein task cancel ${id}` },
   ];
 }

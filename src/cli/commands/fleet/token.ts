@@ -181,17 +181,17 @@ function sayRevoked(ended: EndedTokensView, cli: Cli): void {
   const { name, jobs, jobsTotal, made, services = [], schedules = [] } = ended;
   cli.say(`${cli.err.symbols.ok} Every token of ${name} is revoked.`);
   if (jobsTotal > 0) {
-    const text = `${plural(jobsTotal, "job")} of ${name} will go on.`;
+    const text = `${plural(jobsTotal, "job")} of ${name} will keep running.`;
     cli.sayNext(text, ["cancel", `skein job cancel --filter ${shellWord(`by:${name}`)}`]);
     cli.print(jobs.map((job) => `${shortId(job.id)}  ${job.name}\n`).join(""));
   }
   if (services.length > 0) {
-    const text = `${plural(services.length, "service")} of ${name} will go on, but can no longer use the API.`;
+    const text = `${plural(services.length, "service")} of ${name} will keep running, but can no longer use the API.`;
     cli.sayNext(text, ["remove one", "skein service remove NAME"]);
     cli.print(`${services.join("\n")}\n`);
   }
   if (schedules.length > 0) {
-    const text = `${plural(schedules.length, "schedule")} of ${name} will make no runs until ${name} has a new token.`;
+    const text = `${plural(schedules.length, "schedule")} of ${name} will not run until ${name} has a new token.`;
     cli.sayNext(text, ["remove one", "skein schedule remove NAME"]);
     cli.print(`${schedules.join("\n")}\n`);
   }

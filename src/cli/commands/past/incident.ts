@@ -148,7 +148,7 @@ function whenText(
 ): string {
   const end = until ?? stopped;
   if (end === undefined)
-    return `Since ${said(since)}. It still goes on, after ${between(since, null, now)}.`;
+    return `Since ${said(since)}. It has not ended after ${between(since, null, now)}.`;
   const [from, to] = [said(since), said(end)];
   const span = from === to ? `At ${from}.` : `From ${from} to ${to}.`;
   return until === null ? `${span} It has stopped, and counts as over after a quiet minute.` : span;

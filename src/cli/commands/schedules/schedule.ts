@@ -77,7 +77,7 @@ function defineGet(get: Command, cli: Cli): void {
 }
 
 function definePause(pause: Command, cli: Cli): void {
-  described(pause, "Make no more runs until the schedule is resumed. Its jobs go on.", [
+  described(pause, "Start no more runs until the schedule is resumed. Its jobs keep running.", [
     'skein schedule pause nightly --reason "the database moves"',
   ]);
   pause.argument("<schedule>").option("--reason <text>", "shown to whoever lists the schedules");
@@ -153,7 +153,7 @@ A run with --scheduled neither waits for other runs nor replaces them.`;
         { signal: cli.io.signal },
       );
       if (options.json) return cli.json({ job: id, ...(skipped && { skipped }) });
-      if (skipped) cli.say(`No run was made, because job ${shortId(id)} has not ended.`);
+      if (skipped) cli.say(`No run was started, because job ${shortId(id)} has not ended.`);
       cli.print(`${id}\n`);
       cli.raw(stepsText([["output", `skein logs ${shortId(id)} -f`]], cli.err));
     },
@@ -168,7 +168,7 @@ function isoTime(text: string): string {
 }
 
 function defineRemove(remove: Command, cli: Cli): void {
-  described(remove, "Remove a schedule. Its jobs go on.", ["skein schedule remove nightly"]);
+  described(remove, "Remove a schedule. Its jobs keep running.", ["skein schedule remove nightly"]);
   clusterOptions(jsonOption(dryRunOption(remove.argument("<schedule>")))).action(
     async (name: string, options: ClusterOptions & { readonly dryRun?: boolean }) => {
       const client = await cli.client(options);

@@ -64,7 +64,7 @@ export function defineSet(set: Command, cli: Cli): void {
     )
     .option(
       "--overlap <what>",
-      "if the run before goes on: follow (default) or replace it, skip this one, or allow both",
+      "if the previous run has not ended: follow (default) or replace it, skip this one, or allow both",
       oneOf("follow", "replace", "skip", "allow"),
     )
     .option("--input <json>", "the input of each run")

@@ -112,7 +112,7 @@ function addFlows({ registry }: Metrics, see: See): void {
   registry.gauge(
     {
       name: "skein_tasks_asking",
-      help: `Tasks that have failed and ask what to do. They also count as waiting. ${sameOnAll}`,
+      help: `Tasks that have failed and are held for a manual retry. They also count as waiting. ${sameOnAll}`,
     },
     () => see((state) => [[askingTasks(state)?.tasks ?? 0]]),
   );

@@ -82,8 +82,8 @@ export const acts: Partial<Record<RouteName, string>> = {
   gatewayBeat: "act as a gateway",
   join: "be used to join",
   loginCode: "open the dashboard",
-  leave: "end its own token",
-  endTokens: "end tokens",
+  leave: "revoke its own token",
+  endTokens: "revoke tokens",
   tokens: "list tokens",
   makeToken: "invite workers, and only an admin can make other tokens",
 };

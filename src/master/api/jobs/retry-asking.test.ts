@@ -63,7 +63,7 @@ test("one task is retried alone, and a late repeat does not retry it again", asy
   expect((await retry(1, "a")).json).toMatchObject({ asks: true, attempt: 2 });
   expect((await viewOf(world, job)).asks?.tasks).toBe(2);
   expect((await retry(0, "a")).json).toMatchObject({ code: "key_reused" });
-  expect(said(await retry(2, "b"))).toBe(`409 Task ${job}/2 does not ask what to do.`);
+  expect(said(await retry(2, "b"))).toBe(`409 Task ${job}/2 is not held for a retry.`);
   expect((await retry(3, "c")).status).toBe(404);
 });
 

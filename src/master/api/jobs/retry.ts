@@ -88,7 +88,7 @@ export async function retry(
     throw new SkeinError("conflict", `Job ${source.id} has not ended.`, {
       // A cancel of the flow would lose the steps that have succeeded.
       hint: source.hasChildren
-        ? "To repeat a step that asks, retry that step's own job. `skein job list --children --filter asks:true` finds it."
+        ? "To repeat a held step, retry that step's own job. `skein job list --children --filter asks:true` finds it."
         : "Wait for it to end, or cancel it first.",
     });
   }

@@ -195,7 +195,7 @@ describe("an idempotency key", () => {
     };
     const first = await submit(commandSpec);
     const id = String(first["id"]);
-    const since = `The key "squares-v1" stands for job ${id.slice(0, 8)}, submitted just now with`;
+    const since = `The key "squares-v1" already belongs to job ${id.slice(0, 8)}, submitted just now with`;
     const code = { ...commandSpec.code, argv: ["false"] };
     expect(await submit({ ...commandSpec, code })).toMatchObject({
       code: "key_reused",

@@ -221,7 +221,7 @@ async function submitError(
   const own = JSON.stringify(key.key.slice(key.key.indexOf("/") + 1));
   const since = ago(context.clock.wall() - known.created);
   const what = difference(known.spec, spec);
-  const message = `The key ${own} stands for job ${known.id.slice(0, 8)}, submitted ${since} with ${what}.`;
+  const message = `The key ${own} already belongs to job ${known.id.slice(0, 8)}, submitted ${since} with ${what}.`;
   return new SkeinError(refusal.code, message, {
     hint: "Use another key.",
     job: known.id,

@@ -28,7 +28,7 @@ test.each([
   [{ lines: `@{"stored":{"hash":"${gone}","size":1}}\n` }, "is not stored"],
   [{ spec: { task: "t", code: { kind: "function", bundle: gone } } }, "is not stored"],
   [{ spec: { ...commandSpec, after: [] } }, "after"],
-  [{ spec: { ...commandSpec, onFailure: "ask" } }, "would hold back the next runs"],
+  [{ spec: { ...commandSpec, onFailure: "ask" } }, "would block the next runs"],
   [{ spec: { ...commandSpec, unique: "a" }, overlap: "allow" }, 'cannot have the overlap "allow"'],
   [{ spec: { ...commandSpec, gang: true } }, "A gang has 2 to"],
 ])("a schedule that could never run is refused: %#", async (more, text) => {

@@ -97,7 +97,7 @@ function checkSpec({ spec, overlap }: Body, tasks: number): void {
   }
   if (overlap !== "allow" && spec.onFailure === "ask") {
     const hint = 'Choose the overlap "allow".';
-    throw invalid("A run that asks what to do would hold back the next runs for a week.", hint);
+    throw invalid("A run with a held task would block the next runs for a week.", hint);
   }
   if (spec.gang && (tasks < 2 || tasks > limits.gangMax)) {
     const message = `A gang has 2 to ${limits.gangMax} tasks, and this schedule has ${tasks}.`;

@@ -20,9 +20,9 @@ export async function handleRetryTask(
   if (await retryAsking(context.master, { job, task, key, actor: bearer })) {
     return (await seeTask(context, job, task)).view;
   }
-  throw new SkeinError("conflict", `Task ${view.name} does not ask what to do.`, {
+  throw new SkeinError("conflict", `Task ${view.name} is not held for a retry.`, {
     hint: over
       ? "It has ended. `skein job retry` makes a new job of the tasks that did not succeed."
-      : `Only a task that has failed for good asks, and only with \`onFailure: "ask"\`.`,
+      : `A task is held only after its last attempt has failed, and only with \`onFailure: "hold"\`.`,
   });
 }

@@ -279,7 +279,7 @@ function attemptsOf({ attempts, outcome }: TaskRecord, { tries, isGang, state }:
   if (outcome && outcome.attempt > 0) {
     const { attempt, worker } = outcome;
     const ran = Math.round(runMsOf(outcome));
-    const text = `${sentence(endText(outcome))}. That is its outcome, after ${ran} ms.`;
+    const text = `${sentence(endText(outcome))}. It ran for ${ran} ms.`;
     told.push({ attempt, worker, text });
   }
   return told;

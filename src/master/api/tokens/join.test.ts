@@ -153,11 +153,11 @@ describe("tokens", () => {
       await holder(world, "viewer", "ana"),
     ];
     expect((await world.post("/v1/leave", {}, laptop)).status).toBe(200);
-    expect(said(await whoami(laptop))).toMatch(/^401 ana ended this token at \d\d:\d\d/);
+    expect(said(await whoami(laptop))).toMatch(/^401 ana revoked this token at \d\d:\d\d/);
     expect((await endName(world, "ana", desktop)).status).toBe(200);
     expect((await whoami(desktop)).status).toBe(401);
     expect(said(await world.post("/v1/leave", {}))).toBe(
-      "409 The cluster's own token cannot be ended.",
+      "409 The cluster's own token cannot be revoked.",
     );
   });
 

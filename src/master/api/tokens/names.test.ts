@@ -55,7 +55,7 @@ describe("a person", () => {
   test("reads a reused key as she wrote it", async () => {
     await submitAs(world, ana, { key: "a/b" });
     const again = await world.post("/v1/jobs", { spec: commandSpec, inputs: [2], key: "a/b" }, ana);
-    expect(said(again)).toContain('409 The key "a/b" stands for job');
+    expect(said(again)).toContain('409 The key "a/b" already belongs to job');
   });
 
   test("changes only her own jobs by a filter that matches others too", async () => {

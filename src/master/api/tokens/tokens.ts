@@ -66,7 +66,7 @@ export async function handleEndTokens(
 ): Promise<EndedTokensView> {
   const { master, clock } = context;
   if (name === bearer.name) context.requests.spare(reply.raw);
-  else requireAccess(bearer, { may: may.administer, act: "end the tokens of another name" });
+  else requireAccess(bearer, { may: may.administer, act: "revoke the tokens of another name" });
   checkNoSecret(master, name);
   const bytes = 256 + 70 * master.loop.peek((state) => tokensNamed(state, name).length);
   await propose(master, { kind: "endTokens", actor: bearer, name }, bytes).catch(

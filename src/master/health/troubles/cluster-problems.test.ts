@@ -114,11 +114,13 @@ test("tasks that ask are named, with the command that goes on", async () => {
   const id = job.slice(0, 8);
   const failed = { code: endReasons.error.code };
   await world.report(worker, job, [{ task: 1, ...failed }]);
-  expect(await verdict()).toBe(`Task ${id}/1 (echo) failed and asks what to do.`);
+  expect(await verdict()).toBe(`Task ${id}/1 (echo) failed and is held for a manual retry.`);
   expect((await overview()).attention).toMatchObject([{ hint: `skein task retry ${id}/1` }]);
   expect((await why(job, 1)).attempts[0]?.text).toMatch(/1 of 1; it asked what to do\.$/);
   await world.report(worker, job, [{ task: 0, ...failed }]);
-  expect(await verdict()).toBe(`2 tasks of job ${id} (echo) failed and ask what to do.`);
+  expect(await verdict()).toBe(
+    `2 tasks of job ${id} (echo) failed and are held for a manual retry.`,
+  );
   expect((await world.get("/v1/status")).json["asks"]).toEqual({ tasks: 2, jobs: [job] });
   await world.post(`/v1/jobs/${job}/cancel`);
   await expect.poll(verdict).toMatch(/^Healthy/);

@@ -11,7 +11,7 @@ export function askingProblems(state: State, max: number) {
   const problems = jobs.slice(0, max).map(problemOf);
   const more = jobs.length - max;
   if (more <= 0) return problems;
-  const text = `Tasks of ${more === 1 ? "1 more job" : `${more} more jobs`} ask, too.`;
+  const text = `Tasks of ${more === 1 ? "1 more job" : `${more} more jobs`} are also held.`;
   return [...problems, { text, hint: "skein job list --filter asks:true", link: "/jobs" }];
 }
 
@@ -34,11 +34,11 @@ function problemOf(job: Job): { text: string; hint: string; link: string } {
   const id = job.id.slice(0, 8);
   const tasks = asksOf(job)?.tasks ?? 0;
   if (tasks > 1) {
-    const text = `${tasks} tasks of job ${id} (${job.spec.task}) failed and ask what to do.`;
+    const text = `${tasks} tasks of job ${id} (${job.spec.task}) failed and are held for a manual retry.`;
     return { text, hint: `skein job retry ${id}`, link: `/jobs/${job.id}` };
   }
   const task = firstAsking(job);
-  const text = `Task ${id}/${task} (${job.spec.task}) failed and asks what to do.`;
+  const text = `Task ${id}/${task} (${job.spec.task}) failed and is held for a manual retry.`;
   return { text, hint: `skein task retry ${id}/${task}`, link: `/jobs/${job.id}/${task}` };
 }
 

@@ -7,7 +7,7 @@ import type { Loop } from "../../deciding/loop/loop.ts";
 export interface KeyWatchOptions {
   readonly loop: Pick<Loop, "leads" | "peek" | "request" | "stop">;
   readonly pin: string;
-  /** The key is new. It replaces the one that the journal names now, which ends all tokens. */
+  /** The key is new. It replaces the one that the journal names now, which revokes all tokens. */
   readonly replace: boolean;
   readonly onOtherKey: () => void;
 }

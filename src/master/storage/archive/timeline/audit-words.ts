@@ -70,7 +70,7 @@ export function tokenEndedWords(token: Token, by: string) {
   const { name, invitation } = token;
   const invited = invitation?.named ? `the invitation for ${name}` : name;
   const what = invitation ? invited : `the token of ${name}${placeOf(token)}`;
-  const did = token.ended?.why === "replaced" ? "A new token replaced" : `${subject(by)} ended`;
+  const did = token.ended?.why === "replaced" ? "A new token replaced" : `${subject(by)} revoked`;
   return { text: `${did} ${what}`, by, ...machineOf(token) };
 }
 
