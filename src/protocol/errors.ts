@@ -250,8 +250,8 @@ export const errorKinds = {
     409,
     5,
     false,
-    "The attempt that asks is over",
-    "Nothing: the task has ended, or another attempt has taken over.",
+    "The calling attempt has ended",
+    "No action is needed. The task has ended, or another attempt has taken over.",
   ),
   cannot_wait: kind(
     409,

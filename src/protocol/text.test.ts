@@ -27,7 +27,7 @@ test("times, sizes and counts read as people write them", () => {
 test("an age is rounded down, an estimate up, and an outage keeps its tenths", () => {
   expect([3_900, 119_000, 7_199_000, 172_800_000].map(age)).toEqual(["3 s", "1m", "1h", "2d"]);
   expect([999, 3_100, 121_000].map(lasting)).toEqual(["less than a second", "4 s", "3 min"]);
-  expect([4, 420, 75_000].map(took)).toEqual(["0.1 s", "0.4 s", "1m 15s"]);
+  expect([40, 9_960, 41_300, 75_000].map(took)).toEqual(["0.1 s", "10 s", "41 s", "1m 15s"]);
 });
 
 test("only the whole part of a number is grouped", () => {

@@ -8,6 +8,7 @@ import {
   taskStates,
   type TaskState,
 } from "../../protocol/model.ts";
+import { listed, plural } from "../../protocol/text.ts";
 import { classFor } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
@@ -233,14 +234,14 @@ function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[
   } else if (queueLimitRoom(queue) === 0) {
     const { runningMax } = queue.settings;
     const held = queue.held > 0 ? ` (${queue.held} of them still being stopped)` : "";
-    const text = `Queue "${queue.name}" is running its limit of ${taskCount(runningMax)}${held}.`;
+    const text = `Queue "${queue.name}" is running its limit of ${plural(runningMax, "task")}${held}.`;
     reasons.push(reason("queue", text));
   }
   const { concurrency } = job.spec;
   if (concurrency !== null && keyLimitRoom(state, job) === 0) {
     // The newest job of a key sets its limit.
     const { limit } = state.concurrency.get(concurrency.key) ?? concurrency;
-    const text = `Key "${concurrency.key}" is running its limit of ${taskCount(limit)}.`;
+    const text = `Key "${concurrency.key}" is running its limit of ${plural(limit, "task")}.`;
     reasons.push(reason("concurrency", text));
   }
   for (const text of rateSentences(state, job, time)) reasons.push(reason("rate", text));
@@ -316,12 +317,6 @@ function ailingText(why: string): string {
   return why === "" ? "it can start nothing now" : `it can start nothing now: ${why}`;
 }
 
-/** Lists the first five ids and counts the rest. */
-export function listed(ids: readonly string[]): string {
-  const shown = ids.slice(0, 5).join(", ");
-  return ids.length > 5 ? `${shown} and ${ids.length - 5} more` : shown;
-}
-
 function verdictOf(state: TaskState, reasons: readonly Reason[]): string {
   const [first] = reasons;
   if (!first) return "";
@@ -331,8 +326,4 @@ function verdictOf(state: TaskState, reasons: readonly Reason[]): string {
   const isLasting = rankOf(first.rule) === 2;
   const none = isLasting ? "No worker in the cluster can run it" : "No worker can take it now";
   return `${none}. ${listed(first.workers)}: ${first.text}.`;
-}
-
-function taskCount(n: number): string {
-  return n === 1 ? "1 task" : `${n} tasks`;
 }

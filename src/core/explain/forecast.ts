@@ -2,6 +2,7 @@
 // are divided by the queue's share of the suitable slots. The text states what the estimate is based on, or
 // that nothing has been measured yet.
 
+import { lasting, plural } from "../../protocol/text.ts";
 import { slotCount } from "../accounting.ts";
 import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
@@ -58,11 +59,11 @@ export function forecast(
   const share = shareOf(state, job);
   const ms = Math.ceil((work * share.all) / (slots * share.own) / 1_000);
   const first =
-    line.tasks === 0 ? "only running tasks before it" : `${counted(line.tasks, "task")} before it`;
+    line.tasks === 0 ? "only running tasks before it" : `${plural(line.tasks, "task")} before it`;
   const others = share.all > share.own ? `, ${share.own} of ${share.all} shares` : "";
   return {
     ms,
-    text: `It starts in about ${lasting(ms)}: ${first}, ${counted(slots, "slot")}${others}, based on measured run times.`,
+    text: `It starts in about ${lasting(ms)}: ${first}, ${plural(slots, "slot")}${others}, based on measured run times.`,
   };
 }
 
@@ -145,19 +146,4 @@ function shareOf(state: State, job: Job): { readonly own: number; readonly all: 
   }
   const { settings } = present(state.queues.get(job.spec.queue), "queue");
   return { own: settings.weight, all: Math.max(all, settings.weight) };
-}
-
-export function counted(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? "" : "s"}`;
-}
-
-/** Formats a duration, rounded up to a natural unit. */
-export function lasting(ms: number): string {
-  if (ms < 1_000) return "less than a second";
-  const seconds = Math.ceil(ms / 1_000);
-  if (seconds <= 120) return `${seconds} s`;
-  const minutes = Math.ceil(seconds / 60);
-  if (minutes <= 120) return `${minutes} min`;
-  const hours = Math.ceil(minutes / 60);
-  return hours <= 72 ? `${hours} h` : `${Math.ceil(hours / 24)} days`;
 }

@@ -3,6 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { endReason, taskState } from "../../protocol/model.ts";
+import { plural } from "../../protocol/text.ts";
 import { classFor } from "../classes.ts";
 import { endOfMember, gangOf, isSuccess } from "../gangs/ends.ts";
 import { couldEverRun, isSuitable } from "../placement/filters.ts";
@@ -11,14 +12,13 @@ import { allowancesOf, freeBerths, fullBerths, sumOf } from "../placement/gang-r
 import { isKeptFrom } from "../placement/gangs.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { Change } from "./change.ts";
-import { counted } from "./forecast.ts";
 
 /** Says what a waiting member waits for, unless that is a job or a delay of its own. */
 export function memberText(job: Job, task: number): string {
   if (job.open) return "Its gang starts when the job is closed, because more tasks may follow.";
   const end = endOfMember(job, task);
   if (!end) return "It waits until all members of its gang can start.";
-  const others = counted(job.tasks.counts[taskState.assigned] ?? 0, "other member");
+  const others = plural(job.tasks.counts[taskState.assigned] ?? 0, "other member");
   const broken = brokenText(job);
   if (broken !== undefined) return `${broken} It waits for ${others} to stop.`;
   return `It has finished, and gets its outcome with the whole gang: it waits for ${others}.`;
@@ -37,7 +37,7 @@ export function pauseText(job: Job, seconds: number): string {
   const failures = job.tasks.run?.failures[0] ?? 0;
   const why =
     setbacks > 0
-      ? `Its gang has lost ${counted(setbacks, "round")} in a row by no fault of its own`
+      ? `Its gang has lost ${plural(setbacks, "round")} in a row by no fault of its own`
       : `Its gang failed ${failures} of ${job.spec.retry.attempts} times`;
   return `${why}, and starts again in ${seconds} s.`;
 }
@@ -95,7 +95,7 @@ export function roomText(
 
 function reservingText(state: State, job: Job, time: number): string {
   const { reserved, since } = gangOf(job);
-  if (reserved?.length) return ` It has reserved ${counted(reserved.length, "worker")}.`;
+  if (reserved?.length) return ` It has reserved ${plural(reserved.length, "worker")}.`;
   const left = since + limits.reserveAfterMs - time;
   if (left > 0) return ` In ${Math.ceil(left / 1_000)} s it reserves workers.`;
   const holder = state.jobs.get(state.gangs.reserving);

@@ -1,12 +1,13 @@
 // Says how the rates of a job's queue and key hold its ready tasks back.
 
 import type { Rate } from "../../protocol/model.ts";
+import { lasting, plural } from "../../protocol/text.ts";
 import { present } from "../invariants.ts";
 import { nextStartAt } from "../rates/pace.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import type { Job, State } from "../state.ts";
 import type { Pace } from "../rates/pace-state.ts";
-import { counted, lasting, type Forecast } from "./forecast.ts";
+import { type Forecast } from "./forecast.ts";
 import type { InLine } from "./in-line.ts";
 
 interface Limit {
@@ -37,7 +38,7 @@ export function rateForecast(
     const { count, perMs } = pace.rate;
     const ms = Math.max(0, nextStartAt(pace) - time) + Math.ceil((before * perMs) / count);
     if (ms <= (latest.ms ?? 0)) continue;
-    const first = before === 0 ? "it is next" : `${counted(before, "task")} must start before it`;
+    const first = before === 0 ? "it is next" : `${plural(before, "task")} must start before it`;
     latest = { ms, text: `It starts in ${shortly(ms)} at the earliest. ${text}, and ${first}.` };
   }
   return latest;
@@ -67,7 +68,7 @@ const periods = [
 export function rateWords({ count, perMs }: Rate): string {
   const fitting = periods.find(([length]) => perMs % length === 0);
   const [ms, one, unit] = present(fitting, "unit of a rate");
-  return `${counted(count, "task")} ${perMs === ms ? one : `in ${counted(perMs / ms, unit)}`}`;
+  return `${plural(count, "task")} ${perMs === ms ? one : `in ${plural(perMs / ms, unit)}`}`;
 }
 
 /** The wait for a rate is often below a second, so short waits get a decimal. */

@@ -4,6 +4,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { ownTokenName, type JobSpec } from "../../protocol/model.ts";
+import { shortId } from "../../protocol/text.ts";
 import { findKey } from "../jobs/keys.ts";
 import { vouchesFor } from "../tokens/token-table.ts";
 import type { RequestKey } from "../entry.ts";
@@ -69,12 +70,12 @@ function runOrSkip(
     return { kind: "late", why: "It was more than a minute late." };
   }
   const queued = queuedRun(turn.state, schedule);
-  if (queued) return { kind: "overlap", why: `Job ${queued.id.slice(0, 8)} had not started.` };
+  if (queued) return { kind: "overlap", why: `Job ${shortId(queued.id)} had not started.` };
   const answer = submitRun(turn, schedule, { ...run, wall, key: null, isAside: false });
   if (!answer.ok) return { kind: "refused", why: answer.message };
   if (answer.isNew) return run.id;
   const { id } = present(turn.state.jobs.get(answer.job), "the earlier run");
-  return { kind: "overlap", why: `Job ${id.slice(0, 8)} had not ended.` };
+  return { kind: "overlap", why: `Job ${shortId(id)} had not ended.` };
 }
 
 /**

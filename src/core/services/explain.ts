@@ -2,13 +2,14 @@
 // filters that place it (S5).
 
 import { limits } from "../../protocol/limits.ts";
+import { listed } from "../../protocol/text.ts";
 import type { Service } from "./service.ts";
 import { isHealthy, isLeaving, needsRoom, replicasOf, servesOf } from "./replicas.ts";
 import { stays, takesCalls, targetOf, type Replica } from "./replicas.ts";
 import { clearsTheWay, mayStart } from "./stop-first.ts";
 import { serviceState } from "./status.ts";
 import type { State } from "../state.ts";
-import { explain, listed, type WorkerFacts } from "../explain/explain.ts";
+import { explain, type WorkerFacts } from "../explain/explain.ts";
 
 export interface ServiceExplanation {
   /** One sentence. */

@@ -1,6 +1,7 @@
 // A name, a route and a function each lead to at most one service.
 
 import type { ServedFunction, ServiceRoute } from "../../protocol/model.ts";
+import { listed } from "../../protocol/text.ts";
 import { byText } from "../classes.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
@@ -9,11 +10,8 @@ const namesShown = 20;
 
 export function unknownService(state: State, name: string): Refusal {
   const names = [...state.services.keys()].toSorted(byText);
-  const more = names.length > namesShown ? ` and ${names.length - namesShown} more` : "";
   const known =
-    names.length === 0
-      ? "There are no services."
-      : `There are: ${names.slice(0, namesShown).join(", ")}${more}.`;
+    names.length === 0 ? "There are no services." : `There are: ${listed(names, namesShown)}.`;
   return refuse("unknown_service", `Nothing here answers to ${JSON.stringify(name)}. ${known}`);
 }
 

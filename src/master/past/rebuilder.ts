@@ -11,6 +11,7 @@ import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { count, sizeText } from "../../protocol/text.ts";
 import { DigestWitness, foldBatch } from "../deciding/state-machine/replay.ts";
 import { outOfReach, type Sources } from "./out-of-reach.ts";
 import type { Start } from "./starts.ts";
@@ -152,15 +153,14 @@ export class Rebuilder {
 
   #checkMemory(bytes: number): void {
     if (bytes <= this.#freeBytes * pastLimits.pastMemoryShare) return;
-    const mib = (count: number) => `${Math.ceil(count / 2 ** 20).toLocaleString("en-US")} MiB`;
-    const has = `${this.#sources.master} may use only half of its ${mib(this.#freeBytes)} of free memory`;
-    throw new SkeinError("too_large", `That state needs at least ${mib(bytes)}, and ${has}.`, {
+    const has = `${this.#sources.master} may use only half of its ${sizeText(this.#freeBytes)} of free memory`;
+    throw new SkeinError("too_large", `That state needs at least ${sizeText(bytes)}, and ${has}.`, {
       hint: "Ask another master with --url.",
     });
   }
 
   #paused(batchesLeft: number): SkeinError {
-    const left = `${batchesLeft.toLocaleString("en-US")} batches are left`;
+    const left = `${count(batchesLeft)} batches are left`;
     const message = `Master ${this.#sources.master} is still rebuilding that moment: ${left}.`;
     return new SkeinError("overloaded", message, {
       hint: "Ask again within a minute, and it goes on from there.",

@@ -8,6 +8,7 @@ import { regularWorkers } from "../../core/on-worker.ts";
 import { couldEverRun, isSuitable, quantity, words } from "../../core/placement/filters.ts";
 import type { Amount, Job, State, Worker } from "../../core/state.ts";
 import { isHiddenLabel } from "../../protocol/model.ts";
+import { shortId } from "../../protocol/text.ts";
 
 export interface WaitReason {
   readonly rule: string;
@@ -45,7 +46,7 @@ export function waitReason(state: State, job: Job, task: number, time: number): 
 function upstreamOf({ spec: { after } }: Job): string {
   const [first] = after;
   if (!first || after.length > 1) return "the jobs before it";
-  const job = `job ${first.job.slice(0, 8)}`;
+  const job = `job ${shortId(first.job)}`;
   return first.mode === "each" ? `its task of ${job}` : job;
 }
 

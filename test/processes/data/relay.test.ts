@@ -104,7 +104,7 @@ describe("on several machines", () => {
     let isInvited = false;
     huge.sent.on("continue", () => (isInvited = true));
     expect(await text(await huge.response)).toMatch(
-      /507.*No worker has room for 80 GB\. The most room is on w\d: \d+ MB\./,
+      /507.*No worker has room for 75 GiB\. The most room is on w\d: [\d.]+ MiB\./,
     );
     expect(isInvited).toBe(false);
     const talk = send("PUT", "/v1/data/talk.mp4", asks);
@@ -239,7 +239,7 @@ describe("on several machines", () => {
       .poll(async () => (await client.status()).verdict, patient)
       .toContain("no copy that can be read. Start w1 or w2 again.");
     cluster.startWorker("w1");
-    await expect.poll(why, patient).toMatch(/It fetches film\.mp4: \d+ of 39 MiB/);
+    await expect.poll(why, patient).toMatch(/It fetches film\.mp4: [\d.]+ \w+ of 38 MiB/);
   });
 
   test("a drain says how much is being copied", async () => {

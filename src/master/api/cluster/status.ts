@@ -1,7 +1,6 @@
 // GET /v1/version and /v1/status. The status starts with a verdict that names any problems and their fixes.
 
 import { awakeOn } from "../../../core/accounting.ts";
-import { counted, lasting } from "../../../core/explain/forecast.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { serviceState } from "../../../core/services/status.ts";
@@ -9,6 +8,7 @@ import type { State, Worker } from "../../../core/state.ts";
 import { clientProtocol } from "../../../protocol/messages.ts";
 import { drillQueue, servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
+import { lasting, plural } from "../../../protocol/text.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
@@ -147,17 +147,14 @@ export function healthy(state: State, time: number): string {
   if (workers.length === 0) {
     return `Healthy: no worker ${regularWorkers(state).length === 0 ? "has joined yet" : "takes work now"}.`;
   }
-  const parts = [
-    workersText(workers.length),
-    `${running === 1 ? "1 task" : `${running} tasks`} running`,
-  ];
+  const parts = [plural(workers.length, "worker"), `${plural(running, "task")} running`];
   if (asleep > 0) parts.push(`${asleep} asleep`);
   if (waiting > 0) parts.push(`${waiting} waiting`);
   const isAnyReady = [...state.classes.values()].some(
     ({ queue }) => queue !== servicesQueue && queue !== drillQueue,
   );
   if (isAnyReady) parts.push(`oldest wait ${lasting(waited)}`);
-  if (state.services.size > 0) parts.push(counted(state.services.size, "service"));
+  if (state.services.size > 0) parts.push(plural(state.services.size, "service"));
   return `Healthy: ${parts.join(", ")}.`;
 }
 
@@ -169,10 +166,6 @@ function tasksRunning(state: State, worker: Worker): number {
     if (job && !job.spec.serves) running += awakeOn(worker, job);
   }
   return running;
-}
-
-function workersText(count: number): string {
-  return count === 1 ? "1 worker" : `${count} workers`;
 }
 
 /** The number of services in each state that has any. */

@@ -1,9 +1,9 @@
 // Describes which failures the cluster can survive, given its journal engine, its live masters and the
 // copies of its blobs.
 
+import { plural } from "../../../protocol/text.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { numberText } from "../../data/relay/words.ts";
 
 /** Several machines can look like redundancy, so a cluster with a key is told what it lacks. */
 const oneDisk =
@@ -73,7 +73,7 @@ function riskOfBlobs({ blobs, loop }: Master): string | undefined {
   if (!isCurrent) return "the copies of blobs are still being counted";
   if (exposed + missing === 0) return undefined;
   const count = exposed || missing;
-  const what = count === 1 ? "1 blob" : `${numberText(count)} blobs`;
+  const what = plural(count, "blob");
   if (exposed === 0) return `${what} cannot be read`;
   return `losing one machine can lose data: ${what} ${count === 1 ? "is" : "are"} on one machine only`;
 }

@@ -5,7 +5,6 @@ import { noBlobs } from "../../../core/data/blob-facts.ts";
 import { createState } from "../../../core/state.ts";
 import type { BlobSummary, HolderFacts } from "../../data/blobs/blobs.ts";
 import { noCounts } from "../../data/blobs/scan.ts";
-import { sizeText } from "../../data/relay/words.ts";
 import { fetchText, roomText } from "../tasks/why-data.ts";
 import { blobProblems, unreadableBlobs } from "../../health/troubles/of-data.ts";
 
@@ -62,21 +61,20 @@ test("the status says which workers bring missing blobs back, and advises a remo
 });
 
 test("on full disks the status names the jobs that take the most room", () => {
-  expect(said({ isFull: true }).join()).toContain("take the most room: 4f2a91c0 (2.1 GB).");
+  expect(said({ isFull: true }).join()).toContain("take the most room: 4f2a91c0 (2.0 GiB).");
 });
 
 test("an input that fits on no worker is told apart from one that another worker can take", () => {
   const [small, large] = [worker("w1", 1e9), worker("w2", 31e9)];
-  expect(roomText(8e9, small, [small, large])).toBe("It has 8 GB, and w1 has room for 1 GB.");
+  expect(roomText(8e9, small, [small, large])).toBe("It has 7.5 GiB, and w1 has room for 954 MiB.");
   expect(roomText(80e9, small, [small, large])).toMatch(
-    /fits on no worker.*on w2: 31 GB.*skein data rm JOB/,
+    /fits on no worker.*on w2: 29 GiB.*skein data rm JOB/,
   );
 });
 
-test("a transfer names two of many peers, and sizes are rounded", () => {
+test("a transfer names two of many peers", () => {
   const from = ["w2", "w5", "a", "b", "c", "d", "e", "f"];
   expect(fetchText("genome.fa", { bytes: 412 * 2 ** 20, size: 2 ** 30, from })).toBe(
-    "It fetches genome.fa: 412 of 1,024 MiB, from w2, w5 and 6 others.",
+    "It fetches genome.fa: 412 MiB of 1.0 GiB, from w2, w5 and 6 others.",
   );
-  expect([0, 999, 999_999, 80e9].map(sizeText)).toEqual(["0 B", "999 B", "1 MB", "80 GB"]);
 });

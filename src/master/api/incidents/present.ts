@@ -5,6 +5,7 @@ import { stuckTasks } from "../../../core/explain/stuck.ts";
 import type { State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { taskState } from "../../../protocol/model.ts";
+import { shortId } from "../../../protocol/text.ts";
 import { firstFailingJob, type Advice, type Now } from "../../health/incidents/advice.ts";
 import { readArrival, type Arrival } from "../../health/incidents/arrivals.ts";
 import type { Finding } from "../../health/incidents/finding.ts";
@@ -51,7 +52,7 @@ export function nowOf(
   const paused = [...state.queues.values()].filter((queue) => queue.paused);
   const isStuck = findings.some(({ kind, until }) => kind === "NothingFits" && until === null);
   const ids = [
-    ...(facts?.blamed.jobs.map(({ id }) => id.slice(0, 8)) ?? []),
+    ...(facts?.blamed.jobs.map(({ id }) => shortId(id)) ?? []),
     ...findings.flatMap((finding) => firstFailingJob(finding) ?? []),
   ];
   return {
@@ -72,7 +73,7 @@ function jobStates(state: State, ids: ReadonlySet<string>): Now["jobs"] {
   const states = new Map<string, "unfinished" | "retried">();
   if (ids.size === 0) return states;
   for (const { id, ended, spec } of state.jobs.values()) {
-    const [own, retried = ""] = [id.slice(0, 8), spec.retryOf?.slice(0, 8)];
+    const [own, retried = ""] = [shortId(id), spec.retryOf?.slice(0, 8)];
     if (ended === "" && ids.has(own)) states.set(own, "unfinished");
     if (ids.has(retried)) states.set(retried, "retried");
   }
@@ -86,7 +87,7 @@ function remediesOf(state: State): Map<string, Advice[]> {
       const task = Math.max(0, job.tasks.state.indexOf(taskState.ready, job.tasks.readyFrom));
       const cancel = {
         text: "Or cancel the job.",
-        command: `skein job cancel ${job.id.slice(0, 8)}`,
+        command: `skein job cancel ${shortId(job.id)}`,
       };
       return [job.spec.task, [...outlook(state, job, task, state.time).change.map(toStep), cancel]];
     }),

@@ -43,7 +43,7 @@ test("tasks that ask are told apart from those that wait for a retry, and show t
   expect((await world.get("/metrics")).text).toContain("\nskein_tasks_asking 1\n");
   const rows = await listed(world, "/v1/events", `kind:attempt.failed job:${job}`);
   expect(rows.map(({ text }) => String(text).split("; ")[1])).toEqual([
-    "it asks what to do",
+    "it is held for a manual retry",
     "it will be retried",
   ]);
   await world.post(`/v1/jobs/${job}/cancel`);

@@ -12,6 +12,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { encodeRecord, type Position } from "../../../protocol/outcome-stream.ts";
+import { age, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -221,7 +222,7 @@ async function submitError(
   const own = JSON.stringify(key.key.slice(key.key.indexOf("/") + 1));
   const since = ago(context.clock.wall() - known.created);
   const what = difference(known.spec, spec);
-  const message = `The key ${own} already belongs to job ${known.id.slice(0, 8)}, submitted ${since} with ${what}.`;
+  const message = `The key ${own} already belongs to job ${shortId(known.id)}, submitted ${since} with ${what}.`;
   return new SkeinError(refusal.code, message, {
     hint: "Use another key.",
     job: known.id,
@@ -240,7 +241,5 @@ function difference(known: JobSpec, spec: JobSpec): string {
 }
 
 function ago(ms: number): string {
-  const minutes = Math.floor(ms / 60_000);
-  if (minutes < 1) return "just now";
-  return minutes < 120 ? `${minutes} min ago` : `${Math.floor(minutes / 60)} h ago`;
+  return ms < 60_000 ? "just now" : `${age(ms)} ago`;
 }

@@ -8,6 +8,7 @@ import { asksOf, isAsking } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { holds, type Term } from "../../../protocol/filter.ts";
 import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
+import { count } from "../../../protocol/text.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import type { Listing } from "../http/list-query.ts";
 import { StateSearch } from "./state-search.ts";
@@ -137,7 +138,7 @@ export class TaskFilter {
 
 /** Returns the `partial` note for a total that is a lower bound. */
 export function countedPart(looked: number): string {
-  return `The total may be higher: ${looked.toLocaleString("en-US")} tasks were scanned.`;
+  return `The total may be higher: ${count(looked)} tasks were scanned.`;
 }
 
 export function isByWorker(terms: readonly Term[]): boolean {

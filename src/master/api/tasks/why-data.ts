@@ -7,9 +7,10 @@ import type { Job, State } from "../../../core/state.ts";
 import type { FetchProgress } from "../../../protocol/data/blob-messages.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { taskState } from "../../../protocol/model.ts";
+import { shortId, sizeText } from "../../../protocol/text.ts";
 import type { HolderFacts } from "../../data/blobs/blobs.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { numberText, sizeText, whereText } from "../../data/relay/words.ts";
+import { whereText } from "../../data/relay/words.ts";
 import { inputLine } from "./view.ts";
 
 export interface TaskInState {
@@ -40,11 +41,10 @@ export function fetchText(
   name: string,
   { bytes, size, from }: Omit<FetchProgress, "hash">,
 ): string {
-  const [unit, word] = size < 10 * 2 ** 20 ? [2 ** 10, "KiB"] : [2 ** 20, "MiB"];
-  const done = `${numberText(Math.floor(bytes / unit))} of ${numberText(Math.ceil(size / unit))}`;
+  const done = `${sizeText(bytes)} of ${sizeText(size)}`;
   const shown = from.length > 3 ? [...from.slice(0, 2), `${from.length - 2} others`] : from;
   const peers = shown.join(", ").replace(/, (?=[^,]*$)/, " and ");
-  return `It fetches ${name}: ${done} ${word}${peers === "" ? "" : `, from ${peers}`}.`;
+  return `It fetches ${name}: ${done}${peers === "" ? "" : `, from ${peers}`}.`;
 }
 
 /** Says why a worker cannot get this input. */
@@ -105,5 +105,5 @@ function inputName({ state, job, task }: TaskInState, hash: string): string | un
   const made = after.find(({ job: id }) =>
     state.jobs.get(state.jobNumbers.get(id) ?? 0)?.payloads.has(hash),
   );
-  return made && `a result of job ${made.job.slice(0, 8)}`;
+  return made && `a result of job ${shortId(made.job)}`;
 }

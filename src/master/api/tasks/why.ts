@@ -3,7 +3,6 @@
 
 import type { Change } from "../../../core/explain/change.ts";
 import { explain, type Explanation, type Reason } from "../../../core/explain/explain.ts";
-import { counted } from "../../../core/explain/forecast.ts";
 import type { InLine } from "../../../core/explain/in-line.ts";
 import { outlook, type Outlook } from "../../../core/explain/outlook.ts";
 import { isStuck } from "../../../core/explain/stuck.ts";
@@ -13,6 +12,7 @@ import { shellWord } from "../../../protocol/command-line.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
+import { plural } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
@@ -181,9 +181,9 @@ function dispatchStopped({ usage }: Master): Reason | undefined {
 
 function lineText({ before, tasks, jobs }: InLine): string {
   if (tasks === 0) return "Nothing is ahead of it.";
-  const whose = jobs > 0 ? [counted(jobs, "other job")] : [];
+  const whose = jobs > 0 ? [plural(jobs, "other job")] : [];
   if (before.length > jobs) whose.push(jobs > 0 ? "its own" : "its own job");
-  return `${counted(tasks, "task")} ${tasks === 1 ? "is" : "are"} ahead of it, from ${whose.join(" and ")}.`;
+  return `${plural(tasks, "task")} ${tasks === 1 ? "is" : "are"} ahead of it, from ${whose.join(" and ")}.`;
 }
 
 // ── what would let it run ────────────────────────────────────────────────────────────────
@@ -198,7 +198,7 @@ export function toStep(change: Change): WhyView["change"][number] {
       };
     case "runningMax":
       return {
-        text: `Let queue "${change.queue}" run ${counted(change.to, "task")} at once.`,
+        text: `Let queue "${change.queue}" run ${plural(change.to, "task")} at once.`,
         command: `skein queue set ${change.queue} --running-max ${change.to}`,
       };
     case "undrain":

@@ -1,11 +1,10 @@
 // Says what a pool does for a job whose tasks wait. `why` shows these sentences for tasks and for services.
 
-import { listed } from "../../../core/explain/explain.ts";
-import { counted } from "../../../core/explain/forecast.ts";
 import { keyRoom, queueRoom } from "../../../core/placement/filters.ts";
 import { isAllowed } from "../../../core/placement/gang-room.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { machineName, type PoolBeat } from "../../../protocol/services/pool-routes.ts";
+import { listed, plural } from "../../../protocol/text.ts";
 import { fits, roomWithPool } from "./pool-demand.ts";
 import { keptText, type Pool } from "./pool.ts";
 
@@ -35,20 +34,20 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: Asked): Poo
   const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
   const room = job.gang && roomWithPool(state, job, { shape: pool.shape, up, max: beat.max });
   if (room !== undefined && room < job.tasks.count) {
-    const most = counted(beat.max, "machine");
+    const most = plural(beat.max, "machine");
     return [bad(`Pool ${name} adds no machines for it: its maximum of ${most} is not enough.`)];
   }
   const news = beat.trouble ? [bad(troubleText(name, beat.trouble))] : [];
   const coming = pool.coming(members).map((machine) => machineName(name, machine));
   if (coming.length > 0) {
-    const what = `${counted(coming.length, "machine")} (${listed(coming)})`;
+    const what = `${plural(coming.length, "machine")} (${listed(coming)})`;
     const text = `Pool ${name} has asked for ${what}, which ${coming.length === 1 ? "has" : "have"} not joined yet.`;
     return [...news, { text, helps: true }];
   }
   if (news.length > 0) return news;
   if (members.length >= beat.max) {
     return [
-      `Pool ${name} has its maximum of ${counted(beat.max, "machine")}.`,
+      `Pool ${name} has its maximum of ${plural(beat.max, "machine")}.`,
       ...keptText(members),
     ].map(bad);
   }

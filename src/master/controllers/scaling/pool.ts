@@ -7,11 +7,11 @@ import type { Actor } from "../../../core/audit.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
 import { tokensNamed } from "../../../core/tokens/token-table.ts";
 import { isAway } from "../../../core/workers/worker.ts";
-import { listed } from "../../../core/explain/explain.ts";
 import type { Request } from "../../../core/machine.ts";
 import { words } from "../../../core/placement/filters.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import type { PoolBeat, PoolOrders } from "../../../protocol/services/pool-routes.ts";
+import { listed } from "../../../protocol/text.ts";
 import { demandOf, type Shape } from "./pool-demand.ts";
 import { canLeave, drainReason, membersOf, type PoolMember } from "./pool-members.ts";
 

@@ -1,7 +1,6 @@
 // Why a service does not answer. The core explains what the journal shows. This file adds what only a master
 // knows: whether it hears a gateway, whether the secrets can still be opened, and what the pools are doing.
 
-import { listed } from "../../../core/explain/explain.ts";
 import { explainService, type ServiceExplanation } from "../../../core/services/explain.ts";
 import { jobOf, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
 import { servesOf, targetOf } from "../../../core/services/replicas.ts";
@@ -9,6 +8,7 @@ import type { Service } from "../../../core/services/service.ts";
 import type { State } from "../../../core/state.ts";
 import type { Serves } from "../../../protocol/model.ts";
 import type { ServiceWhyView } from "../../../protocol/services/service-views.ts";
+import { listed } from "../../../protocol/text.ts";
 import { unseal } from "../../access/sealing.ts";
 import type { Master } from "../../wiring/parts.ts";
 

@@ -7,8 +7,8 @@ import { asError } from "../../../lib/as-error.ts";
 import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { sizeText } from "../../../protocol/text.ts";
 import { listsKnown, type RelayParts } from "./relay-parts.ts";
-import { sizeText } from "./words.ts";
 
 export interface Expected {
   readonly hash?: string | undefined;

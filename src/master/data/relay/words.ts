@@ -1,20 +1,7 @@
 // The phrases about blobs that errors, `skein why` and `skein status` share.
 
-import { listed } from "../../../core/explain/explain.ts";
-import { lasting } from "../../../core/explain/forecast.ts";
+import { lasting, listed } from "../../../protocol/text.ts";
 import type { Whereabouts } from "../blobs/blobs.ts";
-
-/** "80 GB", "2.1 GB", "512 B". */
-export function sizeText(bytes: number): string {
-  const units = ["B", "KB", "MB", "GB", "TB", "PB"];
-  const power = units.findLastIndex((_, i) => i === 0 || bytes >= 0.9995 * 1_000 ** i);
-  const value = bytes / 1_000 ** power;
-  return `${Number(value.toFixed(value < 10 ? 1 : 0))} ${units[power]}`;
-}
-
-export function numberText(n: number): string {
-  return n.toLocaleString("en-US");
-}
 
 /** Says where the copies of a blob are, when none of them can be read. */
 export function whereText({ workers, awayMs }: Whereabouts): string {

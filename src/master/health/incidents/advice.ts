@@ -2,14 +2,12 @@
 // report may be read long after: nobody should cordon a worker that has recovered, or start a master that runs.
 // Each piece of advice has an action. A guess only says why that action is worth it.
 
-import { listed } from "../../../core/explain/explain.ts";
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { counted } from "../../storage/archive/timeline/timeline-words.ts";
+import { listed, plural, shortId, sizeText } from "../../../protocol/text.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
-import { sizeText } from "../../data/relay/words.ts";
 import { factsOf, goesOn, hasNewCode, isLonely, type Finding } from "./finding.ts";
 
 export type Advice = ReportView["todo"][number];
@@ -208,7 +206,7 @@ export function retries(
 ): Advice[] {
   const broken = findings.filter(hasNewCode).flatMap(({ about }) => about);
   const { jobs = [], jobCount = 0 } = facts?.blamed ?? {};
-  const ids = jobs.filter(({ task }) => !broken.includes(task)).map(({ id }) => id.slice(0, 8));
+  const ids = jobs.filter(({ task }) => !broken.includes(task)).map(({ id }) => shortId(id));
   const ended = ids.filter((id) => !now.jobs.has(id));
   const unfinished = ids.filter((id) => now.jobs.get(id) === "unfinished");
   const stillFails = findings.some(
@@ -219,12 +217,12 @@ export function retries(
       ? []
       : [
           say(
-            `${start} the failed tasks of ${counted(some.length, "job")}.`,
+            `${start} the failed tasks of ${plural(some.length, "job")}.`,
             `skein job retry ${some.join(" ")}`,
           ),
         ];
   const left = ids.length > 0 ? jobCount - jobs.length : 0;
-  const rest = `Find the ${counted(left, "other job")} with failed tasks among these:`;
+  const rest = `Find the ${plural(left, "other job")} with failed tasks among these:`;
   const runs = unfinished.length === 1 ? "it has" : "they have";
   return [
     ...retry(stillFails ? "When the failures have stopped, retry" : "Retry", ended),

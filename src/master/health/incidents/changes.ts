@@ -1,7 +1,7 @@
 // Lists what changed around an incident. A report shows these as changes, never as the cause (X18).
 
-import { listed } from "../../../core/explain/explain.ts";
 import { drillQueue, isDrillWorker, ownTokenName } from "../../../protocol/model.ts";
+import { listed, shortId } from "../../../protocol/text.ts";
 import type { ArchiveReads, TimelineRow } from "../../storage/archive/archive.ts";
 import type { NewCode, NewVersion, SpanFacts } from "../../past/incident-facts.ts";
 import { named } from "./finding.ts";
@@ -96,7 +96,7 @@ function ofCode({ wall, task, job, by, isCommand }: NewCode): Change {
   return {
     wall,
     about: [task],
-    text: `Job ${job.slice(0, 8)}${whose} brought ${what} for task ${task}.`,
+    text: `Job ${shortId(job)}${whose} brought ${what} for task ${task}.`,
   };
 }
 

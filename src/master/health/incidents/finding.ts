@@ -1,10 +1,10 @@
 // A finding is one thing that went wrong: a leader that ended, lost workers, or a trouble.
 
-import { listed } from "../../../core/explain/explain.ts";
 import type { Facts } from "../../../protocol/model.ts";
 import { oldTroubleFacts } from "../../../protocol/old-messages.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
+import { listed } from "../../../protocol/text.ts";
 
 export interface Finding {
   /** A trouble's name, or WorkerLost, LeaderLost or LeaderSilent. */

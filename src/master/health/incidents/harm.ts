@@ -1,8 +1,6 @@
 // Puts the counts of a span into words: the harm that was done, and the numbers that prove a finding.
 
-import { listed } from "../../../core/explain/explain.ts";
-import { took } from "../../../protocol/past/took.ts";
-import { counted } from "../../storage/archive/timeline/timeline-words.ts";
+import { count, listed, plural, shortId, took } from "../../../protocol/text.ts";
 import type { Ends, Failures, SpanFacts, Suspects } from "../../past/incident-facts.ts";
 import { goesOn, type Finding } from "./finding.ts";
 import { kindOf } from "./kinds.ts";
@@ -20,13 +18,13 @@ export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefine
     const were = attemptsLost === 1 ? "was" : "were";
     const where = listed(lost.map(([worker]) => worker));
     harm.push(
-      `${counted(attemptsLost, "attempt")} ${were} lost on ${where}, and had to start again.`,
+      `${plural(attemptsLost, "attempt")} ${were} lost on ${where}, and had to start again.`,
     );
   }
   const hasBlamed = blamed.attempts + blamed.tasks > 0;
   if (hasBlamed) harm.push(failuresText(blamed));
   if (waitingMax > 0 && findings.some((one) => kindOf(one).blocksTasks)) {
-    harm.push(`Up to ${counted(waitingMax, "task")} waited.`);
+    harm.push(`Up to ${plural(waitingMax, "task")} waited.`);
   }
   if (findings.some(({ kind }) => !kind.startsWith("Leader"))) harm.push(...slowdown(facts));
   if (others.attempts + others.tasks > 0) {
@@ -57,18 +55,18 @@ function withoutStandby(finding: Finding): string[] {
 }
 
 function failuresText({ attempts, tasks, jobs, jobCount }: Failures): string {
-  const failed = attempts === 0 ? "" : `${counted(attempts, "attempt")} failed. `;
+  const failed = attempts === 0 ? "" : `${plural(attempts, "attempt")} failed. `;
   if (tasks === 0) return `${failed}No task failed for good.`;
   const shown = jobs.slice(0, jobsNamed);
   const names = [...new Set(shown.map(({ task }) => task))]
     .map((task) => {
-      const ids = shown.filter((job) => job.task === task).map(({ id }) => id.slice(0, 8));
+      const ids = shown.filter((job) => job.task === task).map(({ id }) => shortId(id));
       return `${ids.join(", ")} (${task})`;
     })
     .join("; ");
-  const whose = jobCount === 1 ? `job ${names}` : counted(jobCount, "job");
+  const whose = jobCount === 1 ? `job ${names}` : plural(jobCount, "job");
   const most = jobCount === 1 ? "" : `${jobCount > shown.length ? ", among them" : ":"} ${names}`;
-  return `${failed}${counted(tasks, "task")} of ${whose} failed for good${most}.`;
+  return `${failed}${plural(tasks, "task")} of ${whose} failed for good${most}.`;
 }
 
 /** A cluster that has finished its work is not slow, so only the time with a backlog counts. */
@@ -76,7 +74,7 @@ function slowdown({ backlog: { ms, succeeded }, paceBefore }: SpanFacts): string
   if (paceBefore === null || ms < paceSpanMs) return [];
   const pace = succeeded / (ms / 1_000);
   if (pace > paceBefore / 2) return [];
-  const [now, before] = [pace, paceBefore].map((one) => counted(Math.round(one * 60), "task"));
+  const [now, before] = [pace, paceBefore].map((one) => plural(Math.round(one * 60), "task"));
   return [
     `While work waited for ${took(ms)}, ${now} a minute succeeded. Before, ${before} a minute did.`,
   ];
@@ -109,5 +107,5 @@ export function comparisons({ workers, tasks }: Suspects, ends: readonly Ends[])
 function share(ends: readonly Ends[]): string {
   const failed = ends.reduce((sum, one) => sum + one.failed, 0);
   const ended = ends.reduce((sum, one) => sum + one.ended, 0);
-  return `${failed.toLocaleString("en-US")} of ${counted(ended, "attempt")}`;
+  return `${count(failed)} of ${plural(ended, "attempt")}`;
 }

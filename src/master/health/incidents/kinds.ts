@@ -1,8 +1,8 @@
 // What a report says about each kind of finding: its sentence, what is unknown about it, and its advice. A new
 // trouble gets a row here, and the compiler asks for it.
 
-import { listed } from "../../../core/explain/explain.ts";
 import type { TroubleName } from "../../../protocol/past/troubles.ts";
+import { listed } from "../../../protocol/text.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
 import {
   aboutAbsence,
@@ -58,7 +58,7 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (about, was) => `${masters(about)} ${was} short of disk space`,
     blocksTasks: true,
     remedy: (finding, now) => [
-      say(`${aboutSpace(finding, now)} Results are kept, and work then goes on by itself.`),
+      say(`${aboutSpace(finding, now)} Results are kept, and work then resumes by itself.`),
     ],
   },
   ArchiveTrouble: {
@@ -217,5 +217,5 @@ export function adviceFor(finding: Finding, now: Now, counts: SpanFacts | undefi
 }
 
 function lookAgain({ hint }: Finding): Advice[] {
-  return [say("See whether it still goes on.", hint ?? "skein status")];
+  return [say("Check whether the problem continues.", hint ?? "skein status")];
 }

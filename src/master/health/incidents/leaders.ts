@@ -6,7 +6,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { isStall } from "../../../protocol/past/troubles.ts";
-import { took } from "../../../protocol/past/took.ts";
+import { took } from "../../../protocol/text.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import type { Arrival } from "./arrivals.ts";
 import { absorb, stopOf, type Fate, type Finding } from "./finding.ts";

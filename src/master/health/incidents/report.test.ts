@@ -2,7 +2,6 @@
 
 import { describe, expect, test } from "vitest";
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";
-import { took } from "../../../protocol/past/took.ts";
 import { none, reportOn } from "./report.fixture.ts";
 import { incidentView } from "./report.ts";
 import { noon, Story } from "./story.fixture.ts";
@@ -142,10 +141,10 @@ describe("advice", () => {
 
   test("on a full disk says how much must be free, and on a full etcd what to raise", async () => {
     expect(advice(await reportOn(fullDisk(), { freeBytes: 40e6 }))).toContain(
-      "needs 67 MB free, which is 27 MB more",
+      "needs 64 MiB free, which is 26 MiB more",
     );
     const large = { journal: { engine: "sqlite", bytes: 7e9 } };
-    expect(advice(await reportOn(fullDisk(), large))).toContain("needs 3 GB free.");
+    expect(advice(await reportOn(fullDisk(), large))).toContain("needs 2.8 GiB free.");
     const quota = fullDisk("The journal of m2 is 85 % full, so submits are refused.");
     expect(advice(await reportOn(quota, { journal: { engine: "etcd", bytes: 2e9 } }))).toMatch(
       /^Raise etcd's quota .* 70 % of it/,
@@ -183,16 +182,5 @@ test("a queue that was only created is no change, but one that came with setting
   story.note({ ...created, queue: "film", after: { ...after, paused: true } });
   expect((await reportOn(story)).before.map(({ text }) => text)).toEqual([
     "Queue film was created, is paused.",
-  ]);
-});
-
-test("durations are rounded, not raised", () => {
-  expect([40, 9_960, 41_300, 60_000, 130_000, 7_260_000].map(took)).toEqual([
-    "0.1 s",
-    "10 s",
-    "41 s",
-    "1m",
-    "2m 10s",
-    "2h 1m",
   ]);
 });

@@ -3,8 +3,8 @@
 
 import type { IncidentView, ReportView } from "../../../protocol/past/incident-routes.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { count, plural } from "../../../protocol/text.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
-import { counted } from "../../storage/archive/timeline/timeline-words.ts";
 import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
 import { retries, type Advice, type Now } from "./advice.ts";
 import { changesOf, type Change } from "./changes.ts";
@@ -127,11 +127,11 @@ function quietText({ since, until }: ReportSources, facts: SpanFacts | undefined
   if (!facts) return quiet;
   const { submitted, succeeded, blamed, others, waitingMax } = facts;
   const failed = blamed.tasks + others.tasks;
-  const waited = waitingMax === 0 ? "" : ` Up to ${counted(waitingMax, "task")} waited at once.`;
+  const waited = waitingMax === 0 ? "" : ` Up to ${plural(waitingMax, "task")} waited at once.`;
   if (submitted + succeeded + failed === 0)
-    return `${quiet} No job came, and no task ended.${waited}`;
-  const came = `${counted(submitted, "job")} came, ${counted(succeeded, "task")} succeeded`;
-  return `${quiet} ${came}, and ${failed === 0 ? "none" : failed.toLocaleString("en-US")} failed.${waited}`;
+    return `${quiet} No job was submitted, and no task ended.${waited}`;
+  const came = `${plural(submitted, "job")} came, ${plural(succeeded, "task")} succeeded`;
+  return `${quiet} ${came}, and ${failed === 0 ? "none" : count(failed)} failed.${waited}`;
 }
 
 /** The counts of the whole span replace the numbers that a trouble had when it was recorded. */
@@ -158,7 +158,7 @@ function shown(changes: readonly Change[], findings: readonly Finding[]): Report
   const left = changes.filter((one) => !kept.has(one));
   const more = left.slice(0, 1).map(({ wall }) => ({
     wall,
-    text: `${counted(left.length, "more change")}, which \`skein events\` lists.`,
+    text: `${plural(left.length, "more change")}, which \`skein events\` lists.`,
   }));
   return [...more, ...lines]
     .toSorted((a, b) => a.wall - b.wall)
@@ -168,7 +168,7 @@ function shown(changes: readonly Change[], findings: readonly Finding[]): Report
 function missing({ since, facts, findings }: ReportSources): string[] {
   const more = findings.length - findingsMax;
   const said =
-    more > 0 ? [`${counted(more, "more finding")} would not fit. Ask for a shorter span.`] : [];
+    more > 0 ? [`${plural(more, "more finding")} would not fit. Ask for a shorter span.`] : [];
   if (typeof facts === "string") {
     return [...said, `Harm, errors, new code and versions were not counted. ${facts}`];
   }

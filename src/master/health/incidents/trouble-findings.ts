@@ -6,7 +6,7 @@ import { retellOldTrouble } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
-import { took } from "../../../protocol/past/took.ts";
+import { took } from "../../../protocol/text.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import { failingTaskText, lonelyWorkerText, pausedQueueText } from "../troubles/sentences.ts";
 import { absorb, factsOf, isLonely, named, type Finding } from "./finding.ts";

@@ -1,6 +1,6 @@
 // Says what the history cannot show about the findings (X18). Each sentence names the finding that it means.
 
-import { listed } from "../../../core/explain/explain.ts";
+import { listed } from "../../../protocol/text.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
 import type { Now } from "./advice.ts";
 import { factsOf, goesOn, hasNewCode, type Finding } from "./finding.ts";
@@ -53,7 +53,7 @@ function unrecorded(findings: readonly Finding[]): string[] {
   const refuses = (one: Finding) =>
     factsOf(one, "DiskFull").refusesSubmits ?? factsOf(one, "ArchiveTrouble").refusesSubmits;
   const isLeaderless = findings.some(({ kind }) => kind.startsWith("Leader"));
-  const whether = "Only your programs' logs show whether one came.";
+  const whether = "Only your programs' logs show whether one was sent.";
   return [
     ...(findings.some(refuses)
       ? [`The master refused any submit in that time, and kept no count. ${whether}`]

@@ -5,6 +5,7 @@
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
+import { shortId } from "../../../protocol/text.ts";
 import { adviceOnEtcd, freshLeader } from "../../masters/leading/known-leader.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -14,7 +15,7 @@ import { ofSelf } from "./of-self.ts";
 import { ofStandbys } from "./of-standbys.ts";
 import { ofQueues, ofStuck } from "./of-tasks.ts";
 import { ofAiling, ofWorkers } from "./of-workers.ts";
-import { asTrouble, bad, shortId, warn, type Problem } from "./problem.ts";
+import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 import { blobProblems, unreadableBlobs } from "./of-data.ts";
 import { recordedServiceProblems, serviceProblems } from "./of-services.ts";
 import { askingProblems } from "./of-asking.ts";

@@ -11,7 +11,8 @@ import { isCurrent } from "../../../core/tasks.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
 import { asWaiting, waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
-import { asTrouble, bad, shortId, type Problem } from "./problem.ts";
+import { shortId } from "../../../protocol/text.ts";
+import { asTrouble, bad, type Problem } from "./problem.ts";
 
 interface Held extends PassAttempt {
   readonly why: string;

@@ -3,6 +3,7 @@
 import { asksOf, isAsking } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
+import { shortId } from "../../../protocol/text.ts";
 import type { StatusView } from "../../../protocol/views.ts";
 
 /** Reports the oldest `max` jobs whose tasks ask, and counts the others. */
@@ -31,7 +32,7 @@ function askingJobs(state: State): Job[] {
 }
 
 function problemOf(job: Job): { text: string; hint: string; link: string } {
-  const id = job.id.slice(0, 8);
+  const id = shortId(job.id);
   const tasks = asksOf(job)?.tasks ?? 0;
   if (tasks > 1) {
     const text = `${tasks} tasks of job ${id} (${job.spec.task}) failed and are held for a manual retry.`;

@@ -1,12 +1,12 @@
 // What `skein status` says about blobs.
 
 import { jobsUsing, largestJobs } from "../../../core/data/users.ts";
-import { listed } from "../../../core/explain/explain.ts";
 import type { State } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { count, listed, plural, shortId, sizeText } from "../../../protocol/text.ts";
 import type { Blobs, BlobSummary } from "../../data/blobs/blobs.ts";
-import { anyOf, numberText, sizeText } from "../../data/relay/words.ts";
-import { asTrouble, bad, shortId, warn, type Problem } from "./problem.ts";
+import { anyOf } from "../../data/relay/words.ts";
+import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 
 type Known = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
 
@@ -27,9 +27,8 @@ export function blobProblems({ blobs }: { readonly blobs: Known }, state: State)
   return problems;
 }
 
-function share(count: number, { blobs }: BlobSummary): string {
-  const all = `${numberText(blobs)} ${blobs === 1 ? "blob" : "blobs"}`;
-  return `${numberText(count)} of ${all} ${count === 1 ? "has" : "have"}`;
+function share(some: number, { blobs }: BlobSummary): string {
+  return `${count(some)} of ${plural(blobs, "blob")} ${some === 1 ? "has" : "have"}`;
 }
 
 /** The watch for troubles calls this each second, so it visits no jobs. */
@@ -67,10 +66,10 @@ function ofLost(blobs: Known, { missingHashes }: BlobSummary, state: State): Pro
 
 function ofFull(blobs: Known, state: State): Problem {
   const jobs = largestJobs(state, blobs.facts, 3);
-  const named = jobs.map(({ id, bytes }) => `${id.slice(0, 8)} (${sizeText(bytes)})`).join(", ");
+  const named = jobs.map(({ id, bytes }) => `${shortId(id)} (${sizeText(bytes)})`).join(", ");
   const most = named === "" ? "" : ` The jobs that take the most room: ${named}.`;
   const ended = jobs.find((job) => job.ended);
-  const hint = ended ? `skein data rm ${ended.id.slice(0, 8)}` : "skein data list";
+  const hint = ended ? `skein data rm ${shortId(ended.id)}` : "skein data list";
   return warn(`The workers have little room left for data.${most}`, hint, "/data");
 }
 

@@ -1,12 +1,11 @@
 // Decides from the streaks of failures whether a task or a worker is to blame (X13). A task that has never worked,
 // one bad input, and a task that fails now and then everywhere are no trouble: their owner sees them.
 
-import { listed } from "../../../core/explain/explain.ts";
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
-import { numberText } from "../../data/relay/words.ts";
-import { asTrouble, placeOf, shortId, warn, type Ages, type Problem } from "./problem.ts";
+import { count, listed, shortId } from "../../../protocol/text.ts";
+import { asTrouble, placeOf, warn, type Ages, type Problem } from "./problem.ts";
 import { tasksMin } from "./recent-attempts.ts";
 import type { Ends, Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
 import { failingTaskText, lonelyWorkerText } from "./sentences.ts";
@@ -220,5 +219,5 @@ function shareOf({ succeeded, failed }: Ends): number {
 }
 
 function ratioText({ succeeded, failed }: Ends): string {
-  return `${numberText(failed)} of ${numberText(succeeded + failed)}`;
+  return `${count(failed)} of ${count(succeeded + failed)}`;
 }

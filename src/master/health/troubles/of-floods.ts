@@ -1,12 +1,12 @@
 // Finds queues that fill much faster than they empty, and who fills them. That may be meant, so it is a line of
 // the status and never a trouble (X13). It visits all jobs, so only a request may call it.
 
-import { lasting } from "../../../core/explain/forecast.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import type { Job, Queue, State } from "../../../core/state.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { whom } from "../../../protocol/access/whom.ts";
+import { lasting } from "../../../protocol/text.ts";
 import { warn, type Problem } from "./problem.ts";
 
 /** A flood is this many waiting jobs that came within this time. */

@@ -2,13 +2,13 @@
 // any other. A run that is refused leaves no job that anybody would notice.
 
 import { vouchesFor } from "../../../core/tokens/token-table.ts";
-import { listed } from "../../../core/explain/explain.ts";
 import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
 import { ownTokenName } from "../../../protocol/model.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { listed } from "../../../protocol/text.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 
 /** Of the tokens that let a name submit: when the newest was made, and when the last one ends. */

@@ -29,7 +29,7 @@ function troubles(facts: Partial<SelfFacts>): string[] {
 test("a full disk is told with Skein's bytes and those of others", () => {
   const space = { usedBytes: 224e9, freeBytes: 1e6, ownBytes: 14e9 };
   expect(troubles({ share: 1, space })).toEqual([
-    "DiskFull bad: The disk of m1 is 99 % full, so no task starts. Skein takes 14 GB, others 210 GB.",
+    "DiskFull bad: The disk of m1 is 99 % full, so no task starts. Skein takes 13 GiB, others 196 GiB.",
   ]);
   // On etcd, each master has a disk of its own, and the journal is elsewhere.
   expect(troubles({ leads: false, space })).toEqual([
@@ -49,7 +49,7 @@ test("an archive that is broken or behind is not called a full disk", () => {
     expect.stringMatching(/^ArchiveTrouble bad: The archive of m1 cannot be written: It failed/),
   ]);
   expect(troubles({ index: 20_100, archive: { ...archive, queuedBytes: 5e6 } })).toEqual([
-    "ArchiveTrouble warn: The archive of m1 is 20,000 batches behind, and 5 MB wait for its disk.",
+    "ArchiveTrouble warn: The archive of m1 is 20,000 batches behind, and 4.8 MiB wait for its disk.",
   ]);
 });
 

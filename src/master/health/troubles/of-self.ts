@@ -4,10 +4,10 @@
 import type { Journal } from "../../../journal/journal.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { count, sizeText } from "../../../protocol/text.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { archiveShare } from "../../storage/disk/usage-watch.ts";
 import type { SlowSpell } from "../metrics/slowness.ts";
-import { numberText, sizeText } from "../../data/relay/words.ts";
 import type { Space } from "./disk-space.ts";
 import { asTrouble, bad, patient, warn, type Problem } from "./problem.ts";
 
@@ -96,7 +96,7 @@ function ofArchive({ id, archive, index }: SelfFacts): Problem[] {
   const isQueued = archiveShare(archive) > pastLimits.diskFullShare;
   if (behind <= pastLimits.archiveBehindBatches && !isQueued) return [];
   const queued = `${sizeText(archive.queuedBytes)} wait for its disk`;
-  const text = `The archive of ${id} is ${numberText(behind)} batches behind, and ${queued}.`;
+  const text = `The archive of ${id} is ${count(behind)} batches behind, and ${queued}.`;
   const patienceMs = pastLimits.troubleReturnMs;
   return [asTrouble(patient(warn(text, null, link)), { ...trouble, patienceMs, size: behind })];
 }
@@ -114,10 +114,10 @@ function ofEngine({ id, leads, warnings }: SelfFacts): Problem[] {
 function ofSpeed({ id, now, lag, slowAppends }: SelfFacts): Problem[] {
   const spell = lag ?? slowAppends;
   if (!spell) return [];
-  const { count, totalMs, longestMs, firstAt, lastAt } = spell;
-  const longest = `up to ${numberText(Math.round(longestMs))} ms`;
-  const usualMs = Math.round(count === 0 ? longestMs : totalMs / count);
-  const usual = count === 0 ? "" : `about ${numberText(usualMs)} ms, and `;
+  const { count: times, totalMs, longestMs, firstAt, lastAt } = spell;
+  const longest = `up to ${count(Math.round(longestMs))} ms`;
+  const usualMs = Math.round(times === 0 ? longestMs : totalMs / times);
+  const usual = times === 0 ? "" : `about ${count(usualMs)} ms, and `;
   const text = lag
     ? `Master ${id} responds late: its event loop lags by ${usual}${longest}.`
     : `The journal of ${id} is slow: appends take ${usual}${longest}.`;

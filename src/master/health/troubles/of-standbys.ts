@@ -1,11 +1,11 @@
 // Finds what a leader knows about the other masters: who is away, whose clock is off, and the troubles that they
 // have sent.
 
-import { lasting } from "../../../core/explain/forecast.ts";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { isTroubleName } from "../../../protocol/past/troubles.ts";
+import { lasting } from "../../../protocol/text.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import { asTrouble, patient, warn, type Problem } from "./problem.ts";
 

@@ -10,7 +10,8 @@ import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { servicesQueue, taskState, type Facts } from "../../../protocol/model.ts";
 import { retellOldTrouble } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
-import { asTrouble, shortId, tasksWait, warn, type Problem } from "./problem.ts";
+import { plural, shortId } from "../../../protocol/text.ts";
+import { asTrouble, tasksWait, warn, type Problem } from "./problem.ts";
 import { pausedQueueText } from "./sentences.ts";
 
 /** Reports tasks that no worker will take, however long they wait. `isScaled` is as for `ofWorkers`. */
@@ -51,7 +52,7 @@ export function ofStuck(
 
 function waitsText({ job, jobs, tasks }: StuckTasks): string {
   const name = `job ${shortId(job.id)} (${job.spec.task})`;
-  const count = tasks === 1 ? "1 task" : `${tasks} tasks`;
+  const count = plural(tasks, "task");
   const more = jobs === 1 ? "" : ` and ${jobs - 1} more`;
   return `${count} of ${name}${more} cannot start`;
 }

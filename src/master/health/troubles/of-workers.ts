@@ -2,7 +2,6 @@
 // workers of a drill are killed on purpose, so they do not count.
 
 import { mayHoldData } from "../../../core/data/holders.ts";
-import { listed } from "../../../core/explain/explain.ts";
 import { brakeText, silenceOf } from "../../../core/explain/silence.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
@@ -11,6 +10,7 @@ import { drillQueue, isDrillWorker, servicesQueue } from "../../../protocol/mode
 import { withoutAdvice } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
+import { listed } from "../../../protocol/text.ts";
 import { inQueues } from "../metrics/series.ts";
 import { asTrouble, bad, placeOf, tasksWait, warn } from "./problem.ts";
 import type { Problem, Sighting } from "./problem.ts";

@@ -75,10 +75,6 @@ export function tasksWait(count: number): string {
   return count === 1 ? "1 task waits" : `${count} tasks wait`;
 }
 
-export function shortId(id: string): string {
-  return id.slice(0, 8);
-}
-
 /** The dashboard page for these workers. */
 export function placeOf([id = "", ...others]: readonly string[]): string {
   return others.length === 0 ? `/workers/${encodeURIComponent(id)}` : "/workers";

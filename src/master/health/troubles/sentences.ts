@@ -5,8 +5,7 @@ import { timeOfDay } from "../../../core/explain/silence.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { ownTokenName } from "../../../protocol/model.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
-import { numberText } from "../../data/relay/words.ts";
-import { shortId } from "./problem.ts";
+import { count, shortId } from "../../../protocol/text.ts";
 
 export function failingTaskText(
   task: string,
@@ -31,7 +30,7 @@ export function lonelyWorkerText(
   const { taskNames, taskCount, failed } = facts;
   const tasks = `${taskCount === 1 ? "Task" : "Tasks"} ${taskNames}`;
   const finished = isOver ? "finished one meanwhile" : "has finished one since";
-  return `${tasks} failed ${numberText(failed)} times, always on ${worker}. No other worker ${finished}.`;
+  return `${tasks} failed ${count(failed)} times, always on ${worker}. No other worker ${finished}.`;
 }
 
 export function pausedQueueText(

@@ -5,11 +5,11 @@
 //   meanwhile, and its election tells how long nobody did.
 // - A sleeping machine is no stall (X13). A process that stood still must have a sign that its machine was awake.
 
-import { lasting } from "../../../core/explain/forecast.ts";
 import type { State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { lasting } from "../../../protocol/text.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { Sighting } from "./problem.ts";
 

@@ -2,6 +2,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { count } from "../../../protocol/text.ts";
 import type { Size } from "./recorder.ts";
 
 export type ReplayLimits = Readonly<
@@ -41,7 +42,7 @@ export class Budget {
     if (tasks <= replayTasksMax && jobs <= replayJobsMax) return;
     const [most, what] =
       tasks > replayTasksMax ? [replayTasksMax, "tasks"] : [replayJobsMax, "jobs"];
-    const message = `That span has more than the ${most.toLocaleString("en-US")} ${what} that a replay takes on this master.`;
+    const message = `That span has more than the ${count(most)} ${what} that a replay takes on this master.`;
     throw tooLarge(message, sinceWall, fitWall);
   }
 

@@ -1,11 +1,11 @@
 // Turns what a user asks for into the workers and the queue settings of a replay (X25).
 
-import { counted } from "../../../core/explain/forecast.ts";
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { QueueSettings, WorkerInfo } from "../../../protocol/model.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { WhatIfQuestion } from "../../../protocol/past/what-if-routes.ts";
+import { listed, plural } from "../../../protocol/text.ts";
 import type { Measured } from "./meter.ts";
 import type { Recorder, Stays } from "./recorder.ts";
 
@@ -62,21 +62,21 @@ function workerChange(count: number, { recorder, really }: Seen): Omit<Change, "
   if (count > 0) {
     // No real worker has an id with a space.
     const added = Array.from({ length: count }, (_, i) => ({ ...model, id: `copy ${i + 1}` }));
-    return { ...noChange, added, text: `${counted(count, "more worker")} like ${model.id}` };
+    return { ...noChange, added, text: `${plural(count, "more worker")} like ${model.id}` };
   }
   if (-count >= workers.length) {
-    const message = `That span had ${counted(workers.length, "worker")}, so none would be left with ${-count} fewer.`;
+    const message = `That span had ${plural(workers.length, "worker")}, so none would be left with ${-count} fewer.`;
     const hint =
       workers.length > 1 ? `Remove at most ${workers.length - 1}.` : "Add workers instead.";
     throw new SkeinError("invalid", message, { hint });
   }
   const ids = busiestFirst.slice(count).map(({ id }) => id);
-  const text = `${counted(ids.length, "worker")} fewer (${someOf(ids)})`;
+  const text = `${plural(ids.length, "worker")} fewer (${listed(ids.toSorted())})`;
   const wholeMs = (1 - pastLimits.replayErrorShare) * (really.endedTime - really.beganTime);
   const visitors = workers.filter(
     (one) => ids.includes(one.info.id) && presentMs(one, really) < wholeMs,
   );
-  const names = someOf(visitors.map(({ info }) => info.id));
+  const names = listed(visitors.map(({ info }) => info.id).toSorted());
   const note =
     names &&
     `The effect is smaller than for workers that stay, because these were there for only part of the work: ${names}.`;
@@ -93,13 +93,6 @@ function checkQueue({ queues }: State, name: string): void {
   if (queues.has(name)) return;
   const known = [...queues.keys()].filter((one) => !one.startsWith(":"));
   throw new SkeinError("unknown_queue", `There was no queue "${name}" in that span.`, {
-    hint: `Use one that there was: ${someOf(known)}.`,
+    hint: `Use one that there was: ${listed(known.toSorted())}.`,
   });
-}
-
-const namesShown = 5;
-
-function someOf(names: readonly string[]): string {
-  const shown = names.toSorted().slice(0, namesShown).join(", ");
-  return names.length > namesShown ? `${shown} and ${names.length - namesShown} more` : shown;
 }

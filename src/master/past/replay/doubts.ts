@@ -3,11 +3,11 @@
 import { stateOf } from "../../../core/columns.ts";
 import { isAway } from "../../../core/workers/worker.ts";
 import { explain } from "../../../core/explain/explain.ts";
-import { counted, lasting } from "../../../core/explain/forecast.ts";
 import { couldEverRun, words } from "../../../core/placement/filters.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { taskState, type WorkerInfo } from "../../../protocol/model.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { lasting, plural, shortId } from "../../../protocol/text.ts";
 import type { Counted, Measured } from "./meter.ts";
 import type { Recorder } from "./recorder.ts";
 
@@ -74,14 +74,14 @@ export function leftBehind(state: State, all: Counted): string | undefined {
   const some = unfit.length > 0 ? unfit : left;
   if (!some[0]) return undefined;
   const { job, task } = some[0];
-  const tasks = counted(
+  const tasks = plural(
     some.reduce((sum, { count }) => sum + count, 0),
     "task",
   );
   if (workers.length === 0) return `${tasks} would not have ended before the last worker left.`;
   if (unfit.length > 0)
     return `${tasks} would fit on no worker: ${job.spec.task} needs ${needsOf(job)}.`;
-  return `${tasks} would never have ended. ${job.id.slice(0, 8)}/${task}: ${explain(state, job, task, state.time).verdict}`;
+  return `${tasks} would never have ended. ${shortId(job.id)}/${task}: ${explain(state, job, task, state.time).verdict}`;
 }
 
 function needsOf({ amounts, spec }: Job): string {
@@ -103,19 +103,19 @@ export function assumptions(recorder: Recorder, really: Measured, state: State):
   return [
     "This assumes that each task takes as long as it took, on any worker.",
     runTimes.totals.failures > 0 &&
-      `${counted(runTimes.totals.failures, "attempt")} failed. Each fails again, on any worker.`,
+      `${plural(runTimes.totals.failures, "attempt")} failed. Each fails again, on any worker.`,
     others > 0 &&
-      `${counted(others, "task")} did not run to the end in this span. Such a task takes room for the average time of its kind, but is not in the numbers.`,
+      `${plural(others, "task")} did not run to the end in this span. Such a task takes room for the average time of its kind, but is not in the numbers.`,
     following > 0 &&
-      `${counted(following, "job")} came right after earlier jobs of the same program had ended. The replay lets the program wait for those again.`,
+      `${plural(following, "job")} came right after earlier jobs of the same program had ended. The replay lets the program wait for those again.`,
     doubtful > 0 &&
-      `${counted(doubtful, "job")} came right after the end of some other job of the same submitter. The replay does not let them wait. If they did, the real effect is larger.`,
+      `${plural(doubtful, "job")} came right after the end of some other job of the same submitter. The replay does not let them wait. If they did, the real effect is larger.`,
     seen.streamed.size > 0 &&
-      `${counted(seen.streamed.size, "job")} got more inputs while running. The inputs come when they came. If they depended on results, the real effect is larger.`,
+      `${plural(seen.streamed.size, "job")} got more inputs while running. The inputs come when they came. If they depended on results, the real effect is larger.`,
     limited &&
       `Queue ${limited.name} limits its waiting tasks. Submits that it held back come when they were accepted, so the real effect may be larger.`,
     seen.skipped > 0 &&
-      `Unique names made ${counted(seen.skipped, "submit")} skip. The replay skips the same ones.`,
+      `Unique names made ${plural(seen.skipped, "submit")} skip. The replay skips the same ones.`,
     seen.hasBlobs && "Tasks read or returned blobs. The replay ignores where the blobs were.",
     overhead > pastLimits.replayErrorShare &&
       `${overheadWords(overhead)}. The rest, for messages, starts and data, is assumed to stay the same.`,

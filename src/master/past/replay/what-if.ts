@@ -1,12 +1,12 @@
 // Answers a what-if: reads the load of a span, replays it as it was, and replays it with the change. The effect
 // of the change is the difference between the two replays, and reality stands beside them (X23).
 
-import { counted } from "../../../core/explain/forecast.ts";
 import { present } from "../../../core/invariants.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { When } from "../../../protocol/past/as-of.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { WhatIfQuestion, WhatIfView } from "../../../protocol/past/what-if-routes.ts";
+import { plural } from "../../../protocol/text.ts";
 import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
 import type { Moment, Moments } from "../moments.ts";
 import { Budget, limitsFor } from "./budget.ts";
@@ -142,8 +142,8 @@ function tryChange(
   const crowded = after.replicasWithoutRoom - replayed.replicasWithoutRoom;
   const warnings = [
     dropped > 0 &&
-      `${opening}, ${counted(dropped, "task")} would have been cancelled, skipped or timed out instead of running. The numbers leave them out.`,
-    crowded > 0 && `${opening}, ${counted(crowded, "replica")} of services would have no room.`,
+      `${opening}, ${plural(dropped, "task")} would have been cancelled, skipped or timed out instead of running. The numbers leave them out.`,
+    crowded > 0 && `${opening}, ${plural(crowded, "replica")} of services would have no room.`,
     change.note !== "" && change.note,
   ].filter((sentence) => sentence !== false);
   return { changed, warnings };

@@ -6,7 +6,6 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { mayHoldData } from "../../../core/data/holders.ts";
 import { isAway } from "../../../core/workers/worker.ts";
-import { listed } from "../../../core/explain/explain.ts";
 import type { State } from "../../../core/state.ts";
 import type { Log } from "../../../lib/log.ts";
 import { mastersDir } from "../../../lib/master-addresses.ts";
@@ -14,6 +13,7 @@ import { listBlobFiles } from "../../../payloads/blobs/blob-files.ts";
 import { openPayloadStore } from "../../../payloads/payload-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { namePattern } from "../../../protocol/ids.ts";
+import { listed } from "../../../protocol/text.ts";
 
 export interface StoredOptions {
   readonly dataDir: string;

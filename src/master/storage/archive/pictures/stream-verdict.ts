@@ -2,6 +2,7 @@
 
 import type { NumberColumn } from "../../../../lib/json-bytes.ts";
 import { pictureStates, type PictureState } from "../../../../protocol/picture-states.ts";
+import { listed, plural } from "../../../../protocol/text.ts";
 
 /** A straggler takes more than this multiple of the median run time. */
 const stragglerFactor = 4;
@@ -66,10 +67,9 @@ function stragglersIn(
     workers.add(lanes[lane[i] ?? 0]?.worker ?? "");
   }
   if (slow === 0 || slow * 10 > count) return "";
-  const more = workers.size > namesMax ? ` and ${workers.size - namesMax} more` : "";
-  const what = slow === 1 ? "1 straggler" : `${slow} stragglers`;
+  const what = plural(slow, "straggler");
   const long = `over ${stragglerFactor} × the median of ${spoken(median)}`;
-  return `: ${what} on ${[...workers].slice(0, namesMax).join(", ")}${more}, ${long}`;
+  return `: ${what} on ${listed([...workers], namesMax)}, ${long}`;
 }
 
 function spoken(ms: number): string {

@@ -6,6 +6,7 @@ import { silenceText } from "../../../../core/explain/silence.ts";
 import { stoppedText } from "../../../../core/explain/stopped.ts";
 import type { EventKind, EventLevel } from "../../../../protocol/event.ts";
 import { isDrillWorker, endReason, type EndState } from "../../../../protocol/model.ts";
+import { count, plural } from "../../../../protocol/text.ts";
 import type { TimelineEvent } from "../archive.ts";
 import { decodeJob, type JobRecord } from "../job-json.ts";
 import { whom } from "../../../../protocol/access/whom.ts";
@@ -104,7 +105,7 @@ function fleetWords(
     case "cluster.keyed": {
       const text = `The cluster has a new key with the pin ${note.pin}`;
       if (note.tokens === 0) return { text };
-      return { level: "warn", text: `${text}, which ends ${counted(note.tokens, "token")}` };
+      return { level: "warn", text: `${text}, which revokes ${plural(note.tokens, "token")}` };
     }
     case "journal.moved":
       return {
@@ -126,7 +127,7 @@ function ofMaster(master: string, kind: EventKind, level: EventLevel, text: stri
 }
 
 function held(tasks: number): string {
-  return tasks === 0 ? "" : `; it held ${counted(tasks, "task")}`;
+  return tasks === 0 ? "" : `; it held ${plural(tasks, "task")}`;
 }
 
 function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): TimelineEvent {
@@ -159,7 +160,7 @@ function starts({ rate }: QueueFacts): string {
 }
 
 function atMost(limit: number): string {
-  return limit === 0 ? "any number of tasks" : `at most ${counted(limit, "task")}`;
+  return limit === 0 ? "any number of tasks" : `at most ${plural(limit, "task")}`;
 }
 
 // ── jobs and attempts ────────────────────────────────────────────────────────────────────
@@ -167,7 +168,7 @@ function atMost(limit: number): string {
 /** `by` is empty in a cluster that keeps no audit. */
 export function createdWords(id: string, queue: string, json: string, by: string): TimelineEvent {
   const record: Partial<JobRecord> = decodeJob(json);
-  const many = record.open ? "open for more tasks" : counted(record.tasks ?? 0, "task");
+  const many = record.open ? "open for more tasks" : plural(record.tasks ?? 0, "task");
   const again = record.retryOf ? `, a retry of ${record.retryOf}` : "";
   const text = `Job ${id} "${record.task ?? ""}" was submitted${by && ` by ${whom(by)}`}: ${many}${again}`;
   return { ...nobody, kind: "job.created", level: "info", text, job: id, queue, ...(by && { by }) };
@@ -186,7 +187,7 @@ export function endedWords(
     counts && counts.cancelled > 0 ? `${counts.cancelled} cancelled` : "",
   ].filter((part) => part !== "");
   const more = parts.length === 0 ? "" : `, ${parts.join(", ")}`;
-  const text = `Job ${id} ${state === "cancelled" ? "is cancelled" : state}: ${counted(tasks, "task")}${more}`;
+  const text = `Job ${id} ${state === "cancelled" ? "is cancelled" : state}: ${plural(tasks, "task")}${more}`;
   const level = state === "succeeded" ? "info" : state === "failed" ? "bad" : "warn";
   return { ...nobody, kind: "job.ended", level, text, job: id, queue };
 }
@@ -208,7 +209,7 @@ export function failedWords(id: string, queue: string, failed: FailedAttempt): T
   const where = worker === "" ? "" : ` on ${worker}`;
   const what = messageOf(error);
   const why = `${endReason(code).text}${what === "" ? "" : `: ${what}`}`;
-  const then = last ? "" : failed.asks ? "; it asks what to do" : "; it will be retried";
+  const then = last ? "" : failed.asks ? "; it is held for a manual retry" : "; it will be retried";
   const text = `${id}/${task} failed in attempt ${attempt}${where}: ${why}${then}`;
   const level = last || failed.asks ? "bad" : "warn";
   return { ...nobody, kind: "attempt.failed", level, text, job: id, worker, queue };
@@ -251,14 +252,10 @@ export function manyWords(
 
 export function leftWords(kind: EventKind, left: number, by: string): TimelineEvent {
   const what = omitted(kind, by);
-  const text = `${left.toLocaleString("en-US")} more ${what} and ${left === 1 ? "is" : "are"} left out here`;
+  const text = `${count(left)} more ${what} and ${left === 1 ? "is" : "are"} left out here`;
   return { ...nobody, kind, level: "info", text, ...(by && { by }) };
 }
 
 function omitted(kind: EventKind, by: string): string {
   return (names[kind] ?? `"${kind}" events occurred`) + (by && ` by ${whom(by)}`);
-}
-
-export function counted(count: number, what: string): string {
-  return count === 1 ? `1 ${what}` : `${count.toLocaleString("en-US")} ${what}s`;
 }

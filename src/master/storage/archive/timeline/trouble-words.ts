@@ -1,8 +1,8 @@
 // The timeline's rows about troubles.
 
 import type { TroubleNote } from "../../../../core/troubles/trouble.ts";
-import { took } from "../../../../protocol/past/took.ts";
 import { subjectOf } from "../../../../protocol/past/troubles.ts";
+import { took } from "../../../../protocol/text.ts";
 import type { TimelineEvent } from "../archive.ts";
 
 type Words = Partial<TimelineEvent> & Pick<TimelineEvent, "level" | "text">;
