@@ -1,13 +1,8 @@
-// Checks that the memory per task stated in docs/reference/limits.md matches what the state counts (P7).
+// Checks that the state counts the memory that its tasks really take (P7).
 
-import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import {
-  bytesPerInput,
   bytesPerJob,
-  bytesPerPart,
-  bytesPerPayload,
-  bytesPerUse,
   createColumns,
   growColumns,
   offsetBytesPerTask,
@@ -16,32 +11,8 @@ import {
   stateBytesPerTask,
 } from "./columns.ts";
 
-const path = new URL("../../docs/reference/limits.md", import.meta.url);
-/** The document without the padding in its tables. */
-const document = readFileSync(path, "utf8").replaceAll(/ +\|/g, " |");
-
 describe("bytes per task (P7)", () => {
   const queued = stateBytesPerTask + offsetBytesPerTask;
-
-  it.each([
-    ["queued", queued],
-    ["queued in a job that has run", queued + runBytesPerTask],
-    ["running", queued + runBytesPerTask],
-    ["finished", stateBytesPerTask + runBytesPerTask],
-    ["retired", 0],
-  ])("docs/reference/limits.md says what one costs that is %s", (name, bytes) => {
-    expect(document).toContain(`| ${name} | ${bytes} |`);
-  });
-
-  it("docs/reference/limits.md says what a job costs", () => {
-    const prose = document.replaceAll("\n", " ");
-    expect(prose).toContain(`A job costs ${bytesPerJob} bytes`);
-    expect(prose).toContain(`A part of its inputs costs ${bytesPerPart} bytes`);
-    expect(prose).toContain(`plus ${bytesPerInput} while its lines are in memory`);
-    expect(prose).toContain(
-      `A stored payload costs ${bytesPerPayload} bytes, plus ${bytesPerUse} for`,
-    );
-  });
 
   it("the columns are as wide as they are counted", () => {
     const columns = createColumns();

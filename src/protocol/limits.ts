@@ -1,484 +1,1485 @@
-// Every limit in the system. Sizes are in bytes and times in milliseconds. See also docs/reference/limits.md.
+// The limits of the cluster. Sizes are in bytes and times in milliseconds. Those of the past are in
+// past/past-limits.ts.
+//
+// `npm run reference` makes docs/reference/all-limits.md from these comments. Each says what is limited and why,
+// and `@reached` says what happens then. `@user` also puts a limit into docs/reference/limits.md.
 
 const kib = 1024;
 const mib = 1024 * kib;
 
 export const limits = {
-  /** The largest input or result that is sent and journaled inline. Larger ones are stored by hash. */
+  // Jobs and their values
+
+  /**
+   * The largest input or result that is sent and journaled inline. Larger ones are stored by hash.
+   * @reached An inline input is refused with `too_large`. The SDK and workers store large values automatically.
+   * @user
+   */
   inlineBytesMax: 16 * kib,
-  /** A stored payload above this size is a blob, and workers keep it. */
+  /**
+   * Masters keep stored payloads up to this size. For them, the messages of workers would cost more than the
+   * bytes.
+   * @reached The payload is a blob, and workers keep it.
+   */
   blobBytesAbove: 64 * kib,
-  /** One part of a job's inputs, which is one journal entry. The limit keeps batches and turns short. */
+  /**
+   * One part of a job's inputs, which is one journal entry. Small parts keep batches and turns short.
+   * @reached `too_large`. The SDK and the API split inputs into parts.
+   */
   partBytesMax: 256 * kib,
-  /** The files in one stored input. Its line lists them, and must fit into a part. */
-  filesPerInputMax: 2_000,
-  /** One batch, which is written with one fsync. */
+  /**
+   * One batch, which is written with one fsync.
+   * @reached Requests wait for the next batch.
+   */
   batchBytesMax: 1 * mib,
-  /** One stored payload: it is hashed and copied in one piece. */
+  /**
+   * One stored input or result. It is hashed and copied in one piece.
+   * @reached `too_large` for an upload, `result_too_large` for a result.
+   * @user
+   */
   payloadBytesMax: 512 * mib,
-  /** A task's input plus the results it references. A slot reads it as one string, and V8's limit is 512 MiB. */
+  /**
+   * The files in one stored input. Its line lists them, and must fit into a part.
+   * @reached `too_large`. Store the files as one folder, or pass `job.outputs`.
+   * @user
+   */
+  filesPerInputMax: 2_000,
+  /**
+   * A task's input plus the results it references. A slot reads it as one string, and V8's limit is 512 MiB.
+   * @reached The task fails with `bad_input` and is not retried. `skein map` stops with `too_large` at a longer
+   * line, row or JSON value.
+   * @user
+   */
   inputBytesMax: 256 * mib,
-  /** The levels of a JSON body. More could overflow the stack of code that walks the value. */
+  /**
+   * The levels of a JSON body. More could overflow the stack of code that walks the value.
+   * @reached `bad_request`. The SDK and the CLI send inputs as lines, and refuse with `bad_input` at some
+   * thousand levels.
+   * @user
+   */
   nestingMax: 256,
-  /** A command's stdin is stored in pieces of this size, so that no process holds all of it in memory. */
+  /**
+   * A command's stdin is stored in pieces of this size, so that no process holds all of it in memory. A pipe
+   * gets one piece back for its next reader.
+   * @reached A new piece starts, and the pipe gets nothing back.
+   */
   stdinPieceBytes: 16 * mib,
-  /** 2 GiB in total. */
+  /**
+   * The pieces of a command's stdin, which takes up to 2 GiB on the disks of the masters and its worker.
+   * @reached `too_large`.
+   * @user
+   */
   stdinPiecesMax: 128,
-  /** The files and folders of `--in`. The job's settings list them. */
+  /**
+   * The files and folders of `--in`. The job's settings list them, and a folder counts once.
+   * @reached `invalid`.
+   * @user
+   */
   commandFilesMax: 256,
-  /** The files of one result, such as those in `$SKEIN_OUT`. One entry lists them, and must fit into a batch. */
+  /**
+   * The files of one result, such as those in `$SKEIN_OUT`. One entry lists them, and must fit into a batch.
+   * @reached A command fails with `bad_result`, and a function with `result_too_large`. Pack the files, or
+   * `put` their folder.
+   * @user
+   */
   resultFilesMax: 10_000,
-  /** Payloads of up to 64 KiB that travel in one request. Their hashes must fit into a URL of 8 KiB. */
+  /**
+   * Payloads of up to 64 KiB that travel in one request. Their hashes must fit into a URL of 8 KiB.
+   * @reached The next request takes the rest.
+   */
   smallPayloadsMax: 100,
-  /** A bundle of user code. */
+  /**
+   * One bundle of a task's code. Every worker loads it.
+   * @reached `too_large`.
+   * @user
+   */
   bundleBytesMax: 64 * mib,
-  /** A worker removes a bundle that it has not used for this long. */
+  /**
+   * How long a worker keeps a bundle that it does not use. Unused bundles would fill its disk.
+   * @reached The worker removes the bundle and fetches it again if needed.
+   */
   bundleUnusedMs: 7 * 24 * 3_600_000,
-  /** Tasks of one job: column indexes and counts stay well inside 32 bits. */
+  /**
+   * The tasks of one job. Column indexes and counts must fit easily in 32 bits.
+   * @reached `too_large`.
+   * @user
+   */
   tasksPerJobMax: 10_000_000,
-  /** Tasks in one range order or outcome block: about a millisecond of work for a slot. */
-  blockTasksMax: 256,
-  /** Tasks that one range entry may touch, so that applying it takes at most 5 ms (K7). */
-  sliceTasksMax: 10_000,
-  /** Without `--slots-max`, a worker runs this many attempts at once for each core, and at least `slotsLeast`. */
-  slotsPerCore: 16,
-  slotsLeast: 32,
-  /** The highest value of `--slots-max`. */
-  slotsMax: 10_000,
-  /** Attempts sent ahead, per slot. */
-  aheadPerSlotMax: 1_024,
-  /** A worker with few slots may still be sent this many attempts ahead, to keep it busy during commits. */
-  aheadPerWorker: 8_192,
-  /** Inputs sent ahead, per worker. They wait in the leader's socket and in the worker's memory. */
-  aheadBytesMax: 16 * mib,
-  /** Measured run time that may be sent ahead, per slot. */
-  aheadMs: 100,
-  /** Jobs per class that placement checks individually because their tasks avoid certain workers. */
-  headTasksMax: 64,
-  /** A class that has waited this long reserves a worker. */
-  reserveAfterMs: 60_000,
-  /** The total size of the requests held during an election, and how long they are held. */
-  heldBytesMax: 16 * mib,
-  heldMs: 5_000,
-  /** How long a read with `atLeast` waits for the master to apply that batch. */
-  atLeastMs: 5_000,
-  /** Elections that the state remembers. Any older batch is assumed to belong to this journal. */
-  electionsMax: 1_000,
-  /** Master addresses that a client remembers, whether configured or discovered. */
-  mastersKnownMax: 16,
-  /** Requests waiting for a turn of the loop. Beyond this, submits are told to retry later. */
-  inboxBytesMax: 64 * mib,
-  /** The estimated size of the state. Beyond this, submits are refused with 429. */
+  /**
+   * The estimated size of the state, which lives in the master's heap.
+   * @reached `overloaded`; retry in 5 s.
+   * @user
+   */
   stateBytesMax: 2_048 * mib,
-  /** The number of recent idempotency keys remembered per client. */
-  clientWindow: 1_024,
-  clientForgottenMs: 3_600_000,
-  userKeyMs: 24 * 3_600_000,
-  userKeysMax: 1_000_000,
-  /** An open job is closed when its client has been silent for this long. */
+  /**
+   * The requests that wait in memory for a turn of the loop.
+   * @reached `overloaded`; retry in 1 s. Results are still accepted.
+   * @user
+   */
+  inboxBytesMax: 64 * mib,
+  /**
+   * The labels of a job or worker. They are compared at every placement.
+   * @reached `invalid`.
+   * @user
+   */
+  labelsMax: 32,
+  /**
+   * The characters of one label's value. Labels are compared at every placement.
+   * @reached `invalid`.
+   * @user
+   */
+  labelCharsMax: 256,
+  /**
+   * The jobs that one job may wait for. Each is checked when an upstream job ends.
+   * @reached `invalid`.
+   * @user
+   */
+  dependenciesMax: 64,
+  /**
+   * How long the client of an open job may be silent. Without a client, the job would stay forever.
+   * @reached The job is closed, or cancelled (`client_gone`) if its client asked for that.
+   * @user
+   */
   openJobSilenceMs: 600_000,
-  /** Finished jobs and tasks kept in memory before they are retired to the archive. */
-  finishedJobsMax: 1_000,
-  finishedTasksMax: 2_000_000,
-  finishedMs: 24 * 3_600_000,
-  /** A stored payload is freed after it has been unreferenced for this long. */
-  payloadGraceMs: 600_000,
-  /** Names under which values are kept. */
-  namesMax: 100_000,
-  /** The results of an ended job stay at least this long, even if the workers' disks are full. */
-  resultsKeptMs: 24 * 3_600_000,
-  /** A task whose worker could not get its input waits this long. The wait doubles up to the maximum. */
-  noInputDelayMs: 10_000,
-  noInputDelayMaxMs: 60_000,
-  /** A task fails if no copy of its input has been reachable for this long. */
-  inputGoneMs: 600_000,
-  /** A task fails when this many of its results have named the same file that is not stored. */
-  resultLossesMax: 5,
-  /** A task is poison once this many different workers have died while running it. */
+  /**
+   * Callers get `outcome_unknown` when an append has been unresolved for this long. Users will not wait longer
+   * for an unresponsive journal.
+   * @reached `outcome_unknown`; retry with the same key.
+   */
+  outcomeUnknownMs: 5_000,
+  /**
+   * The workers that may die while they run one task. A task that kills workers must not kill them all.
+   * @reached The task fails with `poison`.
+   * @user
+   */
   deathsMax: 3,
-  /** How long a worker may be silent before it is suspect, and then lost. */
+
+  // Idempotency keys
+
+  /**
+   * The recent idempotency keys that are remembered for each SDK client.
+   * @reached An older request is refused with `key_expired`.
+   */
+  clientWindow: 1_024,
+  /**
+   * How long a client may be inactive, in cluster time.
+   * @reached The client's keys are forgotten.
+   */
+  clientForgottenMs: 3_600_000,
+  /**
+   * The lifetime of an idempotency key that a user chose. Keys are kept in memory.
+   * @reached The key is forgotten.
+   * @user
+   */
+  userKeyMs: 24 * 3_600_000,
+  /**
+   * The keys that users chose. They are kept in memory.
+   * @reached `overloaded`; retry in 60 s.
+   * @user
+   */
+  userKeysMax: 1_000_000,
+
+  // Retention and disk space
+
+  /**
+   * The finished jobs that are kept in memory.
+   * @reached The oldest are retired to the archive.
+   */
+  finishedJobsMax: 1_000,
+  /**
+   * The finished tasks that are kept in memory.
+   * @reached The oldest are retired to the archive.
+   */
+  finishedTasksMax: 2_000_000,
+  /**
+   * How long a finished job stays in memory. Users mostly look at it on the same day.
+   * @reached The job is retired.
+   */
+  finishedMs: 24 * 3_600_000,
+  /**
+   * How long retired jobs are kept, with their outcomes, attempts, and stored inputs and results.
+   * @reached The jobs are forgotten, and payloads that only they used are freed.
+   * @user
+   */
+  archiveMs: 30 * 24 * 3_600_000,
+  /**
+   * The archive's size on disk.
+   * @reached The oldest jobs are forgotten.
+   * @user
+   */
+  archiveBytesMax: 10_000 * mib,
+  /**
+   * The timeline rows of one kind in one window.
+   * @reached Further events are counted, and one row reports how many were omitted.
+   */
+  timelineRowsMax: 100,
+  /**
+   * The length of the window for `timelineRowsMax`.
+   * @reached Further events are counted, and one row reports how many were omitted.
+   */
+  timelineWindowMs: 10_000,
+  /**
+   * The timeline rows kept for jobs and attempts. The same number is kept for `user.asked` with `data.freed`,
+   * for `data.named` with `schedule.changed`, and for all other events.
+   * @reached The oldest are pruned. Streams that resume from there are reset.
+   */
+  timelineKeptRows: 200_000,
+  /**
+   * A stored payload is freed after it has been unreferenced for this long. An upload arrives before the submit
+   * that references it.
+   * @reached An unreferenced payload is freed.
+   */
+  payloadGraceMs: 600_000,
+  /**
+   * A worker that restarts within this time causes no copying.
+   * @reached The leader replaces the copies of the lost worker.
+   */
+  repairAfterMs: 30_000,
+  /**
+   * Copies that a worker sends at a time for repairs and drains. It receives as many.
+   * @reached Further copies wait.
+   */
+  repairsMax: 2,
+  /**
+   * How long an ordered copy of a blob may make no progress.
+   * @reached Another worker gets the order.
+   */
+  copyStuckMs: 10_000,
+  /**
+   * The peers that the leader names for one blob.
+   * @reached Each reader gets its own choice.
+   */
+  blobPeersMax: 10,
+  /**
+   * An uploaded blob stays this long, even if nothing names it. The submit that uses it comes later.
+   * @reached It is freed, and a submit gets `payload_missing`.
+   * @user
+   */
+  uploadKeptMs: 3_600_000,
+  /**
+   * How long a grant opens the port of a worker.
+   * @reached The reader asks the leader again.
+   */
+  grantMs: 3_600_000,
+  /**
+   * How full the workers' disks may be on average before old results go.
+   * @reached The results of the oldest ended jobs are freed.
+   */
+  oldResultsPercent: 80,
+  /**
+   * The names under which values are kept. Every master has all of them in memory.
+   * @reached A new name is refused with `conflict`. Names can still be replaced.
+   * @user
+   */
+  namesMax: 100_000,
+  /**
+   * The results of an ended job stay at least this long, even if the workers' disks are full. Users need time
+   * to read them.
+   * @reached Its blobs may be freed if the workers' disks are full.
+   * @user
+   */
+  resultsKeptMs: 24 * 3_600_000,
+  /**
+   * The first wait of a task whose worker could not get its input (`no_input`). Each further wait is twice as
+   * long.
+   * @reached The task is ready again.
+   */
+  noInputDelayMs: 10_000,
+  /**
+   * The longest such wait. A task should notice soon that its data is back.
+   * @reached The wait stops growing.
+   */
+  noInputDelayMaxMs: 60_000,
+  /**
+   * How long no copy of a task's input may be reachable. A machine with the only copy has time to reboot.
+   * @reached The task fails with `payload_gone`.
+   * @user
+   */
+  inputGoneMs: 600_000,
+  /**
+   * A task fails when this many of its results have named the same file that is not stored. A task that passes
+   * on a lost file cannot make it again.
+   * @reached The task fails with `payload_gone`.
+   */
+  resultLossesMax: 5,
+  /**
+   * How far back the past can be read, unless `--history` is given.
+   * @reached Older batches are deleted, up to a kept snapshot.
+   * @user
+   */
+  historyMs: 7 * 24 * 3_600_000,
+  /**
+   * The history's size on disk, with its snapshots. `--history` changes it.
+   * @reached Older batches are deleted, up to a kept snapshot.
+   * @user
+   */
+  historyBytesMax: 2_000 * mib,
+  /**
+   * The growth of the journal between snapshots. A starting master reads about this much.
+   * @reached A snapshot is taken, and the journal is trimmed.
+   */
+  snapshotBytes: 64 * mib,
+  /**
+   * The batches between snapshots. A starting master reads about this many.
+   * @reached A snapshot is taken, and the journal is trimmed.
+   */
+  snapshotBatches: 20_000,
+  /**
+   * The batches after which masters compare their states.
+   * @reached A digest is written to the journal.
+   */
+  digestBatches: 1_024,
+  /**
+   * How often the masters of a quiet cluster compare their states.
+   * @reached A digest is written to the journal.
+   */
+  digestMs: 60_000,
+  /**
+   * The usage of the journal's quota or the disk at which logs are refused. They are refused before work is.
+   * @reached Log pushes get `overloaded`. Workers keep the logs and push later.
+   * @user
+   */
+  refuseLogsAt: 0.7,
+  /**
+   * The usage of the journal's quota or the disk at which submits are refused. Outcomes and trims must still
+   * fit.
+   * @reached Submits get `journal_full`; retry in 10 s.
+   * @user
+   */
+  refuseSubmitsAt: 0.8,
+  /**
+   * The usage at which dispatch slows (J7). Outcomes and trims must still fit.
+   * @reached Only 64 tasks are assigned per turn.
+   */
+  slowDispatchAt: 0.8,
+  /**
+   * The usage at which dispatch stops. Outcomes and trims must still fit.
+   * @reached Nothing is assigned. Results are still accepted.
+   * @user
+   */
+  stopDispatchAt: 0.9,
+  /**
+   * The free space that the journal, its trims, and the archive need to keep working.
+   * @reached The disk counts as full. A payload above 1 MiB that would use the reserve gets `journal_full`.
+   */
+  diskReserveBytes: 64 * mib,
+  /**
+   * The journal or disk usage at which a trim stops waiting for the history. A history that cannot be written
+   * must not fill the journal.
+   * @reached Trims proceed, and the history reports the gap.
+   */
+  trimAnywayAt: 0.5,
+
+  // Placement
+
+  /**
+   * Tasks in one range order or outcome block: about a millisecond of work for a slot.
+   * @reached A new block starts.
+   */
+  blockTasksMax: 256,
+  /**
+   * Tasks that one range entry may touch, so that applying it takes at most 5 ms (K7).
+   * @reached The rest follows in the next turn.
+   */
+  sliceTasksMax: 10_000,
+  /**
+   * Without `--slots-max`, a worker runs this many attempts at once for each core. Each has a process, however
+   * little cpu it needs. Sleeping tasks and replicas do not count.
+   * @reached Further tasks wait on the master or go to other workers. `skein why` names the limit.
+   * @user
+   */
+  slotsPerCore: 16,
+  /**
+   * The default of `--slots-max` is at least this, and at least the worker's `--cpus`.
+   * @reached Further tasks wait on the master or go to other workers. `skein why` names the limit.
+   */
+  slotsLeast: 32,
+  /**
+   * The highest value of `--slots-max`. A process takes 17 MiB or more.
+   * @reached The worker does not start.
+   * @user
+   */
+  slotsMax: 10_000,
+  /**
+   * Attempts sent ahead, per slot.
+   * @reached Further tasks wait on the master.
+   */
+  aheadPerSlotMax: 1_024,
+  /**
+   * A worker with few slots may still be sent this many attempts ahead, to keep it busy during commits.
+   * @reached Further tasks wait on the master.
+   */
+  aheadPerWorker: 8_192,
+  /**
+   * The inputs that are sent ahead to one worker, estimated from the job's next inputs. They wait in the
+   * leader's socket and in the worker's memory.
+   * @reached Further tasks wait on the master.
+   */
+  aheadBytesMax: 16 * mib,
+  /**
+   * Measured run time that may be sent ahead, per slot. A more urgent task may have to wait this long.
+   * @reached Further tasks wait on the master.
+   */
+  aheadMs: 100,
+  /**
+   * Jobs per class that placement checks individually because their tasks avoid certain workers.
+   * @reached Other jobs go first.
+   */
+  headTasksMax: 64,
+  /**
+   * A class that has waited this long reserves a worker. Small tasks must not starve large ones.
+   * @reached The class reserves a worker.
+   */
+  reserveAfterMs: 60_000,
+
+  // Workers
+
+  /**
+   * A worker is suspect after this much silence, which is three missed pings.
+   * @reached The worker gets no new work and reconnects.
+   */
   suspectAfterMs: 3_000,
+  /**
+   * How long a worker may be silent. It is longer than a stall or the reboot of a switch.
+   * @reached The worker is lost, and its tasks start elsewhere.
+   * @user
+   */
   lostAfterMs: 15_000,
+  /**
+   * How long a lost worker stays visible, in cluster time.
+   * @reached The worker is forgotten, unless it has the last copy of a blob.
+   */
+  lostWorkerMs: 24 * 3_600_000,
+  /**
+   * The lost workers that are remembered. The list of workers must stay small.
+   * @reached The workers that left first are forgotten.
+   */
+  lostWorkersMax: 10_000,
+  /**
+   * A worker's port is dialed twice to confirm that its process has exited.
+   * @reached Unless the connection is refused, the worker is presumed alive.
+   */
   exitDialMs: 300,
   /**
    * A worker that has had no session for this long is dialed repeatedly, because it may have died while no
    * master was connected. A live worker always answers, since its port stays open until its process exits.
+   * @reached Its port is dialed repeatedly.
    */
   confirmExitMs: 1_000,
-  /** A worker that gave work back unasked gets none for this long, because it would return that too. */
-  returnedRestMs: 1_000,
-  incarnationChangesMax: 3,
-  incarnationWindowMs: 60_000,
-  /** The brake, which delays declaring workers lost when many go silent at once (L8). */
-  brakeShare: 0.3,
-  brakeWorkersMin: 3,
-  brakeWindowMs: 10_000,
-  brakeMs: 60_000,
-  /** How long (in cluster time) lost workers are remembered, and how many. */
-  lostWorkerMs: 24 * 3_600_000,
-  lostWorkersMax: 10_000,
-  /** The leader's lease, and how soon an idle leader renews it. */
-  leaseMs: 1_500,
-  renewMs: 500,
-  /** A standby campaigns after this much silence, plus `rankMs` for each standby ranked before it. */
-  standAfterMs: 1_650,
-  rankMs: 100,
   /**
-   * How often a candidate checks for a stopped master that holds the journal's lock. It acts on the second
-   * hit.
+   * A worker that gave work back unasked gets none for this long. It would return that too, at a cost of two
+   * batches.
+   * @reached The worker gets work again.
    */
-  stoppedLookMs: 100,
-  /** A standby that doubts the leader's digest campaigns this much later than the others. */
-  doubtMs: 3_000,
-  /** After a handover to another master, a standby waits this long per rank. */
-  resignedMs: 200,
-  /** In a term younger than this, a dropped connection does not start an election. Silence still does. */
-  termMinMs: 500,
-  /** A standby that has been away for this long is removed from the list of masters until it returns. */
-  masterForgottenMs: 600_000,
-  /** The heartbeat interval between masters. Changes are reported twice as often. */
-  peerBeatMs: 500,
-  /** The timeout for redialing the leader after a dropped connection. */
-  peerDialMs: 300,
-  /** With --listen, a connection that sends no request for this long is closed. */
-  silentConnectionMs: 10_000,
-  /** A payload must reach a second master within this time, or its sender has to retry. */
-  payloadSpreadMs: 5_000,
-  /** A result or a copy is given up after failing for this long. A result waits longer for a full disk. */
-  storePatienceMs: 120_000,
-  /** Results that masters cannot store may use this much of a worker's disk before they hold up other work. */
-  unstoredBytesMax: 2_048 * mib,
-  /** A worker that restarts within this time causes no copying. */
-  repairAfterMs: 30_000,
-  /** Copies that a worker sends at a time for repairs and drains. It receives as many. */
-  repairsMax: 2,
-  /** How long an ordered copy of a blob may make no progress. */
-  copyStuckMs: 10_000,
-  /** The peers that the leader names for one blob. */
-  blobPeersMax: 10,
-  /** An uploaded blob stays this long, even if nothing names it. */
-  uploadKeptMs: 3_600_000,
-  /** How long a grant opens the port of a worker. */
-  grantMs: 3_600_000,
-  /** How full the workers' disks may be on average before old results go. */
-  oldResultsPercent: 80,
-  /** Concurrent downloads of payloads from each other master. */
-  payloadCopiesMax: 4,
-  /** How often a master checks for referenced payloads that it lacks. */
-  payloadLookMs: 5_000,
-  /** How long a new master tries to reach others to copy their data. Then it starts with what it has. */
-  catchUpMs: 15_000,
-  /** A larger difference between the masters' wall clocks raises an alarm. */
-  clockSkewMs: 1_000,
-  /** After a start or a jump, the wall clock must run this long before it ends delays and backoffs. */
-  clockSteadyMs: 30_000,
-  /** Waits that begin this soon after the wall clock was set back go by cluster time alone. */
-  clockDoubtedMs: 10 * 60_000,
-  /** A shorter backoff goes by cluster time alone. */
-  backoffByWallMs: 10_000,
-  /** Callers get `outcome_unknown` when an append has been unresolved for this long. */
-  outcomeUnknownMs: 5_000,
-  /** Captured output of one attempt. */
-  logBytesMax: 64 * mib,
-  /** Log pushes from a worker (docs/logs.md): the interval, bytes per request, and bytes per second. */
-  logPushMs: 200,
-  logPushBytesMax: 1 * mib,
-  logPushSecondBytes: 16 * mib,
-  /** Log bytes and attempts that a worker buffers in memory for pushing. The rest is read from its disk. */
-  logShipBytesMax: 8 * mib,
-  logShipAttemptsMax: 50_000,
-  /** Pushed bytes waiting for a master's disk. Beyond this, workers are told to retry later. */
-  logIntakeBytesMax: 16 * mib,
-  /** Log retention on a master, and the approximate size of each file. */
-  logsMs: 7 * 24 * 3_600_000,
-  logsBytesMax: 2_000 * mib,
-  logSegmentBytes: 64 * mib,
-  /** A longer line counts as several in searches. */
-  logLineBytesMax: 1 * mib,
-  logTailLinesMax: 10_000,
-  /** An error recorded in an outcome. A longer message and stack are truncated and marked as such. */
-  errorBytesMax: 8 * kib,
-  /** A worker's spool of outcomes that no master has taken. */
-  spoolBytesMax: 256 * mib,
-  /** Reports that a worker has sent but the leader has not recorded. A larger report is sent alone. */
-  unrecordedBytesMax: 16 * mib,
-  /** A frame of a worker session. */
-  frameBytesMax: 8 * mib,
-  /** The padding of a network probe. It fills several packets on any link. */
-  probeBytesMax: 64 * 1024,
-  /** A master whose state may be older than this reports that it is not ready. */
-  readyLagMs: 5_000,
-  /** Queues that metrics show by name. The rest are combined. */
-  queuesShownMax: 100,
-  /** Live bytes buffered for one stream reader. A slower reader continues from disk. */
-  readerBytesMax: 1 * mib,
-  /** An event reader that reads nothing for this long is disconnected. It can resume from its position. */
-  viewerStuckMs: 60_000,
-  /** Streams of events that a master serves at a time. */
-  viewersMax: 5_000,
-  /** Individual jobs that one event stream may follow. */
-  viewerJobsMax: 32,
-  /** Timeline rows of one kind per window. Further events are only counted (docs/reference/events.md). */
-  timelineRowsMax: 100,
-  timelineWindowMs: 10_000,
-  /** Timeline rows kept for job events. The same number is kept for all other events. */
-  timelineKeptRows: 200_000,
-  /** How often the digest of the state is written to the journal. */
-  digestBatches: 1_024,
-  digestMs: 60_000,
-  /** A snapshot is taken after the journal has grown by this much. */
-  snapshotBytes: 64 * mib,
-  snapshotBatches: 20_000,
-  /** Archive retention for retired jobs: outcomes, attempts, and stored inputs and results. */
-  archiveMs: 30 * 24 * 3_600_000,
-  archiveBytesMax: 10_000 * mib,
-  /** History retention. */
-  historyMs: 7 * 24 * 3_600_000,
-  historyBytesMax: 2_000 * mib,
-  /** The journal or disk usage at which a trim stops waiting for the history. */
-  trimAnywayAt: 0.5,
-  /** The journal or disk usage at which submits are refused, dispatch slows, and dispatch stops (J7). */
-  refuseSubmitsAt: 0.8,
-  /** Logs are refused first. */
-  refuseLogsAt: 0.7,
-  slowDispatchAt: 0.8,
-  stopDispatchAt: 0.9,
-  /** A master's disk counts as full with less free space than this. Large payloads may not use the reserve. */
-  diskReserveBytes: 64 * mib,
-  /** The time between asking a cancelled attempt to stop and killing it. */
+  returnedRestMs: 1_000,
+  /**
+   * How often the process behind a worker's id may change. Two workers with the same id would replace each
+   * other forever.
+   * @reached `worker_id_in_use`.
+   */
+  incarnationChangesMax: 3,
+  /**
+   * The window in which those changes are counted.
+   * @reached Older changes no longer count.
+   */
+  incarnationWindowMs: 60_000,
+  /**
+   * If this share of the workers goes silent at once, the leader is more likely at fault (L8).
+   * @reached The brake engages: they are not declared lost yet.
+   */
+  brakeShare: 0.3,
+  /**
+   * The fewest silent workers that engage the brake.
+   * @reached The brake engages: they are not declared lost yet.
+   */
+  brakeWorkersMin: 3,
+  /**
+   * For this long after braking, silent workers are lost as usual.
+   * @reached The brake can engage again.
+   */
+  brakeWindowMs: 10_000,
+  /**
+   * The longest time that the brake holds.
+   * @reached The silent workers are lost.
+   */
+  brakeMs: 60_000,
+  /**
+   * The time that an attempt gets to stop by itself. A healthy replica that leaves gets its `--drain`.
+   * @reached The process group is killed.
+   * @user
+   */
   killGraceMs: 5_000,
-  /** A slot is replaced when earlier tasks have left this share of its memory in use. */
+  /**
+   * The share of a slot's memory, or of what its first task left free, that earlier tasks may leave in use.
+   * They must not fail later ones.
+   * @reached The slot is replaced between two tasks.
+   * @user
+   */
   leftBehindShare: 0.5,
-  /** The chunks of a blob. Readers tell each other which ones they have. */
-  chunksMax: 4_096,
-  /** The peers that a reader uses for one blob. */
-  fetchPeersKeptMax: 16,
-  /** The chunks of one blob that a reader requests at a time. */
-  chunkRequestsMax: 16,
-  /** The chunks that a worker sends at a time. */
-  chunkAnswersMax: 8,
-  /** How long a request for a chunk waits for its turn. */
-  chunkQueueMs: 1_000,
-  /** A chunk is late after this time, or after four times the usual time if that is longer. */
-  chunkLateMs: 2_000,
-  /** How long a reader waits for the next byte from a worker. */
-  peerSilentMs: 10_000,
-  /** How long a connection to a worker's port may be idle, or a worker may take no bytes. */
-  peerStalledMs: 60_000,
-  /** How long a worker waits for a master that passes on a program's paused upload or download. */
-  relayStalledMs: 3_600_000,
-  /** The connections to a worker's port. */
-  peerConnectionsMax: 4_096,
-  /** The further connections that a worker forwards from gateways to its replicas. */
-  forwardedConnectionsMax: 16_384,
-  /** The connections of a worker's replicas and tasks to `SKEIN_URL`. */
-  tunnelConnectionsMax: 8_192,
-  /** The lifetime of a one-time login code (`skein ui`), and how many may be valid at once. */
-  loginCodeMs: 60_000,
-  loginCodesMax: 64,
-  /** How long a master waits for the journal to check a token that it has not seen before. */
-  tokenCheckMs: 3_000,
-  /** The refused requests that a master logs per minute and reason. */
-  refusalsLoggedMax: 20,
-  /** A browser's session. */
-  loginMs: 7 * 24 * 3_600_000,
-  /** Tokens and invitations in the state, ended ones included. Workers cannot take the reserved places. */
-  tokensMax: 20_000,
-  tokensReserved: 1_000,
-  /** An ended token is remembered at least this long, and after that until its place is needed. */
-  endedTokenMs: 24 * 3_600_000,
-  /** The default lifetime of an invitation. */
-  invitationMs: 3_600_000,
-  /** Labels of a job or worker. */
-  labelsMax: 32,
-  labelCharsMax: 256,
-  /** Jobs that one job may wait for. */
-  dependenciesMax: 64,
-  /** A list filter, which must fit in a URL and is evaluated for every row. */
+  /**
+   * One frame of a worker's session.
+   * @reached The connection is closed.
+   */
+  frameBytesMax: 8 * mib,
+  /**
+   * The padding with which `skein doctor` tests the network. It fills several packets on any link.
+   * @reached `invalid`.
+   */
+  probeBytesMax: 64 * 1024,
+  /**
+   * The unrecorded outcomes and large results on a worker. At 80%, it starts nothing new.
+   * @reached If outcomes fill it, work is given back. If results do, orders wait.
+   */
+  spoolBytesMax: 256 * mib,
+  /**
+   * Reports that a worker has sent but the leader has not recorded. A larger report is sent alone.
+   * @reached The rest is sent as earlier reports are recorded.
+   */
+  unrecordedBytesMax: 16 * mib,
+  /**
+   * A recorded error, with its message, its stack and the end of the output.
+   * @reached The error is truncated, and `cut` is set.
+   * @user
+   */
+  errorBytesMax: 8 * kib,
+
+  // Logs
+
+  /**
+   * The captured output of one attempt. One task must not fill a disk.
+   * @reached The rest is dropped, and the log says so. A replica's log drops its oldest output instead.
+   * @user
+   */
+  logBytesMax: 64 * mib,
+  /**
+   * How often a worker pushes task output to the masters.
+   * @reached Until the next push, new output is only on the worker.
+   */
+  logPushMs: 200,
+  /**
+   * A master's loop handles a push of this size in about a millisecond.
+   * @reached `too_large`. Workers split their pushes.
+   */
+  logPushBytesMax: 1 * mib,
+  /**
+   * Bytes pushed per second. Results have priority on a worker's network.
+   * @reached The rest is pushed later from the worker's disk.
+   */
+  logPushSecondBytes: 16 * mib,
+  /**
+   * The log bytes that a worker buffers in memory.
+   * @reached The rest is read from its disk.
+   */
+  logShipBytesMax: 8 * mib,
+  /**
+   * Unpushed logs tracked in a worker's memory.
+   * @reached The worker scans those jobs' folders later.
+   */
+  logShipAttemptsMax: 50_000,
+  /**
+   * Pushed bytes waiting for a master's disk. Beyond this, workers are told to retry later.
+   * @reached Pushes get `overloaded`; retry in 1 s.
+   */
+  logIntakeBytesMax: 16 * mib,
+  /**
+   * How long a master keeps logs.
+   * @reached Whole segments are removed, oldest first.
+   * @user
+   */
+  logsMs: 7 * 24 * 3_600_000,
+  /**
+   * The size of the logs on a master's disk.
+   * @reached Whole segments are removed, oldest first.
+   * @user
+   */
+  logsBytesMax: 2_000 * mib,
+  /**
+   * One log file, which is the unit of removal.
+   * @reached A new segment starts.
+   */
+  logSegmentBytes: 64 * mib,
+  /**
+   * The longest line that a search examines.
+   * @reached The line counts as several.
+   */
+  logLineBytesMax: 1 * mib,
+  /**
+   * The lines of a log's tail. The response is held in memory.
+   * @reached `bad_request`. Above 8 MiB, the response has fewer lines and says so.
+   * @user
+   */
+  logTailLinesMax: 10_000,
+
+  // Lists, streams and metrics
+
+  /**
+   * The queues that `/metrics` shows by name. Each label value costs storage in the metrics system.
+   * @reached The rest are combined as `other`.
+   * @user
+   */
+  queuesShownMax: 100,
+  /**
+   * Live bytes buffered for one stream reader. A slower reader continues from disk.
+   * @reached The reader continues from disk at its own pace.
+   */
+  readerBytesMax: 1 * mib,
+  /**
+   * How long a reader of events may read nothing. It wastes memory meanwhile.
+   * @reached It is disconnected and can resume from its position.
+   */
+  viewerStuckMs: 60_000,
+  /**
+   * Streams of events that a master serves at a time. Each push writes to all of them.
+   * @reached `overloaded`; retry in 5 s.
+   */
+  viewersMax: 5_000,
+  /**
+   * Individual jobs that one event stream may follow.
+   * @reached `bad_request`. Follow `jobs` instead.
+   */
+  viewerJobsMax: 32,
+  /**
+   * The characters of a list's filter. It must fit into a URL, and is evaluated for every row.
+   * @reached `bad_request`. Use a shorter filter.
+   * @user
+   */
   filterCharsMax: 2_000,
+  /**
+   * The terms of a filter, which is evaluated for every row.
+   * @reached `bad_request`. Use a shorter filter.
+   */
   filterTermsMax: 32,
+  /**
+   * The values of one term of a filter.
+   * @reached `bad_request`. Use a shorter filter.
+   */
   filterValuesMax: 64,
 
-  // Services: the rules of the core.
+  // Transfers between workers
+
+  /**
+   * The chunks of a blob. Readers tell each other which ones they have.
+   * @reached The chunks are larger than 1 MiB.
+   */
+  chunksMax: 4_096,
+  /**
+   * The peers that a reader uses for one blob.
+   * @reached It forgets those that the leader named longest ago.
+   */
+  fetchPeersKeptMax: 16,
+  /**
+   * The chunks of one blob that a reader requests at a time.
+   * @reached The others wait.
+   */
+  chunkRequestsMax: 16,
+  /**
+   * The chunks that a worker sends at a time.
+   * @reached Requests wait for their turn.
+   */
+  chunkAnswersMax: 8,
+  /**
+   * How long a request for a chunk waits for its turn.
+   * @reached Status 503. The reader asks again, there or elsewhere.
+   */
+  chunkQueueMs: 1_000,
+  /**
+   * A chunk is late after this time, or after four times the usual time if that is longer.
+   * @reached It is also requested from another peer.
+   */
+  chunkLateMs: 2_000,
+  /**
+   * How long a reader waits for the next byte from a worker.
+   * @reached The request fails, and another peer is asked.
+   */
+  peerSilentMs: 10_000,
+  /**
+   * How long a connection to a worker's port may be idle, or a worker may take no bytes.
+   * @reached The connection is closed.
+   */
+  peerStalledMs: 60_000,
+  /**
+   * How long a worker waits for a master that passes on a program's paused upload or download.
+   * @reached The connection is closed.
+   */
+  relayStalledMs: 3_600_000,
+  /**
+   * The connections to a worker's port.
+   * @reached One that has shown no grant is closed, or else the new one.
+   */
+  peerConnectionsMax: 4_096,
+  /**
+   * The further connections that a worker forwards from gateways to its replicas.
+   * @reached The worker refuses the new one, and the gateway tries another replica.
+   */
+  forwardedConnectionsMax: 16_384,
+  /**
+   * The connections of a worker's replicas and tasks to `SKEIN_URL`.
+   * @reached The new one is closed.
+   */
+  tunnelConnectionsMax: 8_192,
+
+  // Tokens and logins
+
+  /**
+   * The lifetime of a login code of `skein ui`. It is part of a URL, and is meant to be used at once.
+   * @reached `unauthorized`. Run `skein ui` again.
+   * @user
+   */
+  loginCodeMs: 60_000,
+  /**
+   * How long a master waits for the journal to check a token that it has not seen before. A master reads the
+   * journal to its end before it calls a token unknown.
+   * @reached `stalled`. Clients try again.
+   */
+  tokenCheckMs: 3_000,
+  /**
+   * The refused requests that a master logs per minute and reason. Anybody can cause one.
+   * @reached The next line counts those omitted.
+   */
+  refusalsLoggedMax: 20,
+  /**
+   * Unused login codes per master.
+   * @reached The oldest is forgotten.
+   */
+  loginCodesMax: 64,
+  /**
+   * The tokens and invitations, ended ones included. Every master keeps them in memory.
+   * @reached A token that ended long ago is forgotten. If there is none, the new token is refused with
+   * `conflict`.
+   * @user
+   */
+  tokensMax: 20_000,
+  /**
+   * The places that workers cannot take. A leaked invitation for workers must not keep an admin from making
+   * tokens.
+   * @reached Workers cannot take the last places of the table.
+   */
+  tokensReserved: 1_000,
+  /**
+   * An ended token is remembered at least this long, and after that until its place is needed. No request is
+   * retried for that long, so none can bring an ended token back.
+   * @reached A full table may forget the token, once its invitation has ended too.
+   */
+  endedTokenMs: 24 * 3_600_000,
+  /**
+   * The default lifetime of an invitation. It stays in chats and shell histories.
+   * @reached It is refused with `unauthorized`. `--for` sets another lifetime.
+   * @user
+   */
+  invitationMs: 3_600_000,
+  /**
+   * The lifetime of a browser's session, which cannot be extended. A wall display has to log in once a week.
+   * @reached `unauthorized`. Run `skein ui` again.
+   * @user
+   */
+  loginMs: 7 * 24 * 3_600_000,
+
+  // Masters
+
+  /**
+   * How long a leader may assume that it leads without a successful append.
+   * @reached The leader stops dispatching until an append succeeds.
+   */
+  leaseMs: 1_500,
+  /**
+   * How soon an idle leader renews its lease. It is a third of the lease.
+   * @reached A renewal is appended.
+   */
+  renewMs: 500,
+  /**
+   * A standby campaigns after this much silence. It is the lease plus 10%, by which time the leader has stopped
+   * dispatching.
+   * @reached The standby campaigns.
+   */
+  standAfterMs: 1_650,
+  /**
+   * A standby waits this much longer for each one ranked before it, so that they campaign one at a time.
+   * @reached The next standby campaigns.
+   */
+  rankMs: 100,
+  /**
+   * A standby that disagrees with the journal's digests campaigns this much later, so that others go first.
+   * @reached That standby campaigns too.
+   */
+  doubtMs: 3_000,
+  /**
+   * Two checks this far apart must find the same stopped master holding the journal's lock.
+   * @reached That master is killed.
+   */
+  stoppedLookMs: 100,
+  /**
+   * After a handover, a standby waits this long per rank, so that the named successor goes first.
+   * @reached The next standby campaigns.
+   */
+  resignedMs: 200,
+  /**
+   * In a term younger than this, a dropped connection does not start an election. Silence still does. Flapping
+   * connections must not cause an election loop.
+   * @reached A dropped connection can start one too.
+   */
+  termMinMs: 500,
+  /**
+   * A standby that has been away for this long is removed from the list of masters until it returns. A machine
+   * restarts in less time.
+   * @reached Trims and feature levels stop waiting for the absent master.
+   */
+  masterForgottenMs: 600_000,
+  /**
+   * How long requests are held during an election.
+   * @reached `not_leading`; retry.
+   */
+  heldMs: 5_000,
+  /**
+   * The total size of the requests that are held during an election.
+   * @reached `not_leading`; retry.
+   */
+  heldBytesMax: 16 * mib,
+  /**
+   * How often masters report their progress to each other. Changes are reported twice as often.
+   * @reached The connection is closed after 3 s of silence.
+   */
+  peerBeatMs: 500,
+  /**
+   * The timeout for redialing the leader after a dropped connection.
+   * @reached A timeout does not show that the leader is dead. Only a refusal does.
+   */
+  peerDialMs: 300,
+  /**
+   * With `--listen`, how long a connection may send no request. Strangers can reach the port, and must not be
+   * able to fill it.
+   * @reached The connection is closed.
+   */
+  silentConnectionMs: 10_000,
+  /**
+   * A master whose state may be older than this reports that it is not ready.
+   * @reached `/readyz` returns 503 with the reason.
+   */
+  readyLagMs: 5_000,
+  /**
+   * A larger difference between the masters' wall clocks raises an alarm. Wall clocks are used for display and
+   * schedules.
+   * @reached Both masters log a warning.
+   */
+  clockSkewMs: 1_000,
+  /**
+   * After a start or a jump, the wall clock must run this long before it ends delays and backoffs. It may be
+   * wrong for a moment.
+   * @reached After a start or a jump of the clock, what is overdue waits up to this long.
+   */
+  clockSteadyMs: 30_000,
+  /**
+   * Waits that begin this soon after the wall clock was set back go by cluster time alone. A clock that was set
+   * back may be set forward again.
+   * @reached Delays and backoffs that begin meanwhile do not count outages.
+   */
+  clockDoubtedMs: 10 * 60_000,
+  /**
+   * A shorter backoff goes by cluster time alone. A second deadline for each of a million short backoffs is not
+   * worth its memory.
+   * @reached A shorter backoff does not count outages.
+   */
+  backoffByWallMs: 10_000,
+  /**
+   * How long a payload may take to reach a second live master. It must be there before an entry references it.
+   * @reached `stalled`; retry in 1 s.
+   */
+  payloadSpreadMs: 5_000,
+  /**
+   * How long a result or a copy may fail to be stored. A master whose disk is broken may never store it. A full
+   * disk has no such limit.
+   * @reached The task fails with the error of the master.
+   */
+  storePatienceMs: 120_000,
+  /**
+   * The results that no master can store may use this much of a worker's disk. They must not fill it.
+   * @reached The worker starts nothing new.
+   */
+  unstoredBytesMax: 2_048 * mib,
+  /**
+   * Concurrent downloads of payloads from each other master.
+   * @reached The others wait.
+   */
+  payloadCopiesMax: 4,
+  /**
+   * How often a master checks for referenced payloads that it lacks.
+   * @reached It copies them from another master.
+   */
+  payloadLookMs: 5_000,
+  /**
+   * How long a read with `atLeast` waits for the master to apply that batch.
+   * @reached `stalled`; try another master.
+   */
+  atLeastMs: 5_000,
+  /**
+   * The elections that the state remembers. They distinguish journals that forked from one copy.
+   * @reached An older position is assumed to belong to this journal.
+   */
+  electionsMax: 1_000,
+  /**
+   * Master addresses that a client remembers, whether configured or discovered.
+   * @reached No more are learned. Configured addresses are always kept.
+   */
+  mastersKnownMax: 16,
+  /**
+   * How long a new master tries to reach others to copy their data. Then it starts with what it has.
+   * @reached It starts with what it has and reports what is missing.
+   */
+  catchUpMs: 15_000,
+
+  // Services
+
+  /**
+   * The services of a cluster. Every gateway has the table of all of them.
+   * @reached `too_large`; remove one.
+   * @user
+   */
   servicesMax: 1_000,
-  /** The replicas of one service. */
+  /**
+   * The replicas of one service. The leader looks at all of them when one changes.
+   * @reached `invalid`.
+   * @user
+   */
   replicasMax: 1_000,
+  /**
+   * The routes of one service.
+   * @reached `invalid`.
+   * @user
+   */
   routesMax: 32,
-  /** The versions that a service keeps beside its current and its next one. */
+  /**
+   * The versions that a service keeps beside its current and its next one. Each kept version keeps its code and
+   * files.
+   * @reached The oldest is dropped, and no rollback reaches it.
+   * @user
+   */
   oldVersionsMax: 5,
-  /** A new version becomes the current one when all its replicas have been ready for this long. */
+  /**
+   * How long all replicas of a new version must be ready. Many bad versions start well and end with their first
+   * calls.
+   * @reached The new version becomes the current one.
+   * @user
+   */
   versionProvenMs: 30_000,
-  /** A new version has failed when its replicas have ended this often. */
+  /**
+   * How often the replicas of a new version may end. One end may be bad luck.
+   * @reached `start_failed`; the version before it keeps running.
+   * @user
+   */
   versionEndsMax: 3,
-  /** A new version has failed when there has been no room for it for this long. */
+  /**
+   * How long a new version waits for room. An autoscaler can add a machine in that time.
+   * @reached `start_failed`; the version before it keeps running.
+   * @user
+   */
   versionRoomMs: 15 * 60_000,
-  /** The first and the longest delay before a replica that keeps ending starts again. */
+  /**
+   * The delay after the second end of a replica. It doubles with each further end.
+   * @reached The replica starts again.
+   */
   restartMs: 1_000,
+  /**
+   * The longest delay before a replica starts again. A service must come back soon after its database does.
+   * @reached The delay stops growing.
+   */
   restartMaxMs: 30_000,
-  /** After this time of service, the delays of a replica's restarts begin anew. */
+  /**
+   * After this time of service, the delays of a replica's restarts begin anew. A replica that has served this
+   * long is not in a crash loop.
+   * @reached Its next end is followed by an immediate start.
+   */
   restartsForgottenMs: 60_000,
-  /** A replica is replaced after it was sick for this long. Each further one waits twice as long. */
+  /**
+   * A replica is replaced after it was sick for this long. Each further one waits twice as long. An overload
+   * often passes by itself.
+   * @reached One sick replica is replaced. The next one waits twice as long.
+   */
   sickMs: 60_000,
+  /**
+   * The longest wait before a sick replica is replaced. A dead database must not restart a whole service again
+   * and again.
+   * @reached The wait stops growing. After this time without sick replicas it begins anew.
+   */
   sickMaxMs: 3_600_000,
-
-  // Services: what the leader knows of gateways.
-  /** The leader forgets a gateway that has been silent for this long. */
+  /**
+   * The leader forgets a gateway that has been silent for this long. A dead gateway must not slow down every
+   * deploy.
+   * @reached Replicas stop without its confirmation.
+   */
   gatewayForgottenMs: 60_000,
-  /** The processes of gateways that a leader knows at a time. */
+  /**
+   * The processes of gateways that a leader knows at a time. Each gateway gets every table.
+   * @reached `overloaded`. The gateway gets no table until another one has stopped.
+   */
   gatewaysMax: 1_000,
-  /** The body of a gateway's beat, and that of a deploy. */
+  /**
+   * The body of a gateway's beat, which has counters for each service and each busy replica.
+   * @reached `too_large`.
+   */
   beatBytesMax: 2 * 1024 * 1024,
+  /**
+   * The body of a deploy. The command and the environment of a version are journaled.
+   * @reached `too_large`. Put large values into a file of `--dir`.
+   * @user
+   */
   deployBytesMax: 512 * 1024,
-
-  // Services: replicas on a worker.
-  /** A worker checks each replica this often. */
+  /**
+   * How often a worker checks a replica.
+   * @reached Three failures in a row make it sick.
+   */
   healthCheckMs: 5_000,
-  /** A check fails after this time. After a failure, checks follow each other at this interval. */
+  /**
+   * A check fails after this time. After a failure, checks follow each other at this interval. A replica that
+   * hangs without a call must be sick within 15 s.
+   * @reached The check has failed, and the next one begins.
+   */
   healthTimeoutMs: 3_000,
-  /** A replica is sick after this many failed checks in a row. */
+  /**
+   * A replica is sick after this many failed checks in a row. One slow answer proves little.
+   * @reached The replica is sick until a check passes.
+   */
   healthFailuresMax: 3,
-  /** A replica's port is not given out again for this long, because an old table may still name it. */
+  /**
+   * A replica's port is not given out again for this long, because an old table may still name it.
+   * @reached The port may go to another replica.
+   */
   portRestMs: 10 * 60_000,
-  /** A worker that a signal ends stops its replicas after this time without a leader. */
+  /**
+   * A worker that a signal ends stops its replicas after this time without a leader.
+   * @reached The worker stops them itself.
+   */
   replicasAloneMs: 2_000,
-  /** The tasks that a served module exports. */
+  /**
+   * The tasks that a served module exports. Their names are journaled.
+   * @reached The replica does not start, and says so.
+   * @user
+   */
   functionsMax: 256,
-  /** The input of a call of a function. */
+  /**
+   * The input of a call of a function. The replica reads it into memory.
+   * @reached `bad_input`. Submit a job instead.
+   * @user
+   */
   callInputBytesMax: 32 * mib,
 
-  // Services: gateways.
-  /** A gateway speaks to the leader at least this often. */
-  gatewayBeatMs: 1_000,
-  /** The connections of clients to one gateway, with WebSockets. */
-  gatewayConnectionsMax: 20_000,
-  /** A stopping gateway waits this long for its calls. */
-  gatewayDrainMs: 30_000,
-  /** A call waits this long for a new gateway's first table. */
-  firstTableMs: 2_000,
-  /** The headers of a call's request or response. */
-  callHeadBytesMax: 32 * 1_024,
-  /** The headers of a call must arrive within this time. */
-  callHeadMs: 10_000,
-  /** A client's idle connection is kept this long. */
-  clientIdleMs: 620_000,
-  /** A client that owes bytes of its request, or takes none of the response, is waited for this long. */
-  clientStalledMs: 60_000,
-  /** After an early response, the rest of the request is read for this long. */
-  discardBodyMs: 5_000,
-  /** The requests that a client may send ahead on one connection. */
-  pipelinedMax: 128,
-  /** The calls that wait for one service at one gateway. */
-  callsWaitingMax: 1_000,
-  /** A call waits this long for a replica, unless its service is waking up. */
-  callWaitMs: 10_000,
-  /** A connection to a replica must open within this time. */
-  replicaConnectMs: 1_000,
-  /** How long an idle connection to a command or to a module is kept. */
-  commandIdleMs: 1_000,
-  moduleIdleMs: 4_000,
-  /** After this many failed connections in a row, a replica is left alone. */
-  breakerFailuresMax: 3,
-  /** The first and the longest time for which it is left alone. */
-  breakerMs: 1_000,
-  breakerMaxMs: 30_000,
-  /** A body up to this size is kept, so that its call can be sent again. */
-  resendBytesMax: 64 * 1_024,
-  /** The budget for broken calls: one in this many is sent again, and some each second in any case. */
-  callsPerResend: 10,
-  resendsPerSecond: 10,
-  resendsSavedMax: 1_000,
-  /** Once in this time, all calls that a replica has may be sent again outside the budget. */
-  resendBurstMs: 10_000,
+  // Gateways
 
-  // Services: programs that call them.
-  /** A call or a deploy waits this long for a gateway, if none takes connections. */
+  /**
+   * A gateway speaks to the leader at least this often. Scaling and drains need fresh counts.
+   * @reached The gateway speaks to the leader, even if nothing has changed.
+   */
+  gatewayBeatMs: 1_000,
+  /**
+   * The connections of clients to one gateway, with WebSockets. Each connection takes memory and a file
+   * descriptor.
+   * @reached The new connection and all idle ones are closed.
+   * @user
+   */
+  gatewayConnectionsMax: 20_000,
+  /**
+   * How long a stopping gateway waits for its calls. A stream may never end by itself.
+   * @reached A stopping gateway cuts off the calls that are left.
+   * @user
+   */
+  gatewayDrainMs: 30_000,
+  /**
+   * A call waits this long for a new gateway's first table, which it may just precede.
+   * @reached `service_down`.
+   */
+  firstTableMs: 2_000,
+  /**
+   * The headers of a call's request or response. The gateway holds them whole.
+   * @reached 431 for a request, `call_broken` for a response.
+   * @user
+   */
+  callHeadBytesMax: 32 * 1_024,
+  /**
+   * The headers of a call must arrive within this time. Headers that trickle in must not hold a connection.
+   * @reached 408, and the connection closes.
+   */
+  callHeadMs: 10_000,
+  /**
+   * A client's idle connection is kept this long. Load balancers reuse their connections for up to 600 s.
+   * @reached The idle connection closes.
+   */
+  clientIdleMs: 620_000,
+  /**
+   * How long a client may stop sending its request or reading the response. It holds a place at a replica
+   * meanwhile.
+   * @reached 408 if no response has begun. The connection closes.
+   * @user
+   */
+  clientStalledMs: 60_000,
+  /**
+   * After an early response, the rest of the request is read for this long. A client that is still sending
+   * needs time to see an early response.
+   * @reached The connection closes.
+   */
+  discardBodyMs: 5_000,
+  /**
+   * The requests that a client may send ahead on one connection. They wait in memory.
+   * @reached The connection closes.
+   */
+  pipelinedMax: 128,
+  /**
+   * The calls that wait for one service at one gateway. A longer line only adds delay.
+   * @reached `service_full`.
+   * @user
+   */
+  callsWaitingMax: 1_000,
+  /**
+   * How long a call waits for a replica. A caller should learn soon that none is free. While a service wakes
+   * up, `--start` counts instead.
+   * @reached `service_full` or `service_down`.
+   * @user
+   */
+  callWaitMs: 10_000,
+  /**
+   * A connection to a replica must open within this time. A machine that is cut off refuses nothing. A call
+   * that has failed before waits up to four times as long.
+   * @reached The call goes to another replica.
+   */
+  replicaConnectMs: 1_000,
+  /**
+   * How long an idle connection to a command is kept. Some servers close theirs after 2 s.
+   * @reached The idle connection to a command closes.
+   */
+  commandIdleMs: 1_000,
+  /**
+   * How long an idle connection to a module is kept. The gateway must close it before the replica does.
+   * @reached The idle connection to a module closes.
+   */
+  moduleIdleMs: 4_000,
+  /**
+   * After this many failed connections in a row, a replica is left alone. One failed connection may be bad
+   * luck.
+   * @reached The gateway leaves the replica alone for a while.
+   */
+  breakerFailuresMax: 3,
+  /**
+   * The first pause for such a replica. It doubles with each failed trial.
+   * @reached One call tries the replica.
+   */
+  breakerMs: 1_000,
+  /**
+   * The longest such pause. A replica that is back must get calls again soon.
+   * @reached The pause stops growing.
+   */
+  breakerMaxMs: 30_000,
+  /**
+   * The largest body that the gateway keeps in memory, so that its call can be sent again.
+   * @reached The call is not sent again.
+   * @user
+   */
+  resendBytesMax: 64 * 1_024,
+  /**
+   * One broken call in this many is sent again. Retries must not double the load on a failing service.
+   * @reached `call_broken`.
+   */
+  callsPerResend: 10,
+  /**
+   * This many calls may be sent again each second in any case. A service with few calls needs retries too.
+   * @reached Further retries come out of the budget of `callsPerResend`.
+   */
+  resendsPerSecond: 10,
+  /**
+   * The retries that the budget can save up. A long calm must not pay for a storm of retries.
+   * @reached The budget stops growing.
+   */
+  resendsSavedMax: 1_000,
+  /**
+   * Once in this time, all calls that a replica has may be sent again outside the budget. A replica that dies
+   * breaks them all at once.
+   * @reached The next such burst is free again.
+   */
+  resendBurstMs: 10_000,
+  /**
+   * A call or a deploy waits this long for a gateway, if none takes connections. A gateway that was killed is
+   * back within seconds.
+   * @reached A call fails with `unreachable`, and a deploy warns that no gateway has confirmed it.
+   */
   gatewayWaitMs: 10_000,
-  /** Programs avoid a gateway that the leader has not heard for this long, and deploys do not wait for it. */
+  /**
+   * Programs avoid a gateway that the leader has not heard for this long, and deploys do not wait for it. A
+   * gateway that hangs would hold the calls that it gets.
+   * @reached Programs prefer the other gateways.
+   */
   gatewaySilentMs: 3_000,
-  /** A program that makes calls asks this often which gateways there are. */
+  /**
+   * A program that makes calls asks this often which gateways there are. A new gateway must get its share of
+   * the calls.
+   * @reached The next call asks a master for the list, without waiting for the answer.
+   */
   gatewayListMs: 5_000,
 
-  // Services: scaling.
-  /** A service whose range begins at 0 sleeps after this time without a call. */
+  // Scaling
+
+  /**
+   * How long a service may go without a call. A start costs the next caller more than an idle replica costs the
+   * cluster.
+   * @reached A service whose range begins at 0 stops its last replica.
+   * @user
+   */
   sleepAfterMs: 5 * 60_000,
-  /** The leader looks at the load of services, and `skein autoscale` speaks to it, this often. */
+  /**
+   * The leader looks at the load of services, and `skein autoscale` speaks to it, this often. Gateways report
+   * their load that often.
+   * @reached The leader looks at each service with a range, and `skein autoscale` speaks to the leader.
+   */
   scalingLookMs: 1_000,
-  /** A service shrinks to its highest need of this time. Each shrink makes the time four times as long. */
+  /**
+   * How far back a shrinking service looks. Load that has just fallen often comes back.
+   * @reached A service shrinks to its highest need of that time.
+   * @user
+   */
   scaleDownMs: 60_000,
+  /**
+   * Each shrink makes the next wait four times as long, so waves do not start and stop replicas all day.
+   * @reached The wait stops growing. It begins anew after three times as long without a shrink.
+   */
   scaleDownMaxMs: 10 * 60_000,
-  /** The pools that a leader knows, and the machines of one pool. */
+  /**
+   * The pools that a leader knows. It looks at the waiting work for each one.
+   * @reached `too_large`.
+   * @user
+   */
   poolsMax: 100,
+  /**
+   * The machines of one pool. `skein autoscale` checks every name at its start.
+   * @reached `invalid`; use a second pool.
+   * @user
+   */
   poolMachinesMax: 1_000,
-  /** A pool gets enough machines to finish the waiting work within this time. */
+  /**
+   * A pool gets enough machines to finish the waiting work within this time. Work that ends sooner is done
+   * before a machine has booted.
+   * @reached A pool gets enough machines to finish the waiting work in that time.
+   */
   poolHorizonMs: 60_000,
-  /** The assumed run time of a job's tasks until one has ended. */
+  /**
+   * The assumed run time of a job's tasks until one has ended.
+   * @reached Tasks that have run longer count with that time.
+   */
   poolRunUnknownMs: 10_000,
-  /** A pool grows when work has waited for `poolWaitMs`, and at most doubles in `poolGrowMs`. */
+  /**
+   * How long work waits before a pool grows. A short line does not pay for a machine.
+   * @reached The pool grows.
+   */
   poolWaitMs: 5_000,
+  /**
+   * A pool at most doubles in this time. The first machines measure the run times.
+   * @reached The pool may double again.
+   */
   poolGrowMs: 30_000,
-  /** A pool loses one machine in `poolShrinkMs`, once it has had one too many for `poolIdleMs`. */
+  /**
+   * How long a pool may have one machine too many. A boot costs more than a few idle minutes.
+   * @reached A machine that the pool did not need in that time is drained.
+   * @user
+   */
   poolIdleMs: 5 * 60_000,
+  /**
+   * A pool loses at most one machine in this time. Its blobs and replicas need time to move.
+   * @reached The next machine may be drained.
+   */
   poolShrinkMs: 60_000,
-  /** A machine is removed if it has not joined in this time, or if its worker has been lost for this time. */
+  /**
+   * How long a new machine may take to join. Large images boot slowly.
+   * @reached The machine is removed, and another is asked for.
+   * @user
+   */
   poolJoinMs: 10 * 60_000,
+  /**
+   * How long a pool waits for a lost worker. One that restarts returns sooner.
+   * @reached The machine of a lost worker is removed, unless it has the last copy of a blob.
+   */
   poolLostMs: 60_000,
-  /** Another command may serve a pool when the first has been silent for this long. */
+  /**
+   * Another command may serve a pool when the first has been silent for this long. Two commands must not add
+   * and remove the same name.
+   * @reached A command without an answer kills its scripts, and another one may take over.
+   */
   poolLeaseMs: 15_000,
-  /** The run time of a script that adds or removes a machine, and how many run at once. */
+  /**
+   * The run time of a script that adds or removes a machine. A script that hangs holds a name.
+   * @reached It is killed, and counts as failed.
+   * @user
+   */
   poolScriptMs: 5 * 60_000,
+  /**
+   * The scripts that run at once. Clouds limit the rate of requests.
+   * @reached Further scripts wait.
+   */
   poolScriptsMax: 8,
-  /** The first and the longest delay after a machine could not be added or removed. */
+  /**
+   * The delay after a failed script, or after a machine that did not join. It doubles each time.
+   * @reached The command tries again.
+   */
   poolRetryMs: 10_000,
+  /**
+   * The longest such delay. A broken image must not cost a machine all day.
+   * @reached The delay stops growing.
+   */
   poolRetryMaxMs: 30 * 60_000,
 
-  // Flows.
-  /** The children of one task, and how deeply children may be nested. */
+  // Flows
+
+  /**
+   * The children of one task. They stay in the masters' memory until their parent's task has ended.
+   * @reached `too_large`; use `map`, which makes one job of many tasks.
+   * @user
+   */
   childrenMax: 10_000,
+  /**
+   * How deeply children may be nested. A recursion without end must not fill the cluster.
+   * @reached `too_deep`.
+   * @user
+   */
   childDepthMax: 16,
-  /** A worker gets no more parents of one task and class while this many of them sleep there. */
+  /**
+   * The waiting parents of one kind on a worker. Each keeps its process.
+   * @reached The worker gets no more parents with that task name, queue, priority and needs. Other tasks go on.
+   * The same holds while those asleep need a quarter of its memory.
+   * @user
+   */
   asleepMax: 32,
-  /** The connections of one slot's `ctx.skein`. Half of them may wait for children. */
+  /**
+   * The connections of one slot's `ctx.skein`. Half of them may wait for children. A parent may wait for
+   * thousands of children, and many parents sleep on one worker.
+   * @reached Beyond 16 waits at once, a task asks for its children in turns. It may see an end later.
+   */
   slotConnectionsMax: 32,
-  /** Tasks that ask end as failed this long after the first one of their job began to ask. */
+  /**
+   * How long a job holds failed tasks for a manual retry, counted from the first one. A job that nobody attends
+   * to must end some day.
+   * @reached All held tasks of the job end as failed.
+   * @user
+   */
   askMs: 7 * 86_400_000,
 
-  // Schedules.
+  // Schedules
+
+  /**
+   * The schedules of a cluster. Each stays in the masters' memory with its input.
+   * @reached `too_large`.
+   * @user
+   */
   schedulesMax: 10_000,
+  /**
+   * The shortest interval of a schedule. Each run is a job in the journal.
+   * @reached A shorter interval is `invalid`.
+   * @user
+   */
   scheduleEveryMinMs: 1_000,
-  /** With `missed: "none"`, a run that is later than this is skipped. */
+  /**
+   * How late a run may be. A failover must not cost a run.
+   * @reached With `missed: "none"`, a later run is skipped.
+   * @user
+   */
   scheduleLateMs: 60_000,
-  /** If the leader's clock steps back by more than this, schedules are planned anew. */
+  /**
+   * If the leader's clock steps back by more than this, schedules are planned anew. A clock that once showed a
+   * wrong year must not silence the schedules.
+   * @reached After a larger step back, all schedules are planned anew.
+   */
   scheduleStepBackMs: 3_600_000,
-  /** The leader reads the wall clock at least this often while a schedule waits. */
+  /**
+   * The leader reads the wall clock at least this often while a schedule waits. Timers do not notice that the
+   * clock has stepped, or that a laptop has slept.
+   * @reached The leader reads the clock again.
+   */
   scheduleLookMs: 1_000,
+  /**
+   * The runs that start in one batch. Other requests need their turns when thousands of schedules are due
+   * together.
+   * @reached Further runs start in the next batch.
+   */
   scheduleRunsAtOnce: 100,
 
-  // Rates.
-  /** A start may come this much later than its rate allowed, without delaying the next ones. */
+  // Rates
+
+  /**
+   * A start may come this much later than its rate allowed, without delaying the next ones. A leader that wakes
+   * late must not lower a rate, and a pause must not save up a burst.
+   * @reached Starts that were free for longer lapse.
+   */
   rateStepMs: 100,
-  /** The most starts in a rate's period, and the longest period. */
+  /**
+   * The most starts in a rate's period. The arithmetic of a rate must stay exact.
+   * @reached `invalid`; use a shorter period.
+   * @user
+   */
   rateCountMax: 1_000_000,
+  /**
+   * The longest period of a rate. Its arithmetic must stay exact.
+   * @reached `invalid`.
+   * @user
+   */
   ratePeriodMaxMs: 365 * 86_400_000,
-  /** Concurrency keys that have a rate. */
+  /**
+   * The concurrency keys that have a rate. Each stays in the masters' memory until its next start is free.
+   * @reached `overloaded` for a job with a rate for another key.
+   * @user
+   */
   rateKeysMax: 100_000,
 
-  // Gangs.
+  // Gangs
+
+  /**
+   * The members of a gang. All of them start in one batch.
+   * @reached `too_large`.
+   * @user
+   */
   gangMax: 1_024,
-  /** How long a member tries to reach another, and how long two members may both wait to send. */
+  /**
+   * How long a member tries to reach another, and how long two members may both wait to send. A member may
+   * start late, because its worker must fetch code or an input.
+   * @reached The call of `ctx.gang` rejects. So do the sends of two ranks that have both waited this long for
+   * the other to receive.
+   * @user
+   */
   gangContactMs: 60_000,
-  /** How long after a broken connection the waits for that rank reject. */
+  /**
+   * How long after a broken connection the waits for that rank reject. The leader gets time to cancel the
+   * neighbours of a failed member, so that only the first failure is shown.
+   * @reached The waits for a rank whose connection broke reject.
+   */
   gangBrokenMs: 1_000,
+  /**
+   * One message between members. It is in memory as a whole.
+   * @reached `send` rejects.
+   * @user
+   */
   gangMessageBytesMax: 256 * mib,
-  /** A member starts no further message to a rank that has this much of it unread. */
+  /**
+   * A member starts no further message to a rank that has this much of it unread. A fast rank must not fill the
+   * memory of a slow one.
+   * @reached `send` waits until that rank has received.
+   */
   gangUnreadBytesMax: 32 * mib,
-  /** The connections to a member's port beyond one for each rank. */
+  /**
+   * The connections to a member's port beyond one for each rank. Anybody on the network can connect to a
+   * member's port.
+   * @reached Further connections are closed. Members try again.
+   */
   gangStrangersMax: 64,
-  /** A worker gets at most this many members of a gang, or one for each cpu if that is more. */
+  /**
+   * The members of a gang on one worker, or one for each cpu if that is more. A worker starts only so many
+   * processes, and a member cannot wait for one.
+   * @reached The other members go to other workers.
+   * @user
+   */
   membersPerWorkerMax: 32,
-  /** A gang starts again at once after this many short rounds in a row that were nobody's fault. Then it pauses. */
+  /**
+   * The short rounds in a row, broken by nobody's fault, after which a gang still starts again at once. It must
+   * not keep the cluster busy.
+   * @reached It pauses before the next round, from 1 s up to 30 s.
+   */
   roundsAtOnce: 3,
 
-  // The past. Its other limits are in past/past-limits.ts.
-  /** The open troubles that the state keeps. */
+  // Troubles and incidents
+
+  /**
+   * The open troubles that the state keeps.
+   * @reached Further ones wait for a place. `skein status` shows them anyway.
+   */
   troublesMax: 32,
 } as const;

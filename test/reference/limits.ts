@@ -1,0 +1,125 @@
+// Makes the two pages of limits from the values and comments in the source.
+
+import { readFileSync } from "node:fs";
+import * as columns from "../../src/core/columns.ts";
+import { limits } from "../../src/protocol/limits.ts";
+import { pastLimits } from "../../src/protocol/past/past-limits.ts";
+import { blocks, code, oneLine, page, table } from "./markdown.ts";
+
+export interface Limit {
+  readonly section: string;
+  readonly name: string;
+  readonly value: number;
+  readonly purpose: string;
+  readonly reached: string;
+  readonly isForUsers: boolean;
+}
+
+const source = "src/protocol/limits.ts and src/protocol/past/past-limits.ts";
+const values: Readonly<Record<string, number>> = { ...limits, ...pastLimits };
+
+/** Throws if a limit's comment does not say what happens when it is reached. */
+export function readLimits(): Limit[] {
+  const text = ["limits.ts", "past/past-limits.ts"]
+    .map((file) => readFileSync(new URL(`../../src/protocol/${file}`, import.meta.url), "utf8"))
+    .join("");
+  const pieces = /^ {2}(?:\/\/ (.+)|(?:\/\*\*([^]*?)\*\/\n {2})?(\w+):)/gm;
+  const found: Limit[] = [];
+  let section = "";
+  for (const [, heading, comment = "", name = ""] of text.matchAll(pieces)) {
+    section = heading ?? section;
+    if (heading) continue;
+    const words = oneLine(comment.replaceAll(/^ *\*/gm, ""));
+    const [, purpose, reached, user] = /^(.+?) @reached (.+?)( @user)?$/.exec(words) ?? [];
+    const value = values[name];
+    if (!purpose || !reached || value === undefined)
+      throw new Error(`The limit ${name} needs a comment with its reason and a line "@reached …".`);
+    found.push({ section, name, value, purpose, reached, isForUsers: user !== undefined });
+  }
+  return found;
+}
+
+export function limitsPage(all: readonly Limit[]): string {
+  return page(
+    "Limits",
+    source,
+    `These are the limits that you can meet when you use or operate Skein. [All limits](all-limits.md) also has the internal ones.
+Nothing is truncated silently. A refused request gets an [error](errors.md) that says what to do and, if it helps, when to retry.`,
+    sections(all.filter(({ isForUsers }) => isForUsers)),
+    "## Queues",
+    `A queue has no limits until you set them with \`skein queue set\`. While \`--queued-max\` or more tasks wait, a submit or a part of its
+inputs is refused with \`queue_full\`, and can be retried after 5 s. The last accepted request may exceed the limit. The SDK's \`map\` waits for
+room, however long that takes.`,
+    memoryPerTask(),
+  );
+}
+
+export function allLimitsPage(all: readonly Limit[]): string {
+  return page(
+    "All limits",
+    source,
+    `This page has every named limit, with its reason. [Limits](limits.md) has only those that a user can meet. Names in the last column are
+[error codes](errors.md) or end reasons of tasks, and numbers such as K7 are [rules](../internals/rules.md).`,
+    sections(all),
+  );
+}
+
+function sections(some: readonly Limit[]): string {
+  const head = ["limit", "value", "what and why", "when it is reached"];
+  const rowOf = (limit: Limit) => [
+    code(limit.name),
+    valueText(limit),
+    limit.purpose,
+    limit.reached,
+  ];
+  return blocks(
+    ...[...new Set(some.map(({ section }) => section))].flatMap((title) => [
+      `## ${title}`,
+      table(head, some.filter(({ section }) => section === title).map(rowOf)),
+    ]),
+  );
+}
+
+const grouped = (value: number): string => value.toLocaleString("en-US");
+
+/** A limit's name tells its unit. */
+function valueText({ name, value }: Limit): string {
+  if (name.endsWith("Ms")) return timeText(value);
+  if (/Bytes(Max|Min|Above)?$/.test(name))
+    return value % 2 ** 20 === 0 ? `${grouped(value / 2 ** 20)} MiB` : `${value / 1024} KiB`;
+  return value < 1 ? `${Math.round(value * 100)} %` : grouped(value);
+}
+
+function timeText(ms: number): string {
+  if (ms > 86_400_000 && ms % 86_400_000 === 0) return `${ms / 86_400_000} days`;
+  if (ms >= 3_600_000) return `${ms / 3_600_000} h`;
+  if (ms > 60_000 && ms % 30_000 === 0) return `${ms / 60_000} min`;
+  return ms >= 1_000 ? `${ms / 1_000} s` : `${ms} ms`;
+}
+
+function memoryPerTask(): string {
+  const { stateBytesPerTask: state, offsetBytesPerTask: offset, runBytesPerTask: run } = columns;
+  return blocks(
+    "## Memory per task",
+    "A task is a row in its job's columns, not an object. In addition to its input, it takes this much memory on a master:",
+    table(
+      ["task", "bytes", "contents"],
+      [
+        ["queued", `${state + offset}`, "its state, and where its input begins"],
+        [
+          "running, or queued in a job that has run",
+          `${state + offset + run}`,
+          "also its attempt, worker, fence, time, failures and end reason",
+        ],
+        ["finished", `${state + run}`, "the columns; the input is dropped with its part"],
+        ["retired", "0", "nothing, because the archive has it"],
+      ],
+    ),
+    `- A job costs ${columns.bytesPerJob} bytes in addition to its tasks, including its spec.
+- A part of its inputs costs ${columns.bytesPerPart} bytes, plus ${columns.bytesPerInput} while its lines are in memory.
+- A stored payload costs ${columns.bytesPerPayload} bytes, plus ${columns.bytesPerUse} for each job that references it, until the archive forgets that job.
+- A result costs nothing, because it goes to the archive as soon as it is recorded.`,
+    `The master compares the total with \`stateBytesMax\` before each submit and part. The columns of a job that arrives in parts grow by
+doubling, so they may have room for twice its tasks. A cancelled task that still holds its worker's resources counts as finished.`,
+  );
+}
