@@ -1,4 +1,4 @@
-/** Names the machine on which a benchmark ran, and reads how much of it a process has used. */
+/** Names the machine and the version that a benchmark ran on, and reads how much CPU time a process has used. */
 import type { ChildProcess } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { arch, cpus, release } from "node:os";
@@ -6,6 +6,11 @@ import { arch, cpus, release } from "node:os";
 export function describeMachine(): string {
   const [cpu] = cpus();
   return `${cpus().length} × ${cpu?.model ?? "?"}, ${arch()}, Linux ${release()}, Node ${process.version}`;
+}
+
+export function skeinVersion(): string {
+  const manifest = readFileSync(new URL("../package.json", import.meta.url), "utf8");
+  return (JSON.parse(manifest) as { version: string }).version; // npm requires this field
 }
 
 /** The user and system time of a process and its threads, in hundredths of a second. */

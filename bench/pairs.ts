@@ -12,9 +12,9 @@ export async function ratioOfRates(
 ): Promise<Omit<Row, "what" | "goal">> {
   const pairs = await inPairs(rounds, first, second);
   const samples = pairs.map(([a, b]) => a / b);
-  const side = (at: 0 | 1) => figure(median(pairs.map((pair) => pair[at])));
-  const note = `${side(0)} and ${side(1)} a second; ${rounds === 1 ? "one pair" : `${rounds} pairs`}`;
-  return { value: median(samples), unit: "×", note, samples };
+  const side = (at: 0 | 1) => median(pairs.map((pair) => pair[at]));
+  const note = `${figure(side(0))} and ${figure(side(1))} a second; ${rounds === 1 ? "one pair" : `${rounds} pairs`}`;
+  return { value: median(samples), unit: "×", note, sides: [side(0), side(1)], samples };
 }
 
 /** Runs both in each round. The order alternates. */

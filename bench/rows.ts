@@ -8,6 +8,8 @@ export interface Row {
   readonly goal?: { readonly atMost: number } | { readonly atLeast: number };
   /** What a reader needs besides the figure, such as both sides of a ratio. */
   readonly note?: string;
+  /** The medians of both sides, if the figure is a ratio of two rates. */
+  readonly sides?: readonly [number, number];
   readonly samples: readonly number[];
 }
 

@@ -1,16 +1,15 @@
 /**
- * Runs named measurements and prints their rows. A whole run also writes bench/results and the manual, after each
+ * Runs named measurements and prints their rows. A whole run also writes bench/results, after each
  * measurement. With `--only NAMES --save`, a run replaces only the rows of those measurements.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { writeSection } from "./document.ts";
-import { describeMachine } from "./machine.ts";
+import { describeMachine, skeinVersion } from "./machine.ts";
 import { formatRows, rowsAsMarkdown, type Row } from "./rows.ts";
 
 type Measures = Readonly<Record<string, () => Promise<Row | readonly Row[]>>>;
 
-const document = new URL("../docs/performance.md", import.meta.url);
 const flag = { type: "boolean", default: false } as const;
 const options = { quick: flag, "no-peers": flag, save: flag, only: { type: "string" } } as const;
 
@@ -41,17 +40,18 @@ export async function runSuite(
   );
 }
 
-type Saved = Record<string, { date: string; machine: string; rows: readonly Row[] }>;
+/** The file of a suite in bench/results, which has each measurement under its name. */
+export type Saved = Record<string, { date: string; version: string; machine: string; rows: readonly Row[] }>;
 
 function save(suite: string, names: readonly string[], name: string, rows: readonly Row[]): void {
   const file = new URL(`./results/${suite}.json`, import.meta.url);
   const saved = existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Saved) : {};
-  saved[name] = { date: new Date().toISOString(), machine: describeMachine(), rows };
+  saved[name] = { date: new Date().toISOString(), version: skeinVersion(), machine: describeMachine(), rows };
   writeFileSync(file, `${JSON.stringify(saved, null, 2)}\n`);
   const parts = names.flatMap((one) => saved[one] ?? []);
   const when = parts.map(
-    ({ date, machine }) => `Measured on ${date.slice(0, 10)}. Machine: ${machine}.`,
+    ({ date, version, machine }) => `Measured on ${date.slice(0, 10)} with version ${version}. Machine: ${machine}.`,
   );
   const table = rowsAsMarkdown(parts.flatMap((part) => part.rows));
-  writeSection(document, suite, `${[...new Set(when)].join(" ")}\n\n${table}`);
+  writeSection(suite, `${[...new Set(when)].join(" ")}\n\n${table}`);
 }

@@ -7,10 +7,11 @@
  *
  * Not measured: a network, a terminal, a shell, or a cold disk cache.
  */
-import { arch, cpus, loadavg, release } from "node:os";
+import { loadavg } from "node:os";
 import { parseArgs } from "node:util";
 import { cli, ProcessCluster } from "../../test/processes/process-cluster.ts";
 import { writeSection } from "../document.ts";
+import { describeMachine } from "../machine.ts";
 import { median, percentile } from "../statistics.ts";
 import { noop } from "../tasks.ts";
 import { timeInTurns, type Spent } from "./timing.ts";
@@ -18,7 +19,6 @@ import { timeInTurns, type Spent } from "./timing.ts";
 const targets = { helpMs: 120, readMs: 200 } as const;
 const roundsOfWhole = 20;
 const tasks = 1_000;
-const document = new URL("../../docs/performance.md", import.meta.url);
 
 interface Command {
   readonly what: string;
@@ -58,12 +58,10 @@ export async function runCommands(args: readonly string[]): Promise<void> {
   const times = await timeInTurns(starts, Number(values.rounds));
   const report = formatReport(commands, times);
   console.log(report);
-  if (Number(values.rounds) >= roundsOfWhole) writeSection(document, "commands", report);
+  if (Number(values.rounds) >= roundsOfWhole) writeSection("commands", report);
 }
 
 function formatReport(commands: readonly Command[], times: readonly (readonly Spent[])[]): string {
-  const [cpu] = cpus();
-  const machine = `${cpus().length} × ${cpu?.model ?? "?"}, ${arch()}, Linux ${release()}, Node ${process.version}`;
   const msOf = (i: number) => (times[i] ?? []).map(({ ms }) => ms);
   const nothing = median(msOf(0));
   const rows = commands.map(({ what, targetMs }, i) => {
@@ -80,7 +78,7 @@ function formatReport(commands: readonly Command[], times: readonly (readonly Sp
   const head = ["command", "median, ms", "p95, ms", "× node -e 0", "CPU, ms", "p95 target"];
   return [
     `Measured by \`npm run bench -- commands\` on ${new Date().toISOString().slice(0, 10)}, ${times[0]?.length ?? 0} ` +
-      `interleaved rounds. Machine: ${machine}, load average ${(loadavg()[0] ?? 0).toFixed(1)}.`,
+      `interleaved rounds. Machine: ${describeMachine()}, load average ${(loadavg()[0] ?? 0).toFixed(1)}.`,
     "",
     line(head),
     line(head.map(() => "---")),

@@ -5,17 +5,18 @@
  * Measures a large, busy master as the dashboard sees it: response times, event stream traffic and, if
  * Chromium is installed, the page itself. Timings are never asserted.
  *
- * A full-size run writes bench/results/dashboard.json and docs/performance.md. Any other run writes
+ * A full-size run writes bench/results/dashboard.json and its section of the README there. Any other run writes
  * bench/results/dashboard-part.json.
  *
  * Not measured: a network, several masters, logs, or concurrent requests.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { writeSection } from "../document.ts";
 import { randomFrom } from "../random.ts";
 import { askAll } from "./asking.ts";
 import { browse } from "./browser.ts";
-import { formatReport, makeReport, writeDocument } from "./report.ts";
+import { formatReport, makeReport } from "./report.ts";
 import { forgotten, requestsOf } from "./requests.ts";
 import { view } from "./viewers.ts";
 import { startWorld } from "./world.ts";
@@ -83,6 +84,6 @@ export async function runDashboard(args: readonly string[]): Promise<void> {
   const isKept = isWhole && !only && !values.profile;
   const file = new URL(isKept ? "dashboard.json" : "dashboard-part.json", folder);
   writeFileSync(file, `${JSON.stringify(report, null, 2)}\n`);
-  if (isKept) writeDocument(report);
+  if (isKept) writeSection("dashboard", formatReport(report));
   console.log(`\n${formatReport(report)}\n`);
 }

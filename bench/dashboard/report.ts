@@ -1,5 +1,4 @@
-/** Writes the results and their targets as JSON and as a table. */
-import { readFileSync, writeFileSync } from "node:fs";
+/** Holds the results against their targets, and formats them as a table. */
 import { arch, cpus, loadavg, release } from "node:os";
 import type { Seen } from "../cluster.ts";
 import type { Answered } from "./asking.ts";
@@ -158,18 +157,4 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
 
 function whole(value: number): string {
   return Math.round(value).toLocaleString("en-US");
-}
-
-const document = new URL("../../docs/performance.md", import.meta.url);
-const begin = "<!-- dashboard:begin -->";
-const end = "<!-- dashboard:end -->";
-
-/** Replaces only the text between the markers. */
-export function writeDocument(report: Report): void {
-  const text = readFileSync(document, "utf8");
-  const from = text.indexOf(begin);
-  const to = text.indexOf(end);
-  if (from < 0 || to < from) throw new Error(`${document.pathname} is missing its markers`);
-  const section = `${begin}\n\n${formatReport(report)}\n\n`;
-  writeFileSync(document, text.slice(0, from) + section + text.slice(to));
 }

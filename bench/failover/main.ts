@@ -6,14 +6,15 @@
  * clients' results with what ran and what the cluster recorded. Timings are never asserted.
  *
  * - A full run (both engines, at least 200 leader kills, and the peer) writes bench/results/failover.json and
- *   docs/reliability.md. Any other run writes bench/results/failover-part.json.
+ *   its section of the README there. Any other run writes bench/results/failover-part.json.
  * - After writing, the run fails if any task was lost, doubled or restarted.
- * - --render rewrites the document from the last full run without measuring.
+ * - --render rewrites that section from the last full run without measuring.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { writeSection } from "../document.ts";
 import { benchStalled } from "../peers/bullmq-stalled.ts";
-import { formatReport, makeReport, writeDocument, type Report } from "./report.ts";
+import { formatReport, makeReport, type Report } from "./report.ts";
 import { runSeries, type Counts, type Series } from "./series.ts";
 import type { Engine } from "./world.ts";
 
@@ -24,6 +25,8 @@ const killsOfWhole = 200;
 const stalledRounds = 5;
 
 const log = (line: string): void => console.error(line);
+
+const publish = (report: Report) => writeSection("failover", formatReport(report));
 
 export async function runFailover(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
@@ -37,7 +40,7 @@ export async function runFailover(args: readonly string[]): Promise<void> {
       render: { type: "boolean", default: false },
     },
   });
-  if (values.render) return writeDocument(JSON.parse(readFileSync(whole, "utf8")) as Report);
+  if (values.render) return publish(JSON.parse(readFileSync(whole, "utf8")) as Report);
   const began = performance.now();
   const { quick } = values;
   const engines = enginesOf(values.engine);
@@ -56,7 +59,7 @@ export async function runFailover(args: readonly string[]): Promise<void> {
   const isWhole = withPeer && engines.length === 2 && kills >= killsOfWhole;
   mkdirSync(folder, { recursive: true });
   writeFileSync(isWhole ? whole : part, `${JSON.stringify(report, null, 2)}\n`);
-  if (isWhole) writeDocument(report);
+  if (isWhole) publish(report);
   console.log(`\n${formatReport(report)}\n`);
   // Only violations fail the run. A missed time target is a result, not an error.
   const broken = series.filter(({ audit }) => audit.wrong.length > 0);

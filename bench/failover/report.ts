@@ -1,6 +1,6 @@
-/** Results as a file, as a table, and as the generated part of docs/reliability.md. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+/** The results of a run, as data and as a table. */
 import { arch, cpus, release } from "node:os";
+import { skeinVersion } from "../machine.ts";
 import type { StalledResult } from "../peers/bullmq-stalled.ts";
 import { row, shortfallsOf, type Row } from "./figures.ts";
 import type { Series } from "./series.ts";
@@ -68,15 +68,6 @@ function broken({ engine, audit }: Series): string[] {
     : [];
 }
 
-function skeinVersion(): string {
-  const manifest: unknown = JSON.parse(
-    readFileSync(new URL("../../package.json", import.meta.url), "utf8"),
-  );
-  return typeof manifest === "object" && manifest && "version" in manifest
-    ? String(manifest.version)
-    : "?";
-}
-
 /** Markdown, which reads well in a terminal too. */
 export function formatReport(report: Report): string {
   const { series, shortfalls, peer } = report;
@@ -142,21 +133,4 @@ function pairs(values: Readonly<Record<string, string>>): string {
   return Object.entries(values)
     .map(([name, value]) => (value.startsWith(name) ? value : `${name} ${value}`))
     .join(", ");
-}
-
-const document = new URL("../../docs/reliability.md", import.meta.url);
-const begin = "<!-- failover:begin -->";
-const end = "<!-- failover:end -->";
-
-/** Replaces only the text between the markers, or appends a section if they are missing. */
-export function writeDocument(report: Report): void {
-  const text = existsSync(document) ? readFileSync(document, "utf8") : "# Reliability\n";
-  const section = `${begin}\n\n${formatReport(report)}\n\n${end}`;
-  const from = text.indexOf(begin);
-  const to = text.indexOf(end);
-  const next =
-    from >= 0 && to > from
-      ? text.slice(0, from) + section + text.slice(to + end.length)
-      : `${text.trimEnd()}\n\n## Failover, measured\n\n${section}\n`;
-  writeFileSync(document, next);
 }

@@ -45,8 +45,9 @@ export async function manyFlows(rounds: number, parents: number, withPeers: bool
     const what = `${figure(parents)} parents × ${tasks.childrenEach} children by ${how}`;
     if (!peer) return { what, unit: "flows/s", ...medianOf(own) };
     const samples = own.map((rate, round) => rate / (peerRates[round] ?? Number.NaN));
-    const note = `${figure(median(own))} and ${figure(median(peerRates))} flows a second`;
-    const ratio = { value: median(samples), unit: "×", note, samples };
+    const sides = [median(own), median(peerRates)] as const;
+    const note = `${figure(sides[0])} and ${figure(sides[1])} flows a second`;
+    const ratio = { value: median(samples), unit: "×", note, sides, samples };
     return { what: `${what} ÷ BullMQ`, goal: { atLeast }, ...ratio };
   });
 }

@@ -1,4 +1,4 @@
-// A short round of every nemesis (docs/reliability.md). Long ones: npm run chaos -- --minutes 10 --seed 1
+// A short round of every nemesis (docs/internals/fault-tests.md). Long ones: npm run chaos -- --minutes 10
 import { expect, test } from "vitest";
 import { findEtcd } from "../tools/find-etcd.ts";
 import { engineNemeses } from "./engine-nemeses.ts";

@@ -1,6 +1,6 @@
 // npm run incidents -- [--held-out] [--only name,name] [--seed S] [--parallel N] [--dry] [--keep DIR] [--save]
 //
-// Injects faults into real clusters, and scores the incident reports (docs/reliability.md).
+// Injects faults into real clusters, and scores the incident reports (docs/internals/fault-tests.md).
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -84,8 +84,7 @@ function publish(): void {
   mkdirSync(folder, { recursive: true });
   writeFileSync(file, `${JSON.stringify({ date, machine, seed, parallel, rounds }, null, 1)}\n`);
   console.log(`\n${text}\n\nThe reports are in ${fileURLToPath(file)}.`);
-  const document = new URL("../../docs/reliability.md", import.meta.url);
-  if (isSaved) writeSection(document, `incidents-${half}`, text);
+  if (isSaved) writeSection(`incidents-${half}`, text);
 }
 
 /** Writes what the command line showed under names that tell nothing, and the answers into another folder. */

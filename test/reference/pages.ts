@@ -1,14 +1,17 @@
-// The generated pages of docs/reference, by their file names.
+// The generated pages, by their paths in docs.
 
+import { readFileSync } from "node:fs";
+import { withFigures } from "../../bench/summary.ts";
 import { cliPage } from "./cli.ts";
 import { allLimitsPage, limitsPage, readLimits } from "./limits.ts";
 import { sdkPage } from "./sdk.ts";
 
-export const folder = new URL("../../docs/reference/", import.meta.url);
+export const folder = new URL("../../docs/", import.meta.url);
 
 export const pages: Readonly<Record<string, () => string | Promise<string>>> = {
-  "cli.md": cliPage,
-  "sdk.md": sdkPage,
-  "limits.md": () => limitsPage(readLimits()),
-  "all-limits.md": () => allLimitsPage(readLimits()),
+  "reference/cli.md": cliPage,
+  "reference/sdk.md": sdkPage,
+  "reference/limits.md": () => limitsPage(readLimits()),
+  "reference/all-limits.md": () => allLimitsPage(readLimits()),
+  "performance.md": () => withFigures(readFileSync(new URL("performance.md", folder), "utf8")),
 };

@@ -8,9 +8,9 @@ import { readLimits } from "./limits.ts";
 import { folder, pages } from "./pages.ts";
 
 test.each(Object.entries(pages))(
-  "docs/reference/%s says what the code says",
+  "docs/%s is current",
   async (name, make) => {
-    const advice = `docs/reference/${name} is stale. Run \`npm run reference\``;
+    const advice = `docs/${name} is stale. Run \`npm run reference\``;
     expect(readFileSync(new URL(name, folder), "utf8"), advice).toBe(await make());
   },
 );

@@ -1,0 +1,112 @@
+/** Fills the tables of docs/performance.md from bench/results, so that no figure is copied by hand. */
+import { readFileSync } from "node:fs";
+import { withSection } from "./document.ts";
+import type { Report } from "./failover/report.ts";
+import { figure, type Row } from "./rows.ts";
+import type { Saved } from "./suite.ts";
+
+/** A figure with its unit, and when it was measured. */
+interface Found {
+  readonly text: string;
+  readonly when: string;
+}
+
+type Line = readonly [what: string, own: Found, ...peers: (Found | undefined)[]];
+
+export function withFigures(page: string): string {
+  const tables = {
+    tasks: table(["BullMQ", "graphile-worker"], taskLines()),
+    failover: table(["BullMQ"], failoverLines()),
+    services: table(["nginx"], serviceLines()),
+    size: table([], sizeLines()),
+  };
+  return Object.entries(tables).reduce((text, [name, one]) => withSection(text, name, one), page);
+}
+
+function taskLines(): Line[] {
+  const goal = (what: RegExp) => find("goals", what);
+  return [
+    ["tasks, as one job of many", goal(/^no-op tasks, end/), goal(/always: no-op/), goal(/tuned preset: no-op/)],
+    ["round trip of one task, p50", goal(/result, p50/), goal(/always: one task/), goal(/tuned preset: one task/)],
+    ["round trip of one task, p99", goal(/result, p99/)],
+    ["one job for each call", ...sides("jobs", /go on/)],
+    ["one job for each call, waiting for its result", ...sides("jobs", /wait for each/)],
+    ["flows by `ctx.skein.map`", ...sides("work", /by `ctx.skein.map`/)],
+    ["flows by ten `ctx.skein.run`", ...sides("work", /by ten/)],
+    ["flows by `after`", ...sides("work", /by `after`/)],
+  ];
+}
+
+function failoverLines(): Line[] {
+  const { rows, date, versions } = read("failover") as Report; // as failover/main.ts wrote it
+  const killed = (system: string): Found => {
+    const row = rows.find(({ what, on }) => what.startsWith("worker killed") && on === system);
+    if (!row) throw new Error(`bench/results/failover.json has no killed worker for ${system}.`);
+    return { text: `${figure(row.figures.p50)} ms`, when: whenOf(date, versions["skein"]) };
+  };
+  return [
+    ["leader killed, until a new task starts, p99, SQLite", find("goals", /start, p99, SQLite/)],
+    ["the same on etcd", find("goals", /start, p99, etcd/)],
+    ["leader's host silent, until the next result, p99", find("fleet", /host silent/)],
+    ["worker killed, until its task runs elsewhere, p50", killed("sqlite"), killed("BullMQ")],
+  ];
+}
+
+function serviceLines(): Line[] {
+  return [
+    ["time that a gateway adds to a call, p50", find("calls", /^time added at the median,/)],
+    ["calls through one gateway", find("calls", /^calls a second/)],
+    ["CPU time for a call, as a multiple of nginx's", find("calls", /for a call ÷ nginx/)],
+    ["failed calls while a version is deployed", find("calls", /is deployed/)],
+    ["512 MiB from worker to worker", find("data", /one core each/), find("data", /HTTP, and SHA/)],
+    ["the same by TLS", find("data", /^the same by TLS/), find("data", /TLS, and SHA/)],
+    ["512 MiB to 16 workers, as a multiple of one transfer", find("data", /to 16 workers/)],
+  ];
+}
+
+function sizeLines(): Line[] {
+  return [
+    ["submitting 1,000,000 tasks", find("goals", /tasks: submit/)],
+    ["their memory on a master, beyond their inputs", find("goals", /memory beyond/)],
+    ["a master's start with them", find("goals", /cold start/)],
+    ["rate with 1,000 workers, as a multiple of that with 10", find("goals", /simulated workers/)],
+    ["`skein run -- true`", find("goals", /^skein run/)],
+    ["the first `skein status --at`", find("past", /^first `skein status/)],
+  ];
+}
+
+function table(peers: readonly string[], lines: readonly Line[]): string {
+  const head = ["what", "Skein", ...peers, "measured"];
+  const rule = ["---", "---:", ...peers.map(() => "---:"), "---"];
+  const rows = lines.map(([what, own, ...others]) => {
+    const whens = new Set([own, ...others].flatMap((one) => one?.when ?? []));
+    return [what, own.text, ...peers.map((_, at) => others[at]?.text ?? ""), [...whens].join("; ")];
+  });
+  return [head, rule, ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+}
+
+function find(suite: string, what: RegExp): Found & { readonly row: Row } {
+  const saved = read(suite) as Saved; // as suite.ts wrote it
+  for (const { date, version, rows } of Object.values(saved)) {
+    const row = rows.find((one) => what.test(one.what));
+    if (row) return { row, text: `${figure(row.value)} ${row.unit}`, when: whenOf(date, version) };
+  }
+  throw new Error(`bench/results/${suite}.json has no row like ${what}. Measure it with the peers.`);
+}
+
+/** Skein's rate and the peer's, from the row of their ratio. */
+function sides(suite: string, what: RegExp): [Found, Found] {
+  const { row, when } = find(suite, what);
+  if (!row.sides) throw new Error(`"${row.what}" was measured without its peer.`);
+  const [own, peer] = row.sides;
+  return [
+    { text: `${figure(own)} /s`, when },
+    { text: `${figure(peer)} /s`, when },
+  ];
+}
+
+const whenOf = (date: string, version = "?"): string => `${date.slice(0, 10)}, ${version}`;
+
+function read(suite: string): unknown {
+  return JSON.parse(readFileSync(new URL(`./results/${suite}.json`, import.meta.url), "utf8"));
+}
