@@ -30,9 +30,11 @@ export interface OutcomesOptions extends CallOptions {
 export interface LogsOptions extends CallOptions {
   /** Defaults to the latest attempt. */
   readonly attempt?: number | undefined;
+  /** Defaults to "both". */
   readonly stream?: "stdout" | "stderr" | "both" | undefined;
   /** The byte position to start at, such as the `end` of the last record read. */
   readonly from?: number | undefined;
+  /** Keep streaming until the attempt has ended. */
   readonly follow?: boolean | undefined;
   /** Only lines that contain this text. */
   readonly grep?: string | undefined;

@@ -41,7 +41,9 @@ import {
 import { LivenessMonitor, type LivenessWatch } from "./liveness.ts";
 import { retryDelayMs, onAbort, pause, abortReason } from "./wait.ts";
 
+/** The options that every call of a client takes. */
 export interface CallOptions {
+  /** Aborts the call and its retries. */
   readonly signal?: AbortSignal | undefined;
   /** How long to keep retrying, in milliseconds. Defaults to 30,000. */
   readonly retryMs?: number | undefined;

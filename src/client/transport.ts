@@ -30,6 +30,7 @@ export interface TransportResponse {
   bytes(): Promise<Uint8Array>;
 }
 
+/** Sends a client's HTTP requests. */
 export interface Transport {
   (request: TransportRequest): Promise<TransportResponse>;
   /**

@@ -27,6 +27,7 @@ export function isStoredFile(value: unknown): value is StoredFile {
 export class StoredFile {
   /** The SHA-256 of the bytes, in hexadecimal. */
   readonly hash: string;
+  /** The size in bytes. */
   readonly size: number;
   /** A folder has the encoding "tar": its bytes are an archive. */
   readonly encoding: FileRef["encoding"];

@@ -14,6 +14,7 @@ import { JournalHalt, type HaltKind } from "./halt.ts";
 import { emptyHead, type AppendResult, type Batch, type Head, type Journal } from "./journal.ts";
 import type { EncodedBatch, JournalUsage } from "./journal.ts";
 
+/** The conformance suite. An engine passes when every case runs without throwing. */
 export const journalCases: readonly JournalCase[] = [
   { name: "an empty journal has head 0 and nothing to read", run: empty },
   { name: "indexes are contiguous from 1 and bytes come back as given", run: contiguous },

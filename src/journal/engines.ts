@@ -21,6 +21,7 @@ export interface OpenJournalOptions {
   readonly journalId?: string;
   /** The journal's quota. Default: unlimited. */
   readonly bytesMax?: number;
+  /** Defaults to the system's clock. */
   readonly clock?: Clock;
   /** For tests of an engine only. */
   readonly testing?: NonNullable<SqliteJournalOptions["testing"]>;
@@ -35,6 +36,7 @@ const engines: ReadonlyMap<string, Open> = new Map<string, Open>([
   ["etcds", (place, options) => openEtcdJournal({ ...options, url: `etcds://${place}` })],
 ]);
 
+/** Opens the journal at a URL: "memory:", "sqlite:/path/journal.db" or "etcd://a:2379,b:2379,c:2379/prefix". */
 export function openJournal(url: string, options: OpenJournalOptions = {}): Promise<Journal> {
   const colon = url.indexOf(":");
   const open = engines.get(url.slice(0, Math.max(colon, 0)));

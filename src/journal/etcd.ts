@@ -45,6 +45,7 @@ export interface EtcdJournalOptions {
   readonly journalId?: string;
   /** Lowers the quota that `usage` reports. etcd only enforces its own quota. */
   readonly bytesMax?: number;
+  /** Defaults to the system's clock. */
   readonly clock?: Clock;
   /** The timeout for every call except compaction. Default: 2 s. */
   readonly callMs?: number;

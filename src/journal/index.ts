@@ -1,19 +1,20 @@
-// The public face of the journal, `skein/journal`: for engines and tools of your own.
-//
-//     import { encodeBatch, newBatchId, openJournal } from "skein/journal";
-//
-//     await using journal = await openJournal("sqlite:/var/lib/skein/journal.db");
-//     const head = await journal.head();
-//     const batch = encodeBatch({
-//       journalId: journal.journalId, index: head.index + 1, term: head.term,
-//       batchId: newBatchId(), previousHash: head.hash, format: 1, time: 0, wall: Date.now(),
-//       bytes: new TextEncoder().encode("entries"),
-//     });
-//     const result = await journal.append(head.index, batch);   // appended | conflict | …
-//     for (const { index, bytes } of await journal.readAfter(0)) console.log(index, bytes.length);
-//
-// An engine of your own passes when every one of `journalCases` runs without throwing.
-
+/**
+ * The journal, for engines and tools of your own. An engine passes when every one of `journalCases` runs
+ * without throwing.
+ *
+ * @example
+ * import { encodeBatch, newBatchId, openJournal } from "skein/journal";
+ *
+ * await using journal = await openJournal("sqlite:/var/lib/skein/journal.db");
+ * const head = await journal.head();
+ * const batch = encodeBatch({
+ *   journalId: journal.journalId, index: head.index + 1, term: head.term,
+ *   batchId: newBatchId(), previousHash: head.hash, format: 1, time: 0, wall: Date.now(),
+ *   bytes: new TextEncoder().encode("entries"),
+ * });
+ * const result = await journal.append(head.index, batch);   // appended | conflict | …
+ * for (const { index, bytes } of await journal.readAfter(0)) console.log(index, bytes.length);
+ */
 export { decodeBatch, encodeBatch, newBatchId, newJournalId } from "./batch.ts";
 export { checkNext, headOf } from "./chain.ts";
 export { journalCases } from "./conformance.ts";

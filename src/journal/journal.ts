@@ -112,6 +112,7 @@ export interface EngineWarning {
   readonly todo: string;
 }
 
+/** The contract of an engine: an ordered, durable log of batches, with an atomic append. */
 export interface Journal extends AsyncDisposable {
   readonly journalId: string;
   readonly engine: string;

@@ -23,8 +23,11 @@ export interface MemoryJournalOptions {
   readonly journalId?: string;
   /** A store to share with other journals. Default: a new store. */
   readonly store?: MemoryStore;
+  /** The largest batch. Default: 4 MiB. */
   readonly batchBytesMax?: number;
+  /** The journal's quota. Default: unlimited. */
   readonly bytesMax?: number;
+  /** For tests: how long every call takes. Default: 0. */
   readonly latencyMs?: number;
 }
 
@@ -54,6 +57,7 @@ export class MemoryStore {
   }
 }
 
+/** Opens a journal that ends with the process. */
 export async function openMemoryJournal(
   options: MemoryJournalOptions = {},
 ): Promise<MemoryJournal> {

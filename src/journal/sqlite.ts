@@ -33,6 +33,7 @@ export interface SqliteJournalOptions {
   readonly journalId?: string;
   /** The journal's quota. Default: unlimited. */
   readonly bytesMax?: number;
+  /** Defaults to the system's clock. */
   readonly clock?: Clock;
   /** For tests of the engine only. */
   readonly testing?: {
@@ -46,6 +47,7 @@ const inlineBytesMax = 16 * 1024;
 /** WAL_WRITE_LOCK in SQLite's file format (walformat.html, "WAL Locks"). It is held during an append. */
 const writeLockByte = 120;
 
+/** Opens or creates a journal in one file on a local disk. */
 export async function openSqliteJournal(options: SqliteJournalOptions): Promise<SqliteJournal> {
   const path = resolve(options.path);
   const fileSystem = checkPlace(path, options.testing?.fileSystemType);

@@ -14,6 +14,7 @@ import { openNodeTransport } from "./node-transport.ts";
 import { noticeOwnCluster } from "./own-cluster-notice.ts";
 import { Skein } from "./skein.ts";
 
+/** The options of `connect`. */
 export interface ConnectOptions {
   /**
    * The name of a cluster from `skein join`, or comma-separated master addresses: "a,b:7422". An address

@@ -10,6 +10,7 @@ import { withCodec } from "./values/task-codec.ts";
 import type { CommandResult, Json } from "./values/types.ts";
 import { parseCores, type Cores } from "./units.ts";
 
+/** The options of `defineTask`. That function also takes `input`: a schema, such as one of zod, that checks each input. */
 export interface TaskOptions<
   Input,
   Output,
@@ -21,6 +22,7 @@ export interface TaskOptions<
   readonly name: string;
   /** Runs once per slot and bundle, before the first task. Its result becomes `ctx.setup`. */
   readonly setup?: ((ctx: SetupContext) => Setup | Promise<Setup>) | undefined;
+  /** The task's code. It gets one input, and what it returns is the result. */
   readonly run: (input: Input, ctx: Context) => Output | Promise<Output>;
   /** The `import.meta.url` of the module that exports the task. Needed only if Skein cannot detect it. */
   readonly module?: string | undefined;
@@ -81,7 +83,9 @@ interface SlotRegistry {
   readonly note?: (task: Task<never, unknown>) => void;
 }
 
+/** The options of `defineCommand`. */
 export interface CommandOptions<Input, Cpu = number> extends TaskPolicy<Cpu> {
+  /** Letters, digits and _ . : @ # -. */
   readonly name: string;
   /** The program and its arguments; "{}" in one is replaced by the input. No shell is involved. */
   readonly argv: readonly [string, ...string[]];
@@ -93,6 +97,7 @@ export interface CommandOptions<Input, Cpu = number> extends TaskPolicy<Cpu> {
   readonly env?: Readonly<Record<string, string>> | undefined;
   /** "input": the command reads the input as a line of JSON. */
   readonly stdin?: "none" | "input" | undefined;
+  /** A schema, such as one of zod, that checks each input. */
   readonly input?: StandardSchemaV1<Input> | undefined;
 }
 

@@ -29,6 +29,7 @@ import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
 import { parseDuration, type Duration } from "./units.ts";
 
 export interface WaitOptions {
+  /** Aborts this call. The job goes on. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -50,9 +51,12 @@ export interface ResultsOptions extends WaitOptions {
   readonly whole?: boolean | undefined;
 }
 
+/** What `job.progress()` yields. */
 export interface JobProgress {
   readonly state: JobView["state"];
+  /** The number of tasks so far. */
   readonly tasks: number;
+  /** The number of tasks in each state. */
   readonly counts: JobView["counts"];
   /** Tasks that have succeeded, failed, or been cancelled. */
   readonly done: number;
@@ -61,6 +65,7 @@ export interface JobProgress {
 export interface LogOptions extends WaitOptions {
   /** Defaults to the latest attempt. */
   readonly attempt?: number | undefined;
+  /** Defaults to "both". */
   readonly stream?: "stdout" | "stderr" | "both" | undefined;
   /** Keep streaming until the attempt has ended. */
   readonly follow?: boolean | undefined;
@@ -88,6 +93,7 @@ const fetchAhead = 8;
 
 /** A submitted job, as returned by `skein.map` and `skein.job`. */
 export class JobHandle<out Output> {
+  /** The job's id, with which `skein.job` and the command line find it. */
   readonly id: string;
   /** A reference to all results, in order. Use it in the input of another submit, or map over it. */
   readonly outputs: OutputsRef<Output>;
@@ -284,6 +290,7 @@ export class JobHandle<out Output> {
 export class TaskHandle<out Output> {
   /** The job's id. */
   readonly id: string;
+  /** The same job, with the methods for jobs of any size. */
   readonly job: JobHandle<Output>;
   /** A reference to the result. Use it in the input of another submit. */
   readonly output: Ref<Output>;
@@ -313,11 +320,12 @@ export class TaskHandle<out Output> {
     throw new SkeinError("internal", `Job ${this.id} ended without an outcome.`);
   }
 
-  /** @throws SkeinError `wait_expired` after `timeout` */
+  /** Waits for the task to end, and returns its job. @throws SkeinError `wait_expired` after `timeout` */
   wait(options: WaitOptions & { readonly timeout?: Duration } = {}): Promise<JobView> {
     return this.job.wait(options);
   }
 
+  /** Cancels the task. A running attempt is asked to stop, and is killed soon after. */
   cancel(reason?: string, options: WaitOptions = {}): Promise<JobView> {
     return this.job.cancel(reason, options);
   }
@@ -327,12 +335,14 @@ export class TaskHandle<out Output> {
     return this.job.retryTask(0, options);
   }
 
+  /** Explains the task's state, now or at a moment. */
   why<View = PastView<"why">>(options: WhyOptions & MomentOptions): Promise<Given<View>>;
   why<_View = PastView<"why">>(options?: WhyOptions): Promise<WhyView>;
   why(options: WhyOptions = {}): Promise<AnyView<"why">> {
     return this.job.why(0, options);
   }
 
+  /** Streams the output of one attempt. */
   logs(options: LogOptions = {}): AsyncGenerator<LogRecord, void, undefined> {
     return this.job.logs(0, options);
   }

@@ -9,6 +9,7 @@ import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
 import type { Cores, Duration } from "./units.ts";
 
+/** When a schedule runs: by a cron expression, or at an interval. */
 export type ScheduleTiming = (
   | {
       /** Minute, hour, day, month and day of the week, such as "30 2 * * MON-FRI". */

@@ -49,6 +49,7 @@ export type MapInputs<Input> =
   | AsyncIterable<WithRefs<Input>>
   | OutputsRef<Input>;
 
+/** The options of `map`. */
 export interface MapOptions<Output, Cpu = number> extends SubmitOptions<Cpu> {
   /** Called as soon as the job exists, while inputs are still being sent. Use it to watch a long map. */
   readonly onJob?: ((job: JobHandle<Output>) => void) | undefined;

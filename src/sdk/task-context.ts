@@ -14,7 +14,9 @@ export type TaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFi
 export interface SetupContext extends Added<SetupCalls> {
   /** Aborted when the slot stops. */
   readonly signal: AbortSignal;
+  /** Writes lines with a level and fields to the log. */
   readonly log: TaskLog;
+  /** The id of the worker that runs this code. */
   readonly worker: string;
 }
 
@@ -94,6 +96,7 @@ interface TaskCalls {
 export interface Gang {
   /** This task's number, from 0. */
   readonly rank: number;
+  /** The number of tasks in the gang. */
   readonly size: number;
   /** For each rank, the host at which the others reach its machine. */
   readonly hosts: readonly string[];

@@ -15,9 +15,11 @@ export interface TaskNeeds<Cpu = number> {
   readonly cpu?: Cpu | undefined;
   /** "512MiB", "2GiB", or a number of MiB. A function always gets at least 100 MiB, since Node needs some. */
   readonly memory?: Size | number | undefined;
+  /** The number of GPUs. */
   readonly gpu?: number | undefined;
   /** Custom resources that workers offer, such as { license: 1 }. */
   readonly custom?: Readonly<Record<string, number>> | undefined;
+  /** The labels that a worker must have, and those that make a worker preferred. */
   readonly labels?:
     | {
         /** The worker must have these. */
@@ -28,6 +30,7 @@ export interface TaskNeeds<Cpu = number> {
     | undefined;
 }
 
+/** The time limits of a task. By default it has none. */
 export interface TaskTimeouts {
   /** The longest time that a ready task may wait to start. */
   readonly queued?: Duration | undefined;
@@ -39,6 +42,7 @@ export interface TaskTimeouts {
   readonly silence?: Duration | undefined;
 }
 
+/** How often and how soon a failed task runs again. */
 export interface TaskRetry {
   /** The total number of attempts. Defaults to 1, which means no retry. Losing a worker never counts. */
   readonly attempts?: number | undefined;
@@ -50,7 +54,9 @@ export interface TaskRetry {
   readonly finalErrors?: readonly string[] | undefined;
 }
 
+/** A limit that all jobs with the same key share. */
 export interface TaskConcurrency {
+  /** Any name, such as that of the API that the tasks call. */
   readonly key: string;
   /** At most this many attempts run at once. It may be left out if there is a rate. */
   readonly limit?: number | undefined;
@@ -69,8 +75,11 @@ type Hold<Cpu> = Cpu extends string ? "hold" : never;
 
 /** The settings for running a task. A submit can override each of them. Skein takes `TaskPolicy<Cores>`. */
 export interface TaskPolicy<Cpu = number> {
+  /** The cpu, memory and other resources of one attempt, and the labels of its worker. */
   readonly needs?: TaskNeeds<Cpu> | undefined;
+  /** How long a task may wait, run, or be idle. */
   readonly timeouts?: TaskTimeouts | undefined;
+  /** How often and how soon a failed task runs again. By default it does not. */
   readonly retry?: TaskRetry | undefined;
   /** Limits the attempts of all jobs that use the same key. */
   readonly concurrency?: (TaskConcurrency & LimitAsNumber) | undefined;

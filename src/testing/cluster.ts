@@ -18,6 +18,7 @@ export interface TestClusterOptions {
   readonly workers?: number | readonly TestWorker[] | undefined;
   /** The CPUs that each worker offers. Defaults to 2. */
   readonly cpus?: number | undefined;
+  /** Gets the logs of the master and the workers. By default they are dropped. */
   readonly log?: Log | undefined;
 }
 
@@ -36,7 +37,9 @@ interface TestGateway {
 export interface TestCluster extends AsyncDisposable, Added<TestGateway> {
   /** A connection, closed with the cluster. */
   readonly skein: Skein;
+  /** The master's address, for clients of your own. */
   readonly url: string;
+  /** The cluster's own token. */
   readonly token: string;
   readonly master: Pick<RunningMaster, FirstOfMaster> & Added<Omit<RunningMaster, FirstOfMaster>>;
   readonly workers: readonly RunningWorker[];

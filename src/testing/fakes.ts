@@ -67,6 +67,7 @@ export function fakeTaskContext<Setup = undefined>(
 }
 
 export interface FakeCommandResult {
+  /** What the command has printed. It is empty by default. */
   readonly stdout?: string | undefined;
   /** The contents of the files in `$SKEIN_OUT`, by name. */
   readonly outputs?: Readonly<Record<string, string | Uint8Array>> | undefined;

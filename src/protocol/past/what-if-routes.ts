@@ -36,10 +36,13 @@ const whatIfSchema = z.object({
 export type WhatIfView = z.infer<typeof whatIfSchema>;
 
 const whatIfBody = z.strictObject({
+  /** The beginning of the span. By default the span is 24 hours long. */
   since: when.optional(),
+  /** The end of the span. The default is now. */
   until: when.optional(),
   /** How many workers are added, or removed if it is negative. */
   workers: z.int().min(-1_000).max(1_000).optional(),
+  /** Other settings for queues, by name. */
   queues: z
     .record(
       name,

@@ -17,9 +17,13 @@ export const scheduleSettingsSchema = z.strictObject({
   cron: z.string().trim().min(1).max(256).optional(),
   /** Only for `cron`. The default is UTC. */
   timezone: z.string().max(64).optional(),
+  /** The interval, which is at least a second. */
   everyMs: milliseconds.optional(),
+  /** After a time without a leader, "last" makes one run for all that were missed. */
   missed: missed.default("last"),
+  /** What happens to a run while the one before it has not ended. With "follow", it waits. */
   overlap: overlap.default("follow"),
+  /** The settings of each run's job. */
   spec: jobSpecSchema.omit({ after: true, overlap: true }),
   /** Each run has one task for each input. The default is one task with the input null. */
   inputs: z.array(z.unknown()).min(1).optional(),

@@ -18,6 +18,7 @@ import { put } from "./put.ts";
 export interface KeepOptions {
   /** How long the value is kept. By default, it stays until it is removed. */
   readonly for?: Duration | undefined;
+  /** Aborts the call. */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -17,13 +17,16 @@ export interface PutOptions {
   readonly name?: string | undefined;
   /** The names of entries to leave out of a folder, at any depth, such as "node_modules". */
   readonly without?: readonly string[] | undefined;
+  /** Aborts the upload. */
   readonly signal?: AbortSignal | undefined;
+  /** Is called again and again while the bytes are hashed and sent. */
   readonly onProgress?: ((progress: PutProgress) => void) | undefined;
 }
 
 export interface PutProgress {
   readonly name: string;
   readonly step: "hashing" | "sending";
+  /** The bytes that this step has handled so far. */
   readonly bytes: number;
   /** Undefined while the size is not known. */
   readonly size: number | undefined;

@@ -20,6 +20,7 @@ export interface SavedFile extends FileRef {
 export type CommandOutputs = LaidOut<Omit<FileRef, "name">>;
 
 export interface SaveOutputsOptions {
+  /** Aborts the download. */
   readonly signal?: AbortSignal | undefined;
   /** Gets a sentence for each thing that was left out or renamed. */
   readonly onNote?: ((text: string) => void) | undefined;

@@ -8,6 +8,7 @@ import { lineFor } from "./names.ts";
 
 /** What a task has saved with `ctx.checkpoint`. */
 export interface Saved<Value = unknown> {
+  /** The step that the task gave with the value. */
   readonly step: number;
   readonly value: Value;
 }

@@ -14,6 +14,7 @@ import { checkNames } from "../spec.ts";
 import { parseDuration, type Duration } from "../units.ts";
 import type { GatewayCalls } from "./gateway-calls.ts";
 
+/** The options of `call`. */
 export interface FunctionCallOptions {
   /** The longest time that the whole call may take. The service's own timeout applies too. */
   readonly timeout?: Duration | undefined;

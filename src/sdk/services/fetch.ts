@@ -15,6 +15,7 @@ import type { GatewayCall, GatewayCalls } from "./gateway-calls.ts";
 
 /** As for the global `fetch`. A `Request` will do, too. */
 export interface FetchInit extends Pick<RequestInit, "method" | "headers" | "signal"> {
+  /** The body of the request, which may also be an async iterable of bytes. */
   readonly body?: RequestInit["body"] | AsyncIterable<Uint8Array>;
 }
 

@@ -15,6 +15,7 @@ import type { Cores } from "../units.ts";
 /** The path or URL of a module, or a program with its arguments. */
 export type Servable = string | URL | readonly [program: string, ...args: string[]];
 
+/** The options of `serve`. */
 export interface ServeOptions<Cpu = number> extends ServiceSettings<Cpu>, CommandFolder {
   /** A command needs a name. A module's default is the name of its file, without the extension. */
   readonly name?: string | undefined;
@@ -22,6 +23,7 @@ export interface ServeOptions<Cpu = number> extends ServiceSettings<Cpu>, Comman
   readonly signal?: AbortSignal | undefined;
 }
 
+/** What `serve` returns. */
 export interface Served {
   readonly name: string;
   readonly version: number;
