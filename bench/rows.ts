@@ -8,8 +8,10 @@ export interface Row {
   readonly goal?: { readonly atMost: number } | { readonly atLeast: number };
   /** What a reader needs besides the figure, such as both sides of a ratio. */
   readonly note?: string;
-  /** The medians of both sides, if the figure is a ratio of two rates. */
+  /** Skein's figure and that of what it is compared with, if the note has both. */
   readonly sides?: readonly [number, number];
+  /** Beside a median, if no other row has it. */
+  readonly p99?: number;
   readonly samples: readonly number[];
 }
 

@@ -41,16 +41,25 @@ export async function runSuite(
 }
 
 /** The file of a suite in bench/results, which has each measurement under its name. */
-export type Saved = Record<string, { date: string; version: string; machine: string; rows: readonly Row[] }>;
+export type Saved = Record<
+  string,
+  { date: string; version: string; machine: string; rows: readonly Row[] }
+>;
 
 function save(suite: string, names: readonly string[], name: string, rows: readonly Row[]): void {
   const file = new URL(`./results/${suite}.json`, import.meta.url);
   const saved = existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Saved) : {};
-  saved[name] = { date: new Date().toISOString(), version: skeinVersion(), machine: describeMachine(), rows };
+  saved[name] = {
+    date: new Date().toISOString(),
+    version: skeinVersion(),
+    machine: describeMachine(),
+    rows,
+  };
   writeFileSync(file, `${JSON.stringify(saved, null, 2)}\n`);
   const parts = names.flatMap((one) => saved[one] ?? []);
   const when = parts.map(
-    ({ date, version, machine }) => `Measured on ${date.slice(0, 10)} with version ${version}. Machine: ${machine}.`,
+    ({ date, version, machine }) =>
+      `Measured on ${date.slice(0, 10)} with version ${version}. Machine: ${machine}.`,
   );
   const table = rowsAsMarkdown(parts.flatMap((part) => part.rows));
   writeSection(suite, `${[...new Set(when)].join(" ")}\n\n${table}`);

@@ -25,10 +25,29 @@ export function withFigures(page: string): string {
 
 function taskLines(): Line[] {
   const goal = (what: RegExp) => find("goals", what);
+  const p99 = (what: RegExp): Found => {
+    const { row, when } = goal(what);
+    return { text: row.p99 === undefined ? "" : `${figure(row.p99)} ms`, when };
+  };
   return [
-    ["tasks, as one job of many", goal(/^no-op tasks, end/), goal(/always: no-op/), goal(/tuned preset: no-op/)],
-    ["round trip of one task, p50", goal(/result, p50/), goal(/always: one task/), goal(/tuned preset: one task/)],
-    ["round trip of one task, p99", goal(/result, p99/)],
+    [
+      "tasks, as one job of many",
+      goal(/^no-op tasks, end/),
+      goal(/always: no-op/),
+      goal(/tuned preset: no-op/),
+    ],
+    [
+      "round trip of one task, p50",
+      goal(/result, p50/),
+      goal(/always: one task/),
+      goal(/tuned preset: one task/),
+    ],
+    [
+      "round trip of one task, p99",
+      goal(/result, p99/),
+      p99(/always: one task/),
+      p99(/tuned preset: one task/),
+    ],
     ["one job for each call", ...sides("jobs", /go on/)],
     ["one job for each call, waiting for its result", ...sides("jobs", /wait for each/)],
     ["flows by `ctx.skein.map`", ...sides("work", /by `ctx.skein.map`/)],
@@ -55,7 +74,7 @@ function failoverLines(): Line[] {
 function serviceLines(): Line[] {
   return [
     ["time that a gateway adds to a call, p50", find("calls", /^time added at the median,/)],
-    ["calls through one gateway", find("calls", /^calls a second/)],
+    ["calls through one gateway", ...sides("calls", /^calls a second/)],
     ["CPU time for a call, as a multiple of nginx's", find("calls", /for a call ÷ nginx/)],
     ["failed calls while a version is deployed", find("calls", /is deployed/)],
     ["512 MiB from worker to worker", find("data", /one core each/), find("data", /HTTP, and SHA/)],
@@ -91,10 +110,12 @@ function find(suite: string, what: RegExp): Found & { readonly row: Row } {
     const row = rows.find((one) => what.test(one.what));
     if (row) return { row, text: `${figure(row.value)} ${row.unit}`, when: whenOf(date, version) };
   }
-  throw new Error(`bench/results/${suite}.json has no row like ${what}. Measure it with the peers.`);
+  throw new Error(
+    `bench/results/${suite}.json has no row like ${what}. Measure it with the peers.`,
+  );
 }
 
-/** Skein's rate and the peer's, from the row of their ratio. */
+/** Skein's rate and the peer's, from a row that has both. */
 function sides(suite: string, what: RegExp): [Found, Found] {
   const { row, when } = find(suite, what);
   if (!row.sides) throw new Error(`"${row.what}" was measured without its peer.`);

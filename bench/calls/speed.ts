@@ -99,6 +99,9 @@ function rowsOf(rounds: readonly Map<string, Figures>[], withPeers: boolean): Ro
       unit: "/s",
       ...medianOf(of("gateway", "rate")),
       note: list("rate", "a second"),
+      ...(rounds[0]?.has("nginx") && {
+        sides: [median(of("gateway", "rate")), median(of("nginx", "rate"))] as const,
+      }),
     },
     {
       what: "processor time for a call in the gateway",

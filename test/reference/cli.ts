@@ -12,7 +12,9 @@ const help = new Help();
 const sharedGroups = ["Cluster options:", "Global options:"];
 
 export async function cliPage(): Promise<string> {
-  const program = await wholeProgram(new Cli(fakeIo(), {}));
+  const program = await wholeProgram(
+    new Cli(fakeIo(), { debug: false, noColor: true, ascii: false }),
+  );
   const groups = groupsOf(program.commands, (command) => command.helpGroup());
   const status = program.commands.find((command) => command.name() === "status");
   const shared = groupsOf(status?.options ?? [], groupOf);

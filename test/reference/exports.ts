@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { SyntaxKind, type Node } from "typescript/unstable/ast";
-import { API, SignatureKind, SymbolFlags, TypeFlags } from "typescript/unstable/sync";
+import { API, SymbolFlags, TypeFlags } from "typescript/unstable/sync";
 import type { Checker, Symbol as Named, Type } from "typescript/unstable/sync";
 import { oneLine } from "./markdown.ts";
 
@@ -30,7 +30,7 @@ export interface Member {
   readonly name: string;
   readonly isOptional: boolean;
   readonly isMethod: boolean;
-  /** Two members with the same place are one, which a type has inherited. A mapped call goes by its name. */
+  /** Two members with the same place are one, which a type has inherited. It is empty if unknown. */
   readonly place: string;
   /** The place of the interface, class or alias that declares it. */
   readonly ownerPlace: string;
@@ -85,7 +85,7 @@ function exportOf(exported: Named, checker: Checker): Export {
   const type = isConstant
     ? checker.getTypeOfSymbol(symbol)
     : checker.getDeclaredTypeOfSymbol(symbol);
-  const members = type && isRecord(type, checker) ? membersOf(type, checker) : [];
+  const members = type && isRecord(type, checker) ? membersOf(type, node, checker) : [];
   if (isConstant) {
     const written = node.type?.getText() ?? (members.length > 0 ? "" : typeText(type, checker));
     const declaration = written && `const ${exported.name}: ${written}`;
@@ -114,10 +114,9 @@ function isRecord(type: Type, checker: Checker): boolean {
   return type.isObjectType() && !checker.isArrayLikeType(type);
 }
 
-function membersOf(type: Type, checker: Checker): Member[] {
+function membersOf(type: Type, owner: Node, checker: Checker): Member[] {
   return checker.getPropertiesOfType(type).flatMap((symbol) => {
-    const isMapped = symbol.declarations.length === 0;
-    const nodes = isMapped ? methodsBehind(symbol, checker) : declarationsOf(symbol);
+    const nodes = declarationsOf(unmapped(symbol, owner, checker));
     const [node] = nodes;
     // The compiler's names for private fields and for symbols begin with two underscores.
     if (symbol.name.startsWith("__") || (node && isForeign(node))) return [];
@@ -125,12 +124,11 @@ function membersOf(type: Type, checker: Checker): Member[] {
       node?.kind === SyntaxKind.MethodDeclaration || node?.kind === SyntaxKind.MethodSignature;
     const written = isMethod ? signaturesOf(nodes) : node?.type?.getText();
     const text = written ?? typeText(checker.getTypeOfSymbol(symbol), checker);
-    const nameOfCall = isMethod || text.includes("=>") ? symbol.name : "";
     return {
       name: symbol.name,
       isOptional: (symbol.flags & SymbolFlags.Optional) !== 0,
       isMethod,
-      place: node && !isMapped ? placeOf(node) : nameOfCall,
+      place: node ? placeOf(node) : "",
       ownerPlace: node ? placeOf(statementOf(node)) : "",
       comments: commentsOf(nodes),
       declaration: text,
@@ -138,13 +136,12 @@ function membersOf(type: Type, checker: Checker): Member[] {
   });
 }
 
-/** The member of a mapped type has no declaration, but its signatures may come from a method that has one. */
-function methodsBehind(symbol: Named, checker: Checker): Declaration[] {
-  const type = checker.getTypeOfSymbol(symbol);
-  const callable = type && checker.getNonNullableType(type);
-  return (callable ? checker.getSignaturesOfType(callable, SignatureKind.Call) : [])
-    .flatMap(({ declaration }) => declaration?.resolve() ?? [])
-    .filter(({ kind }) => kind === SyntaxKind.MethodSignature);
+/** The client's reads are mapped from `PresentClient`, and a mapped member has no declaration of its own. */
+function unmapped(member: Named, owner: Node, checker: Checker): Named {
+  if (member.declarations.length > 0) return member;
+  const present = checker.resolveName("PresentClient", SymbolFlags.Type, owner);
+  const type = present && checker.getDeclaredTypeOfSymbol(present);
+  return (type && checker.getPropertyOfType(type, member.name)) ?? member;
 }
 
 function declarationsOf(symbol: Named): Declaration[] {

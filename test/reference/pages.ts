@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { withFigures } from "../../bench/summary.ts";
 import { cliPage } from "./cli.ts";
+import { errorsPage } from "./errors.ts";
 import { allLimitsPage, limitsPage, readLimits } from "./limits.ts";
 import { sdkPage } from "./sdk.ts";
 
@@ -11,6 +12,7 @@ export const folder = new URL("../../docs/", import.meta.url);
 export const pages: Readonly<Record<string, () => string | Promise<string>>> = {
   "reference/cli.md": cliPage,
   "reference/sdk.md": sdkPage,
+  "reference/errors.md": errorsPage,
   "reference/limits.md": () => limitsPage(readLimits()),
   "reference/all-limits.md": () => allLimitsPage(readLimits()),
   "performance.md": () => withFigures(readFileSync(new URL("performance.md", folder), "utf8")),

@@ -7,13 +7,10 @@ import { pastLimits } from "../../src/protocol/past/past-limits.ts";
 import { readLimits } from "./limits.ts";
 import { folder, pages } from "./pages.ts";
 
-test.each(Object.entries(pages))(
-  "docs/%s is current",
-  async (name, make) => {
-    const advice = `docs/${name} is stale. Run \`npm run reference\``;
-    expect(readFileSync(new URL(name, folder), "utf8"), advice).toBe(await make());
-  },
-);
+test.each(Object.entries(pages))("docs/%s is current", async (name, make) => {
+  const advice = `docs/${name} is stale. Run \`npm run reference\``;
+  expect(readFileSync(new URL(name, folder), "utf8"), advice).toBe(await make());
+});
 
 test("every limit is described once", () => {
   const names = [...Object.keys(limits), ...Object.keys(pastLimits)];

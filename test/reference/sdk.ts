@@ -133,9 +133,11 @@ function signatureOf({ name, isMethod, declaration }: Member): string {
 }
 
 /** A type that is just the name of an export links to it. */
-function typeCell({ declaration }: Member, entry: EntryPoint, homes: Homes): string {
+function typeCell({ declaration, isOptional }: Member, entry: EntryPoint, homes: Homes): string {
   const text = oneLine(declaration.replaceAll(/\/\*\*[^]*?\*\//g, ""))
-    .replaceAll(/^\| |^undefined \| | \| undefined\b|\breadonly /g, "")
+    .replaceAll(/^\| |\breadonly /g, "")
+    .replace(/^undefined \| | \| undefined$/, (found) => (isOptional ? "" : found))
+    .replaceAll(/(\?: [^;?]+) \| undefined;/g, "$1;")
     .replace(/^\((\(.*=>.*)\)$/, "$1");
   const name = text.replace(/<.*>$|\[\]$/, "");
   const target = [...entry.exports, ...homes.all].find((one) => one.name === name);
