@@ -1,9 +1,10 @@
-// Cluster checks: pure functions of the responses and measurements that examine.ts collects.
+// The checks of a cluster that no master can make: what this machine reaches, its own clock and version, and the
+// backups. They are pure functions of what examine.ts has measured. reported-checks.ts has the masters' own view.
 
-import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
+import type { MastersView, WorkerView } from "../../client/index.ts";
 import { count, duration, plural } from "../../protocol/text.ts";
 import { gapsText, type FoundBackup } from "./backups.ts";
-import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
+import { bad, names, ntp, ok, unknown, warn, type Finding } from "./finding.ts";
 
 export interface Reached {
   readonly address: string;
@@ -14,13 +15,6 @@ export interface Reached {
   readonly todo?: string | undefined;
   /** The master's wall clock minus this machine's, if known. */
   readonly clockMs?: number | undefined;
-}
-
-const namesMax = 5;
-
-function names(all: readonly string[]): string {
-  const more = all.length > namesMax ? ` and ${all.length - namesMax} more` : "";
-  return all.slice(0, namesMax).join(", ") + more;
 }
 
 export function checkReach(reached: readonly Reached[]): Finding {
@@ -53,35 +47,6 @@ export function reasonsOf(silent: readonly Reached[]): string {
 export function adviceOf(silent: readonly Reached[]): string {
   const all = silent.map(({ todo }) => todo ?? "Start one with `skein up`, or check the network.");
   return [...new Set(all)].join("\n");
-}
-
-export function checkLeader({ leader }: Pick<StatusView, "leader">): Finding {
-  if (leader) return ok("leader", `${leader.id} leads in term ${leader.term}`);
-  const why = "Nothing is decided until a master is elected, which normally takes seconds.";
-  const todo = "Check the masters' logs. `skein master list` shows which are running.";
-  return bad("leader", "no leader", why, todo);
-}
-
-export function checkStandbys({ items, survives }: MastersView): Finding {
-  const away = items.filter(({ state }) => state === "away").map(({ id }) => id);
-  if (away.length === 0) return ok("standbys", survives);
-  const what = `${names(away)} ${away.length === 1 ? "is" : "are"} away`;
-  return warn("standbys", what, survives, "Start it again, or stop counting on it.");
-}
-
-const skewWarnMs = 1_000;
-const skewBadMs = 30_000;
-const ntp = "Let every machine set its clock by NTP.";
-
-/** Checks the clock differences between masters, as the responding master sees them. */
-export function checkMasterClocks({ items }: MastersView): Finding {
-  const known = items.filter(({ clockMs }) => clockMs !== null);
-  const worst = Math.max(0, ...known.map(({ clockMs }) => Math.abs(clockMs ?? 0)));
-  if (known.length < 2) return ok("masters' clocks", "only one clock is known");
-  const what = `up to ${duration(worst)} apart`;
-  const why = "Times of jobs and the age of logs jump when another master leads.";
-  if (worst >= skewBadMs) return bad("masters' clocks", what, why, ntp);
-  return worst > skewWarnMs ? warn("masters' clocks", what, why, ntp) : ok("masters' clocks", what);
 }
 
 /** The Date header has only whole seconds, so smaller differences are ignored. */
@@ -122,28 +87,6 @@ export function checkVersions({ own, cluster, masters, workers }: Versions): Fin
   return warn("versions", `${all.size} versions are in use`, why, todo);
 }
 
-export function checkWorkers(
-  workers: readonly WorkerView[],
-  { tasks }: Pick<StatusView, "tasks">,
-): Finding {
-  const of = (...states: string[]) => workers.filter(({ state }) => states.includes(state));
-  const active = of("active").length;
-  const waiting = tasks.ready + tasks.waiting + tasks.backoff;
-  const start = "skein worker, or skein up --workers 2";
-  if (active === 0 && waiting > 0) {
-    const why = `${plural(waiting, "task")} waiting, with no worker to run on.`;
-    return bad("workers", "none is active", why, start);
-  }
-  const gone = of("lost", "suspect").map(({ id, state }) => `${id} (${state})`);
-  if (gone.length > 0) {
-    const what = `${names(gone)}; ${count(active)} active`;
-    const why = "They stopped unexpectedly or cannot be reached; their tasks start elsewhere.";
-    return warn("workers", what, why, "Check those machines and restart the workers.");
-  }
-  if (active === 0) return warn("workers", "none is active", "Nothing would run.", start);
-  return ok("workers", `${count(active)} active`);
-}
-
 /** Checks that each worker has a session. `refused` is undefined if the workers' ports were not dialled. */
 export function checkWorkerReach(
   workers: readonly WorkerView[],
@@ -164,22 +107,6 @@ export function checkWorkerReach(
     return warn("worker connections", what, why, todo);
   }
   return ok("worker connections", wanted.length === 0 ? "none to check" : "both ways open");
-}
-
-const behindWarn = 10_000;
-const behindBad = 1_000_000;
-
-export function checkArchive({
-  archive,
-  journal,
-}: Pick<StatusView, "archive" | "journal">): Finding {
-  const behind = Math.max(0, journal.index - archive.watermark);
-  if (behind < behindWarn) return ok("archive", `${plural(behind, "batch", "batches")} behind`);
-  const what = `${count(behind)} batches behind`;
-  const why =
-    "Finished jobs cannot leave memory, and the journal cannot be trimmed, until the archive catches up.";
-  const todo = "Check the speed of the data directory's disk, and the leader's log.";
-  return behind >= behindBad ? bad("archive", what, why, todo) : warn("archive", what, why, todo);
 }
 
 /** `found` is the newest backup, or undefined without --backup. */
@@ -209,13 +136,4 @@ export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
   const day = 86_400_000;
   if (ageMs > 30 * day) return bad("backup", what, why, make);
   return ageMs > 7 * day ? warn("backup", what, why, make) : ok("backup", what);
-}
-
-/** Passes on the problems that the masters report themselves. */
-export function checkAttention({ attention }: Pick<OverviewView, "attention">): Finding {
-  if (attention.length === 0) return ok("cluster", "the masters see nothing wrong");
-  const level = attention.some((one) => one.level === "bad") ? bad : warn;
-  const [first, ...rest] = attention.map(({ text }) => text);
-  const hints = attention.flatMap(({ hint }) => (hint === null ? [] : [hint]));
-  return level("cluster", first ?? "", rest.join("\n"), hints.join("\n") || "skein status");
 }

@@ -11,6 +11,7 @@ import { newestBackup } from "./backups.ts";
 import { worstOf, type Finding, type Level } from "./finding.ts";
 import * as local from "./local-checks.ts";
 import * as machine from "./machine.ts";
+import * as reported from "./reported-checks.ts";
 
 const gib = 2 ** 30;
 const place = {
@@ -193,35 +194,35 @@ const rows: readonly Row[] = [
     "1 master of 2 not reached from here",
   ],
   ["no master", cluster.checkReach([silent]), "bad", "no master answers from here"],
-  ["a leader", cluster.checkLeader(fakeStatus()), "ok", "m1 leads in term 1"],
-  ["no leader", cluster.checkLeader({ leader: null }), "bad", "no leader"],
+  ["a leader", reported.checkLeader(fakeStatus()), "ok", "m1 leads in term 1"],
+  ["no leader", reported.checkLeader({ leader: null }), "bad", "no leader"],
   [
     "standbys",
-    cluster.checkStandbys(twoMasters({ state: "standing by" })),
+    reported.checkStandbys(twoMasters({ state: "standing by" })),
     "ok",
     "Can lose 1 of 2.",
   ],
   [
     "a standby that is away",
-    cluster.checkStandbys(twoMasters({ state: "away" })),
+    reported.checkStandbys(twoMasters({ state: "away" })),
     "warn",
     "m2 is away",
   ],
   [
     "clocks together",
-    cluster.checkMasterClocks(twoMasters({ clockMs: -12 })),
+    reported.checkMasterClocks(twoMasters({ clockMs: -12 })),
     "ok",
     "up to 12 ms apart",
   ],
   [
     "clocks apart",
-    cluster.checkMasterClocks(twoMasters({ clockMs: -4_000 })),
+    reported.checkMasterClocks(twoMasters({ clockMs: -4_000 })),
     "warn",
     "up to 4.0 s apart",
   ],
   [
     "clocks far apart",
-    cluster.checkMasterClocks(twoMasters({ clockMs: 60_000 })),
+    reported.checkMasterClocks(twoMasters({ clockMs: 60_000 })),
     "bad",
     "up to 1m apart",
   ],
@@ -251,17 +252,17 @@ const rows: readonly Row[] = [
     "bad",
     "this program speaks protocol 2, the cluster 1",
   ],
-  ["workers", cluster.checkWorkers([worker], fakeStatus()), "ok", "1 active"],
+  ["workers", reported.checkWorkers([worker], fakeStatus()), "ok", "1 active"],
   [
     "a worker that was lost",
-    cluster.checkWorkers([worker, fakeWorker({ id: "w2", state: "lost" })], fakeStatus()),
+    reported.checkWorkers([worker, fakeWorker({ id: "w2", state: "lost" })], fakeStatus()),
     "warn",
     "w2 (lost); 1 active",
   ],
-  ["no workers, and no work", cluster.checkWorkers([], fakeStatus()), "warn", "none is active"],
+  ["no workers, and no work", reported.checkWorkers([], fakeStatus()), "warn", "none is active"],
   [
     "work without workers",
-    cluster.checkWorkers([], { tasks: counts({ ready: 3 }) }),
+    reported.checkWorkers([], { tasks: counts({ ready: 3 }) }),
     "bad",
     "none is active",
   ],
@@ -278,16 +279,16 @@ const rows: readonly Row[] = [
     "warn",
     "laptop cannot be reached from here",
   ],
-  ["an archive", cluster.checkArchive(fakeStatus()), "ok", "2 batches behind"],
+  ["an archive", reported.checkArchive(fakeStatus()), "ok", "2 batches behind"],
   [
     "an archive that is behind",
-    cluster.checkArchive({ journal, archive: { watermark: 1_950_000 } }),
+    reported.checkArchive({ journal, archive: { watermark: 1_950_000 } }),
     "warn",
     "50,000 batches behind",
   ],
   [
     "an archive that is far behind",
-    cluster.checkArchive({ journal, archive: { watermark: 0 } }),
+    reported.checkArchive({ journal, archive: { watermark: 0 } }),
     "bad",
     "2,000,000 batches behind",
   ],
@@ -314,19 +315,19 @@ const rows: readonly Row[] = [
   ],
   [
     "masters at ease",
-    cluster.checkAttention(fakeOverview()),
+    reported.checkAttention(fakeOverview()),
     "ok",
     "the masters see nothing wrong",
   ],
   [
     "masters that warn",
-    cluster.checkAttention(attention("warn")),
+    reported.checkAttention(attention("warn")),
     "warn",
     "The journal is 85 % full.",
   ],
   [
     "masters in trouble",
-    cluster.checkAttention(attention("bad")),
+    reported.checkAttention(attention("bad")),
     "bad",
     "The journal is 85 % full.",
   ],

@@ -27,6 +27,7 @@ import * as local from "./local-checks.ts";
 import * as ownMachine from "./machine.ts";
 import type { MachineProbe } from "./machine.ts";
 import * as network from "./network-checks.ts";
+import * as reported from "./reported-checks.ts";
 import { checkSchedules } from "./schedule-checks.ts";
 import { carry, reach } from "./network.ts";
 import { examineReplicas } from "./replica-check.ts";
@@ -235,18 +236,18 @@ function checkSeen(
 ): Finding[] {
   const own = { version, protocol: clientProtocol };
   return [
-    cluster.checkLeader(status),
-    cluster.checkStandbys(view),
-    cluster.checkMasterClocks(view),
+    reported.checkLeader(status),
+    reported.checkStandbys(view),
+    reported.checkMasterClocks(view),
     cluster.checkOwnClock(reached),
     cluster.checkVersions({ own, cluster: server, masters: view.items, workers }),
     ...schedules,
-    cluster.checkWorkers(workers, status),
+    reported.checkWorkers(workers, status),
     cluster.checkWorkerReach(workers, refused),
     ...replicas,
-    cluster.checkArchive(status),
+    reported.checkArchive(status),
     ...(backup === undefined ? [cluster.checkBackup(undefined)] : []),
-    cluster.checkAttention(overview),
+    reported.checkAttention(overview),
   ];
 }
 

@@ -1,6 +1,8 @@
 // The result of a check: what was found and, for a problem, why it matters and how to fix it.
 
-export type Level = "ok" | "warn" | "bad" | "unknown";
+import type { HealthLevel } from "../../protocol/health.ts";
+
+export type Level = HealthLevel | "unknown";
 
 export interface Finding {
   /** A short name that must stay stable, because scripts select by it. */
@@ -28,7 +30,22 @@ export function bad(check: string, what: string, why: string, todo: string): Fin
   return { check, level: "bad", what, why, todo };
 }
 
-export function worstOf(findings: readonly Finding[]): "ok" | "warn" | "bad" {
+export function worstOf(findings: readonly Finding[]): HealthLevel {
   if (findings.some(({ level }) => level === "bad")) return "bad";
   return findings.some(({ level }) => level === "warn") ? "warn" : "ok";
+}
+
+/** A finding whose level is a judgement of protocol/health.ts. It has advice only if it is a problem. */
+export function judged(level: HealthLevel, found: Required<Omit<Finding, "level">>): Finding {
+  const { check, what, why, todo } = found;
+  return level === "ok" ? ok(check, what) : { check, level, what, why, todo };
+}
+
+export const ntp = "Let every machine set its clock by NTP.";
+
+const namesMax = 5;
+
+export function names(all: readonly string[]): string {
+  const more = all.length > namesMax ? ` and ${all.length - namesMax} more` : "";
+  return all.slice(0, namesMax).join(", ") + more;
 }

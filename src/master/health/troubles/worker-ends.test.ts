@@ -59,6 +59,33 @@ describe("a worker is not blamed", () => {
     expect([ends.of(1).fault, ends.of(2).fault]).toEqual([null, null]);
   });
 
+  test("for bad luck, if few attempts have ended", () => {
+    const { ends, end } = world();
+    end(1, 1, 10, succeeded);
+    end(1, 2, 10, succeeded);
+    end(1, 2, 5, error);
+    expect(ends.of(2).fault).toBeNull();
+  });
+
+  test("for a few failures among many successes", () => {
+    const { ends, end } = world();
+    end(1, 1, 5_000, succeeded);
+    end(1, 2, 1_000, succeeded);
+    end(1, 2, 30, error);
+    expect(ends.of(2).fault).toBeNull();
+  });
+
+  test("for getting most of a task that often fails everywhere", () => {
+    const { ends, end } = world();
+    end(1, 1, 1_000, succeeded);
+    end(1, 2, 10, succeeded);
+    for (const reason of [succeeded, error]) {
+      end(2, 1, 10, reason);
+      end(2, 2, 100, reason);
+    }
+    expect(ends.of(2).fault).toBeNull();
+  });
+
   test("for a job that nobody else has tried", () => {
     const { ends, end } = world();
     end(1, 1, 100, succeeded);

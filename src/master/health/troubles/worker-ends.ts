@@ -1,5 +1,5 @@
-// Counts how attempts ended on each worker in the last hour, to find a worker that fails tasks that succeed
-// elsewhere. Every master counts durable batches in memory, so a restarted master begins at zero.
+// Counts how attempts ended on each worker in the last hour, and applies the rule of failing-worker.ts to
+// them. Every master counts durable batches in memory, so a restarted master begins at zero.
 //
 // Workers are compared only on tasks of the same name, so one that got nothing but a broken job is not
 // blamed.
@@ -11,6 +11,7 @@ import type { JobNumber, WorkerNumber } from "../../../protocol/ids.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
 import { BoundedNames } from "../metrics/bounded-names.ts";
+import { failsMoreThanOthers } from "./failing-worker.ts";
 
 interface Ends {
   ended: number;
@@ -37,10 +38,8 @@ const namesMax = 20;
 /** How long a computed result is reused. */
 const sharedMs = 500;
 
-/** A faulty worker reaches all three: this many failures, this share, and this multiple of the expected. */
-const failuresMin = 5;
+/** Rare failures prove nothing, however many attempts an hour has. A streak ends for the same reason. */
 const shareMin = 0.1;
-const timesExpected = 4;
 /** With fewer ends elsewhere there is nothing to compare with. */
 const elsewhereMin = 10;
 
@@ -160,8 +159,14 @@ function newCompared(): Compared {
 }
 
 function faultOf({ own, elsewhere, expected }: Compared): string | null {
-  const isFew = own.failed < failuresMin || own.failed < own.ended * shareMin;
-  if (isFew || own.failed < expected * timesExpected) return null;
+  if (own.ended === 0 || own.failed < own.ended * shareMin) return null;
+  // The others' failures are weighted as if they had run this worker's mix of tasks.
+  const others = { ended: elsewhere.ended, failed: (elsewhere.ended * expected) / own.ended };
+  if (!failsMoreThanOthers(split(own), split(others))) return null;
   const here = `failed ${own.failed} of ${own.ended} attempts in the last hour`;
   return `${here}; elsewhere ${elsewhere.failed} of ${elsewhere.ended} of the same tasks failed`;
+}
+
+function split({ ended, failed }: Ends) {
+  return { succeeded: ended - failed, failed };
 }

@@ -1,0 +1,77 @@
+// The checks that repeat what a master reports. They measure nothing and have no thresholds: the master says who
+// leads, who is away and who is lost, and protocol/health.ts judges its numbers. Old masters report the same fields.
+
+import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
+import { archiveLevel, clockLevel, noWorkerLevel } from "../../protocol/health.ts";
+import { count, duration, plural } from "../../protocol/text.ts";
+import { bad, judged, names, ntp, ok, warn, type Finding } from "./finding.ts";
+
+export function checkLeader({ leader }: Pick<StatusView, "leader">): Finding {
+  if (leader) return ok("leader", `${leader.id} leads in term ${leader.term}`);
+  const why = "Nothing is decided until a master is elected, which normally takes seconds.";
+  const todo = "Check the masters' logs. `skein master list` shows which are running.";
+  return bad("leader", "no leader", why, todo);
+}
+
+export function checkStandbys({ items, survives }: MastersView): Finding {
+  const away = items.filter(({ state }) => state === "away").map(({ id }) => id);
+  if (away.length === 0) return ok("standbys", survives);
+  const what = `${names(away)} ${away.length === 1 ? "is" : "are"} away`;
+  return warn("standbys", what, survives, "Start it again, or stop counting on it.");
+}
+
+export function checkMasterClocks({ items }: MastersView): Finding {
+  const known = items.flatMap(({ clockMs }) => (clockMs === null ? [] : [Math.abs(clockMs)]));
+  if (known.length < 2) return ok("masters' clocks", "only one clock is known");
+  const worst = Math.max(...known);
+  return judged(clockLevel(worst), {
+    check: "masters' clocks",
+    what: `up to ${duration(worst)} apart`,
+    why: "Times of jobs and the age of logs jump when another master leads.",
+    todo: ntp,
+  });
+}
+
+export function checkWorkers(
+  workers: readonly WorkerView[],
+  { tasks }: Pick<StatusView, "tasks">,
+): Finding {
+  const of = (...states: string[]) => workers.filter(({ state }) => states.includes(state));
+  const active = of("active").length;
+  const waiting = tasks.ready + tasks.waiting + tasks.backoff;
+  const start = "skein worker, or skein up --workers 2";
+  if (active === 0 && noWorkerLevel(waiting) === "bad") {
+    const why = `${plural(waiting, "task")} waiting, with no worker to run on.`;
+    return bad("workers", "none is active", why, start);
+  }
+  const gone = of("lost", "suspect").map(({ id, state }) => `${id} (${state})`);
+  if (gone.length > 0) {
+    const what = `${names(gone)}; ${count(active)} active`;
+    const why = "They stopped unexpectedly or cannot be reached; their tasks start elsewhere.";
+    return warn("workers", what, why, "Check those machines and restart the workers.");
+  }
+  if (active === 0) return warn("workers", "none is active", "Nothing would run.", start);
+  return ok("workers", `${count(active)} active`);
+}
+
+export function checkArchive({
+  archive,
+  journal,
+}: Pick<StatusView, "archive" | "journal">): Finding {
+  const behind = Math.max(0, journal.index - archive.watermark);
+  return judged(archiveLevel(behind), {
+    check: "archive",
+    what: `${plural(behind, "batch", "batches")} behind`,
+    why: "Finished jobs cannot leave memory, and the journal cannot be trimmed, until the archive catches up.",
+    todo: "Check the speed of the data directory's disk, and the leader's log.",
+  });
+}
+
+/** Passes on the problems that the masters report themselves. */
+export function checkAttention({ attention }: Pick<OverviewView, "attention">): Finding {
+  if (attention.length === 0) return ok("cluster", "the masters see nothing wrong");
+  const level = attention.some((one) => one.level === "bad") ? bad : warn;
+  const [first, ...rest] = attention.map(({ text }) => text);
+  const hints = attention.flatMap(({ hint }) => (hint === null ? [] : [hint]));
+  return level("cluster", first ?? "", rest.join("\n"), hints.join("\n") || "skein status");
+}
