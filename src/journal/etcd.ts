@@ -262,10 +262,10 @@ export class EtcdJournal implements Journal {
     }
   }
 
-  follow(ring: () => void): () => void {
+  follow(notify: () => void): () => void {
     const { client, clock } = this.#parts;
     const { head } = new JournalKeys(client.place.prefix);
-    const end = followKey(client, { key: head, clock, ring });
+    const end = followKey(client, { key: head, clock, notify });
     this.#follows.add(end);
     return () => {
       this.#follows.delete(end);

@@ -148,11 +148,11 @@ export interface Journal extends AsyncDisposable {
   /** Verifies the chain starting at `from` (default: the oldest batch). Throws a halt if it is damaged. */
   verify(from?: number): Promise<void>;
   /**
-   * Calls `ring` when any writer may have appended, and returns a function that unsubscribes. Notifications
+   * Calls `notify` when any writer may have appended, and returns a function that unsubscribes. Notifications
    * can be spurious or lost, so followers must also poll. Absent if the engine has no other writers or no
    * notifications.
    */
-  follow?(ring: () => void): () => void;
+  follow?(notify: () => void): () => void;
   /**
    * Returns the pids that hold the write lock, or undefined if the kernel does not report them. Absent if no
    * local process can block appends.

@@ -156,9 +156,9 @@ export class MemoryJournal implements Journal {
     }
   }
 
-  follow(ring: () => void): () => void {
+  follow(notify: () => void): () => void {
     // The wrapper keeps two subscriptions with the same callback distinct.
-    const own = () => queueMicrotask(() => this.#follows.has(own) && ring());
+    const own = () => queueMicrotask(() => this.#follows.has(own) && notify());
     this.#follows.add(own);
     this.#store.followers.add(own);
     return () => {
@@ -194,7 +194,7 @@ export class MemoryJournal implements Journal {
     store.bytes += size;
     store.head = headOf(batch);
     this.#seen = batch.index;
-    for (const ring of store.followers) ring();
+    for (const notify of store.followers) notify();
     return { kind: "appended" };
   }
 

@@ -2,9 +2,9 @@
 // backups. They are pure functions of what examine.ts has measured. reported-checks.ts has the masters' own view.
 
 import type { MastersView, WorkerView } from "../../client/index.ts";
-import { count, duration, plural } from "../../protocol/text.ts";
+import { count, duration, listed, plural } from "../../protocol/text.ts";
 import { gapsText, type FoundBackup } from "./backups.ts";
-import { bad, names, ntp, ok, unknown, warn, type Finding } from "./finding.ts";
+import { bad, ntp, ok, unknown, warn, type Finding } from "./finding.ts";
 
 export interface Reached {
   readonly address: string;
@@ -81,7 +81,7 @@ export function checkVersions({ own, cluster, masters, workers }: Versions): Fin
   for (const { id, version } of masters) if (version !== null) add(version, `master ${id}`);
   for (const { id, version, connected } of workers) if (connected) add(version, `worker ${id}`);
   if (all.size === 1) return ok("versions", `all are ${own.version}`);
-  const why = [...all].map(([version, who]) => `${version}: ${names(who)}`).join("\n");
+  const why = [...all].map(([version, who]) => `${version}: ${listed(who)}`).join("\n");
   const todo =
     "Upgrade everything to the newest version: standbys first, then the leader, then workers.";
   return warn("versions", `${all.size} versions are in use`, why, todo);
@@ -97,11 +97,11 @@ export function checkWorkerReach(
   if (cut.length > 0) {
     const why =
       "It has no connection to the leader: a firewall, a wrong --master, a stopped process.";
-    return warn("worker connections", `${names(cut)} not connected`, why, "Check its log.");
+    return warn("worker connections", `${listed(cut)} not connected`, why, "Check its log.");
   }
   if (!refused) return ok("worker connections", `${count(wanted.length)} connected`);
   if (refused.length > 0) {
-    const what = `${names(refused.map(({ id }) => id))} cannot be reached from here`;
+    const what = `${listed(refused.map(({ id }) => id))} cannot be reached from here`;
     const why = refused.map((one) => `${one.id}: ${one.why}`).join("\n");
     const todo = "Open the port to the masters, which use it to detect a dead worker.";
     return warn("worker connections", what, why, todo);

@@ -42,10 +42,3 @@ export function judged(level: HealthLevel, found: Required<Omit<Finding, "level"
 }
 
 export const ntp = "Let every machine set its clock by NTP.";
-
-const namesMax = 5;
-
-export function names(all: readonly string[]): string {
-  const more = all.length > namesMax ? ` and ${all.length - namesMax} more` : "";
-  return all.slice(0, namesMax).join(", ") + more;
-}

@@ -3,8 +3,8 @@
 
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
 import { archiveLevel, clockLevel, noWorkerLevel } from "../../protocol/health.ts";
-import { count, duration, plural } from "../../protocol/text.ts";
-import { bad, judged, names, ntp, ok, warn, type Finding } from "./finding.ts";
+import { count, duration, listed, plural } from "../../protocol/text.ts";
+import { bad, judged, ntp, ok, warn, type Finding } from "./finding.ts";
 
 export function checkLeader({ leader }: Pick<StatusView, "leader">): Finding {
   if (leader) return ok("leader", `${leader.id} leads in term ${leader.term}`);
@@ -16,7 +16,7 @@ export function checkLeader({ leader }: Pick<StatusView, "leader">): Finding {
 export function checkStandbys({ items, survives }: MastersView): Finding {
   const away = items.filter(({ state }) => state === "away").map(({ id }) => id);
   if (away.length === 0) return ok("standbys", survives);
-  const what = `${names(away)} ${away.length === 1 ? "is" : "are"} away`;
+  const what = `${listed(away)} ${away.length === 1 ? "is" : "are"} away`;
   return warn("standbys", what, survives, "Start it again, or stop counting on it.");
 }
 
@@ -46,7 +46,7 @@ export function checkWorkers(
   }
   const gone = of("lost", "suspect").map(({ id, state }) => `${id} (${state})`);
   if (gone.length > 0) {
-    const what = `${names(gone)}; ${count(active)} active`;
+    const what = `${listed(gone)}; ${count(active)} active`;
     const why = "They stopped unexpectedly or cannot be reached; their tasks start elsewhere.";
     return warn("workers", what, why, "Check those machines and restart the workers.");
   }

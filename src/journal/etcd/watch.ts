@@ -14,7 +14,7 @@ const backoff = { firstMs: 50, maxMs: 1_000 };
 
 export function followKey(
   client: EtcdClient,
-  { key, clock, ring }: { key: string; clock: Clock; ring: () => void },
+  { key, clock, notify }: { key: string; clock: Clock; notify: () => void },
 ): () => void {
   let ended = false;
   let tries = 0;
@@ -30,7 +30,7 @@ export function followKey(
     if (ended) return;
     if (watchEnded(message) !== undefined) return end();
     tries = 0;
-    ring(); // The first message only confirms the watch, but changes may have been missed.
+    notify(); // The first message only confirms the watch, but changes may have been missed.
   };
   const open = async () => {
     try {

@@ -5,22 +5,20 @@ import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { count, listed, shortId } from "../../../protocol/text.ts";
+import { failsMoreThanOthers, shareOf, workerFailuresMin, type Ends } from "./failing-worker.ts";
 import { asTrouble, placeOf, warn, type Ages, type Problem } from "./problem.ts";
 import { tasksMin } from "./recent-attempts.ts";
-import type { Ends, Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
+import type { Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
 import { failingTaskText, lonelyWorkerText } from "./sentences.ts";
 
-/** The failures that a task needs to be blamed, and those that a worker needs. */
+/** The failures that a task needs to be blamed. */
 const taskFailuresMin = 10;
-const workerFailuresMin = 5;
 /** A worker that cannot be compared with another needs more. */
 const lonelyFailuresMin = 20;
 /** A task fails everywhere if it fails on this share of the workers that run it. */
 const everywhereShare = 0.8;
 /** A streak with this share of failures fails nearly always. */
 const alwaysShare = 0.9;
-/** Among a thousand workers one is always unlucky. So chance must be a billion times less likely than a fault. */
-const evidenceMin = Math.log(1e9);
 
 /** The failures of one task on a worker that is to blame for them. */
 interface Charge {
@@ -135,24 +133,15 @@ function* chargesOf(state: State, task: string, record: TaskRecord): Generator<[
     const excused = isBroken(streak) ? brokenFailed - streak.failed : 0;
     const elsewhere = { succeeded, failed: Math.max(0, failed - excused) };
     const isToBlame =
-      succeeded > 0 ? isWorse(streak, elsewhere) : isLonelyFault(state, record, worker, streak);
+      succeeded > 0
+        ? failsMoreThanOthers(streak, elsewhere)
+        : isLonelyFault(state, record, worker, streak);
     if (isToBlame) yield [worker, { task, streak, elsewhere }];
   }
 }
 
 function isBroken(streak: Streak): boolean {
   return streak.failed >= taskFailuresMin && shareOf(streak) >= alwaysShare;
-}
-
-/** A likelihood-ratio test of the worker's own rate of failures against that of the others. */
-function isWorse(own: Ends, elsewhere: Ends): boolean {
-  const rate = shareOf(own);
-  if (rate < 2 * shareOf(elsewhere)) return false;
-  // One success and one failure are added, so that a few successes do not prove a rate of zero.
-  const usual = shareOf({ succeeded: elsewhere.succeeded + 1, failed: elsewhere.failed + 1 });
-  const forIt = own.failed * Math.log(rate / usual);
-  const against = own.succeeded && own.succeeded * Math.log((1 - rate) / (1 - usual));
-  return rate > usual && forIt + against >= evidenceMin;
 }
 
 /**
@@ -212,10 +201,6 @@ function untilLastFailure({ succeeded, failed, calm }: Streak): Ends {
 function sum(all: readonly Ends[]): Ends {
   const total = (field: keyof Ends) => all.reduce((count, one) => count + one[field], 0);
   return { succeeded: total("succeeded"), failed: total("failed") };
-}
-
-function shareOf({ succeeded, failed }: Ends): number {
-  return failed / (succeeded + failed);
 }
 
 function ratioText({ succeeded, failed }: Ends): string {

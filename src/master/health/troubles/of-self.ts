@@ -2,6 +2,7 @@
 // trouble names the master, because a standby sends these to the leader.
 
 import type { Journal } from "../../../journal/journal.ts";
+import { archiveLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { count, sizeText } from "../../../protocol/text.ts";
@@ -94,7 +95,7 @@ function ofArchive({ id, archive, index }: SelfFacts): Problem[] {
   }
   const behind = index - archive.watermark;
   const isQueued = archiveShare(archive) > pastLimits.diskFullShare;
-  if (behind <= pastLimits.archiveBehindBatches && !isQueued) return [];
+  if (archiveLevel(behind) === "ok" && !isQueued) return [];
   const queued = `${sizeText(archive.queuedBytes)} wait for its disk`;
   const text = `The archive of ${id} is ${count(behind)} batches behind, and ${queued}.`;
   const patienceMs = pastLimits.troubleReturnMs;

@@ -2,7 +2,7 @@
 // have sent.
 
 import type { State } from "../../../core/state.ts";
-import { limits } from "../../../protocol/limits.ts";
+import { clockLevel } from "../../../protocol/health.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { isTroubleName } from "../../../protocol/past/troubles.ts";
 import { lasting } from "../../../protocol/text.ts";
@@ -47,10 +47,10 @@ function sentBy({ id: about, troubles = [] }: Standby): Problem[] {
 
 /** If two or more standbys agree with each other and all differ from the leader, the leader's clock is off. */
 function ofClocks(leader: string, live: readonly Standby[]): Problem[] {
-  const off = live.filter(({ clockMs }) => Math.abs(clockMs) > limits.clockSkewMs);
+  const off = live.filter(({ clockMs }) => clockLevel(clockMs) !== "ok");
   const offsets = off.map(({ clockMs }) => clockMs);
-  const agree = Math.max(...offsets) - Math.min(...offsets) <= limits.clockSkewMs;
-  if (off.length >= 2 && off.length === live.length && agree) {
+  const spreadMs = Math.max(...offsets) - Math.min(...offsets);
+  if (off.length >= 2 && off.length === live.length && clockLevel(spreadMs) === "ok") {
     return [skew(leader, -(offsets[0] ?? 0), "those of the other masters")];
   }
   return off.map(({ id, clockMs }) => skew(id, clockMs, `that of ${leader}`));

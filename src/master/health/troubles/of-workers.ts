@@ -5,6 +5,7 @@ import { mayHoldData } from "../../../core/data/holders.ts";
 import { brakeText, silenceOf } from "../../../core/explain/silence.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
+import { noWorkerLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillQueue, isDrillWorker, servicesQueue } from "../../../protocol/model.ts";
 import { withoutAdvice } from "../../../protocol/old-messages.ts";
@@ -47,19 +48,18 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
 function ofNone(state: State, resting: readonly string[], isScaled: boolean): Problem[] {
   const { waiting } = inQueues(state);
   const wait = tasksWait(waiting);
-  let problem = bad(
-    `No worker is active, and ${wait}. Start one: "skein worker".`,
-    "skein worker",
-    "/workers",
-  );
+  const level = noWorkerLevel(waiting);
+  const text = `No worker is active, and ${wait}. Start one: "skein worker".`;
+  let problem: Problem = { level, text, hint: "skein worker", link: "/workers" };
   if (resting.length > 0) {
     const takes = resting.length === 1 ? "takes" : "take";
-    const text = `No worker takes work: ${listed(resting)} ${takes} nothing new`;
+    const none = `No worker takes work: ${listed(resting)} ${takes} nothing new`;
     const hint = `skein worker uncordon ${resting.slice(0, 5).join(" ")}`;
-    if (waiting === 0) return [warn(`${text}.`, hint, placeOf(resting))];
-    problem = bad(`${text}, and ${wait}.`, hint, placeOf(resting));
+    const said = waiting === 0 ? `${none}.` : `${none}, and ${wait}.`;
+    problem = { level, text: said, hint, link: placeOf(resting) };
   }
-  if (waiting === 0) return [];
+  // A cluster that has neither workers nor work is only idle.
+  if (waiting === 0) return resting.length > 0 ? [problem] : [];
   if (!needsWorker(state)) return [problem];
   const isPlanned = resting.length > 0 || isScaled;
   const patienceMs = isPlanned ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;

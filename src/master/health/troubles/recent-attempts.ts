@@ -13,11 +13,7 @@ import type { JobNumber, WorkerNumber } from "../../../protocol/ids.ts";
 import { drillQueue, endReason, type Code } from "../../../protocol/model.ts";
 import { countEnds, decodeOutcomes, storedBit } from "../../../protocol/outcome-block.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
-
-export interface Ends {
-  succeeded: number;
-  failed: number;
-}
+import type { Ends } from "./failing-worker.ts";
 
 export interface Streak extends Ends {
   readonly firstAt: number;
