@@ -2,7 +2,13 @@
 // version of Skein cannot disagree with its own history. Every kind has a version `v`.
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
-import type { JobSpec, QueueSettings, ReplicaPlace, TokenRole } from "../protocol/model.ts";
+import type {
+  JobSpec,
+  LossCause,
+  QueueSettings,
+  ReplicaPlace,
+  TokenRole,
+} from "../protocol/model.ts";
 import type { WorkerInfo } from "../protocol/model.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
@@ -242,9 +248,11 @@ export interface WorkerChanged {
 /** A worker is lost, and its tasks are ready again. `charged` lists those that could have been running. */
 export interface WorkerLost {
   readonly kind: "workerLost";
-  readonly v: 1;
+  /** Version 2 has a `cause`. */
+  readonly v: 1 | 2;
   readonly worker: WorkerNumber;
   readonly reason: string;
+  readonly cause?: LossCause;
   readonly gone: boolean;
   readonly charged: readonly (readonly [job: JobNumber, task: number])[];
 }

@@ -114,7 +114,7 @@ function versionFor(state: State): number {
   if (state.copiesWanted > 0) needs(levelOf("partAdded", 2));
   if (state.queues.has(servicesQueue)) needs(levelOf("serviceSet"));
   if (storedPaces(state).length > 0) needs(levelOf("queueSet", 2));
-  if (state.troubles.size > 0) needs(levelOf("troubleSet"));
+  for (const { facts } of state.troubles.values()) needs(levelOf("troubleSet", facts ? 2 : 1));
   if (isWallDoubted(state)) needs(levelOf("delayEnded"));
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
   for (const { settings } of state.schedules.values()) {

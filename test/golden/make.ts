@@ -71,6 +71,8 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: null });
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, about: "m4", until: null });
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: state.wall });
+  const facts = { wasStopped: false, leavesNoStandby: true };
+  add(term, { kind: "troubleSet", v: 2, ...away, ...words, about: "m5", facts, until: null });
   const [worker = 0] = state.workers.keys();
   for (const holds of [true, false, true]) add(term, { kind: "workerHolds", v: 1, worker, holds });
   add(term, { kind: "moved", v: 1, cluster: "cdf818194e3a8c32", prefix: "/skein" });

@@ -333,6 +333,7 @@ function loseWorker(world: World, { words, options }: Command): void {
     worker,
     incarnation,
     reason,
+    ...(!gone && { cause: silent ? ("silence" as const) : ("exit" as const) }),
     gone,
     silent,
     started,

@@ -24,7 +24,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   snapshotTaken: { 1: 1 },
   trimmed: { 1: 1 },
   moved: { 1: 2 },
-  troubleSet: { 1: 6 },
+  troubleSet: { 1: 6, 2: 7 },
 
   // Jobs. `jobCreated` has one version for each level in `specLevels`.
   jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5 },
@@ -51,7 +51,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   // Workers
   workerRegistered: { 1: 1 },
   workerChanged: { 1: 1 },
-  workerLost: { 1: 1 },
+  workerLost: { 1: 1, 2: 7 },
   workerHolds: { 1: 7 },
   workerForgotten: { 1: 1 },
   braked: { 1: 1 },

@@ -2,7 +2,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { checkLevel } from "../masters/feature-level.ts";
-import { levelOf } from "../masters/level-table.ts";
+import { levelOf, mayWrite } from "../masters/level-table.ts";
 import type { Effect } from "../effect.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
@@ -26,17 +26,18 @@ export function setTrouble(turn: Turn, { trouble, until }: SetTroubleRequest): A
   if (!open && state.troubles.size >= limits.troublesMax) {
     return refuse("overloaded", `${limits.troublesMax} troubles are open already.`);
   }
-  const { name, about, level, text, hint } = trouble;
+  const { name, about, level, text, hint, facts } = trouble;
   const since = open?.since ?? trouble.since;
   // The clock may have been set back, or the trouble may have begun under a leader with another clock.
   const times = { since, until: until === null ? null : Math.max(since, until) };
-  emit(turn, { kind: "troubleSet", v: 1, name, about, level, text, hint, ...times });
+  const entry = { kind: "troubleSet", v: 1, name, about, level, text, hint, ...times } as const;
+  emit(turn, facts && mayWrite(state, "troubleSet", 2) ? { ...entry, v: 2, facts } : entry);
   return { ok: true };
 }
 
 export function applyTroubleSet(state: State, entry: TroubleSet, effects: Effect[]): void {
-  const { name, about, level, text, hint, since, until } = entry;
-  const trouble = { name, about, level, text, hint, since };
+  const { name, about, level, text, hint, facts, since, until } = entry;
+  const trouble = { name, about, level, text, hint, ...(facts && { facts }), since };
   if (until === null) state.troubles.set(troubleKey(trouble), trouble);
   else state.troubles.delete(troubleKey(trouble));
   const what = until === null ? "trouble.began" : "trouble.ended";

@@ -20,7 +20,8 @@ export interface Trouble {
 
 export interface TroubleSet extends Trouble {
   readonly kind: "troubleSet";
-  readonly v: 1;
+  /** Version 2 has `facts`. */
+  readonly v: 1 | 2;
   /** When it ended, in wall-clock time. It is null in the entry that records the beginning. */
   readonly until: number | null;
 }

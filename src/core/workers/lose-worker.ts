@@ -2,7 +2,7 @@
 // running are charged with the death, and a task charged with three deaths is poison (W9).
 
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, taskState } from "../../protocol/model.ts";
+import { endReasons, taskState, type LossCause } from "../../protocol/model.ts";
 import { awakeOn, unbookAll } from "../accounting.ts";
 import { assignedWall, attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
@@ -10,6 +10,7 @@ import type { WorkerLost } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { isAsleep } from "../flows/sleep.ts";
 import { loseMember } from "../gangs/ends.ts";
+import { mayWrite } from "../masters/level-table.ts";
 import type { Note } from "../note.ts";
 import { clearTasksOn, tasksOn } from "../on-worker.ts";
 import { couldEverRun } from "../placement/filters.ts";
@@ -24,11 +25,16 @@ import { keepsOut, type StartedAttempt } from "./worker.ts";
 
 type TaskPair = readonly [job: number, task: number];
 
-export interface LoseWorkerRequest {
+export interface LoseWorkerRequest extends Loss {
   readonly kind: "loseWorker";
   readonly worker: number;
   readonly incarnation: string;
+}
+
+interface Loss {
   readonly reason: string;
+  /** What the reason says, as a field. A goodbye has none. */
+  readonly cause?: LossCause;
   /** The worker said goodbye, so nothing was running on it. */
   readonly gone: boolean;
   /** The only evidence is silence, with no goodbye or confirmed exit. The brake applies to such losses. */
@@ -47,16 +53,7 @@ export function lose(turn: Turn, request: LoseWorkerRequest): Answer<{ braked: b
   return { ok: true, braked: false };
 }
 
-export function loseWorker(
-  turn: Turn,
-  worker: Worker,
-  loss: {
-    readonly reason: string;
-    readonly gone: boolean;
-    readonly silent: boolean;
-    readonly started: readonly StartedAttempt[];
-  },
-): void {
+export function loseWorker(turn: Turn, worker: Worker, loss: Loss): void {
   // A zone that fails three times must not poison the tasks that happened to run there.
   const blameless = loss.gone || (loss.silent && isMassSilence(turn));
   const running = blameless ? [] : chargedDeaths(turn.state, worker, loss.started);
@@ -68,14 +65,9 @@ export function loseWorker(
     const before = turn.state.jobs.get(number)?.deaths.get(task) ?? [];
     return isPoison(turn.state, number, [...before, worker.number]);
   });
-  emit(turn, {
-    kind: "workerLost",
-    v: 1,
-    worker: worker.number,
-    reason: loss.reason,
-    gone: loss.gone,
-    charged,
-  });
+  const { reason, cause, gone } = loss;
+  const entry = { kind: "workerLost", v: 1, worker: worker.number, reason, gone, charged } as const;
+  emit(turn, cause && mayWrite(turn.state, "workerLost", 2) ? { ...entry, v: 2, cause } : entry);
   for (const [number, task] of poisoned) {
     const job = turn.state.jobs.get(number);
     if (job && job.ended === "") giveUp(turn, job, task, 1, endReasons.poison.code);
@@ -159,9 +151,10 @@ export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect
   state.touched.workers.add(worker.number);
 }
 
-function lossOf(worker: Worker, { gone, reason }: WorkerLost): Note {
+function lossOf(worker: Worker, { gone, reason, cause }: WorkerLost): Note {
   const tasks = worker.activeCount + worker.aheadCount;
-  return { about: gone ? "worker.gone" : "worker.lost", worker: worker.info.id, reason, tasks };
+  const about = gone ? "worker.gone" : "worker.lost";
+  return { about, worker: worker.info.id, reason, ...(cause && { cause }), tasks };
 }
 
 function requeue(state: State, worker: Worker, range: TaskRange, effects: Effect[]): void {

@@ -53,7 +53,7 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
     if (!isAway(known)) {
       reportBlocks(turn, known, request.ends ?? [], request);
       const how = { gone: false, silent: known.state === "suspect", started: request.started };
-      loseWorker(turn, known, { reason: "it started anew", ...how });
+      loseWorker(turn, known, { reason: "it started anew", cause: "restart", ...how });
     }
   }
   const worker = known?.number ?? state.nextWorker;

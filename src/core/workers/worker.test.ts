@@ -218,3 +218,16 @@ describe("many workers that fall silent at once", () => {
     expect(silent(cluster, workers[0] ?? 0)).toEqual({ ok: true, braked: false });
   });
 });
+
+it.each([
+  [6, { v: 1 }],
+  [7, { v: 2, cause: "silence" }],
+])("at feature level %i, the loss of a worker is written as %j", (level, written) => {
+  const own = new Cluster();
+  own.state.featureLevel = level;
+  const worker = own.worker("w");
+  const loss = { reason: "it hung", gone: false, silent: true, started: [] };
+  own.ask({ kind: "loseWorker", worker, incarnation: "w-1", cause: "silence", ...loss });
+  const entry = own.entries.find((one) => one.kind === "workerLost");
+  expect({ v: entry?.v, cause: entry?.cause }).toEqual(written);
+});

@@ -9,6 +9,7 @@ import { brakeText } from "../../core/explain/silence.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
+import type { LossCause } from "../../protocol/model.ts";
 import type { SessionsPorts } from "./session-ports.ts";
 
 /** The calls back into sessions.ts. */
@@ -114,7 +115,7 @@ export class WorkerLiveness {
       return;
     }
     if (silence > limits.confirmExitMs && !this.#sessions.isBound(worker)) {
-      this.confirmExit(worker, known.incarnation, "it had no open session");
+      this.confirmExit(worker, known.incarnation, "it had no open session", "absence");
     }
     if (silence < limits.suspectAfterMs) {
       // The worker was heard while its `silent` entry was in flight, or its `heard` entry was lost.
@@ -134,7 +135,12 @@ export class WorkerLiveness {
   }
 
   /** If a worker has no session and its own port refuses too, its process has exited. */
-  confirmExit(worker: number, incarnation: string, reason: string): void {
+  confirmExit(
+    worker: number,
+    incarnation: string,
+    reason: string,
+    cause: LossCause = "exit",
+  ): void {
     const info = this.#ports.loop.peek((state) => state.workers.get(worker)?.info);
     const watch = this.#watches.get(worker);
     if (info?.incarnation !== incarnation || !this.#ports.loop.leads) return;
@@ -143,7 +149,7 @@ export class WorkerLiveness {
     this.#ports.dial(info, (answers) => {
       if (watch) watch.dialling = false;
       if (answers || this.#sessions.isBound(worker)) return;
-      this.lose(worker, incarnation, `its process has ended (${reason})`, "exit");
+      this.lose(worker, incarnation, `its process has ended (${reason})`, cause);
     });
   }
 
@@ -166,18 +172,14 @@ export class WorkerLiveness {
     this.#ports.loop.request({ kind: "releaseBrake" }, 64, () => {});
   }
 
-  lose(
-    worker: number,
-    incarnation: string,
-    reason: string,
-    how: "goodbye" | "exit" | "silence",
-  ): void {
+  lose(worker: number, incarnation: string, reason: string, how: LossCause | "goodbye"): void {
     const watch = this.#watches.get(worker);
     if (watch?.losing === true) return;
     if (watch) watch.losing = true;
     const started = this.#sessions.startedBy(worker);
     const what = { gone: how === "goodbye", silent: how === "silence" };
-    const loss = { worker, incarnation, reason, ...what, started };
+    const cause = how === "goodbye" ? {} : { cause: how };
+    const loss = { worker, incarnation, reason, ...cause, ...what, started };
     const bytes = 64 + this.#ports.loop.peek((state) => lossBytes(state, worker));
     this.#ports.loop.request({ kind: "loseWorker", ...loss }, bytes, (answer) => {
       if (watch) watch.losing = false;

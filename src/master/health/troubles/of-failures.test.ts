@@ -1,12 +1,14 @@
 // Who is blamed for failures, when that begins, and when it ends.
 
 import { beforeEach, describe, expect, test } from "vitest";
+import { safetyLevel } from "../../../core/masters/feature-level.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { WatchedCluster, type Behaviour } from "./watched-cluster.fixture.ts";
 
 let cluster: WatchedCluster;
 beforeEach(() => {
   cluster = new WatchedCluster();
+  cluster.state.featureLevel = safetyLevel;
 });
 
 const failsOn =
@@ -31,6 +33,7 @@ describe("a worker that fails what others finish", () => {
     expect(cluster.written[0]).toMatchObject({
       text: "Worker w3 is failing tasks that other workers finish. It failed 11 of 11 attempts. Other workers failed 0 of 20 of the same tasks.",
       hint: "skein worker cordon w3",
+      facts: { isCompared: true },
     });
     expect(lastText()).toContain("It failed 40 of 40 attempts.");
   });
@@ -86,6 +89,7 @@ describe("a worker that fails what others finish", () => {
       expect(lastText()).toBe(
         "Task render failed 20 times, always on w3. No other worker has finished one since.",
       );
+      expect(cluster.written.at(-1)?.facts).toMatchObject({ isCompared: false });
     },
   );
 
@@ -127,6 +131,7 @@ describe("a task that fails everywhere", () => {
       {
         text: "Task render has failed on all 6 workers since job 00004f2a, which brought new code. 60 of 60 attempts failed.",
         hint: "skein job cancel 00004f2a",
+        facts: { job: job.id, hasNewCode: true },
       },
     ]);
     cluster.ask({ kind: "cancelJob", job: job.number, reason: "cancelled" });

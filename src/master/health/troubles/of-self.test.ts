@@ -14,7 +14,7 @@ import { ofSelf, type SelfFacts } from "./of-self.ts";
 const archive = { trouble: undefined, watermark: 100, queuedBytes: 0 };
 const roomy = { usedBytes: 10e9, freeBytes: 90e9 };
 
-function troubles(facts: Partial<SelfFacts>): string[] {
+function sightings(facts: Partial<SelfFacts>) {
   const nothing = {
     folderTrouble: undefined,
     slowAppends: undefined,
@@ -22,8 +22,11 @@ function troubles(facts: Partial<SelfFacts>): string[] {
     warnings: [],
   };
   const well = { id: "m1", leads: true, now: 0, index: 100, archive, share: 0, space: roomy };
-  const found = ofSelf({ ...well, ...nothing, ...facts }).flatMap((one) => one.troubles ?? []);
-  return found.map(({ name, level, text }) => `${name} ${level}: ${text}`);
+  return ofSelf({ ...well, ...nothing, ...facts }).flatMap((one) => one.troubles ?? []);
+}
+
+function troubles(facts: Partial<SelfFacts>): string[] {
+  return sightings(facts).map(({ name, level, text }) => `${name} ${level}: ${text}`);
 }
 
 test("a full disk is told with Skein's bytes and those of others", () => {
@@ -41,6 +44,24 @@ test("a quota that runs out is not blamed on the disk, and only the leader tells
   expect(troubles({ share: 0.7 })).toEqual([]);
   expect(troubles({ share: 0.75 })).toEqual(["DiskFull warn: The journal of m1 is 75 % full."]);
   expect(troubles({ share: 0.85, leads: false })).toEqual([]);
+});
+
+test("the facts say what is full, whether submits are refused, and how slow the journal is", () => {
+  const looks = {
+    slowLooks: 20,
+    fastLooks: 0,
+    fastCount: 0,
+    hasLasted: true,
+    firstAt: 0,
+    lastAt: 0,
+  };
+  const slowAppends = { ...looks, count: 4, totalMs: 4_801, longestMs: 2_600 };
+  const cases = [{ share: 0.75 }, { share: 0.8, space: { usedBytes: 9e9, freeBytes: 1e9 } }];
+  expect([...cases, { slowAppends }].flatMap(sightings).map(({ facts }) => facts)).toEqual([
+    { isJournal: true, refusesSubmits: false },
+    { isJournal: false, refusesSubmits: true },
+    { usualMs: 1_200 },
+  ]);
 });
 
 test("an archive that is broken or behind is not called a full disk", () => {
