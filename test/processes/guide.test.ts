@@ -17,7 +17,7 @@ test("the programs in the guide compile and run as they stand there", async () =
   expect(await project.run("flow.ts", env)).toBe("dear Gans\n");
   expect(await project.run("nightly.ts", env)).toBe("");
   expect(await project.run("polite.ts", env)).toBe("[ 'Gans', 'swan' ]\n");
-  expect(await project.run("ask.ts", env)).toBe("2\n");
+  expect(await project.run("hold.ts", env)).toBe("2\n");
   expect(await project.run("together.ts", env)).toBe("[ 'pong', 'ping' ]\n");
   expect(await project.run("files.ts", env)).toMatch(/^0 \d+\n$/);
   expect(await project.run("tasks.test.ts", {})).toContain("# pass 1");
