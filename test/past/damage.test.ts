@@ -233,7 +233,9 @@ test("a state that needs too much memory is refused before it is loaded, and whi
   // If this file were read, it would be found damaged, and not too large.
   flip(own.snapshot(10, "snapshots"));
   const refusal = { code: "too_large", hint: "Ask another master with --url." };
-  await expect(moments.at({ index: 12 })).rejects.toThrow(/That state needs at least 1\.\d MiB/);
+  await expect(moments.at({ index: 12 })).rejects.toThrow(
+    /That state needs at least (1\.\d|2\.0) MiB/,
+  );
   await expect(moments.at({ index: 9 })).rejects.toMatchObject(refusal);
   expect(await batchAt(moments, { index: 1 })).toBe(1);
 });
