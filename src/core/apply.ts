@@ -29,7 +29,7 @@ import { applyTokenEnded, applyTokenMade } from "./tokens/token-table.ts";
 import { applyWorkerChanged } from "./workers/worker.ts";
 import { applyWorkerHolds } from "./data/holders.ts";
 import type { Effect } from "./effect.ts";
-import type { DigestTaken, Entry, Renewed, ReplicaChanged, ServiceSet } from "./entry.ts";
+import type { Entry } from "./entry.ts";
 import { applyAssigned, applyReserved } from "./placement/place.ts";
 import { applyFlow } from "./flows/apply.ts";
 import { applyGang } from "./gangs/rounds.ts";
@@ -37,10 +37,7 @@ import { applyScheduleChanged, applyScheduleFired } from "./schedules/records.ts
 import { applyStepSaved } from "./saves/save.ts";
 import type { State } from "./state.ts";
 import { applyTroubleSet } from "./troubles/set-trouble.ts";
-import type { FlowEntry } from "./flows/entries.ts";
-import type { GangEntry } from "./gangs/gang.ts";
-import type { StepSaved } from "./saves/entry.ts";
-import type { TroubleSet } from "./troubles/trouble.ts";
+import { unreachable } from "./invariants.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -108,25 +105,6 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyNameSet(state, entry, effects);
     case "resultsFreed":
       return applyResultsFreed(state, entry, effects);
-    default:
-      return applyRest(state, entry, effects);
-  }
-}
-
-type Rest =
-  | FlowEntry
-  | GangEntry
-  | StepSaved
-  | TroubleSet
-  | ServiceSet
-  | ReplicaChanged
-  | Extract<Entry, { kind: `schedule${string}` }>
-  | Renewed
-  | DigestTaken
-  | Parameters<typeof applyLeading>[1];
-
-function applyRest(state: State, entry: Rest, effects: Effect[]): void {
-  switch (entry.kind) {
     case "serviceSet":
       return applyServiceSet(state, entry, effects);
     case "replicaChanged":
@@ -153,11 +131,18 @@ function applyRest(state: State, entry: Rest, effects: Effect[]): void {
       return applyStepSaved(state, entry, effects);
     case "troubleSet":
       return applyTroubleSet(state, entry, effects);
+    case "elected":
+    case "resigned":
+    case "masterJoined":
+    case "masterLeft":
+    case "featureLevel":
+    case "snapshotTaken":
+    case "trimmed":
+      return applyLeading(state, entry, effects);
     case "renewed":
     case "digest":
       return;
     default:
-      // This compiles only if all other kinds are about leading.
-      return applyLeading(state, entry, effects);
+      return unreachable(entry);
   }
 }

@@ -41,10 +41,13 @@ import {
 import { compared } from "./flows/parts.ts";
 import { submit } from "./jobs/submit.ts";
 import { wait, type WaitRequest } from "./flows/wait.ts";
+import { unreachable } from "./invariants.ts";
 import type { Answer } from "./refusal.ts";
 import { save, type SaveRequest } from "./saves/save.ts";
-import { decideSchedule } from "./schedules/requests.ts";
-import type { ScheduleAnswers, ScheduleCommand } from "./schedules/requests.ts";
+import { pauseSchedule, removeSchedule, setSchedule } from "./schedules/change.ts";
+import type { PauseScheduleRequest, RemoveScheduleRequest } from "./schedules/change.ts";
+import type { SetScheduleRequest } from "./schedules/change.ts";
+import { fire, runSchedule, type FireRequest, type RunScheduleRequest } from "./schedules/fire.ts";
 import { removeService, scaleService, setService } from "./services/change.ts";
 import type { RemoveServiceRequest, ScaleServiceRequest } from "./services/change.ts";
 import type { SetServiceRequest } from "./services/change.ts";
@@ -78,9 +81,6 @@ type Command =
   | ForgetMasterRequest
   | NoteSnapshotRequest
   | TrimRequest
-  | FleetRequest;
-
-type FleetRequest =
   | MakeTokenRequest
   | JoinRequest
   | EndTokensRequest
@@ -89,24 +89,22 @@ type FleetRequest =
   | BeginDrillRequest
   | EndDrillRequest
   | SetTroubleRequest
-  | DataRequest
-  | ServiceRequest;
-
-type DataRequest =
   | SaveRequest
   | FreePayloadsRequest
   | KeepRequest
   | RemoveNameRequest
   | FreeResultsRequest
-  | FreeOldResultsRequest;
-
-type ServiceRequest =
-  | ScheduleCommand
+  | FreeOldResultsRequest
   | SetServiceRequest
   | RemoveServiceRequest
   | ScaleServiceRequest
   | ServingRequest
-  | ReplicasIdleRequest;
+  | ReplicasIdleRequest
+  | SetScheduleRequest
+  | PauseScheduleRequest
+  | RemoveScheduleRequest
+  | RunScheduleRequest
+  | FireRequest;
 
 /** Opens the next turn, with the leader's term and time. */
 export function openTurn(
@@ -123,7 +121,7 @@ export function openTurn(
 }
 
 /** The answer type for each kind of request. */
-export interface Answers extends ScheduleAnswers {
+export interface Answers {
   readonly submit: ReturnType<typeof submit>;
   readonly part: ReturnType<typeof part>;
   readonly close: Answer;
@@ -163,6 +161,11 @@ export interface Answers extends ScheduleAnswers {
   readonly scaleService: Answer;
   readonly serving: Answer;
   readonly replicasIdle: Answer;
+  readonly setSchedule: ReturnType<typeof setSchedule>;
+  readonly pauseSchedule: ReturnType<typeof pauseSchedule>;
+  readonly removeSchedule: ReturnType<typeof removeSchedule>;
+  readonly runSchedule: ReturnType<typeof runSchedule>;
+  readonly fire: ReturnType<typeof fire>;
 }
 
 export type AnswerOf<R extends Request> = Answers[R["kind"]];
@@ -215,13 +218,6 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return noteSnapshot(turn, request);
     case "trim":
       return trim(turn, request);
-    default:
-      return decideFleet(turn, request);
-  }
-}
-
-function decideFleet(turn: Turn, request: FleetRequest): Answers[FleetRequest["kind"]] {
-  switch (request.kind) {
     case "makeToken":
       return makeToken(turn, request);
     case "join":
@@ -238,13 +234,6 @@ function decideFleet(turn: Turn, request: FleetRequest): Answers[FleetRequest["k
       return endDrill(turn, request);
     case "setTrouble":
       return setTrouble(turn, request);
-    default:
-      return decideData(turn, request);
-  }
-}
-
-function decideData(turn: Turn, request: DataRequest | ServiceRequest): Answers[Request["kind"]] {
-  switch (request.kind) {
     case "save":
       return save(turn, request);
     case "freePayloads":
@@ -257,13 +246,6 @@ function decideData(turn: Turn, request: DataRequest | ServiceRequest): Answers[
       return freeResults(turn, request);
     case "freeOldResults":
       return freeOldResults(turn, request);
-    default:
-      return decideService(turn, request);
-  }
-}
-
-function decideService(turn: Turn, request: ServiceRequest): Answers[ServiceRequest["kind"]] {
-  switch (request.kind) {
     case "setService":
       return setService(turn, request);
     case "removeService":
@@ -274,7 +256,17 @@ function decideService(turn: Turn, request: ServiceRequest): Answers[ServiceRequ
       return serving(turn, request);
     case "replicasIdle":
       return replicasIdle(turn, request);
+    case "setSchedule":
+      return setSchedule(turn, request);
+    case "pauseSchedule":
+      return pauseSchedule(turn, request);
+    case "removeSchedule":
+      return removeSchedule(turn, request);
+    case "runSchedule":
+      return runSchedule(turn, request);
+    case "fire":
+      return fire(turn, request);
     default:
-      return decideSchedule(turn, request);
+      return unreachable(request);
   }
 }

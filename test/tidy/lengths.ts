@@ -23,20 +23,29 @@ export const checkLengths: Rule = (sources) =>
 function lengthFindings(source: Source): readonly Finding[] {
   const findings: Finding[] = [];
   const { path } = source;
-  const lines = source.text.trimEnd().split("\n").length;
+  const counts = source.text.trimEnd().split("\n").map(isCounted);
+  const lines = counts.filter(Boolean).length;
   if (lines > fileLinesMax && !tables.has(path)) {
     const what = `${lines} lines, ${lines - fileLinesMax} more than a file may have.`;
     const remedy = "cut it where the subject changes; one idea per file.";
     findings.push({ path, line: fileLinesMax + 1, rule: "file length", what, remedy });
   }
   for (const { name, from, to } of functionsOf(source.code)) {
-    const length = to - from + 1;
+    const length = counts.slice(from - 1, to).filter(Boolean).length;
     if (length <= functionLinesMax) continue;
     const what = `${name} has ${length} lines, ${length - functionLinesMax} too many.`;
     const remedy = "keep the decisions here and move what computes into named functions below.";
     findings.push({ path, line: from, rule: "function length", what, remedy });
   }
   return findings;
+}
+
+const caseLabel = /^\s*case .+:$/;
+
+/** A switch that only dispatches and a union are lists, so their members do not count. Longer cases do. */
+function isCounted(line: string, at: number, lines: readonly string[]): boolean {
+  if (caseLabel.test(line) || /^\s*\| /.test(line)) return false;
+  return !(caseLabel.test(lines[at - 1] ?? "") && /^\s*return\b.*;$/.test(line));
 }
 
 const kebab = /^[a-z0-9]+(-[a-z0-9]+)*(\.(property|test|fixture|config|d))*\.(tsx?|mjs)$/;

@@ -2,7 +2,7 @@
 // and its calendar are real, and the masters' wall clocks jump by up to an hour.
 
 import type { Entry } from "../../../src/core/entry.ts";
-import type { ScheduleCommand } from "../../../src/core/schedules/requests.ts";
+import type { Request } from "../../../src/core/machine.ts";
 import type {
   ScheduleChanged,
   ScheduleFired,
@@ -15,6 +15,8 @@ import { SimApi } from "../api.ts";
 import { partInput } from "../clients.ts";
 import { plainSpec } from "../plans.ts";
 import type { SimWork } from "../world.ts";
+
+type ScheduleCommand = Extract<Request, { kind: `${string}Schedule` }>;
 
 const inputs = [{ n: 0, run: 2_500 }];
 const timings: readonly Timing[] = [
