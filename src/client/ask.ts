@@ -1,35 +1,71 @@
-// Calls an API route by name with its parameters, query, and body, and parses the JSON response.
+// Calls an API route by name with its parameters, query, and body, and parses the JSON response. All four have
+// the types that the route table gives them.
 
 import type { z } from "zod";
 import type { AsOf } from "../protocol/past/as-of.ts";
-import type { routes } from "../protocol/routes.ts";
+import type { RouteName, routes } from "../protocol/routes.ts";
 import type { Caller, CallOptions } from "./calls.ts";
 import type { At } from "./call-options.ts";
 import { addresses, pathOf, type Values } from "./paths.ts";
 
-export type Query<Name extends keyof typeof routes> = (typeof routes)[Name] extends {
-  readonly query: infer Schema extends z.ZodType;
+type Routes = typeof routes;
+type SchemaOf<Name extends RouteName, Part extends string> =
+  Routes[Name] extends Readonly<Record<Part, infer Schema extends z.ZodType>> ? Schema : never;
+
+export type Query<Name extends RouteName> = z.input<SchemaOf<Name, "query">>;
+export type RouteBody<Name extends RouteName> = z.input<SchemaOf<Name, "body">>;
+export type Answer<Name extends RouteName> = Json<z.output<SchemaOf<Name, "answer">>>;
+
+/** In parsed JSON an optional field may be absent, but it is never undefined. */
+type Json<T> = T extends object ? { [Key in keyof T]: Json<Exclude<T[Key], undefined>> } : T;
+
+/** One page of a list. `total` counts the matching items on all pages. */
+export interface Page<Item> {
+  readonly items: readonly Item[];
+  readonly total: number;
+  readonly nextCursor: string | null;
+  /** The reason that the items or the total are incomplete. */
+  readonly partial?: string;
 }
-  ? z.input<Schema>
-  : never;
-export type RouteBody<Name extends keyof typeof routes> = (typeof routes)[Name] extends {
-  readonly body: infer Schema extends z.ZodType;
-}
-  ? z.input<Schema>
+/** A page of a list whose total may be unknown. */
+export type UncountedPage<Item> = Omit<Page<Item>, "total"> & { readonly total: number | null };
+
+/** The names after the colons: "job" | "task" for /v1/jobs/:job/tasks/:task. */
+type ParamOf<Path> = Path extends `${string}/:${infer Rest}`
+  ? Rest extends `${infer Name}/${infer More}`
+    ? Name | ParamOf<`/${More}`>
+    : Rest
   : never;
 
-export type AskRoute = ReturnType<typeof makeAsk>;
+type Params<Names extends string> = [Names] extends [never]
+  ? { readonly params?: undefined }
+  : { readonly params: Readonly<Record<Names, string | number>> };
 
-export interface AskRequest {
-  readonly params?: Values;
-  readonly query?: Values;
-  /** Sent as JSON. */
-  readonly json?: unknown;
+/** What a route takes. The compiler refuses a missing parameter, an unknown one, and a wrong body. */
+export type AskRequest<Name extends RouteName> = AnyRequest &
+  Params<ParamOf<Routes[Name]["path"]>> & {
+    readonly query?: Partial<Query<Name>> | undefined;
+    readonly json?: RouteBody<Name> | undefined;
+  };
+
+interface AnyRequest {
   readonly lines?: Uint8Array | string | undefined;
   readonly key?: string | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly waitMs?: number | undefined;
 }
+
+interface UntypedRequest extends AnyRequest {
+  readonly params?: Values | undefined;
+  readonly query?: Values | undefined;
+  readonly json?: unknown;
+}
+
+export type AskRoute = <Name extends RouteName>(
+  name: Name,
+  request: AskRequest<Name>,
+  options?: CallOptions & Pick<Looking, "at">,
+) => Promise<Answer<Name>>;
 
 const jsonType = { "content-type": "application/json" };
 const linesType = { "content-type": "application/x-ndjson" };
@@ -46,11 +82,11 @@ export interface Looking {
   readonly onAsOf?: ((asOf: AsOf) => void) | undefined;
 }
 
-export function makeAsk(caller: Caller, { at: own, onAsOf }: Looking = {}) {
+export function makeAsk(caller: Caller, { at: own, onAsOf }: Looking = {}): AskRoute {
   const askNow = makeAskNow(caller);
   return <T>(
-    name: keyof typeof addresses,
-    request: AskRequest,
+    name: RouteName,
+    request: UntypedRequest,
     options: CallOptions & Pick<Looking, "at"> = {},
   ): Promise<T> => {
     const { params, query } = request;
@@ -65,11 +101,7 @@ export function makeAsk(caller: Caller, { at: own, onAsOf }: Looking = {}) {
 }
 
 function makeAskNow(caller: Caller) {
-  return <T>(
-    name: keyof typeof addresses,
-    request: AskRequest,
-    options: CallOptions = {},
-  ): Promise<T> => {
+  return <T>(name: RouteName, request: UntypedRequest, options: CallOptions = {}): Promise<T> => {
     const { json, lines: ndjson, headers } = request;
     const typed = ndjson !== undefined ? linesType : json !== undefined ? jsonType : undefined;
     const body = ndjson ?? (json === undefined ? undefined : JSON.stringify(json));

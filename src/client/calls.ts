@@ -30,7 +30,7 @@ import {
   waitsRetryMs,
 } from "../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../protocol/errors.ts";
-import { positionHeader, seenHeader } from "../protocol/headers/position-text.ts";
+import { positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
 import {
   asRefusal,
   isSilence,

@@ -1,14 +1,168 @@
-// The calls for values that are kept under a name, and for the room that stored data takes.
+// The calls for stored data: payloads, which travel in one piece or as streams, and values kept under a name.
 
 import type { BlobsView, CopiesView, FreedView } from "../protocol/data/data-views.ts";
 import type { NameDetailView, NameView } from "../protocol/data/data-views.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { stepHeader } from "../protocol/headers/position-text.ts";
-import type { AskRoute, Query } from "./ask.ts";
-import type { Caller, CallOptions } from "./calls.ts";
+import { stepHeader } from "../protocol/headers/own-headers.ts";
+import { lacksRoute } from "../protocol/old-messages.ts";
+import type { AskRoute, Query, RouteBody } from "./ask.ts";
+import type { Caller, CallOptions, CallRequest } from "./calls.ts";
 import type { IdempotencyKeys } from "./keys.ts";
-import { pathOf, queryValues } from "./paths.ts";
-import { explainOldMaster } from "./payload-calls.ts";
+import { addresses, pathOf } from "./paths.ts";
+import { abortReason, onAbort } from "./wait.ts";
+
+// ── payloads ─────────────────────────────────────────────────────────────────────────────
+
+const bytesType = { "content-type": "application/octet-stream" };
+const silenceMs = 15_000;
+/** The response to an upload waits for the second copy, however large the payload is. */
+const uploadMsMax = 24 * 3_600_000;
+/** Sending this much costs no more than asking whether it is needed. */
+const unaskedBytesMax = 64 * 1024;
+
+export interface Upload {
+  /** Opens the bytes, once for each try. An error that they throw ends the upload. */
+  readonly open: () => AsyncIterable<Uint8Array>;
+  readonly hash?: string | undefined;
+  readonly size?: number | undefined;
+  /** The bytes can be read only once, so a failed upload is not repeated. */
+  readonly once?: boolean | undefined;
+}
+
+export interface Uploaded {
+  readonly hash: string;
+  readonly size: number;
+}
+
+interface ReadOptions extends CallOptions {
+  /** `to` is the last byte, as in HTTP. */
+  readonly range?: { readonly from: number; readonly to?: number };
+}
+
+export interface PayloadClient {
+  /** Stores bytes under their SHA-256 (64 lower-case hex digits). A bundle stays with the masters. */
+  putPayload(
+    hash: string,
+    bytes: Uint8Array,
+    options?: CallOptions & { readonly bundle?: boolean | undefined },
+  ): Promise<void>;
+  /** Stores a stream of any size. With a hash, it does not send a blob that the cluster has. */
+  upload(upload: Upload, options?: CallOptions): Promise<Uploaded>;
+  /** Asks whether the bytes are stored, and if so keeps them for another hour. Rejects with `no_room`. */
+  checkUpload(
+    body: RouteBody<"checkUpload">,
+    options?: CallOptions,
+  ): Promise<{ readonly stored: Uploaded | null }>;
+  /** Downloads a payload or a range of it. */
+  payload(hash: string, options?: ReadOptions): Promise<Uint8Array>;
+  /** Downloads up to 100 payloads in base64. It leaves out those above 64 KiB, and those that the master lacks. */
+  smallPayloads?(
+    hashes: readonly string[],
+    options?: CallOptions,
+  ): Promise<{ readonly payloads: readonly string[] }>;
+  /** Streams a payload or a range of it. It throws if the response is cut off, and does not resume. */
+  payloadStream(hash: string, options?: ReadOptions): AsyncGenerator<Uint8Array, void, undefined>;
+}
+
+export function payloadCalls(ask: AskRoute, caller: Caller) {
+  const checkUpload: PayloadClient["checkUpload"] = (json, options) =>
+    ask("checkUpload", { json, waitMs: transferMs(json?.size ?? 0) }, options).catch(
+      explainOldMaster,
+    );
+  return {
+    checkUpload,
+    putPayload: (hash, bytes, options = {}) =>
+      caller.call(
+        {
+          method: "PUT",
+          path: pathOf("putPayload", { hash }, { bundle: options.bundle ? 1 : undefined }),
+          headers: bytesType,
+          body: bytes,
+          silenceMs: silenceMs + transferMs(bytes.length),
+        },
+        options,
+        async (response) => void (await response.text()),
+      ),
+    upload: async (upload, options = {}) => {
+      const { hash, size, once } = upload;
+      if (once || size === undefined || size > unaskedBytesMax) {
+        // The question also finds the leader, before a byte of the source is used up.
+        const { stored } = await checkUpload({ hash, size }, options);
+        if (stored) return stored;
+      }
+      return sendStream(caller, upload, once ? { ...options, retryMs: -1 } : options);
+    },
+    payload: (hash, options = {}) =>
+      caller.call(readRequest(hash, options), options, (response) => response.bytes()),
+    smallPayloads: (hashes, options) =>
+      ask("smallPayloads", { query: { hashes: hashes.join(",") } }, options),
+    async *payloadStream(hash, options = {}) {
+      const request = { ...readRequest(hash, options), streams: true };
+      yield* await caller.call(request, options, async ({ body }) => body);
+    },
+  } satisfies PayloadClient;
+}
+
+/** Allows for a speed of 1 MB/s. */
+function transferMs(bytes: number): number {
+  return Math.min(Math.ceil(bytes / 1_000), uploadMsMax);
+}
+
+async function sendStream(caller: Caller, upload: Upload, options: CallOptions): Promise<Uploaded> {
+  const { hash, size } = upload;
+  const { signal } = options;
+  if (signal?.aborted) throw abortReason(signal);
+  const stop = new AbortController();
+  const unlink = signal && onAbort(signal, () => stop.abort(abortReason(signal)));
+  let isSent = false;
+  // A transport reports an error of the source like a lost connection, which would be retried.
+  async function* open(): AsyncGenerator<Uint8Array> {
+    let isReading = true;
+    isSent = true;
+    try {
+      for await (const chunk of upload.open()) {
+        isReading = false;
+        yield chunk;
+        isReading = true;
+      }
+    } catch (error) {
+      if (isReading) stop.abort(error);
+      throw error;
+    }
+  }
+  const route = hash === undefined ? "postPayload" : "putPayload";
+  const request = {
+    method: addresses[route][0],
+    path: pathOf(route, { hash }),
+    headers: size === undefined ? bytesType : { ...bytesType, "content-length": String(size) },
+    open,
+    waitMs: uploadMsMax,
+    silenceMs: silenceMs + transferMs(size ?? Infinity),
+  };
+  const text = await caller
+    .call(request, { ...options, signal: stop.signal }, (response) => response.text())
+    .catch(explainOldMaster)
+    .finally(unlink);
+  // Responses are trusted and not validated.
+  if (isSent || size === 0) return JSON.parse(text) as Uploaded;
+  throw new SkeinError("usage", "This client's transport did not send the bytes.", {
+    hint: "Make it send the `stream` of a request.",
+  });
+}
+
+function readRequest(hash: string, { range }: ReadOptions): CallRequest {
+  const headers = range ? { range: `bytes=${range.from}-${range.to ?? ""}` } : {};
+  return { method: "GET", path: pathOf("payload", { hash }), headers };
+}
+
+/** An older master lacks the routes for data, so it cannot say by itself that it is too old. */
+function explainOldMaster(error: unknown): never {
+  if (!lacksRoute(error)) throw error;
+  const message = "A master is older than 0.3.0, so the cluster cannot keep files and names.";
+  throw new SkeinError("not_yet", message, { cause: error });
+}
+
+// ── names, saves and room ────────────────────────────────────────────────────────────────
 
 export interface NamesPage {
   readonly items: readonly NameView[];
@@ -43,12 +197,12 @@ export interface DataClient {
 }
 
 export function dataCalls(askAny: AskRoute, caller: Caller, keys: IdempotencyKeys) {
-  const ask = <T>(...call: Parameters<AskRoute>) => askAny<T>(...call).catch(explainOldMaster);
+  const ask: AskRoute = (...call) => askAny(...call).catch(explainOldMaster);
   return {
     keep: async (name, lines, options = {}) => {
       const time = options.forMs === undefined ? undefined : `${Math.ceil(options.forMs)}ms`;
-      const request = { params: inPath(name), query: { as: "line", for: time }, lines };
-      return keys.use(options.signal, (key) => ask<NameView>("keep", { ...request, key }, options));
+      const request = { params: inPath(name), query: { as: "line", for: time }, lines } as const;
+      return keys.use(options.signal, (key) => ask("keep", { ...request, key }, options));
     },
     kept: async (name, options = {}) => {
       const request = { method: "GET", path: pathOf("kept", inPath(name), { as: "line" }) };
@@ -71,7 +225,7 @@ export function dataCalls(askAny: AskRoute, caller: Caller, keys: IdempotencyKey
         return line === "" ? undefined : { step: Number(step), line };
       });
     },
-    names: (query, options) => ask("names", { query: queryValues(query) }, options),
+    names: (query, options) => ask("names", { query }, options),
     nameInfo: async (name, options) => ask("nameInfo", { params: inPath(name) }, options),
     removeName: async (name, options = {}) => {
       const params = inPath(name);

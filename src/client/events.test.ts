@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { anyCuts, cutAt } from "../protocol/chunks.fixture.ts";
-import { clusterEvents, MessageReader, type ClusterEvent, type EventsPlace } from "./events.ts";
+import { clusterEvents, MessageReader, type ClusterEvent, type EventsPlace } from "./streams.ts";
 import type { TransportResponse } from "./transport.ts";
 
 const row = (n: number) =>

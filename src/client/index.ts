@@ -9,19 +9,10 @@
  * for await (const record of client.outcomes(job.id, { follow: true })) …
  */
 export { createClient } from "./client.ts";
-export type {
-  Client,
-  ClientOptions,
-  LinesSubmit,
-  LoginCode,
-  Page,
-  PastClient,
-  SteppedDown,
-  SubmittedView,
-  UncountedPage,
-  VersionView,
-  WholeClient,
-} from "./client.ts";
+export type { Client, ClientOptions, PastClient, WholeClient } from "./client.ts";
+export type { Page, UncountedPage } from "./ask.ts";
+export type { LoginCode, SteppedDown, VersionView } from "./cluster-calls.ts";
+export type { LinesSubmit, SubmittedView } from "./job-calls.ts";
 export type { CallOptions } from "./calls.ts";
 export type {
   At,
@@ -33,8 +24,7 @@ export type {
 export type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
 export type { AsOf, MomentRoute } from "../protocol/past/as-of.ts";
 export type { AnyItem, AnyView, PastView } from "../protocol/past/moment-views.ts";
-export type { NamesPage } from "./data-calls.ts";
-export type { Upload, Uploaded } from "./payload-calls.ts";
+export type { NamesPage, Upload, Uploaded } from "./data-calls.ts";
 export type {
   BlobsView,
   CopiesView,
@@ -43,7 +33,7 @@ export type {
   NameView,
 } from "../protocol/data/data-views.ts";
 export type { OutcomeEvent } from "./streams.ts";
-export type { ClusterEvent, ClusterEventData, EventsOptions } from "./events.ts";
+export type { ClusterEvent, ClusterEventData, EventsOptions } from "./streams.ts";
 export { addresses } from "./paths.ts";
 export { fetchTransport, pageTransport } from "./transport.ts";
 export type { Transport, TransportRequest, TransportResponse } from "./transport.ts";

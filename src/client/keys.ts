@@ -7,7 +7,7 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import { clientIdPattern, clientKeyText } from "../protocol/headers/request-key.ts";
+import { clientIdPattern, clientKeyText } from "../protocol/headers/own-headers.ts";
 import { onAbort, abortReason } from "./wait.ts";
 
 const lanesMax = 64;

@@ -104,7 +104,7 @@ export const outcomesType: typeof outcomeStreamType = "application/vnd.skein.out
 
 export const eventsType: typeof eventStreamType = "text/event-stream";
 
-export type Values = Readonly<Record<string, string | number | boolean | undefined>>;
+export type Values = Readonly<Record<string, unknown>>;
 
 /** Builds a route's path and query string. Undefined query values are omitted. */
 export function pathOf(name: RouteName, params: Values = {}, query: Values = {}): string {
@@ -119,14 +119,8 @@ export function pathOf(name: RouteName, params: Values = {}, query: Values = {})
   for (const key of Object.keys(query)) {
     const value = query[key];
     if (value === undefined) continue;
-    path += `${separator}${key}=${encodeURIComponent(value)}`;
+    path += `${separator}${key}=${encodeURIComponent(String(value))}`;
     separator = "&";
   }
   return path;
-}
-
-/** Converts query values to strings. They are `unknown` because that is the input type of zod's coercions. */
-export function queryValues(query: Readonly<Record<string, unknown>> | undefined): Values {
-  const values = Object.entries(query ?? {}).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(values.map(([key, value]) => [key, String(value)]));
 }

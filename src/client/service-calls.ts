@@ -1,15 +1,12 @@
-// The calls for work that lasts: services and schedules. Calls to a service itself go to a gateway, not here.
+// The calls that deploy and read services. Calls to a service itself go to a gateway, not here.
 
-import type { ScheduleChangedView, ScheduleInput } from "../protocol/schedules/schedule-routes.ts";
-import type { ScheduleRunView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";
 import type { Beat, GatewaysView, Table } from "../protocol/services/gateway-views.ts";
 import type { ServiceChangeInput } from "../protocol/services/service-routes.ts";
 import type { ServiceChangedView, ServiceDetailView } from "../protocol/services/service-views.ts";
 import type { ServiceView, ServiceWhyView } from "../protocol/services/service-views.ts";
-import type { AskRoute, Query, RouteBody } from "./ask.ts";
+import type { AskRoute } from "./ask.ts";
 import type { CallOptions } from "./calls.ts";
 import type { IdempotencyKeys } from "./keys.ts";
-import { queryValues } from "./paths.ts";
 
 export interface WaitOptions extends CallOptions {
   /** How long the master may wait before it answers. */
@@ -64,55 +61,4 @@ export function serviceCalls(ask: AskRoute, keys: IdempotencyKeys) {
     gatewayBeat: (gateway, json, options) =>
       ask("gatewayBeat", { params: { gateway }, json, ...waiting(options) }, options),
   } satisfies ServiceClient;
-}
-
-export interface ScheduleClient {
-  schedules(
-    query?: Partial<Query<"schedules">>,
-    options?: CallOptions,
-  ): Promise<{
-    readonly items: readonly ScheduleView[];
-    readonly total: number;
-    readonly nextCursor: string | null;
-  }>;
-  schedule(name: string, options?: CallOptions): Promise<ScheduleView>;
-  setSchedule(
-    name: string,
-    body: ScheduleInput,
-    options?: CallOptions,
-  ): Promise<ScheduleChangedView>;
-  /** Pauses or resumes a schedule. */
-  pauseSchedule(
-    name: string,
-    body: RouteBody<"pauseSchedule">,
-    options?: CallOptions,
-  ): Promise<ScheduleChangedView>;
-  removeSchedule(
-    name: string,
-    options?: CallOptions,
-  ): Promise<{ readonly name: string; readonly done: boolean }>;
-  /** Makes one run outside the plan, and returns its job. */
-  runSchedule(
-    name: string,
-    body?: RouteBody<"runSchedule">,
-    options?: CallOptions,
-  ): Promise<ScheduleRunView>;
-}
-
-export function scheduleCalls(ask: AskRoute, keys: IdempotencyKeys) {
-  const change = <T>(
-    route: `${string}Schedule` & Parameters<AskRoute>[0],
-    schedule: string,
-    json: unknown,
-    options?: CallOptions,
-  ) =>
-    keys.use(options?.signal, (key) => ask<T>(route, { params: { schedule }, json, key }, options));
-  return {
-    schedules: (query, options) => ask("schedules", { query: queryValues(query) }, options),
-    schedule: (schedule, options) => ask("schedule", { params: { schedule } }, options),
-    setSchedule: (name, body, options) => change("setSchedule", name, body, options),
-    pauseSchedule: (name, body, options) => change("pauseSchedule", name, body, options),
-    removeSchedule: (name, options) => change("removeSchedule", name, undefined, options),
-    runSchedule: (name, body, options) => change("runSchedule", name, body ?? {}, options),
-  } satisfies ScheduleClient;
 }

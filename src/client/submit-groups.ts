@@ -4,7 +4,7 @@
 // bytes, so it creates no second job (K8). Retries, redirects and errors thus stay those of a single submit.
 
 import { SkeinError } from "../protocol/errors.ts";
-import type { AskRequest, AskRoute, RouteBody } from "./ask.ts";
+import type { Answer, AskRequest, AskRoute, RouteBody } from "./ask.ts";
 
 /** Further submits are grouped while this many are unanswered. */
 const aloneMax = 8;
@@ -15,14 +15,15 @@ const bodyBytesMax = 1_536;
 /** How long a group waits to become full. */
 const gatherMs = 1;
 
+type Job = Answer<"submit">;
 type Grouped = RouteBody<"submitJobs">["submits"][number];
 
-export interface SubmittedGroup<Job> {
+export interface SubmittedGroup<View> {
   /** One item for each submit, in their order. */
-  readonly items: readonly { readonly job?: Job; readonly problem?: unknown }[];
+  readonly items: readonly { readonly job?: View; readonly problem?: unknown }[];
 }
 
-export class SubmitGroups<Job> {
+export class SubmitGroups {
   readonly #ask: AskRoute;
   #unanswered = 0;
   #group: { readonly submit: Grouped; readonly done: (job: Job | undefined) => void }[] = [];
@@ -35,12 +36,12 @@ export class SubmitGroups<Job> {
   }
 
   /** The request must have a key, in its header or in its body. */
-  async submit(request: AskRequest): Promise<Job> {
+  async submit(request: AskRequest<"submit">): Promise<Job> {
     const isBusy = ++this.#unanswered > aloneMax;
     try {
       const submit = isBusy && this.#isOffered ? toGrouped(request) : undefined;
       const job = submit && (await this.#join(submit));
-      return job ?? (await this.#ask<Job>("submit", request));
+      return job ?? (await this.#ask("submit", request));
     } finally {
       this.#unanswered--;
     }
@@ -60,7 +61,7 @@ export class SubmitGroups<Job> {
     const json = { submits: group.map(({ submit }) => submit) };
     let jobs: readonly (Job | undefined)[] = [];
     try {
-      const answer = await this.#ask<SubmittedGroup<Job>>("submitJobs", { json }, { retryMs: 0 });
+      const answer = await this.#ask("submitJobs", { json }, { retryMs: 0 });
       jobs = answer.items.map(({ job }) => job);
     } catch (error) {
       if (error instanceof SkeinError && error.code === "not_found") this.#isOffered = false;
@@ -71,7 +72,7 @@ export class SubmitGroups<Job> {
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-function toGrouped({ lines, key, headers }: AskRequest): Grouped | undefined {
+function toGrouped({ lines, key, headers }: AskRequest<"submit">): Grouped | undefined {
   if (lines === undefined || lines.length > bodyBytesMax) return undefined;
   try {
     const body = typeof lines === "string" ? lines : utf8.decode(lines);

@@ -8,7 +8,7 @@ import type {
   WhoamiView,
 } from "../protocol/access/token-views.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import type { StatusView } from "../protocol/views.ts";
+import { lacksRoute } from "../protocol/old-messages.ts";
 import type { AskRoute, RouteBody } from "./ask.ts";
 import type { CallOptions } from "./calls.ts";
 
@@ -66,8 +66,8 @@ export function tokenCalls(askAny: AskRoute) {
 
 /** A master of 0.1.0 has none of these routes, so it cannot say by itself that it is too old (L11). */
 async function explainOld(error: unknown, ask: AskRoute, options?: CallOptions): Promise<never> {
-  if (!(error instanceof SkeinError) || !error.message.startsWith("There is no route")) throw error;
-  const { master } = await ask<StatusView>("status", {}, options);
+  if (!lacksRoute(error)) throw error;
+  const { master } = await ask("status", {}, options);
   const who = master.version === "0.1.0" ? `Master ${master.id}` : "A master";
   const message = `${who} runs 0.1.0, which cannot read tokens.`;
   throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });

@@ -12,7 +12,7 @@ import {
   storedBit,
 } from "../../src/protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
-import { clientKeyText } from "../../src/protocol/headers/request-key.ts";
+import { clientKeyText } from "../../src/protocol/headers/own-headers.ts";
 import { now, storedValue, type BatchRecord, type Fact, type Input } from "./history.ts";
 
 /** Tails the journal during the round, so that trimming cannot remove batches from the history. */

@@ -12,7 +12,6 @@ const foreign: ReadonlySet<string> = new Set([
   "src/cli/connection/inside-command.ts", // the user's command line
   "src/cli/doctor/machine.ts", // Linux
   "src/cli/program.ts", // commander
-  "src/client/token-calls.ts", // older masters
   "src/journal/etcd/end.ts", // a stored mark with a fixed format
   "src/journal/etcd/errors.ts", // etcd
   "src/master/api/http/validation.ts", // zod

@@ -4,7 +4,7 @@
 import { attemptOver, runningJob } from "../../../core/flows/children.ts";
 import { present } from "../../../core/invariants.ts";
 import { checkSave, savedBy } from "../../../core/saves/save.ts";
-import { stepHeader } from "../../../protocol/headers/position-text.ts";
+import { stepHeader } from "../../../protocol/headers/own-headers.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { answered, type ApiContext, type Call, type RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";

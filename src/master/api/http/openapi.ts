@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { errorKinds } from "../../../protocol/errors.ts";
-import { clientKeyPrefix } from "../../../protocol/headers/request-key.ts";
+import { clientKeyPrefix } from "../../../protocol/headers/own-headers.ts";
 import { isMomentRoute, type MomentRoute } from "../../../protocol/past/as-of.ts";
 import { absentFields } from "../../../protocol/past/moment-views.ts";
 import { asOfSchema, momentQuery } from "../../../protocol/past/when-field.ts";

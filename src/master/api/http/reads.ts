@@ -21,7 +21,7 @@ import {
   positionHeader,
   positionText,
   seenHeader,
-} from "../../../protocol/headers/position-text.ts";
+} from "../../../protocol/headers/own-headers.ts";
 import { atHeader, isMomentRoute, parseWhen } from "../../../protocol/past/as-of.ts";
 import type { MomentRoute, When } from "../../../protocol/past/as-of.ts";
 import { momentQuery } from "../../../protocol/past/when-field.ts";

@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import type { FastifyRequest } from "fastify";
 import type { RequestKey } from "../../../core/entry.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { clientKeyPrefix, parseClientKey } from "../../../protocol/headers/request-key.ts";
+import { clientKeyPrefix, parseClientKey } from "../../../protocol/headers/own-headers.ts";
 import { bearerOf } from "../../access/bearer.ts";
 
 const keyCharsMax = 255;

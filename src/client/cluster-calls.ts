@@ -1,0 +1,145 @@
+// The calls about the cluster itself: its masters, its events and incidents, and its workers and queues.
+
+import type { BegunDrill } from "../protocol/past/drill-routes.ts";
+import type { IncidentView, ReportView } from "../protocol/past/incident-routes.ts";
+import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
+import type { OverviewView, SeriesView } from "../protocol/picture-views.ts";
+import type { PoolAnswer } from "../protocol/services/pool-routes.ts";
+import type { EventView, ListedAttemptView, MastersView, StatusView } from "../protocol/views.ts";
+import type { QueueDetailView, QueueView } from "../protocol/views.ts";
+import type { WorkerDetailView, WorkerView } from "../protocol/views.ts";
+import type { Answer, AskRoute, Page, Query, RouteBody, UncountedPage } from "./ask.ts";
+import type { Caller, CallOptions } from "./calls.ts";
+import { eventsType, pathOf } from "./paths.ts";
+import { clusterEvents, type ClusterEvent, type EventsOptions } from "./streams.ts";
+import type { TransportResponse } from "./transport.ts";
+
+export type VersionView = Answer<"version">;
+export type LoginCode = Answer<"loginCode">;
+export type SteppedDown = Answer<"stepDown">;
+
+export interface ClusterClient {
+  version(options?: CallOptions): Promise<VersionView>;
+  /** Sends and receives padding, to test the network. */
+  probe(body: RouteBody<"probe">, options?: CallOptions): Promise<{ readonly padding: string }>;
+  status(options?: CallOptions): Promise<StatusView>;
+  openapi(options?: CallOptions): Promise<unknown>;
+  overview(options?: CallOptions): Promise<OverviewView>;
+  series(query?: Partial<Query<"series">>, options?: CallOptions): Promise<SeriesView>;
+  /** A one-time code that opens the dashboard in a browser. */
+  loginCode(options?: CallOptions): Promise<LoginCode>;
+  /** Lists the masters as the responding master sees them. The client also learns their addresses. */
+  masters(options?: CallOptions): Promise<MastersView>;
+  /** Makes the leader hand over to a standby. Pass the term, so that a retry does not hand over twice. */
+  stepDown(body: RouteBody<"stepDown">, options?: CallOptions): Promise<SteppedDown>;
+  /** Rows of the timeline, newest first. */
+  eventList(
+    query?: Partial<Query<"events">>,
+    options?: CallOptions,
+  ): Promise<Page<EventView> & { readonly partial?: string }>;
+  /** Streams live events until the signal is aborted or the iteration stops. */
+  events(options?: EventsOptions & CallOptions): AsyncGenerator<ClusterEvent, void, undefined>;
+  /** Incidents, newest first; by default those of the last week. */
+  incidents(
+    query?: Query<"incidents">,
+    options?: CallOptions,
+  ): Promise<{ readonly items: readonly IncidentView[]; readonly partial?: string }>;
+  /** The report on one incident, or on a span; by default on the last hour. */
+  report(query?: Query<"report">, options?: CallOptions): Promise<ReportView>;
+  /** Replays a past load with other workers or queues. It changes nothing, and can take a minute. */
+  whatIf(body?: WhatIfInput, options?: CallOptions): Promise<WhatIfView>;
+  /** What `skein drill` says first and last. Both calls can be repeated. */
+  beginDrill(id: string, body: RouteBody<"beginDrill">, options?: CallOptions): Promise<BegunDrill>;
+  endDrill(id: string, options?: CallOptions): Promise<{ readonly id: string }>;
+  workers(query?: Partial<Query<"workers">>, options?: CallOptions): Promise<Page<WorkerView>>;
+  worker(worker: string, options?: CallOptions): Promise<WorkerDetailView>;
+  workerAttempts(
+    worker: string,
+    query?: Partial<Query<"workerAttempts">>,
+    options?: CallOptions,
+  ): Promise<UncountedPage<ListedAttemptView>>;
+  /** Stops giving the worker new work without making it exit. `undo` reverses this. */
+  cordonWorker(
+    worker: string,
+    body?: RouteBody<"cordonWorker">,
+    options?: CallOptions,
+  ): Promise<WorkerView>;
+  drainWorker(
+    worker: string,
+    body?: RouteBody<"drainWorker">,
+    options?: CallOptions,
+  ): Promise<WorkerView>;
+  /** Removes a lost or gone worker. Without `force`, a worker that may have the last copy of needed data is refused. */
+  forgetWorker(worker: string, options?: CallOptions & { readonly force?: boolean }): Promise<void>;
+  /** What `skein autoscale` says each second. */
+  poolBeat(pool: string, beat: RouteBody<"poolBeat">, options?: CallOptions): Promise<PoolAnswer>;
+  queues(query?: Partial<Query<"queues">>, options?: CallOptions): Promise<Page<QueueView>>;
+  queue(queue: string, options?: CallOptions): Promise<QueueDetailView>;
+  setQueue(queue: string, body: RouteBody<"setQueue">, options?: CallOptions): Promise<QueueView>;
+}
+
+/** The extra time allowed for a master to read its history: `pastTurnMs` and `pastAnswerMs`. */
+const reportMs = 130_000;
+/** The event stream has a heartbeat every second, so it is reopened soon. */
+const eventsSilenceMs = 10_000;
+
+export function clusterCalls(ask: AskRoute, caller: Caller) {
+  return {
+    version: (options) => ask("version", {}, options),
+    probe: (body, options) => ask("probe", { json: body }, options),
+    status: (options) => ask("status", {}, options),
+    openapi: (options) => ask("openapi", {}, options),
+    overview: (options) => ask("overview", {}, options),
+    series: (query, options) => ask("series", { query }, options),
+    loginCode: (options) => ask("loginCode", { json: {} }, options),
+    masters: async (options) => {
+      const view = await ask("masters", {}, options);
+      caller.learn(
+        view.items.filter(({ state }) => state !== "away").map(({ address }) => address),
+      );
+      return view;
+    },
+    stepDown: (body, options) => ask("stepDown", { json: body }, options),
+    eventList: (query, options) => ask("events", { query }, options),
+    events: (options = {}) => {
+      const topics = options.topics?.join(",");
+      return clusterEvents(
+        (place) =>
+          caller.call<TransportResponse>(
+            {
+              method: "GET",
+              path: pathOf("events", {}, { ...place, topics }),
+              headers: { accept: eventsType },
+              silenceMs: eventsSilenceMs,
+              streams: true,
+            },
+            options,
+            async (response) => response,
+          ),
+        options,
+      );
+    },
+    incidents: (query, options) => ask("incidents", { query, waitMs: reportMs }, options),
+    report: (query, options) => ask("report", { query, waitMs: reportMs }, options),
+    whatIf: async (body = {}, options = {}) =>
+      (await import("./past-calls.ts")).askWhatIf(caller, body, options),
+    beginDrill: (drill, json, options) => ask("beginDrill", { params: { drill }, json }, options),
+    endDrill: (drill, options) => ask("endDrill", { params: { drill } }, options),
+    workers: (query, options) => ask("workers", { query }, options),
+    worker: (worker, options) => ask("worker", { params: { worker } }, options),
+    workerAttempts: (worker, query, options) =>
+      ask("workerAttempts", { params: { worker }, query }, options),
+    cordonWorker: (worker, body = {}, options) =>
+      ask("cordonWorker", { params: { worker }, json: body }, options),
+    drainWorker: (worker, body = {}, options) =>
+      ask("drainWorker", { params: { worker }, json: body }, options),
+    forgetWorker: async (worker, options) => {
+      const query = { force: options?.force ? "true" : undefined } as const;
+      await ask("forgetWorker", { params: { worker }, query }, options);
+    },
+    poolBeat: (pool, json, options) => ask("poolBeat", { params: { pool }, json }, options),
+    queues: (query, options) => ask("queues", { query }, options),
+    queue: (queue, options) => ask("queue", { params: { queue } }, options),
+    setQueue: (queue, body, options) => ask("setQueue", { params: { queue }, json: body }, options),
+  } satisfies ClusterClient;
+}

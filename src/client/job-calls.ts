@@ -1,0 +1,262 @@
+// The calls that submit jobs, and that read and change jobs and their tasks.
+
+import type { SubmitInput } from "../protocol/job-spec.ts";
+import type { FoundRecord } from "../protocol/log-record.ts";
+import type { ErrorGroupsView, GridView, JobGraphView } from "../protocol/picture-views.ts";
+import type { StreamView } from "../protocol/picture-views.ts";
+import type { BulkView, JobLogsView, JobView, ListedAttemptView } from "../protocol/views.ts";
+import type { TaskDetailView, TaskView, WhyView } from "../protocol/views.ts";
+import type { AskRequest, AskRoute, Page, Query, RouteBody, UncountedPage } from "./ask.ts";
+import type { LogsOptions, OutcomesOptions, PartOptions } from "./call-options.ts";
+import type { SubmitOptions, WhyOptions } from "./call-options.ts";
+import type { Caller, CallOptions } from "./calls.ts";
+import type { IdempotencyKeys } from "./keys.ts";
+import { outcomesType, pathOf } from "./paths.ts";
+import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.ts";
+import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
+import type { TransportResponse } from "./transport.ts";
+import { abortReason } from "./wait.ts";
+
+/** A submitted job. After a waiting submit of one task, `outcome` is a base64 outcome stream. */
+export type SubmittedView = JobView & {
+  readonly outcome?: unknown;
+  /** False if the key matched an existing job, which may be your own if a response was lost. */
+  readonly isNew?: false;
+  /** With `overlap: "skip"`: this is the earlier job. Do not send it parts, and do not close it. */
+  readonly skipped?: true;
+};
+
+/** A submit in wire format: a head (`submitSchema` without `inputs`) and verbatim input lines. */
+export interface LinesSubmit {
+  readonly head: Omit<SubmitInput, "inputs">;
+  /** NDJSON, each line ended by a newline. */
+  readonly lines: Uint8Array | string;
+}
+
+export interface JobClient {
+  /** Submits a job. All retries use the same idempotency key. */
+  submit(submit: SubmitInput | LinesSubmit, options?: SubmitOptions): Promise<SubmittedView>;
+  /** Submits several small jobs in one request. Give each a key, because the call may be repeated. */
+  submitJobs(
+    body: RouteBody<"submitJobs">,
+    options?: CallOptions,
+  ): Promise<SubmittedGroup<SubmittedView>>;
+  /** Adds part n of an open job's inputs: NDJSON, at most 256 KiB. */
+  part(
+    job: string,
+    part: number,
+    lines: Uint8Array | string,
+    options?: PartOptions,
+  ): Promise<{ readonly tasks: number }>;
+  close(job: string, body?: RouteBody<"close">, options?: CallOptions): Promise<JobView>;
+  jobs(query?: Partial<Query<"jobs">>, options?: CallOptions): Promise<Page<JobView>>;
+  /** Gets one job. With `waitMs`, it first waits up to that long for the job to end. */
+  job(
+    job: string,
+    options?: CallOptions & { readonly waitMs?: number | undefined },
+  ): Promise<JobView>;
+  cancelJob(job: string, body?: RouteBody<"cancelJob">, options?: CallOptions): Promise<JobView>;
+  retryJob(job: string, options?: CallOptions): Promise<JobView>;
+  /** Cancels all unfinished jobs that match a filter. With `dryRun`, it only lists them. */
+  cancelJobs(body: RouteBody<"cancelJobs">, options?: CallOptions): Promise<BulkView>;
+  /** Retries all matching jobs that ended without success. The call is idempotent across its own retries. */
+  retryJobs(body: RouteBody<"retryJobs">, options?: CallOptions): Promise<BulkView>;
+  /** Lists a job's active attempts, then its finished ones, newest first. */
+  jobAttempts(
+    job: string,
+    query?: Partial<Query<"jobAttempts">>,
+    options?: CallOptions,
+  ): Promise<UncountedPage<ListedAttemptView>>;
+  /** Gets a page of log lines from all attempts of a job, merged by time. */
+  jobLogs(
+    job: string,
+    query?: Partial<Query<"jobLogs">>,
+    options?: CallOptions,
+  ): Promise<JobLogsView>;
+  stream(job: string, query?: Partial<Query<"stream">>, options?: CallOptions): Promise<StreamView>;
+  grid(job: string, query?: Partial<Query<"grid">>, options?: CallOptions): Promise<GridView>;
+  errors(job: string, options?: CallOptions): Promise<ErrorGroupsView>;
+  graph(job: string, options?: CallOptions): Promise<JobGraphView>;
+  tasks(
+    job: string,
+    query?: Partial<Query<"tasks">>,
+    options?: CallOptions,
+  ): Promise<Page<TaskView>>;
+  /** Finds tasks across all jobs that are not retired. The filter must name a state or a worker. */
+  findTasks(query: Query<"findTasks">, options?: CallOptions): Promise<Page<TaskView>>;
+  task(job: string, task: number, options?: CallOptions): Promise<TaskDetailView>;
+  cancelTask(
+    job: string,
+    task: number,
+    body?: RouteBody<"cancelTask">,
+    options?: CallOptions,
+  ): Promise<TaskView>;
+  /** Gives a task that asks another attempt. */
+  retryTask(job: string, task: number, options?: CallOptions): Promise<TaskView>;
+  /** Says that this attempt waits for a child, so that it lends its cpu and memory. It needs a pass. */
+  waits(job: string, options?: CallOptions): Promise<{ readonly asleep: boolean }>;
+  why(job: string, task: number, options?: WhyOptions): Promise<WhyView>;
+  /** Streams outcomes as they are recorded. Each arrives once, even across reconnects. */
+  outcomes(job: string, options?: OutcomesOptions): AsyncGenerator<OutcomeEvent, void, undefined>;
+  /** Streams results as lines, in task order. */
+  results(
+    job: string,
+    options?: CallOptions & { readonly from?: number; readonly follow?: boolean },
+  ): AsyncGenerator<string, void, undefined>;
+  logs(
+    job: string,
+    task: number,
+    options?: LogsOptions,
+  ): AsyncGenerator<FoundRecord, void, undefined>;
+}
+
+/** The extra time allowed for a bulk change, which may have millions of jobs. */
+const bulkMs = 24 * 3_600_000;
+/** A stream that sends nothing for this long, not even a heartbeat, is reopened. */
+const streamSilenceMs = 45_000;
+
+export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups) {
+  return {
+    submit: async (submit, options = {}) => {
+      const { waitMs } = options;
+      if (options.signal?.aborted) throw abortReason(options.signal);
+      const { traceparent } = options;
+      const headers = traceparent === undefined ? undefined : { traceparent };
+      const { json, lines } = submitBody(submit);
+      const send = async (key?: string) => {
+        const keyed = { query: { wait: waitMs }, waitMs, headers, json, lines, key };
+        // A group cannot wait, retry or abort for one of its members.
+        const isPlain = (waitMs ?? options.retryMs ?? options.signal) === undefined;
+        if (groups && isPlain) return groups.submit(keyed);
+        try {
+          return await ask("submit", keyed, options);
+        } catch (error) {
+          if (options.cancelOnAbort && options.signal?.aborted) await revoke(ask, keyed);
+          throw error;
+        }
+      };
+      // A user's key already makes the request safe to retry.
+      const { key } = "head" in submit ? submit.head : submit;
+      if (key !== undefined) return send();
+      return options.requestKey ? send(options.requestKey) : keys.use(options.signal, send);
+    },
+    submitJobs: (body, options) => ask("submitJobs", { json: body }, options),
+    part: (job, part, body, options = {}) => {
+      const { payloads = [], first } = options;
+      const query = { payloads: payloads.length > 0 ? payloads.join(",") : undefined, first };
+      return ask("part", { params: { job, part }, query, lines: body }, options);
+    },
+    close: (job, body = {}, options) => ask("close", { params: { job }, json: body }, options),
+  } satisfies Partial<JobClient>;
+}
+
+/** Cancels the job of an aborted submit. Resubmitting with the same key finds the job or creates it. */
+async function revoke(ask: AskRoute, request: AskRequest<"submit">): Promise<void> {
+  const options = { retryMs: 5_000 };
+  try {
+    const job = await ask("submit", { ...request, query: {}, waitMs: 0 }, options);
+    if (job.skipped) return;
+    const json = { reason: "its client aborted the submit" };
+    await ask("cancelJob", { params: { job: job.id }, json }, options);
+  } catch {
+    // Best effort: the caller gets the abort error whether or not the cluster is reachable.
+  }
+}
+
+function submitBody(submit: SubmitInput | LinesSubmit): AskRequest<"submit"> {
+  if (!("head" in submit)) return { json: submit };
+  const head = `${JSON.stringify(submit.head)}\n`;
+  if (typeof submit.lines === "string") return { lines: head + submit.lines };
+  const headBytes = new TextEncoder().encode(head);
+  const all = new Uint8Array(headBytes.length + submit.lines.length);
+  all.set(headBytes);
+  all.set(submit.lines, headBytes.length);
+  return { lines: all };
+}
+
+export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
+  return {
+    jobs: (query, options) => ask("jobs", { query }, options),
+    job: (job, options = {}) => {
+      const { waitMs } = options;
+      return ask("job", { params: { job }, query: { wait: waitMs }, waitMs }, options);
+    },
+    cancelJob: (job, body = {}, options) =>
+      ask("cancelJob", { params: { job }, json: body }, options),
+    retryJob: (job, options = {}) =>
+      keys.use(options.signal, (key) =>
+        ask("retryJob", { params: { job }, json: {}, key }, options),
+      ),
+    cancelJobs: (body, options) => ask("cancelJobs", { json: body, waitMs: bulkMs }, options),
+    retryJobs: (body, options = {}) =>
+      keys.use(options.signal, (key) =>
+        ask("retryJobs", { json: body, key, waitMs: bulkMs }, options),
+      ),
+    jobAttempts: (job, query, options) => ask("jobAttempts", { params: { job }, query }, options),
+    jobLogs: (job, query, options) => ask("jobLogs", { params: { job }, query }, options),
+    stream: (job, query, options) => ask("stream", { params: { job }, query }, options),
+    grid: (job, query, options) => ask("grid", { params: { job }, query }, options),
+    errors: (job, options) => ask("errors", { params: { job } }, options),
+    graph: (job, options) => ask("graph", { params: { job } }, options),
+    tasks: (job, query, options) => ask("tasks", { params: { job }, query }, options),
+    findTasks: (query, options) => ask("findTasks", { query }, options),
+    task: (job, task, options) => ask("task", { params: { job, task } }, options),
+    cancelTask: (job, task, body = {}, options) =>
+      ask("cancelTask", { params: { job, task }, json: body }, options),
+    retryTask: (job, task, options = {}) =>
+      keys.use(options.signal, (key) =>
+        ask("retryTask", { params: { job, task }, json: {}, key }, options),
+      ),
+    waits: (job, options) => ask("waits", { params: { job } }, options),
+    why: (job, task, options) =>
+      ask(
+        "why",
+        { params: { job, task }, query: { waited: options?.waited ? "true" : undefined } },
+        options,
+      ),
+  } satisfies Partial<JobClient>;
+}
+
+export function streamCalls(caller: Caller) {
+  const open = (path: string, options: CallOptions, headers: Readonly<Record<string, string>>) =>
+    caller.call<TransportResponse>(
+      { method: "GET", path, headers, silenceMs: streamSilenceMs, streams: true },
+      options,
+      async (response) => response,
+    );
+  return {
+    outcomes: (job, options = {}) => {
+      const follow = options.follow ?? false;
+      const query = { follow: follow ? "1" : "0" };
+      return outcomeEvents(
+        (after) =>
+          open(pathOf("outcomes", { job }, { after, ...query }), options, { accept: outcomesType }),
+        { signal: options.signal, after: options.after, follow },
+      );
+    },
+    results: (job, options = {}) => {
+      const follow = options.follow ? "1" : "0";
+      return lines(
+        (from) =>
+          open(pathOf("results", { job }, { from, follow }), options, {
+            accept: "application/x-ndjson",
+          }),
+        { signal: options.signal, from: options.from },
+      );
+    },
+    logs: (job, task, options = {}) => {
+      const { grep, since, tail: last } = options;
+      // Positions count both streams, so a plain read fetches both. Search results carry their own positions.
+      const searches = grep !== undefined || since !== undefined || last !== undefined;
+      const stream = searches ? (options.stream ?? "both") : "both";
+      const query = { stream, follow: options.follow ? "1" : "0", grep, since };
+      return logRecords(
+        (from, attempt, tail) =>
+          open(pathOf("logs", { job, task }, { ...query, from, attempt, tail }), options, {
+            accept: "application/octet-stream",
+          }),
+        options,
+      );
+    },
+  } satisfies Partial<JobClient>;
+}

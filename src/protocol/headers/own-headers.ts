@@ -1,0 +1,46 @@
+// What Skein's own clients and masters put into HTTP headers: positions in the journal (Skein-Position,
+// Skein-Seen), the step of a task (Skein-Step), and idempotency keys.
+
+import type { JournalPosition } from "../model.ts";
+
+/** The newest batch that the response may be based on. */
+export const positionHeader = "skein-position";
+/** The newest position that the client has received. */
+export const seenHeader = "skein-seen";
+/** The step of a value that a task has saved. */
+export const stepHeader = "skein-step";
+
+export function positionText({ term, incarnation, index }: JournalPosition): string {
+  return `${term}.${incarnation}.${index}`;
+}
+
+/** Returns undefined if the header is missing or malformed. */
+export function parsePositionText(text: unknown): JournalPosition | undefined {
+  const [, term, incarnation = "", index] = positionPattern.exec(String(text)) ?? [];
+  if (term === undefined) return undefined;
+  return { term: Number(term), incarnation, index: Number(index) };
+}
+
+const positionPattern = /^(\d{1,15})\.([0-9a-zA-Z]{1,64})\.(\d{1,15})$/;
+
+// The idempotency keys of Skein's own clients: "skein:<client id>:<n>" (K8). They are stored differently from
+// user keys such as "order:3", so their prefix is reserved.
+
+export const clientKeyPrefix = "skein:";
+export const clientIdPattern = /^[A-Za-z0-9_-]{1,64}$/;
+// A client with many requests in flight numbers them under "id", "id.1", "id.2" …
+const clientKey = /^skein:([A-Za-z0-9_-]{1,64}(?:\.\d{1,4})?):([1-9]\d{0,14})$/;
+
+export interface ClientKey {
+  readonly client: string;
+  readonly n: number;
+}
+
+export function clientKeyText({ client, n }: ClientKey): string {
+  return `${clientKeyPrefix}${client}:${n}`;
+}
+
+export function parseClientKey(text: string): ClientKey | undefined {
+  const [, client, n] = clientKey.exec(text) ?? [];
+  return client === undefined ? undefined : { client, n: Number(n) };
+}
