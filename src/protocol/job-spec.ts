@@ -4,7 +4,7 @@ import { z } from "zod";
 import { isFileName } from "./data/values.ts";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
-import { backoffMaxDefaultMs, failureModes, overlaps } from "./model.ts";
+import { backoffMaxDefaultMs, failureModes, overlaps, type JobSpec } from "./model.ts";
 
 export const rateSchema = z.strictObject({
   count: z.int().min(1).max(limits.rateCountMax),
@@ -70,6 +70,7 @@ const retrySchema = z
     return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, finalErrors };
   });
 
+/** Each field must also be in `JobSpec`, and thus has a feature level. */
 export const jobSpecSchema = z.strictObject({
   task: name,
   code: codeSchema,
@@ -110,13 +111,22 @@ export const jobSpecSchema = z.strictObject({
   encoding: z.literal("json").default("json"),
   ifClientGone: z.enum(["close", "cancel"]).default("close"),
   namespace: name.default("default"),
-  parent: z.string().nullable().default(null),
-  group: name.nullable().default(null),
+  /** @deprecated It is free text that Skein only stores. Use a label. */
+  parent: z.string().nullable().default(null).meta({
+    deprecated: true,
+    description:
+      "Free text that Skein only stores. The filter `parent:` does not read it. Use a label.",
+  }),
+  /** @deprecated Its only effect is that tasks are not sent ahead. Use a label. */
+  group: name.nullable().default(null).meta({
+    deprecated: true,
+    description: "Its only effect is that tasks are not sent ahead. Use a label.",
+  }),
   scratch: z.boolean().optional(),
   unique: z.string().min(1).max(255).optional(),
   overlap: z.enum(overlaps).optional(),
   gang: z.boolean().optional(),
-});
+} satisfies Partial<Record<keyof JobSpec, z.ZodType>>);
 
 export type JobSpecInput = z.input<typeof jobSpecSchema>;
 

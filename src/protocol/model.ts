@@ -152,16 +152,18 @@ export interface JobSpec {
   readonly ifClientGone: "close" | "cancel";
   readonly namespace: string;
   readonly by: string;
+  /** @deprecated It is free text that Skein only stores. A child has `childOf`. */
   readonly parent: string | null;
   readonly retryOf: JobId | null;
   /** The W3C trace context of the submit. Absent if none was sent, and in older journals. */
   readonly traceparent?: string;
+  /** @deprecated Its only effect is that tasks are not sent ahead. */
   readonly group: string | null;
   /** If true, workers keep one copy of each large result instead of two. */
   readonly scratch?: boolean | undefined;
   /** Set if the job is a version of a service. Its tasks are then replicas, and they never end. */
   readonly serves?: Serves | undefined;
-  /** Only the core sets this. It has nothing to do with `parent`, which is free text. */
+  /** Only the core sets this. */
   readonly childOf?: ChildOf | undefined;
   /** One of a submitter's jobs with this name runs at a time. `overlap` is "follow" unless it is set. */
   readonly unique?: string | undefined;

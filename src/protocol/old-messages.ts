@@ -102,3 +102,10 @@ export function keptEnding({ details, message }: SkeinError): boolean {
   if (details.failure !== undefined) return details.failure === "ended";
   return message.includes("did not start: it ended");
 }
+
+/** The first field of a request that the master does not know. Masters pass on the words of zod. */
+export function unknownField(error: unknown): string | undefined {
+  if (!(error instanceof SkeinError) || error.code !== "invalid") return undefined;
+  const details = (error.details.fields ?? []).map(({ detail }) => detail);
+  return /^Unrecognized keys?: "(\w+)"/m.exec(details.join("\n"))?.[1];
+}

@@ -99,9 +99,22 @@ export function toSpec(
   // Older masters would reject the field.
   if (options.scratch ?? policy.scratch) spec.scratch = true;
   if (options.gang ?? policy.gang) spec.gang = true;
-  if (options.unique !== undefined) spec.unique = options.unique;
-  if (options.overlap !== undefined) spec.overlap = options.overlap;
-  return spec;
+  return Object.assign(spec, plainOptions(options));
+}
+
+/**
+ * These options have the same name and value in the SDK, on the command line and in the spec. Add a new one at the
+ * end, because an idempotency key compares the text of a request.
+ */
+const plainNames = ["unique", "overlap"] as const;
+
+export type PlainOptions = Pick<SubmitOptions, (typeof plainNames)[number]>;
+
+/** Returns those of the plain options that are set. */
+export function plainOptions(options: PlainOptions): Pick<JobSpecInput, keyof PlainOptions> {
+  const given = plainNames.filter((name) => options[name] !== undefined);
+  const plain: PlainOptions = Object.fromEntries(given.map((name) => [name, options[name]]));
+  return plain;
 }
 
 /** Merges `options.after` with the jobs that the inputs reference, without duplicates. */
@@ -133,7 +146,7 @@ const submitNames: readonly string[] = [
   ...policyNames,
   ...(["queue", "priority", "key", "labels"] satisfies (keyof SubmitOptions)[]),
   ...(["delay", "after", "signal"] satisfies (keyof SubmitOptions)[]),
-  ...(["unique", "overlap", "detached"] satisfies (keyof SubmitOptions)[]),
+  ...([...plainNames, "detached"] satisfies (keyof SubmitOptions)[]),
   // Only `map` uses this option.
   "onJob",
 ];

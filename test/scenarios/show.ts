@@ -155,7 +155,8 @@ function jobWords(names: Names, entry: JobEntry): string {
     case "retired":
       return name;
     default:
-      return entry satisfies never;
+      // A new kind needs a case only if its fields are hard to read.
+      return JSON.stringify(entry);
   }
 }
 
@@ -184,7 +185,8 @@ function attemptWords(names: Names, entry: AttemptEntry, time: number): string {
     case "reported":
       return `${worker} up to ${entry.n}`;
     default:
-      return entry satisfies never;
+      // A new kind needs a case only if its fields are hard to read.
+      return JSON.stringify(entry);
   }
 }
 
@@ -232,7 +234,8 @@ function workerWords(names: Names, entry: WorkerEntry, time: number): string {
     case "reserved":
       return `${names.worker(entry.worker)} for ${entry.classKey}`;
     default:
-      return entry satisfies never;
+      // A new kind needs a case only if its fields are hard to read.
+      return JSON.stringify(entry);
   }
 }
 
@@ -302,7 +305,8 @@ function otherWords(entry: OtherEntry): string {
     case "digest":
       return "";
     default:
-      return entry satisfies never;
+      // A new kind needs a case only if its fields are hard to read.
+      return JSON.stringify(entry);
   }
 }
 

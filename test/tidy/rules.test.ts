@@ -175,6 +175,14 @@ describe("rules about files and modules", () => {
     expect(found(checkLengths, { "src/lib/a.ts": "a();\n".repeat(501) })).toHaveLength(1);
     expect(found(checkLengths, { "src/lib/a.test.ts": long.repeat(9) })).toEqual([]);
   });
+  it("count neither the members of a union nor the cases that return in one line", () => {
+    const switchOf = (body: string) =>
+      `function f() {\nswitch (a) {\n${`case 1:\n${body}\n`.repeat(300)}}\n}\n`;
+    const lengths = (text: string) => found(checkLengths, { "src/lib/a.ts": text });
+    expect(lengths(switchOf("return b();"))).toEqual([]);
+    expect(lengths(switchOf("b();\nreturn;"))).toHaveLength(2);
+    expect(lengths(`type A =\n${"  | B\n".repeat(600)};`)).toEqual([]);
+  });
   it("refuse names that are not in kebab-case", () => {
     const files = { "src/lib/fooBar.ts": "", "src/lib/foo-bar.test.ts": "" };
     expect(found(checkNames, files)).toEqual([

@@ -6,6 +6,7 @@ import type { Client } from "../../client/index.ts";
 import { programName } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { CommandCode, CommandResult } from "../../protocol/model.ts";
+import { unknownField } from "../../protocol/old-messages.ts";
 import { defineCommand } from "../../sdk/define-task.ts";
 import type { Task } from "../../sdk/task.ts";
 import type { FileFlags } from "../data/command-files.ts";
@@ -65,22 +66,20 @@ export function commandTask(
   return task.command ? { ...task, command: { ...task.command, pieces, files } } : task;
 }
 
-/** Replaces an older master's schema error about a newer field with a clear message. Rethrows other errors. */
+/** The fields whose flag has another name. */
+const flagsOfFields: Readonly<Record<string, string>> = {
+  fill: "placeholders such as {.}",
+  pieces: "a command's stdin",
+  files: "--in and --dir",
+  overlap: "--unique",
+  on: "--after-end",
+};
+
+/** This command sends only valid fields, so a master that lacks one is older. Rethrows other errors. */
 export function olderMaster(error: unknown): never {
-  const [, key = ""] =
-    /Unrecognized keys?: "(fill|cwd|pieces|files|scratch|unique|overlap|on)"/.exec(String(error)) ??
-    [];
-  const what = {
-    fill: "placeholders such as {.}",
-    cwd: "--cwd",
-    pieces: "a command's stdin",
-    files: "--in and --dir",
-    scratch: "--scratch",
-    unique: "--unique",
-    overlap: "--unique",
-    on: "--after-end",
-  }[key];
-  if (what === undefined) throw error;
+  const field = unknownField(error);
+  if (field === undefined) throw error;
+  const what = flagsOfFields[field] ?? `--${field.replace(/[A-Z]/g, "-$&").toLowerCase()}`;
   throw new SkeinError(
     "invalid",
     `The cluster's master is older than this skein: it does not support ${what}.`,

@@ -2,17 +2,17 @@
 
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { parseRate } from "../../protocol/data/rate.ts";
-import { overlaps, type Overlap } from "../../protocol/model.ts";
+import { overlaps } from "../../protocol/model.ts";
 import { eitherName } from "../../sdk/aliases.ts";
 import type { TaskConcurrency, TaskNeeds } from "../../sdk/task.ts";
-import type { SubmitOptions } from "../../sdk/spec.ts";
+import { plainOptions, type PlainOptions, type SubmitOptions } from "../../sdk/spec.ts";
 import { amountOf, parseDuration, type Cores } from "../../sdk/units.ts";
 import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, oneOf, orOlder, pairs, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 
-export interface JobOptions {
+export interface JobOptions extends PlainOptions {
   readonly queue?: string;
   readonly priority?: number;
   readonly key?: string;
@@ -34,8 +34,6 @@ export interface JobOptions {
   readonly after?: readonly string[];
   readonly afterEnd?: readonly string[];
   readonly onFailure?: SubmitOptions<Cores>["onFailure"];
-  readonly unique?: string;
-  readonly overlap?: Overlap;
 }
 
 const group = "Job options:";
@@ -124,8 +122,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
     labels: options.label,
     after: after.length > 0 ? after : undefined,
     onFailure,
-    unique,
-    overlap,
+    ...plainOptions(options),
     needs: needsOf(options),
     timeouts: set({
       run: options.timeout,

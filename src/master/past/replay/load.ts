@@ -37,56 +37,16 @@ const loadKinds = [
   "lent",
 ] as const satisfies readonly EntryKind[];
 
-const consequenceKinds = [
-  // The core decides these again.
-  "assigned",
-  "unassigned",
-  "released",
-  "reported",
-  "reserved",
-  "woken",
-  "delayEnded",
-  "asking",
-  "claimed",
-  "startedOver",
-  "childrenLeft",
-  "roundStarted",
-  "gangReserved",
-  "replicaChanged",
-  "braked",
-  "workerHolds",
-  "workerForgotten",
-  "retired",
-  "forgotten",
-  "keysForgotten",
-  "payloadsFreed",
-  "resultsFreed",
-  "troubleSet",
-  // A replay has one leader, whose time stands still while no master led.
-  "elected",
-  "resigned",
-  "renewed",
-  "masterJoined",
-  "masterLeft",
-  // These do not change when a task runs, since a replay has no data.
-  "nameSet",
-  "stepSaved",
-  "asked",
-  "keyed",
-  "moved",
-  "digest",
-  "snapshotTaken",
-  "trimmed",
-] as const satisfies readonly EntryKind[];
-
 export type LoadEntry = Extract<Entry, { kind: (typeof loadKinds)[number] }>;
-type ListedKind = LoadEntry["kind"] | (typeof consequenceKinds)[number];
 
-const consequences: ReadonlySet<ListedKind> = new Set(consequenceKinds);
+const loads: ReadonlySet<EntryKind> = new Set(loadKinds);
 
-/** This compiles only if every kind of entry stands in one of the two lists. */
+/**
+ * A replay leaves out all other entries. The core decides most of them again. Those about masters and data do not
+ * change when a task runs, because a replay has one leader and no data.
+ */
 export function isLoad(entry: Entry): entry is LoadEntry {
-  return !consequences.has(entry.kind);
+  return loads.has(entry.kind);
 }
 
 export interface Load {
