@@ -23,6 +23,7 @@ type Json<T> = T extends object ? { [Key in keyof T]: Json<Exclude<T[Key], undef
 export interface Page<Item> {
   readonly items: readonly Item[];
   readonly total: number;
+  /** Pass it as `cursor` to get the next page. It is null on the last one. */
   readonly nextCursor: string | null;
   /** The reason that the items or the total are incomplete. */
   readonly partial?: string;

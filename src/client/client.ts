@@ -19,6 +19,7 @@ import type { SubmitGroups } from "./submit-groups.ts";
 import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import { fetchTransport, type Transport } from "./transport.ts";
 
+/** The options of `createClient`. */
 export interface ClientOptions extends Looking, Omit<CallerOptions, "transport"> {
   /** Defaults to the platform's fetch. */
   readonly transport?: Transport | undefined;

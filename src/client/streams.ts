@@ -62,6 +62,7 @@ export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, 
 }
 
 export interface ResumeOptions {
+  /** Ends the stream. */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -360,6 +360,7 @@ export const errorKinds = {
   usage: kind(400, 2, false, "The command line or a setting is wrong", "See --help."),
 } as const satisfies Record<string, ErrorKind>;
 
+/** `skein explain CODE` says what each code means. */
 export type ErrorCode = keyof typeof errorKinds;
 
 export interface ErrorDetails {
@@ -400,7 +401,9 @@ interface Thrown {
 /** The one error class. `message` says what and why; `hint` says what to do. */
 export class SkeinError extends Error {
   override readonly name = "SkeinError";
+  /** The stable name of the error. Programs should test this, and not the message. */
   readonly code: ErrorCode;
+  /** What to do about it. */
   readonly hint: string;
   declare readonly details: ErrorDetails;
 

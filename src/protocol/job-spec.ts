@@ -72,11 +72,17 @@ const retrySchema = z
 
 /** Each field must also be in `JobSpec`, and thus has a feature level. */
 export const jobSpecSchema = z.strictObject({
+  /** The name of the task. */
   task: name,
+  /** A function in an uploaded bundle, or a command. */
   code: codeSchema,
+  /** The queue in which the tasks wait. */
   queue: name.default("default"),
+  /** Higher goes first inside a queue. */
   priority: z.int().min(-1000).max(1000).default(0),
+  /** The amounts of one attempt, in thousandths, and the labels of its worker. */
   needs: needsSchema.default({ amounts: { cpu: 1000 }, required: {}, preferred: {} }),
+  /** In milliseconds. 0 means no limit. */
   timeouts: z
     .strictObject({
       queuedMs: milliseconds.default(0),
@@ -84,20 +90,26 @@ export const jobSpecSchema = z.strictObject({
       silenceMs: milliseconds.default(0),
     })
     .default({ queuedMs: 0, runMs: 0, silenceMs: 0 }),
+  /** How often and how soon a failed task runs again. */
   retry: retrySchema.prefault({
     attempts: 1,
     backoffMs: 1_000,
     backoffMaxMs: backoffMaxDefaultMs,
     finalErrors: [],
   }),
+  /** What happens when a task has failed for good. "ask" holds it for a manual retry. */
   onFailure: z.enum(failureModes).default("continue"),
+  /** Limits the attempts of all jobs that use the same key. */
   concurrency: z
     .strictObject({ key: name, limit: z.int().min(1).max(1_000_000), rate: rateSchema.optional() })
     .nullable()
     .default(null),
+  /** Only the latest attempt's outcome counts. */
   fenced: z.boolean().default(false),
+  /** The tasks wait at least this long after the submit. */
   delayMs: milliseconds.default(0),
   labels: labels.default({}),
+  /** The jobs that must succeed first, or with `on: "ended"` only end. */
   after: z
     .array(
       z.strictObject({
@@ -109,6 +121,7 @@ export const jobSpecSchema = z.strictObject({
     .max(limits.dependenciesMax)
     .default([]),
   encoding: z.literal("json").default("json"),
+  /** What happens to an open job whose client has fallen silent. */
   ifClientGone: z.enum(["close", "cancel"]).default("close"),
   namespace: name.default("default"),
   /** @deprecated It is free text that Skein only stores. Use a label. */
@@ -122,9 +135,13 @@ export const jobSpecSchema = z.strictObject({
     deprecated: true,
     description: "Its only effect is that tasks are not sent ahead. Use a label.",
   }),
+  /** Stores one copy of large results instead of two. */
   scratch: z.boolean().optional(),
+  /** A submitter's jobs with this name run one at a time. */
   unique: z.string().min(1).max(255).optional(),
+  /** What happens while an earlier job with the same `unique` name has not ended. */
   overlap: z.enum(overlaps).optional(),
+  /** All tasks start together and restart together. */
   gang: z.boolean().optional(),
 } satisfies Partial<Record<keyof JobSpec, z.ZodType>>);
 

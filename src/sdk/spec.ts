@@ -19,6 +19,7 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
    * refused. With a key, inputs from a slow source are sent in full parts rather than as they arrive.
    */
   readonly key?: string | undefined;
+  /** The labels of the job. Lists can filter by them, and tasks find them in `ctx.labels`. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The tasks wait at least this long. */
   readonly delay?: Duration | undefined;
