@@ -39,7 +39,7 @@ describe("a command line that is not understood", () => {
     ["run --time=10 -- ls", "Did you mean --timeout?"],
     ["schedule set nightly --tz CET -- ls", "Did you mean --timezone?"],
     ["run -n 4 -- ls", "use --gang 4"],
-    ["run --needs mem=8G -- ls", "Write memory=8GiB."],
+    ["run --needs mem=8G -- ls", "Write memory=8G."],
   ])("in the habits of Slurm, as `%s`, submits nothing and names the way", async (line, hint) => {
     await using cluster = await fakeCluster({});
     const { code, stderr } = await cluster.run(line);

@@ -29,7 +29,7 @@ export const absentFields = {
   job: [],
   tasks: inItems(ofTask),
   findTasks: inItems(ofTask),
-  task: [...ofTask, "attempts", "result", "error"],
+  task: [...ofTask, "attempts", "result", "error", "sent"],
   why: ["attempts"],
   workers: inItems(ofWorker),
   worker: ofWorker,
