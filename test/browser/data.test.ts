@@ -1,4 +1,4 @@
-// The Data screen, with kept values and with a blob that has lost a copy.
+// The Data screen, with kept values and with a blob that has lost its copies.
 
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
@@ -25,9 +25,10 @@ test.skipIf(chromiumFound === undefined)(
     await page.getByRole("button", { name: "genome" }).waitFor({ state: "detached" });
     await page.getByRole("button", { name: "settings" }).waitFor();
 
-    await dashboard.cluster.killWorker("w2");
+    // If one worker stayed, the master would soon replace the other's copy.
+    await Promise.all(["w1", "w2"].map((id) => dashboard.cluster.killWorker(id)));
     await page.getByText("Blobs that lack a copy").click({ timeout: 90_000 });
-    await page.getByText("away: w2").waitFor();
+    await page.getByText(/^away: w\d, w\d$/).waitFor();
     expect(await violations(page)).toEqual([]);
   },
   180_000,
