@@ -9,7 +9,7 @@ exec 9>"$folder/lock"
 flock -n 9 || exit 0
 
 # The worker reads its invitation from SKEIN_JOIN. With setsid it outlives this script.
-# A pool's machines may all vanish at once, so they keep no data (--data-max 0).
+# A pool's machines may all vanish at once, so they keep no data, unless DATA_MAX gives them room.
 SKEIN_HOSTNAME="$SKEIN_WORKER" setsid ${SKEIN:-skein} join \
-  --pool "$SKEIN_POOL" --cpus 1 --data-max 0 --data "$folder/data" </dev/null >>"$folder/log" 2>&1 &
+  --pool "$SKEIN_POOL" --cpus 1 --data-max "${DATA_MAX:-0}" --data "$folder/data" </dev/null >>"$folder/log" 2>&1 &
 echo $! >"$folder/pid"

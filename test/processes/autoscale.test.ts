@@ -106,7 +106,9 @@ describe
     }) => {
       await using cloud = await Cloud.start();
       const { client, cluster } = cloud;
-      const command = cloud.autoscale("0..2", { before: 'echo "[$SKEIN_TOKEN]" >token-seen' });
+      const command = cloud.autoscale("0..2", {
+        before: 'export DATA_MAX=1GiB; echo "[$SKEIN_TOKEN]" >token-seen',
+      });
       const job = await cloud.hold(5);
       await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1", "gpu-2 active 1"]);
       await expect
@@ -128,7 +130,9 @@ describe
       expect((await client.tokens()).items).toEqual([]);
 
       const second = await cloud.hold(1);
-      await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1"]);
+      await expect
+        .poll(() => cloud.workers())
+        .toEqual([expect.stringMatching(/^gpu-[12] active 1$/)]);
       await cloud.release(second);
       await cloud.isEmpty();
       command.child.kill("SIGTERM");
@@ -188,24 +192,31 @@ describe
       await until(() => cloud.read("script") !== "");
       const second = cloud.autoscale("0..3");
       await second.says(/serves pool gpu\. This one waits/);
-      expect((await cloud.client.why(job, 0)).verdict).toMatch(
-        /Pool gpu has asked for 1 machine \(gpu-1\)/,
+      // A command takes the first name that it knows to be free, and its checks may end in any order.
+      const [dud] = cloud.machines();
+      expect((await cloud.client.why(job, 0)).verdict).toContain(
+        `Pool gpu has asked for 1 machine (${dud})`,
       );
       first.child.kill("SIGKILL");
       await until(() => !isAlive(Number(cloud.read("script"))));
-      await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1"]);
-      const callsOf = () =>
+      const busy = expect.stringMatching(/^gpu-\d active 1$/);
+      await expect.poll(() => cloud.workers()).toEqual([busy]);
+      const [name] = (await cloud.client.workers()).items.map(({ id }) => id);
+      const callsOf = (machine: string | undefined) =>
         cloud
           .read("calls")
           .split("\n")
-          .filter((call) => call.endsWith("gpu-1"));
-      const calls = callsOf();
-      expect(calls.join()).toMatch(/^(remove gpu-1,)+add gpu-1,(remove gpu-1,)+add gpu-1/);
+          .flatMap((call) => (call.endsWith(` ${machine}`) ? call.split(" ", 1) : []))
+          .join();
+      await expect.poll(() => callsOf(dud)).toMatch(/^(remove,)+add,remove/);
+      await expect.poll(() => cloud.machines()).toEqual([name]);
+      const calls = callsOf(name);
+      expect(calls).toMatch(/remove,add$/);
 
       await (await cloud.cluster.leader()).kill();
       const more = await cloud.hold(1);
-      await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1", "gpu-2 active 1"]);
-      expect(callsOf()).toEqual(calls);
+      await expect.poll(() => cloud.workers()).toEqual([busy, busy]);
+      expect(callsOf(name)).toEqual(calls);
       await cloud.release(job);
       await cloud.release(more);
       await cloud.isEmpty();
