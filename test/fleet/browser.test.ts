@@ -92,7 +92,7 @@ describe.skipIf(!mayRun)(
       await page.goto(ui.stdout.trim());
       await page.getByTitle("Logged in as pat").waitFor();
       await page.getByRole("link", { name: "Masters" }).click();
-      await page.getByText(leader).waitFor();
+      await page.getByText(leader, { exact: true }).waitFor();
       expect([...asked]).toEqual([proxy]);
     });
 
@@ -113,7 +113,7 @@ describe.skipIf(!mayRun)(
       await direct.getByLabel("Or paste a token").fill(token);
       expect(await violations(direct)).toEqual([]);
       await direct.keyboard.press("Enter");
-      for (const origin of origins) await direct.getByText(origin).waitFor();
+      for (const origin of origins) await direct.getByText(origin, { exact: true }).waitFor();
       expect(await direct.context().cookies()).toMatchObject([{ secure: true, httpOnly: true }]);
       // Safari drops a Secure cookie that arrives by plain HTTP, even on loopback.
       expect(await tunnelled.context().cookies()).toMatchObject([
