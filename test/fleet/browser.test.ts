@@ -180,4 +180,6 @@ async function readsAndWrites(page: Page, queue: string): Promise<void> {
     await resume.click({ timeout: 2_000 }).catch(() => {});
     return page.getByRole("button", { name: `Pause ${queue}` }).isVisible();
   });
+  // A second click may have come just as the button turned into Pause, and opened its dialog.
+  await page.keyboard.press("Escape");
 }

@@ -204,6 +204,7 @@ export class Fuzzer {
       if (name === "submitJobs") {
         drawn["submits"] = [{ body: toJson(this.#draws.of(routes.submit.body)) }];
       }
+      if (name === "putSmallPayloads") drawn["payloads"] = [this.#bytes.toString("base64")];
       // The ids of tokens are their hashes, which must be new.
       if ("hash" in drawn) drawn["hash"] = this.#random.hex(64);
       return { body: toJson(drawn) };
