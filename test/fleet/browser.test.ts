@@ -92,7 +92,7 @@ describe.skipIf(!mayRun)(
       await page.goto(ui.stdout.trim());
       await page.getByTitle("Logged in as pat").waitFor();
       await page.getByRole("link", { name: "Masters" }).click();
-      await page.getByText(leader).waitFor();
+      await page.getByText(leader, { exact: true }).waitFor();
       expect([...asked]).toEqual([proxy]);
     });
 
@@ -113,7 +113,7 @@ describe.skipIf(!mayRun)(
       await direct.getByLabel("Or paste a token").fill(token);
       expect(await violations(direct)).toEqual([]);
       await direct.keyboard.press("Enter");
-      for (const origin of origins) await direct.getByText(origin).waitFor();
+      for (const origin of origins) await direct.getByText(origin, { exact: true }).waitFor();
       expect(await direct.context().cookies()).toMatchObject([{ secure: true, httpOnly: true }]);
       // Safari drops a Secure cookie that arrives by plain HTTP, even on loopback.
       expect(await tunnelled.context().cookies()).toMatchObject([
@@ -181,4 +181,6 @@ async function readsAndWrites(page: Page, queue: string): Promise<void> {
     await resume.click({ timeout: 2_000 }).catch(() => {});
     return page.getByRole("button", { name: `Pause ${queue}` }).isVisible();
   });
+  // A second click may have come just as the button turned into Pause, and opened its dialog.
+  await page.keyboard.press("Escape");
 }
