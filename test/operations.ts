@@ -102,6 +102,7 @@ function callsOf(
     tokens: () => client.tokens(),
     makeToken: () => client.makeToken({ hash, name: "ci", role: "submitter" }),
     endTokens: () => client.endTokens("ci"),
+    revokeTokens: () => client.revokeTokens("ci"),
     setQueue: () => client.setQueue("film", { paused: true }),
   };
 }

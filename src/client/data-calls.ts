@@ -23,7 +23,9 @@ const unaskedBytesMax = 64 * 1024;
 export interface Upload {
   /** Opens the bytes, once for each try. An error that they throw ends the upload. */
   readonly open: () => AsyncIterable<Uint8Array>;
+  /** The SHA-256 of the bytes, if it is known. A blob that the cluster has is then not sent. */
   readonly hash?: string | undefined;
+  /** The number of bytes, if it is known. */
   readonly size?: number | undefined;
   /** The bytes can be read only once, so a failed upload is not repeated. */
   readonly once?: boolean | undefined;

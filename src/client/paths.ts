@@ -9,6 +9,7 @@ type Address<Name extends RouteName> = readonly [
   path: Routes[Name]["path"],
 ];
 
+/** The method and the path of every route of the HTTP API, by name. */
 export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   version: ["GET", "/v1/version"],
   probe: ["POST", "/v1/probe"],
