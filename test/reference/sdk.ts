@@ -32,7 +32,8 @@ export function sdkPage(): string {
     "SDK",
     "the exports of the package and their doc comments",
     `This page has everything that a program can import. [The guide](../guide.md) teaches it by example. A \`?\` marks an optional member.
-Types that end in \`View\` are answers of the HTTP API, and every master describes their nested fields at \`/v1/reference\`.`,
+Types that end in \`View\` are answers of the HTTP API, and every master describes their nested fields at \`/v1/reference\`.
+That page also has the query and the body of each route, which the signatures of the client name by that route.`,
     table(
       ["module", "purpose"],
       entries.map(({ name, comment }) => [link(code(name), `Module ${name}`), summaryOf(comment)]),
@@ -105,6 +106,8 @@ function exportSection(one: Export, entry: EntryPoint, homes: Homes): string {
     prose(member.comments.join(" ").replace("@deprecated", "Deprecated:")),
   ];
   const calls = own.filter(isCall).map((call) => ({ ...call, text: callText(one, call) }));
+  // The client has too many calls to be read in their order.
+  if (one.name === "Client") calls.sort((a, b) => a.name.localeCompare(b.name, "en"));
   const bare = calls.filter(({ text }) => text === "").map(signatureOf);
   return blocks(
     `### ${homes.headings.get(one.place)}`,
@@ -150,7 +153,7 @@ function callText(owner: Export, { name, comments }: Member): string {
     ([key]) => owner.name === "Client" && key === name,
   )?.[1];
   return blocks(
-    blocks(...comments.map(commentText)) || prose(route?.summary ?? ""),
+    blocks(...comments.map(commentText)) || prose(route?.summary.replace(/\.?$/, ".") ?? ""),
     route ? `Route: ${code(`${route.method} ${route.path}`)}.` : "",
   );
 }
