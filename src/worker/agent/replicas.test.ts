@@ -154,6 +154,11 @@ describe("a worker with replicas", () => {
     expect(world.cancels.map(({ graceMs }) => graceMs)).toEqual([web().serves?.drainMs, 5_000]);
   });
 
+  test("shortens that time when the leader ends the attempt for another reason", () => {
+    const world = tell(serving(), cancel, { ...cancel, reason: endReasons.cancelled.code });
+    expect(world.cancels.map(({ graceMs }) => graceMs)).toEqual([web().serves?.drainMs, 5_000]);
+  });
+
   test("keeps them when it is cordoned, and gives back those that wait", () => {
     const world = tell(led(), startOf(1, [web({ cpu: 600 })], rangeOf(9, 0, 2)));
     world.slots[0]?.serves("ready");

@@ -175,8 +175,8 @@ export class WorkerReplicas {
 
   #cancel(replica: Replica, code: number, now: boolean): void {
     const { job, task, attempt, phase, slot, cancelCode } = replica;
-    // A worker's own deadline shortens the time that a leaving replica has.
-    const isSooner = cancelCode === endReasons.unwanted.code && code === endReasons.drained.code;
+    // Any other reason shortens a planned stop: the worker's own deadline, or a successor that already runs (K6).
+    const isSooner = cancelCode === endReasons.unwanted.code && code !== cancelCode;
     if (cancelCode !== undefined && !now && !isSooner) return;
     replica.cancelCode ??= code;
     replica.startTimer?.();
