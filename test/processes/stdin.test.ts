@@ -65,7 +65,7 @@ test("a loop that reads a file keeps its lines", async () => {
   expect(stderr.match(/stdin is not sent/g)).toHaveLength(1);
 });
 
-/** Runs the CLI under a process that is no shell, and that has the same stdin. */
+/** Runs the CLI under a wrapper that shares its stdin. The wrapper is not a shell. */
 const wrapped = `timeout 300 "${process.execPath}" "${main}"`;
 
 test("a loop that reads a pipe keeps its lines, and only its first command gets the rest", async () => {

@@ -76,7 +76,7 @@ export function defineWhy(why: Command, cli: Cli): void {
     const said = await client.why(name.job, number, { signal, waited: options.waited });
     if (options.json) return cli.json(said);
     if (said.waited) return void cli.print(head + waitedPage(said, said.waited, cli));
-    // The explanation stands without the advice, so a task that cannot be read is no error.
+    // The advice is optional, so a failure to read the task is ignored.
     const hasFailed = said.state === "failed" || said.reasons.some(({ rule }) => rule === "asks");
     const failed = hasFailed
       ? await client.task(name.job, number, { signal }).catch(() => undefined)
