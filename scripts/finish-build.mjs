@@ -8,7 +8,7 @@ const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
 
 for (const path of await readdir(dist, { recursive: true }).catch(() => [])) {
-  const [, module] = /^(?!dashboard\/)(.+?)(?:\.d\.ts|\.js|\.js\.map)$/.exec(path) ?? [];
+  const [, module] = /^(?!dashboard\/|cli\/bundles\/)(.+?)(?:\.d\.ts|\.[cm]?js|\.js\.map)$/.exec(path) ?? [];
   if (module === undefined || existsSync(join(root, "src", `${module}.ts`))) continue;
   await rm(join(dist, path), { force: true });
 }

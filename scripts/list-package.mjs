@@ -51,13 +51,13 @@ function builtFiles() {
     `src/${name}.ts`,
     ...[".js", ".js.map", ".d.ts"].map((extension) => `dist/${name}${extension}`),
   ];
-  const packed = /^dist\/(dashboard\/|cli\/bundles\/|master\/past-main\.cjs$)/;
+  const packed = /^dist\/(dashboard\/|cli\/bundles\/|.*\.mjs$)/;
   const all = [...modules.flatMap(ofModule), ...built.filter((path) => packed.test(path))];
   return all.filter((path) => existsSync(join(root, path)));
 }
 
 function otherFiles() {
-  const kinds = /^docs\/(reference\/)?[^/]+\.md$|^deploy\/(etcd|prometheus|systemd)\/[^/]+\.(sh|service|timer|yml)$/;
+  const kinds = /^docs\/(reference\/|internals\/)?[^/]+\.md$|^deploy\/(etcd|prometheus|systemd)\/[^/]+\.(sh|service|timer|yml)$/;
   // Without git or a repository, this lists nothing.
   const git = spawnSync("git", ["ls-files", "-z", "--others", "docs", "deploy"], { cwd: root });
   const untracked = String(git.stdout).split("\0");

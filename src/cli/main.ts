@@ -1,13 +1,11 @@
 #!/usr/bin/env node
 // The `skein` command.
 //
-// A short command spends most of its time loading modules, so the build packs each into one file
-// (scripts/bundle-commands.mjs). All other commands load the modules. This file imports nothing at its top,
+// A start is mostly the loading of modules, so the build packs the daemons and the short commands into one
+// file each (scripts/bundle.mjs). All other commands load the modules. This file imports nothing at its top,
 // because every start would pay for it.
 
 type Program = typeof import("./program.ts") & typeof import("./process/io.ts");
-
-const bundledLayers = ["cli", "sdk", "client", "protocol", "lib"];
 
 const argv = process.argv.slice(2);
 // This comes before all loading, because a script may run `skein up &` and ask for the status at once.
@@ -25,7 +23,10 @@ function loadBundle(): Program | undefined {
   const bundledAt = writtenAt(file);
   if (bundledAt === undefined) return undefined;
   // In a checkout, `npm run dev` compiles without bundling. An installed package has no such files.
-  const compiledAt = bundledLayers.map((layer) => writtenAt(`../${layer}/tsconfig.tsbuildinfo`));
+  const layers = process.getBuiltinModule("node:fs").readdirSync(new URL("..", import.meta.url));
+  const compiledAt = layers
+    .filter((name) => !name.includes("."))
+    .map((layer) => writtenAt(`../${layer}/tsconfig.tsbuildinfo`));
   if (compiledAt.some((at) => at !== undefined && at > bundledAt)) return undefined;
   // A bundle exports what `loadModules` returns.
   return process.getBuiltinModule("node:module").createRequire(import.meta.url)(file) as Program;

@@ -105,6 +105,8 @@ export const outcomesType: typeof outcomeStreamType = "application/vnd.skein.out
 
 export const eventsType: typeof eventStreamType = "text/event-stream";
 
+type Value = string | number | boolean | undefined;
+/** The routes' schemas allow only a `Value`, but their input types say `unknown` wherever they coerce. */
 export type Values = Readonly<Record<string, unknown>>;
 
 /** Builds a route's path and query string. Undefined query values are omitted. */
@@ -113,12 +115,12 @@ export function pathOf(name: RouteName, params: Values = {}, query: Values = {})
   if (path.includes("/:")) {
     path = path.replace(
       /\/:([a-z]+)/g,
-      (_, key: string) => `/${encodeURIComponent(String(params[key] ?? ""))}`,
+      (_, key: string) => `/${encodeURIComponent(String((params[key] as Value) ?? ""))}`,
     );
   }
   let separator = "?";
   for (const key of Object.keys(query)) {
-    const value = query[key];
+    const value = query[key] as Value;
     if (value === undefined) continue;
     path += `${separator}${key}=${encodeURIComponent(String(value))}`;
     separator = "&";

@@ -2,13 +2,13 @@
 //
 // Node 20 cannot load `.ts` in a thread, and loader hooks (tsx) cost 200 ms for each. So a source is
 // bundled once per process (esbuild, about 40 ms) into node_modules/.cache, from where it finds its
-// packages. Compiled modules are loaded as they are; esbuild is then never touched.
+// packages. Compiled modules were packed by the build (scripts/bundle.mjs); esbuild is then never touched.
 //
 // In a bundle `import.meta.url` is that of the entry: what a thread imports may use it only from
 // the entry's own folder.
 
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -55,12 +55,29 @@ export function runnableFile(url: URL): string {
   const source = fileURLToPath(url);
   const compiled = source.replace(/\.ts$/, ".js");
   // `tsc` rewrites import paths but not `new URL("./x.ts")`, so compiled code has to look for x.js.
-  if (!source.endsWith(".ts") || (!existsSync(source) && existsSync(compiled))) return compiled;
+  if (!source.endsWith(".ts") || (!existsSync(source) && existsSync(compiled)))
+    return packedOr(compiled);
   const known = bundled.get(source);
   if (known !== undefined) return known;
   const file = bundle(source, url.href);
   bundled.set(source, file);
   return file;
+}
+
+/** In a checkout, `npm run dev` compiles without packing. An installed package has no tsbuildinfo. */
+function packedOr(compiled: string): string {
+  const packed = compiled.replace(/\.js$/, ".mjs");
+  const packedAt = writtenAt(packed);
+  if (packedAt === -Infinity) return compiled;
+  const dist = fileURLToPath(new URL("..", import.meta.url));
+  const layers = readdirSync(dist).filter((name) => !name.includes("."));
+  const compiledAt = layers.map((layer) => writtenAt(join(dist, layer, "tsconfig.tsbuildinfo")));
+  return packedAt >= Math.max(...compiledAt) ? packed : compiled;
+}
+
+/** A missing file is older than all others. */
+function writtenAt(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? -Infinity;
 }
 
 function bundle(source: string, href: string): string {

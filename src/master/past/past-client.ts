@@ -14,7 +14,6 @@ import type { Log } from "../../lib/log.ts";
 import { runnableFile } from "../../lib/thread.ts";
 import { fromProblem, SkeinError } from "../../protocol/errors.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
-import { processFile } from "./process-file.ts";
 import type { Asked, PastOwner, Present, QuestionName, Questions, Replied } from "./questions.ts";
 
 export interface PastClientOptions {
@@ -144,8 +143,8 @@ export class PastClient {
   }
 
   #start(): ChildProcess {
-    const { main, log } = this.#options;
-    const child = fork(main ? runnableFile(main) : processFile(), [], {
+    const { main = new URL("../past-main.ts", import.meta.url), log } = this.#options;
+    const child = fork(runnableFile(main), [], {
       // The master's environment may hold the cluster's token and the journal's password.
       env: { LD_LIBRARY_PATH: process.env["LD_LIBRARY_PATH"] },
       execArgv: [],

@@ -70,7 +70,7 @@ function asWritten(stack: string): string {
 }
 
 const bundleFolder = /(?:file:\/\/)?\/[^\s()]*\/bundles\//;
-const ownFrame = /^\s+at .*[\\/]worker[\\/]slots[\\/](?:child[\\/])?slot-[a-z]+\.[jt]s/;
+const ownFrame = /^\s+at .*[\\/]worker[\\/]slots[\\/](?:child[\\/])?slot-[a-z]+\.m?[jt]s/;
 
 function textOr(value: unknown, otherwise: string): string {
   return typeof value === "string" ? value : otherwise;
