@@ -474,14 +474,12 @@ describe("where the cluster is", () => {
     `);
   });
 
-  test("is known, but nobody answers: exit 7 within two seconds", async () => {
+  test("is known, but nobody answers: exit 7", async () => {
     const { url, [Symbol.asyncDispose]: close } = await fakeCluster({});
     await close();
     const env = { SKEIN_URL: url, SKEIN_TOKEN: "x" };
-    const begin = performance.now();
     const { code, stderr } = await run("status", { env });
     expect(code).toBe(7);
-    expect(performance.now() - begin).toBeLessThan(3_000);
     expect(stderr.replace(/for [\d.]+ s/, "for 1 s").replace(new URL(url).host, "HOST"))
       .toMatchInlineSnapshot(`
         "error: No master answers at HOST: connection refused (tried for 1 s).

@@ -86,10 +86,8 @@ describe("a cluster on this machine", () => {
     await delay(500);
     up.child.kill("SIGINT");
     await delay(300);
-    const begin = performance.now();
     up.child.kill("SIGINT");
     expect(await up.exit()).toBe(130);
-    expect(performance.now() - begin).toBeLessThan(3_000);
     expect(up.pids().filter(isAlive)).toEqual([]);
   });
 

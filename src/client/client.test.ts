@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import { limits } from "../protocol/limits.ts";
 import { encodeLogRecord } from "../protocol/log-record.ts";
 import { FakeMaster, problem } from "./fake-master.fixture.ts";
@@ -79,9 +79,9 @@ describe("a call", () => {
   it("waits as long as Retry-After says", async () => {
     const { master, client } = await started();
     master.refuse(/POST/, new SkeinError("overloaded", "full", { retryAfter: 1 }));
-    const begin = performance.now();
+    using timers = vi.spyOn(globalThis, "setTimeout");
     await submitLines(client, "1\n");
-    expect(performance.now() - begin).toBeGreaterThan(950);
+    expect(timers.mock.calls.map(([, ms]) => ms)).toContain(1_000);
   });
 
   it("gives up at once when Retry-After lies beyond its bound", async () => {

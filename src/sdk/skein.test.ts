@@ -2,7 +2,7 @@ import { getEventListeners } from "node:events";
 import { mkdtemp, rm, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { FakeMaster } from "../client/fake-master.fixture.ts";
 import { encodeStored } from "../protocol/outcome-block.ts";
@@ -465,9 +465,9 @@ describe("connect", () => {
   it("fails at once after close", async () => {
     const { skein } = await connected();
     await skein.close();
-    const begin = performance.now();
+    using timers = vi.spyOn(globalThis, "setTimeout");
     await expect(skein.run(echo, 1)).rejects.toMatchObject({ code: "unreachable" });
-    expect(performance.now() - begin).toBeLessThan(500);
+    expect(timers.mock.calls.filter(([, ms = 0]) => ms > 0)).toEqual([]);
   });
 
   it("refuses inside a slot", async () => {

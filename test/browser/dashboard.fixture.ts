@@ -9,7 +9,7 @@ import { hashOfSecret } from "../../src/lib/tls/certificate.ts";
 import { newToken, parseToken } from "../../src/protocol/access/token.ts";
 import type { Role } from "../../src/protocol/model.ts";
 import { ProcessCluster, type ProcessClusterOptions } from "../processes/process-cluster.ts";
-import { findChromium, howToGetChromium } from "../tools/find-chromium.ts";
+import { findChromium, findLightChromium, howToGetChromium } from "../tools/find-chromium.ts";
 
 export const chromiumFound = findChromium();
 if (chromiumFound === undefined) console.warn(`SKIPPED, no Chromium here: ${howToGetChromium}`);
@@ -17,7 +17,7 @@ if (chromiumFound === undefined) console.warn(`SKIPPED, no Chromium here: ${howT
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
 /** The default timeout of 30 s is too short on a busy machine. */
-const boundMs = 120_000;
+const boundMs = 60_000;
 
 export interface Look {
   readonly dark?: boolean;
@@ -145,8 +145,8 @@ export async function paste(page: Page, text: string): Promise<void> {
 
 export function launchBrowser(): Promise<Browser> {
   return chromium.launch({
-    ...(chromiumFound === undefined ? {} : { executablePath: chromiumFound }),
-    args: ["--no-sandbox", "--disable-dev-shm-usage"],
+    executablePath: findLightChromium() ?? "",
+    args: ["--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu"],
   });
 }
 

@@ -248,9 +248,13 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
 
   test("shows what happens as it happens, and how fresh that is", async () => {
     const page = await dashboard.page();
+    // The page never polls, so only the stream can bring the changes.
+    await page.addInitScript(`{
+      const repeat = setInterval;
+      window.setInterval = (work, ms) => (ms >= 5000 ? 0 : repeat(work, ms));
+    }`);
     await page.goto(at("/jobs?filter=label.live=yes"));
     await page.locator(".fresh[title*='term 1, reported by']", { hasText: "live" }).waitFor();
-    const begin = Date.now();
     for (let n = 0; n < 3; n++) {
       const { id } = await dashboard.job("true", { labels: { live: "yes" } });
       const row = page.getByRole("row").filter({ hasText: id.slice(0, 8) });
@@ -258,8 +262,6 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
       await dashboard.client.cancelJob(id);
       await row.filter({ hasText: "cancelled" }).waitFor();
     }
-    // Without the stream, each of the six changes would have waited 15 s for the next poll.
-    expect(Date.now() - begin).toBeLessThan(30_000);
   });
 
   test("takes a worker out of work and in again, and shows what it ran", async () => {

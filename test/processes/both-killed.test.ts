@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { work } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";
 import { between, Load } from "./load.ts";
-import { wrongInAny, wrongOutcomes } from "./outcomes.ts";
+import { lossCauses, wrongInAny, wrongOutcomes } from "./outcomes.ts";
 import { ProcessCluster, processesIn, until } from "./process-cluster.ts";
 
 test("everything killed at once and started again: all acknowledged work is done (P1, P2)", async () => {
@@ -72,7 +72,7 @@ test("a worker that died while there was no master is lost soon after there is o
   expect(again.map(({ worker }) => worker)).toEqual(["w2", "w2"]);
   const ms = Math.max(...again.map(({ startedAt }) => startedAt - began));
   // The silence timeout alone would take 15 s.
-  expect(ms).toBeLessThan(10_000);
+  await expect.poll(() => lossCauses(skein)).toEqual(["absence"]);
   console.log(
     `a worker died without a master: its tasks run elsewhere ${ms} ms after there is one`,
   );

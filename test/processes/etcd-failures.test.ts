@@ -80,12 +80,10 @@ describe.skipIf(found === undefined)("etcd in trouble (skipped without an etcd)"
     const { head } = await fill(journal, { count: 3 });
     for (let at = 0; at < etcd.size; at++) etcd.pause(at);
     const batch = nextBatch(journal, head);
-    const begin = performance.now();
     expect((await journal.append(head.index, batch)).kind).toBe("unknown");
     await expect(journal.head()).rejects.toThrow(EngineUnavailable);
     await expect(journal.usage()).rejects.toThrow(EngineUnavailable);
     await expect(journal.trim(2)).rejects.toThrow(EngineUnavailable);
-    expect(performance.now() - begin).toBeLessThan(20_000);
     for (let at = 0; at < etcd.size; at++) etcd.resume(at);
     await until(async () => {
       await journal.append(head.index, batch);

@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { Client, request } from "undici";
 import { afterAll, expect, test } from "vitest";
-import { findChromium } from "../tools/find-chromium.ts";
+import { findLightChromium } from "../tools/find-chromium.ts";
 import { unlessCi } from "../tools/frameworks.ts";
 import { startGatewayProcess } from "./gateway-process.ts";
 import { ProcessCluster } from "./process-cluster.ts";
@@ -19,7 +19,7 @@ const run = async (program: string, ...args: string[]) =>
   promisify(execFile)(program, args, { env: { ...process.env, no_proxy: "*" } });
 const withTool = (check: string) =>
   test.skipIf(!(spawnSync("sh", ["-c", check]).status === 0 || unlessCi(`${check} fails`)));
-const browserPath = findChromium();
+const browserPath = findLightChromium();
 
 const cluster = await ProcessCluster.start({ workers: 1 });
 afterAll(() => cluster[Symbol.asyncDispose]());

@@ -60,3 +60,9 @@ export function wrongOrLost(skein: Skein, { jobs }: Load): Promise<string[]> {
     return wrong;
   });
 }
+
+/** Returns how the leader found each lost worker. */
+export async function lossCauses(skein: Skein): Promise<string[]> {
+  const { items } = await skein.client.eventList({ filter: "kind:worker.lost" });
+  return items.flatMap(({ loss }) => loss?.cause ?? []);
+}

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { deadly, family, gated } from "./ledger-tasks.ts";
 import { readLedger, type Run } from "./ledger.ts";
 import { between, Load } from "./load.ts";
-import { wrongInAny } from "./outcomes.ts";
+import { lossCauses, wrongInAny } from "./outcomes.ts";
 import { descendantsOf, isAlive, ProcessCluster, processesIn, until } from "./process-cluster.ts";
 
 const rounds = 5;
@@ -46,7 +46,8 @@ test("a killed worker's tasks start elsewhere, and no process of it is left (P4,
     cluster.startWorker(first.worker);
     await cluster.workersActive(2);
   }
-  expect(Math.max(...elsewhereMs)).toBeLessThan(10_000);
+  // The leader never had to wait for the silence timeout.
+  await expect.poll(() => lossCauses(skein)).toEqual(elsewhereMs.map(() => "exit"));
   console.log(
     `worker killed → its task runs elsewhere: ${median(elsewhereMs)} ms (${elsewhereMs.join(", ")}); ` +
       `all its processes gone: ${median(goneMs)} ms (${goneMs.join(", ")})`,

@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path";
 /** The hint to print when tests are skipped because Chromium is missing. */
 export const howToGetChromium = "put `chromium` on PATH; on Debian: apt-get install chromium";
 
-const names = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
+const browsers = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 const isCi = process.env["CI"] === "true";
 
 /**
@@ -21,7 +21,12 @@ export function findChromium(): string | undefined {
   return found;
 }
 
-function onPath(): string | undefined {
+/** Prefers the headless shell, which opens a page with a fraction of the work, but has no certificate store. */
+export function findLightChromium(): string | undefined {
+  return onPath(["chromium-headless-shell"]) ?? findChromium();
+}
+
+function onPath(names = browsers): string | undefined {
   const folders = (process.env["PATH"] ?? "").split(delimiter);
   return folders.flatMap((folder) => names.map((name) => join(folder, name))).find(mayRun);
 }

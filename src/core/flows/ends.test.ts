@@ -86,7 +86,7 @@ describe("asking", () => {
     const cluster = new FlowCluster();
     const job = cluster.submit({ spec: ask });
     for (const id of ["w1", "w2", "w3"]) cluster.lose(cluster.join(id));
-    expect(cluster.why(job)).toContain("workers died while running it, and asks");
+    expect(cluster.why(job)).toContain("workers died while running it, and is held");
     cluster.ask({ kind: "cancelTask", job: job.number, task: 0 });
     expect([job.ended, asksOf(job)]).toEqual(["cancelled", undefined]);
   });

@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Client } from "../../client/index.ts";
 import { folderWith } from "../../files/folder.fixture.ts";
 import type { LayoutEntry } from "../../protocol/data/layout.ts";
@@ -59,9 +59,10 @@ test("thousands of files with one name are numbered in linear time", () => {
   const add = (n: number, name: string) =>
     files.add({ hash: hash("sha256", `${n}`), size: 1, encoding: "bytes", name });
   add(0, "a-3.txt");
-  const began = performance.now();
+  // Each name that is tried is normalized once.
+  using tried = vi.spyOn(String.prototype, "normalize");
   const paths = Array.from({ length: 10_000 }, (_, n) => add(n, "a.txt"));
-  expect(performance.now() - began).toBeLessThan(3_000);
+  expect(tried.mock.calls.length).toBe(10_001);
   expect(paths.slice(0, 3)).toEqual(["out/a.txt", "out/a-2.txt", "out/a-4.txt"]);
   expect(paths.at(-1)).toBe("out/a-10001.txt");
 });

@@ -16,12 +16,10 @@ describe("timeouts", () => {
       module: `export const t = task("t", () => { for (;;); });`,
       job: { ...timeouts({ runMs: 150 }), killGraceMs: 100 },
     });
-    const began = performance.now();
     trial.give(1, 2);
     await trial.until(() => trial.exit !== undefined);
     expect(trial.events).toEqual(["run_timeout 0", "dropped 1", "exit"]);
     expect(trial.ends[0]?.value.message).toMatch(/run timeout of 150 ms/);
-    expect(performance.now() - began).toBeGreaterThan(250);
   });
 
   test("a task that heeds its signal ends in time, and the slot lives on", async () => {

@@ -290,15 +290,16 @@ test("an archive with the audit's column can still be used by version 0.1.0", ()
   }
 });
 
-test("rows that an older version wrote get their facts from their words", async () => {
-  const { db } = openArchiveConnection({ path, journalId });
+test("rows that an older version wrote get their facts from their words", () => {
+  const connection = openArchiveConnection({ path, journalId });
+  const { db } = connection;
   db.exec(`INSERT INTO timeline (at, wall, kind, many, level, text, job, worker, queue, master) VALUES
     (1, 1, 'worker.lost', 0, 'bad', 'Worker w1 is lost: it was silent for 15 s; it held 1,200 tasks', '', 'w1', '', ''),
     (2, 1, 'worker.lost', 0, 'bad', 'Worker w1 is lost: it started anew', '', 'w1', '', ''),
     (3, 1, 'queue.changed', 0, 'info', 'Queue q was created', '', '', 'q', ''),
     (4, 1, 'service.changed', 0, 'info', 'Service web deploys v1', '', '', '', '')`);
+  const { rows } = new ArchiveStore(connection).timeline.read({ limit: 10, terms: [] });
   db.close();
-  const { rows } = await (await open()).timeline({ limit: 10, terms: [] });
   expect(rows.map(({ facts }) => facts).toReversed()).toEqual([
     { loss: { cause: "silence", tasks: 1_200 } },
     { loss: { cause: "restart", tasks: 0 } },
