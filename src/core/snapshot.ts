@@ -7,6 +7,7 @@ import { armTimers } from "./arm-timers.ts";
 import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
+import { featureLevels } from "./masters/feature-level.ts";
 import { levelOf, specLevel } from "./masters/level-table.ts";
 import { slotsMaxOf } from "./workers/register.ts";
 import { armNames } from "./data/names.ts";
@@ -30,7 +31,44 @@ import type { Schedule } from "./schedules/schedule.ts";
  * Version 7 adds the workers that hold data, and the wall-clock times of waits.
  * A state is written in the lowest version that can hold it (L11).
  */
-const snapshotVersion = 7;
+const snapshotVersion = featureLevels[1];
+
+/** These fields are stored and loaded as they are. */
+const scalarNames = [
+  "index",
+  "term",
+  "time",
+  "wall",
+  "featureLevel",
+  "leader",
+  "nextJob",
+  "finishedTasks",
+  "nextWorker",
+  "brakeUntil",
+  "snapshotIndex",
+  "trimIndex",
+  "totals",
+  "bytes",
+] as const;
+
+/** Every snapshot has these fields of `State`. A new field never joins them. */
+type AlwaysStored =
+  | (typeof scalarNames)[number]
+  | "journalId"
+  | "elections"
+  | "masters"
+  | "jobs"
+  | "jobNumbers"
+  | "finished"
+  | "workers"
+  | "workerNumbers"
+  | "queues"
+  | "classes"
+  | "concurrency"
+  | "clients"
+  | "userKeys"
+  | "payloads"
+  | "kept";
 
 /** Maps become arrays of pairs, and typed arrays become bytes. */
 export type Plain =
@@ -86,7 +124,9 @@ export function encodeState(state: State): Plain {
   const version = versionFor(state);
   const paces = storedPaces(state);
   return plain({
-    ...rest,
+    // A new field of `State` fails here. Take it out of `rest`. Unless it is derived, write it below while it
+    // is set, and add it to `versionFor`, `decodeState` and the digest.
+    ...(rest satisfies Record<Exclude<keyof typeof rest, AlwaysStored>, never>),
     version,
     ...(version >= 2 && { tokens, pin, moved }),
     ...(version >= 3 && { names }),
@@ -188,13 +228,14 @@ type Loose = Record<string, unknown>;
 /** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
 export function decodeState(data: Plain): State {
   const loose = data as Loose; // the snapshot's digest was verified before
-  if (![1, 2, 3, 4, 5, 6, snapshotVersion].some((version) => version === loose["version"])) {
+  const known = Array.from({ length: snapshotVersion }, (_, before) => before + 1);
+  if (!known.some((version) => version === loose["version"])) {
     throw new Error(
       `snapshot version ${String(loose["version"])} is unknown; this is ${snapshotVersion}`,
     );
   }
   const state = createState(String(loose["journalId"]));
-  copyScalars(state, loose);
+  for (const name of scalarNames) Object.assign(state, { [name]: loose[name] });
   state.wallDoubtedUntil = Number(loose["wallDoubtedUntil"] ?? 0);
   fill(state.tokens, loose["tokens"] ?? []);
   Object.assign(state, { pin: loose["pin"] ?? null, moved: loose["moved"] ?? null });
@@ -269,27 +310,6 @@ function restoreClasses(state: State, classes: readonly StoredClass[]): void {
     own.headSince = headSince;
     reserve(state, own, reserved);
   }
-}
-
-function copyScalars(state: State, loose: Loose): void {
-  const names = [
-    "index",
-    "term",
-    "time",
-    "wall",
-    "featureLevel",
-    "leader",
-    "nextJob",
-    "finishedTasks",
-    "nextWorker",
-    "brakeUntil",
-
-    "snapshotIndex",
-    "trimIndex",
-    "totals",
-    "bytes",
-  ] as const;
-  for (const name of names) Object.assign(state, { [name]: loose[name] });
 }
 
 function pairs<K, V>(value: unknown): [K, V][] {

@@ -3,7 +3,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { levelOf } from "../../src/core/masters/level-table.ts";
+import { decodeState, encodeState } from "../../src/core/snapshot.ts";
+import { createState, type State } from "../../src/core/state.ts";
 import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
+import { createDigestCheck, foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import { replay, unpackBatches, untold } from "./golden.ts";
 
 const folder = new URL(".", import.meta.url);
@@ -12,6 +15,12 @@ const releases = readdirSync(folder)
   .map((name) => name.replace(/\.journal$/, ""));
 
 const read = (name: string) => readFileSync(new URL(name, folder));
+
+/** A load rebuilds the classes from the jobs, so their order may change. */
+function storedOf(state: State) {
+  const classes = [...state.classes].toSorted(([a], [b]) => (a < b ? -1 : 1));
+  return encodeState({ ...state, classes: new Map(classes) });
+}
 
 describe("golden journals", () => {
   for (const release of releases) {
@@ -27,6 +36,17 @@ describe("golden journals", () => {
     );
     const nowhere = told.reduce((all, some) => all.filter((kind) => some.includes(kind)));
     expect(nowhere).toEqual([]);
+  });
+
+  it("a snapshot loads all that it stores, after each batch of the newest journal", () => {
+    const batches = unpackBatches(read(`${releases.toSorted().at(-1)}.journal`));
+    const state = createState(batches[0]?.journalId ?? "");
+    const check = createDigestCheck(() => {});
+    for (const batch of batches) {
+      foldBatch(state, batch, check);
+      const loaded = decodeState(encodeState(state));
+      expect(storedOf(loaded), `batch ${batch.index}`).toEqual(storedOf(state));
+    }
   });
 
   it("an entry has the feature level of the first release that wrote it", () => {
