@@ -58,7 +58,8 @@ export function toSpec(
   const policy = withOlderNames(task.policy);
   const options = withOlderNames(submitted);
   checkNames("", policy, policyNames);
-  checkNames("", options, submitNames, ["outlive"]);
+  // A new option fails here until it is in `plainNames` or `submitNames`.
+  checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
   const spec: Mutable<JobSpecInput> = { task: task.name, code };
   for (const given of [policy, options]) {
     checkObject("timeouts", given.timeouts, '{ run: "10m" }');
@@ -133,7 +134,7 @@ export function allDependencies(
 }
 
 const needNames = ["cpu", "memory", "gpu", "custom", "labels"];
-const policyNames: readonly string[] = [
+const policyNames = [
   "needs",
   "timeouts",
   "retry",
@@ -143,14 +144,22 @@ const policyNames: readonly string[] = [
   "scratch",
   "gang",
 ] satisfies (keyof TaskPolicy)[];
-const submitNames: readonly string[] = [
+const submitNames = [
   ...policyNames,
-  ...(["queue", "priority", "key", "labels"] satisfies (keyof SubmitOptions)[]),
-  ...(["delay", "after", "signal"] satisfies (keyof SubmitOptions)[]),
-  ...([...plainNames, "detached"] satisfies (keyof SubmitOptions)[]),
+  "queue",
+  "priority",
+  "key",
+  "labels",
+  "delay",
+  "after",
+  "signal",
+  ...plainNames,
+  "detached",
   // Only `map` uses this option.
   "onJob",
-];
+] satisfies (keyof SubmitOptions | "onJob")[];
+
+type UnlistedName = Exclude<keyof SubmitOptions, (typeof submitNames)[number] | "outlive">;
 
 /** An option that is set to undefined does not override the definition. */
 function merged<T extends object>(definition: T | undefined, options: T | undefined): Partial<T> {
