@@ -78,6 +78,14 @@ test("every alert and every trouble has its runbook, and there is no other", () 
   expect(urls).toEqual(alerts.map((name) => `docs/runbooks.md#${name.toLowerCase()}`));
 });
 
+test("every trouble is in the table of the runbooks", () => {
+  const rows =
+    read("docs/runbooks.md")
+      .match(/^\| \[.*$/gm)
+      ?.join("\n") ?? "";
+  expect(Object.keys(troubleSubjects).filter((name) => !rows.includes(`[${name}]`))).toEqual([]);
+});
+
 test("a trouble has the threshold of the alert with its name (X14)", () => {
   const rules = read(alertsPath).matchAll(/- alert: Skein(\w+)\s+expr:([^]*?)\n +for:/g);
   const thresholds = [...rules]

@@ -32,28 +32,30 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
   const { watch } = master.troubles;
   const isShown = ({ isPatient, troubles = [] }: Problem) =>
     !isPatient || troubles.some((trouble) => watch.hasLasted(trouble));
-  const all: Problem[] = [
-    ...(master.loop.leads ? [] : [warn(standsBy(master), null, "/masters")]),
-    ...found.self,
-    ...ofLacking(master),
-    ...found.standbys,
-    ...found.workers,
-    ...found.ailing.slice(0, eachMax),
-    ...found.services,
-    ...found.schedules.slice(0, eachMax),
-    ...found.results,
-    ...found.held,
-    ...found.data,
-    ...blobProblems(master, state),
-    ...found.stuck.slice(0, eachMax),
-    ...found.failures.slice(0, eachMax),
-    ...ofLastHour(master, state, found.failures).slice(0, eachMax),
-    ...found.queues.slice(0, eachMax),
-    ...floodProblems(state, systemClock.wall()).slice(0, eachMax),
-    ...found.tokens.slice(0, eachMax),
-    ...ofAsking(state),
-  ];
-  return all.filter(isShown).map(({ level, text, hint, link }) => ({ level, text, hint, link }));
+  // The compiler demands a row for each finder of `findWatched`. The rows are shown in this order.
+  const all: Record<keyof typeof found, Problem[]> & Record<string, Problem[]> = {
+    leader: master.loop.leads ? [] : [warn(standsBy(master), null, "/masters")],
+    self: found.self,
+    lacking: ofLacking(master),
+    standbys: found.standbys,
+    workers: found.workers,
+    ailing: found.ailing.slice(0, eachMax),
+    services: found.services,
+    schedules: found.schedules.slice(0, eachMax),
+    results: found.results,
+    held: found.held,
+    data: found.data,
+    blobs: blobProblems(master, state),
+    stuck: found.stuck.slice(0, eachMax),
+    failures: found.failures.slice(0, eachMax),
+    lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
+    queues: found.queues.slice(0, eachMax),
+    floods: floodProblems(state, systemClock.wall()).slice(0, eachMax),
+    tokens: found.tokens.slice(0, eachMax),
+    asking: ofAsking(state),
+  };
+  const shown = Object.values(all).flat().filter(isShown);
+  return shown.map(({ level, text, hint, link }) => ({ level, text, hint, link }));
 }
 
 /** The problems that the state alone shows, in the same order. */
