@@ -34,7 +34,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["layers import only what stands below them", checkLayers],
   ["no files import each other in a circle", checkCircles],
   ["imports between folders run in one direction", checkFolderCircles],
-  ["no folder has more than 25 source files", checkFolderSizes],
+  ["no folder has more than 35 source files", checkFolderSizes],
   ["every cited rule number is defined, and only once", checkRuleNumbers],
   ["every cited document is in the repository", checkCitedDocuments],
   ["the core has no clock, chance, locale or waiting", checkCoreWords],

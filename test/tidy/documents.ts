@@ -70,7 +70,7 @@ function pathsAndFolders(sources: readonly Source[]): ReadonlySet<string> {
   return known;
 }
 
-const quotedPath = /`((?:src|test|bench|examples|docs|scripts|\.ci)\/[\w./-]*)`/g;
+const quotedPath = /`((?:src|test|bench|examples|docs|scripts|dashboard|\.ci)\/[\w./-]*)`/g;
 
 /** A path in backticks must exist. */
 export const checkQuotedPaths: Rule = (sources) => {
