@@ -1,142 +1,116 @@
-// Divides the tests into projects, and sets their order, parallelism and timeouts.
+// Divides the tests into projects, and sets their order, parallelism and timeouts. CONTRIBUTING.md says which
+// command runs which project.
 import { availableParallelism } from "node:os";
-import { defineConfig } from "vitest/config";
+import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** These tests take minutes each. They run with `npm run test:long` and on every merge. */
-const long = [
-  "test/chaos/rounds.test.ts",
-  "test/processes/{master,worker,both}-killed.test.ts",
-  "test/processes/{snapshot-restart,stopped-in-commit}.test.ts",
-  // This test runs about thirty processes in sequence.
-  "test/processes/commands-document.test.ts",
-  "test/{operations,fleet}/long-*.test.ts",
-  "test/simulator/work/long-work.test.ts",
-];
-const processes = [
-  "test/{processes,faults,operations,fleet,fuzz}/**/*.test.ts",
-  "test/released/{data,program}.test.ts",
-  "test/incidents/round.test.ts",
-  // These tests live next to the code, but they start whole clusters.
-  "src/cli/{up,compiled}.test.ts",
-];
-const browser = ["test/{browser,acceptance}/**/*.test.ts"];
-/** These tests download other versions of Node. They run with `npm run versions`. */
-const versions = ["test/versions/**/*.test.ts"];
-const cluster = ["test/{simulator,scenarios,golden}/**/*.test.ts"];
+/** A file belongs to the first project that names it. */
+const files = {
+  /** A cluster whose masters and workers run on different versions of Node. */
+  versions: ["test/versions/**/*.test.ts"],
+  /** Repeated kills, lost machines, upgrades under load, and a chaos round for every nemesis. */
+  long: [
+    "test/chaos/rounds.test.ts",
+    "test/processes/{master,worker,both}-killed.test.ts",
+    "test/processes/{snapshot-restart,stopped-in-commit,commands-document}.test.ts",
+    "test/{operations,fleet}/long-*.test.ts",
+  ],
+  /** The dashboard of a real cluster in Chromium. */
+  browser: ["test/{browser,acceptance}/**/*.test.ts"],
+  /** Real masters and workers that are killed, cut off and given bad disks. */
+  clusters: [
+    "test/{processes,faults,operations,fleet,fuzz}/**/*.test.ts",
+    "test/incidents/round.test.ts",
+  ],
+  /** Seeds, mutants and other deterministic work that keeps a core busy. */
+  simulator: ["test/{simulator,scaling}/**/*.test.ts", "examples/film/film.test.ts"],
+  /** Parts that start a process: slots, commands, a compiler, a small cluster, or a release. */
+  processes: [
+    "src/cli/{up,compiled,commands/ui,completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
+    "src/files/save.test.ts",
+    "src/journal/{sqlite,sqlite/files}.test.ts",
+    "src/lib/{files/foreign-files,files/lock-holders,files/make-dir,own-process,proc,tar/tar}.test.ts",
+    "src/master/api/{http/package-download,incidents/incidents,past/moments,services/services}.test.ts",
+    "src/master/api/tokens/{passes,roles}.test.ts",
+    "src/master/past/past-client.test.ts",
+    "src/master/storage/{archive/archive,archive/sqlite/sqlite-archive,backup/quiet-days,disk/data-dir}.test.ts",
+    "src/master/{two-masters,worker-clones,wrong-clock,masters/keying}.test.ts",
+    "src/payloads/payload-store.test.ts",
+    "src/protocol/command-line.test.ts",
+    "src/sdk/{laptop,bundling/*}.test.ts",
+    "src/testing/*.test.ts",
+    "src/worker/{worker,replicas/*-replica}.test.ts",
+    "src/worker/slots/{*,child/slot-trace,parent/result-uploads,parent/slot-folder,shared/real-pipes}.test.ts",
+    "test/{deploy,readme,chaos/whims,incidents/score,past/look-back,reference/reference,released/*}.test.ts",
+  ],
+  /** Everything else. These tests may start no process. */
+  unit: ["{src,dashboard/src,examples,bench,test}/**/*.test.ts"],
+};
 
-/** Small but slow files. Vitest starts with the largest files, so these would otherwise run alone at the end. */
-const slow = ["clients-follow"];
+/** Files that take a minute or more. Vitest starts with the largest files, so these would run alone at the end. */
+const slow =
+  /rounds|machine-lost|master-killed|long-film|zones|clients-follow|more-seeds|long-work|mutants/;
 
 class SlowFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isSlow = ({ moduleId }: TestSpecification) =>
-      slow.some((name) => moduleId.includes(name));
-    const sorted = await super.sort(files);
-    return sorted.toSorted((a, b) => Number(isSlow(b)) - Number(isSlow(a)));
+  override async sort(specs: TestSpecification[]): Promise<TestSpecification[]> {
+    const isSlow = ({ moduleId }: TestSpecification) => Number(slow.test(moduleId));
+    return (await super.sort(specs)).toSorted((a, b) => isSlow(b) - isSlow(a));
   }
 }
 
 /** One extra worker keeps the cores busy while a test waits. */
-const busyWorkers = Math.min(availableParallelism(), 4) + 1;
+const maxWorkers = Math.min(availableParallelism(), 4) + 1;
+const noProcessLeft = ["test/processes/no-process-left.ts"];
 
-// `npm test` runs the first four projects, in two consecutive groups.
-// - unit: everything not listed below. Files share a process so that common imports load once, so each must
-//   clean up.
-// - cluster: simulator seeds, scenarios and golden journals. They are deterministic, and each file keeps one
-//   core busy.
-// - processes: real masters and workers that are killed and disconnected.
-// - browser: the dashboard of a real cluster in Chromium.
-// - long: repeated kills of masters and workers, and a chaos round for every nemesis.
-// - long-versions: a cluster whose masters and workers run on different versions of Node.
-// Within a group, Vitest starts projects in alphabetical order, so the one with the slowest files must sort
-// first.
+// Node 20 parses these certificates at every start, which triples its time. Only npm needs them.
+if (process.env["NODE_EXTRA_CA_CERTS"]) {
+  process.env["TEST_REGISTRY_CERTS"] = process.env["NODE_EXTRA_CA_CERTS"];
+  delete process.env["NODE_EXTRA_CA_CERTS"];
+}
+
 export default defineConfig({
   plugins: mutantPlugins(),
   test: {
     pool: "forks",
+    maxWorkers,
+    // Files share a process so that common imports load once. So each file must clean up.
+    isolate: false,
+    // Node loads the build faster by itself.
+    server: { deps: { external: [/\/dist\/.*\.js$/] } },
     setupFiles: ["test/seed.ts"],
     sequence: { sequencer: SlowFirst },
     // These timeouts only catch hangs. A busy machine makes a healthy test many times slower.
     testTimeout: 300_000,
     hookTimeout: 300_000,
-    expect: { poll: { timeout: 240_000 } },
     projects: [
-      {
-        extends: true,
-        test: {
-          name: "unit",
-          include: ["{src,dashboard/src,examples,bench,test}/**/*.test.ts"],
-          exclude: [
-            ...long,
-            ...processes,
-            ...cluster,
-            ...browser,
-            ...versions,
-            "**/node_modules/**",
-          ],
-          isolate: false,
-          maxWorkers: busyWorkers,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: "cluster",
-          include: cluster,
-          exclude: [...long, "**/node_modules/**"],
-          // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
-          testTimeout: 900_000,
-          maxWorkers: busyWorkers,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: "processes",
-          include: processes,
-          exclude: [...long, "**/node_modules/**"],
-          globalSetup: ["test/processes/no-process-left.ts"],
-          maxWorkers: 2,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: "browser",
-          include: browser,
-          globalSetup: ["test/processes/no-process-left.ts"],
-          maxWorkers: 2,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: "long",
-          include: long,
-          globalSetup: ["test/processes/no-process-left.ts"],
-          // These tests depend on timing, so each file runs alone.
-          maxWorkers: 1,
-          sequence: { groupOrder: 2 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: "long-versions",
-          include: versions,
-          globalSetup: ["test/processes/no-process-left.ts"],
-          maxWorkers: 1,
-          sequence: { groupOrder: 3 },
-        },
-      },
+      project("unit", 10, { setupFiles: ["test/no-process.ts"], testTimeout: 90_000 }),
+      project("processes", 20),
+      // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
+      project("simulator", 10, { testTimeout: 900_000 }),
+      project("clusters", 45, { globalSetup: noProcessLeft }),
+      project("browser", 45, { globalSetup: noProcessLeft }),
+      // These tests depend on timing, so they get a core each.
+      project("long", 60, {
+        globalSetup: noProcessLeft,
+        maxWorkers: 2,
+        sequence: { groupOrder: 1 },
+      }),
+      project("versions", 60, { globalSetup: noProcessLeft }),
     ],
   },
 });
+
+/** A poll that never holds fails after `pollSeconds`. A test that really waits longer names its own timeout. */
+function project(
+  name: keyof typeof files,
+  pollSeconds: number,
+  more: TestProjectInlineConfiguration["test"] = {},
+): TestProjectInlineConfiguration {
+  const earlier = Object.values(files).slice(0, Object.keys(files).indexOf(name));
+  const exclude = [...earlier.flat(), "**/node_modules/**"];
+  const expect = { poll: { timeout: pollSeconds * 1_000 } };
+  return { extends: true, test: { name, include: files[name], exclude, expect, ...more } };
+}
 
 /** Applies a generated mutant to a source file as it is loaded. See test/simulator/mutant-units.ts. */
 function mutantPlugins() {

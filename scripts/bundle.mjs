@@ -8,7 +8,7 @@ import { dirname, join, relative } from "node:path";
 import { build, transform } from "esbuild";
 
 const commands = ["run", "status", "job", "task", "logs", "results", "why", "queue", "events", "data"];
-const daemons = ["master", "worker", "gateway", "up"];
+const daemons = ["master", "worker", "gateway", "up", "join"];
 /** The entry points of threads and child processes, which share no objects with their parents. */
 const children = [
   "journal/sqlite/journal-thread",

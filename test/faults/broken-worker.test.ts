@@ -56,9 +56,7 @@ function worker(script: Script): Promise<Heard> {
   });
   return new Promise((resolve) => {
     socket.on("error", () => {});
-    socket.on("close", (_, reason) =>
-      resolve({ messages, closed: String(reason) }),
-    );
+    socket.on("close", (_, reason) => resolve({ messages, closed: String(reason) }));
   });
 }
 

@@ -79,8 +79,8 @@ describe.skipIf(!mayNetwork)("skein doctor (needs root and namespaces)", () => {
     }
   });
 
-  test("names an ended token", async () => {
+  test("names a revoked token", async () => {
     await master.client().endTokens("borealis");
-    expect((await doctor(worker))["token"]).toMatch(/^bad.*ended.*skein invite/);
+    expect((await doctor(worker))["token"]).toMatch(/^bad.*revoked.*skein invite/);
   });
 });

@@ -5,7 +5,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { unlessCi } from "../tools/frameworks.ts";
+import { registryEnv, unlessCi } from "../tools/frameworks.ts";
 import { Desk, listeningCluster } from "./desk.ts";
 
 const root = join(import.meta.dirname, "..", "..");
@@ -15,7 +15,7 @@ function newMachine() {
   const { home, env: places } = new Desk();
   writeFileSync(join(home, ".curlrc"), 'noproxy = "*"\n');
   const { HOME: _, ...skein } = places;
-  const npm = { npm_config_prefix: home, npm_config_prefer_offline: "true" };
+  const npm = { ...registryEnv, npm_config_prefix: home, npm_config_prefer_offline: "true" };
   const PATH = `${join(home, "bin")}:${process.env["PATH"]}`;
   const options = { cwd: home, env: { ...process.env, ...skein, ...npm, CURL_HOME: home, PATH } };
   const sh = (line: string) => promisify(execFile)("sh", ["-c", line], options);

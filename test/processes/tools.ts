@@ -27,10 +27,12 @@ export async function until(
   holds: () => boolean | Promise<boolean>,
   boundMs = 60_000,
 ): Promise<void> {
-  const endAt = performance.now() + boundMs;
+  const began = performance.now();
   while (!(await holds())) {
-    if (performance.now() > endAt) throw new Error(`not within ${boundMs} ms: ${holds.toString()}`);
-    await sleep(5);
+    const waitedMs = performance.now() - began;
+    if (waitedMs > boundMs) throw new Error(`not within ${boundMs} ms: ${holds.toString()}`);
+    // A long wait looks less often, because its requests take the CPU from what it waits for.
+    await sleep(Math.min(5 + waitedMs / 10, 100));
   }
 }
 

@@ -1,4 +1,4 @@
-import { expect, onTestFailed, test } from "vitest";
+import { afterEach, expect, onTestFailed, test, vi } from "vitest";
 import { Collector } from "./collector.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
 import { printed, traced } from "./traced-tasks.ts";
@@ -6,6 +6,8 @@ import { printed, traced } from "./traced-tasks.ts";
 const traceId = "0af7651916cd43dd8448eb211c80319c";
 const clientSpan = "b7ad6b7169203331";
 const traceparent = `00-${traceId}-${clientSpan}-01`;
+
+afterEach(() => void vi.unstubAllEnvs());
 
 test("a traced submit is one trace: submit, queued, attempt, and what the task's code traces", async () => {
   await using collector = await Collector.start();
@@ -15,7 +17,7 @@ test("a traced submit is one trace: submit, queued, attempt, and what the task's
   });
   onTestFailed(() => console.log(cluster.stderr, collector.spans));
   // Act as a client that was started inside a trace, for example by a CI system.
-  process.env["TRACEPARENT"] = traceparent;
+  vi.stubEnv("TRACEPARENT", traceparent);
   await using skein = await cluster.connect();
 
   const handed = await skein.run(traced, false);
@@ -52,7 +54,7 @@ test("a traced submit is one trace: submit, queued, attempt, and what the task's
 
 test("without an exporter a traced submit hands its context on, and nothing is said about it", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1 });
-  process.env["TRACEPARENT"] = traceparent;
+  vi.stubEnv("TRACEPARENT", traceparent);
   await using skein = await cluster.connect();
   expect(await skein.run(traced, false)).toBe(traceparent);
   expect(cluster.stderr).not.toContain("traces");

@@ -5,6 +5,7 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { registryEnv } from "./frameworks.ts";
 
 /** The major versions that Skein is tested on. */
 export const nodeMajors: readonly number[] = [20, 24, 26];
@@ -24,7 +25,11 @@ export function findNode(major: number): string {
   mkdirSync(folder, { recursive: true });
   const quiet = ["--no-audit", "--no-fund", "--no-save", "--ignore-scripts", "--prefer-offline"];
   const args = ["install", ...quiet, "--prefix", folder, `${name}@${major}`];
-  const npm = spawnSync("npm", args, { encoding: "utf8", timeout: 300_000 });
+  const npm = spawnSync("npm", args, {
+    encoding: "utf8",
+    timeout: 300_000,
+    env: { ...process.env, ...registryEnv },
+  });
   if (runs(binary)) return binary;
   const why = npm.error?.message ?? npm.stderr.trim();
   throw new Error(`Node ${major} cannot be had: npm ${args.join(" ")}\n${why}`);

@@ -4,12 +4,18 @@ import { cp } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import type { Terminal } from "./terminal.ts";
 
+/** Gives npm back the certificates that vitest.config.ts takes from all other processes. */
+export const registryEnv = {
+  NODE_EXTRA_CA_CERTS:
+    process.env["TEST_REGISTRY_CERTS"] ?? process.env["NODE_EXTRA_CA_CERTS"] ?? "",
+};
+
 /** Copies an app into the terminal's project and installs it there. Without a registry it returns false. */
 export async function installApp(terminal: Terminal, app: "servers" | "next"): Promise<boolean> {
   const source = fileURLToPath(new URL(`../frameworks/${app}`, import.meta.url));
   await cp(source, terminal.project, { recursive: true });
   const flags = "--prefer-offline --ignore-scripts --no-audit --no-fund --fetch-retries 1";
-  const { code, stderr } = await terminal.type(`npm ci ${flags}`);
+  const { code, stderr } = await terminal.type(`npm ci ${flags}`, registryEnv);
   return code === 0 || unlessCi(`the app ${app} cannot be installed: ${stderr}`);
 }
 

@@ -51,7 +51,12 @@ const steps: readonly Step[] = [
   },
   {
     name: "unit",
-    args: [...vitest, "--project", "unit", ...layers.map((layer) => `src/${layer}/`)],
+    args: [
+      ...vitest,
+      "--project=unit",
+      "--project=processes",
+      ...layers.map((layer) => `src/${layer}/`),
+    ],
     on: "others",
   },
   {
@@ -60,7 +65,7 @@ const steps: readonly Step[] = [
     on: "others",
     quiet: true,
   },
-  { name: "mixed", args: [...vitest, "--project", "long-versions"], on: "once" },
+  { name: "mixed", args: [...vitest, "--project", "versions"], on: "once" },
 ];
 
 /** The first result of `same` for each step, by step name. */

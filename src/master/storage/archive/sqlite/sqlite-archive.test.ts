@@ -298,7 +298,7 @@ test("rows that an older version wrote get their facts from their words", () => 
     (2, 1, 'worker.lost', 0, 'bad', 'Worker w1 is lost: it started anew', '', 'w1', '', ''),
     (3, 1, 'queue.changed', 0, 'info', 'Queue q was created', '', '', 'q', ''),
     (4, 1, 'service.changed', 0, 'info', 'Service web deploys v1', '', '', '', '')`);
-  const { rows } = new ArchiveStore(connection).timeline.read({ limit: 10, terms: [] });
+  const { rows } = new ArchiveStore(connection).timeline.page({ limit: 10, terms: [] });
   db.close();
   expect(rows.map(({ facts }) => facts).toReversed()).toEqual([
     { loss: { cause: "silence", tasks: 1_200 } },
