@@ -22,8 +22,15 @@ const files = {
     "test/{processes,faults,operations,fleet,fuzz}/**/*.test.ts",
     "test/incidents/round.test.ts",
   ],
-  /** Seeds, mutants and other deterministic work that keeps a core busy. */
-  simulator: ["test/{simulator,scaling}/**/*.test.ts", "examples/film/film.test.ts"],
+  /** Seeds, mutants, long random histories, and other work that keeps a core busy for many seconds. */
+  simulator: [
+    "test/{simulator,scaling}/**/*.test.ts",
+    "examples/film/film.test.ts",
+    "src/core/*/histories.test.ts",
+    "src/worker/agent/agent-property.test.ts",
+    "src/master/{storage/history/history,past/replay/what-if}.test.ts",
+    "test/past/damage.test.ts",
+  ],
   /** Parts that start a process: slots, commands, a compiler, a small cluster, or a release. */
   processes: [
     "src/cli/{up,compiled,commands/ui,completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
@@ -75,6 +82,8 @@ export default defineConfig({
     maxWorkers,
     // Files share a process so that common imports load once. So each file must clean up.
     isolate: false,
+    // Tests make much short-lived garbage, and a larger young generation collects it less often.
+    execArgv: ["--max-semi-space-size=64"],
     // Node loads the build faster by itself.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     setupFiles: ["test/seed.ts"],

@@ -1,6 +1,6 @@
 // Compares every command's output with a readable golden file. After an intended change, review the diff
 // from:
-// UPDATE_GOLDEN=1 npx vitest run --project unit src/cli/golden
+// UPDATE_GOLDEN=1 npx vitest run src/cli/golden
 
 import { cp, mkdir, mkdtemp, readdir, realpath, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
