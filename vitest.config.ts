@@ -13,7 +13,7 @@ const files = {
     "test/chaos/rounds.test.ts",
     "test/processes/{master,worker,both}-killed.test.ts",
     "test/processes/{snapshot-restart,stopped-in-commit,commands-document}.test.ts",
-    "test/{operations,fleet}/long-*.test.ts",
+    "test/{operations,fleet,simulator/work}/long-*.test.ts",
   ],
   /** The dashboard of a real cluster in Chromium. */
   browser: ["test/{browser,acceptance}/**/*.test.ts"],
@@ -84,7 +84,7 @@ export default defineConfig({
     isolate: false,
     // Tests make much short-lived garbage, and a larger young generation collects it less often.
     execArgv: ["--max-semi-space-size=64"],
-    // Node loads the build faster by itself.
+    // Node imports `dist` directly, which is faster than through Vite.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     setupFiles: ["test/seed.ts"],
     sequence: { sequencer: SlowFirst },
@@ -93,7 +93,7 @@ export default defineConfig({
     hookTimeout: 300_000,
     projects: [
       project("unit", 10, { setupFiles: ["test/no-process.ts"], testTimeout: 90_000 }),
-      project("processes", 20),
+      project("processes", 20, { globalSetup: noProcessLeft }),
       // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
       project("simulator", 10, { testTimeout: 900_000 }),
       project("clusters", 45, { globalSetup: noProcessLeft }),
@@ -102,6 +102,7 @@ export default defineConfig({
       project("long", 60, {
         globalSetup: noProcessLeft,
         maxWorkers: 2,
+        testTimeout: 900_000,
         sequence: { groupOrder: 1 },
       }),
       project("versions", 60, { globalSetup: noProcessLeft }),

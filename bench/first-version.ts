@@ -1,7 +1,8 @@
 /**
- * `npm run bench -- first-version [--quick] [--only sqlite,disk,masters,large]`
+ * `npm run bench -- first-version [--quick] [--only sqlite,disk,masters,large,last]`
  *
- * Compares this version with 0.1.0, also under loads that an optimization could hurt. Each version has its own
+ * Compares this version with 0.1.0, also under loads that an optimization could hurt. `last` compares it
+ * with the last release. Each version has its own
  * cluster and its own SDK. Both stay alive and take turns.
  */
 import { copyFileSync } from "node:fs";
@@ -20,6 +21,8 @@ import { runSuite } from "./suite.ts";
 
 interface Setup {
   readonly rounds: number;
+  /** The default is 0.1.0. */
+  readonly release?: "0.6.0";
   readonly masters?: number;
   /** The delay added to each fsync of the master. */
   readonly syncMs?: number;
@@ -52,6 +55,11 @@ export function runFirstVersion(args: readonly string[]): Promise<void> {
         const millions = quick ? 1 : 10;
         return compare({ rounds: 1 }, [[`one job of ${millions} million`, "map", millions * 1e6]]);
       },
+      last: () =>
+        compare({ rounds: 3 * rounds, release: "0.6.0" }, [
+          ["÷ 0.6.0: one task at a time", "oneByOne", 1_000],
+          ["÷ 0.6.0: one job of 200,000 tasks", "map", 200_000],
+        ]),
     };
   });
 }
@@ -64,13 +72,13 @@ async function compare(setup: Setup, loads: readonly Load[]): Promise<Row[]> {
     for (const desk of [today, before]) await desk(step, Math.min(3 * count, 50_000));
     const rate = (desk: Desk) => () => desk(step, count);
     const ratio = await ratioOfRates(setup.rounds, rate(today), rate(before));
-    rows.push({ what, goal: { atLeast: 1 }, ...ratio });
+    rows.push({ what, goal: { atLeast: setup.release ? 0.97 : 1 }, ...ratio });
   }
   return rows;
 }
 
 export async function startBothVersions(open: Closer, setup: Partial<Setup> = {}) {
-  const first = installRelease("0.1.0");
+  const first = installRelease(setup.release ?? "0.1.0");
   open.defer(async () => first[Symbol.dispose]());
   for (const file of ["desk-program.ts", "noop-rate.ts", "tasks.ts"]) {
     copyFileSync(join(dirname(deskProgram), file), join(first.project, file));

@@ -21,7 +21,7 @@ const children = [
   "worker/slots/slot-main",
   "worker/slots/slot-thread",
 ];
-/** These packages are native or face the network. Users can update them without a new Skein. */
+/** Native and network packages stay unbundled, so users can update them. Each must load with `require`. */
 const installed = [
   "esbuild",
   "@photostructure/sqlite",
@@ -29,7 +29,6 @@ const installed = [
   "fastify",
   "light-my-request",
   "prom-client",
-  "srvx",
   "undici",
   "ws",
 ];

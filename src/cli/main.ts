@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // The `skein` command.
 //
-// A start is mostly the loading of modules, so the build packs the daemons and the short commands into one
+// Loading modules takes most of a start, so the build packs the daemons and the short commands into one
 // file each (scripts/bundle.mjs). All other commands load the modules. This file imports nothing at its top,
 // because every start would pay for it.
 

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { errorKinds, fromProblem, isErrorCode, SkeinError, toProblem } from "./errors.ts";
 import type { ErrorCode } from "./errors.ts";
 
@@ -53,4 +53,21 @@ describe("the error table", () => {
     expect(isErrorCode("toString")).toBe(false);
     expect(isErrorCode("not_found")).toBe(true);
   });
+});
+
+it("recognizes the errors of another copy of the class, and nothing that only has its name", async () => {
+  const copy = await vi.importActual<typeof import("./errors.ts")>("./errors.ts?copy");
+  expect(copy.SkeinError).not.toBe(SkeinError);
+  const error = new copy.SkeinError("not_found", "It is gone.");
+  class Special extends SkeinError {}
+  const named = Object.assign(new Error("a task's own"), { name: "SkeinError" });
+  const values: unknown[] = [error, new Special("not_found", ""), named, null, "text"];
+  expect(values.map((value) => value instanceof SkeinError)).toEqual([
+    true,
+    true,
+    false,
+    false,
+    false,
+  ]);
+  expect(error instanceof Special).toBe(false);
 });

@@ -416,6 +416,17 @@ export class SkeinError extends Error {
     Object.defineProperty(this, "details", { value: details });
   }
 
+  /** A slot, a task's bundle and an installed package each have their own copy of this class. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    if (Object.prototype.isPrototypeOf.call(this.prototype, value as object)) return true;
+    return (
+      this === SkeinError &&
+      value instanceof Error &&
+      value.name === "SkeinError" &&
+      "details" in value
+    );
+  }
+
   get kind(): ErrorKind {
     return errorKinds[this.code];
   }

@@ -10,15 +10,6 @@ export { SkeinError } from "../protocol/errors.ts";
 export { StoredFile } from "../files/stored-file.ts";
 export { parseDuration, parseSize } from "./units.ts";
 
-// The errors of `ctx.skein` come from the slot's own copy of the class.
-Object.defineProperty(SkeinError, Symbol.hasInstance, {
-  value(this: { readonly prototype: object }, value: unknown): boolean {
-    if (!(value instanceof Error)) return false;
-    if (this === SkeinError && value.name === "SkeinError") return true;
-    return Object.prototype.isPrototypeOf.call(this.prototype, value);
-  },
-});
-
 interface Slot {
   readonly loading: boolean;
   readonly connect?: (options: unknown) => Promise<unknown>;

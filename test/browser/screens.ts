@@ -1,6 +1,7 @@
 /**
  * `npm run screens [-- NAME …]` writes screenshots of the sample cluster (studio.ts) to docs/screens: light,
- * dark and 390 pixels wide. After changing a screen, take them again and review them.
+ * dark and 390 pixels wide. After changing a screen, take them again and review them. Git keeps only those
+ * that the manual shows.
  */
 import { mkdir, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";

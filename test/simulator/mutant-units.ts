@@ -10,7 +10,7 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 /** Runs these tests with the mutant in the source; true when one fails, or does not end. */
 export function noticedByUnits(mutant: Mutant, tests: readonly string[]): Promise<boolean> {
   const [patch] = mutant.patches;
-  const args = ["vitest", "run", "--project=unit", "--project=processes", "--bail", "1", ...tests];
+  const args = ["vitest", "run", "--bail", "1", ...tests];
   const env = { ...process.env, SKEIN_MUTANT: JSON.stringify(patch) };
   const child = spawn("npx", args, { cwd: root, env, stdio: "ignore", detached: true });
   return new Promise((resolve, reject) => {

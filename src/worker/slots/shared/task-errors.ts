@@ -70,7 +70,8 @@ function asWritten(stack: string): string {
 }
 
 const bundleFolder = /(?:file:\/\/)?\/[^\s()]*\/bundles\//;
-const ownFrame = /^\s+at .*[\\/]worker[\\/]slots[\\/](?:child[\\/])?slot-[a-z]+\.m?[jt]s/;
+const ownFrame =
+  /^\s+at .*[\\/]worker[\\/](?:slots[\\/](?:child[\\/])?slot-[a-z]+\.m?[jt]s|replicas[\\/]replica-main\.mjs)/;
 
 function textOr(value: unknown, otherwise: string): string {
   return typeof value === "string" ? value : otherwise;
