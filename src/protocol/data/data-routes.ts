@@ -78,7 +78,7 @@ export const dataRoutes = {
     method: "GET",
     path: "/v1/payloads/:hash/copies",
     may: may.view,
-    summary: "Who has a copy of stored bytes",
+    summary: "The machines that have a copy of stored bytes",
     params: hashPath,
     answer: copiesSchema,
   },
