@@ -31,10 +31,23 @@ test("what the first task keeps is needed by all, and no reason to replace a slo
   const { process, room } = trial(1_000);
   process.kept = 700;
   expect(room.isUsedUp()).toBe(false);
-  process.kept = 840;
+  process.kept = 810;
   expect(room.isUsedUp()).toBe(false);
   process.kept = 990;
   expect(room.isUsedUp()).toBe(true);
+});
+
+test("tasks that each keep as much get a new slot before one of them reaches the limit", () => {
+  // The limit applies to resident memory, which is a little more than what is kept.
+  const pages = 15;
+  for (let first = 300; first <= 900; first += 3) {
+    for (let each = 1; each <= first - 50 && first + each + pages < 1_000; each += 3) {
+      let kept = first;
+      const room = new MemoryRoom(1_000, { resident: () => kept + pages, kept: () => kept });
+      while (!room.isUsedUp() && kept + pages < 1_000) kept += each;
+      if (kept + pages >= 1_000) expect.fail(`${first} and ${each} for each task gave ${kept}`);
+    }
+  }
 });
 
 test("tasks that leave garbage alone do not pay for a collection each", () => {

@@ -11,6 +11,8 @@ import { limits } from "../../../protocol/limits.ts";
 
 /** Garbage is collected again when the process has grown by this share of the limit. */
 const growthShare = 1 / 8;
+/** The limit applies to resident memory. This share of it is left for pages that hold nothing that is kept. */
+const spareShare = 1 / 16;
 
 /** The process's resident bytes, and the bytes still in use after a collection. */
 export interface Memory {
@@ -39,10 +41,13 @@ export class MemoryRoom {
     if (this.#memory.resident() <= this.#collectAt) return false;
     const kept = this.#memory.kept();
     if (isFirst && kept > this.#line) {
-      this.#line = kept + Math.max(0, this.#limit - kept) * limits.leftBehindShare;
+      const remainder = Math.max(0, this.#limit * (1 - spareShare) - kept);
+      this.#line = kept + remainder * limits.leftBehindShare;
     }
-    const grown = this.#memory.resident() + this.#limit * growthShare;
-    this.#collectAt = Math.max(this.#line, grown);
+    const resident = this.#memory.resident();
+    // Near the limit, the usual step would pass the limit before the next look.
+    const step = Math.min(this.#limit * growthShare, (this.#limit - resident) / 4);
+    this.#collectAt = Math.max(this.#line, resident + step);
     return kept > this.#line;
   }
 }
