@@ -143,6 +143,8 @@ export const jobSpecSchema = z.strictObject({
   overlap: z.enum(overlaps).optional(),
   /** All tasks start together and restart together. */
   gang: z.boolean().optional(),
+  /** Up to this many attempts of a function run at once in one process, which `needs` then describes. */
+  perSlot: z.int().min(2).max(10_000).optional(),
 } satisfies Partial<Record<keyof JobSpec, z.ZodType>>);
 
 export type JobSpecInput = z.input<typeof jobSpecSchema>;

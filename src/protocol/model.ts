@@ -120,9 +120,11 @@ export interface StdinPiece {
 export const commandsLabel = { name: "skein.commands", value: "2" } as const;
 /** A hidden label that marks workers that support a command's `files`. */
 export const filesLabel = { name: "skein.files", value: "1" } as const;
+/** A hidden label that marks workers that have shared slots. Each job with `perSlot` requires it. */
+export const sharingLabel = { name: "skein.sharing", value: "1" } as const;
 
 export function isHiddenLabel(name: string): boolean {
-  return name === commandsLabel.name || name === filesLabel.name;
+  return name === commandsLabel.name || name === filesLabel.name || name === sharingLabel.name;
 }
 
 /** The longest backoff of a job that names no maximum, unless its first backoff is longer. */
@@ -172,6 +174,8 @@ export interface JobSpec {
   readonly gang?: boolean | undefined;
   /** Set if a schedule made the job. `wall` is the time that was meant. */
   readonly scheduled?: { readonly name: string; readonly wall: number } | undefined;
+  /** Up to this many attempts run at once in one slot, and `needs` describes that slot. It is at least 2. */
+  readonly perSlot?: number | undefined;
 }
 
 // ── drills ───────────────────────────────────────────────────────────────────────────────

@@ -27,7 +27,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   troubleSet: { 1: 6, 2: 7 },
 
   // Jobs. `jobCreated` has one version for each level in `specLevels`.
-  jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5 },
+  jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5, 5: 7 },
   partAdded: { 1: 1, 2: 3 },
   jobClosed: { 1: 1 },
   jobStopping: { 1: 1 },
@@ -123,6 +123,7 @@ const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSpec) => nu
   overlap: 5,
   gang: 5,
   scheduled: 5,
+  perSlot: 7,
 };
 
 /** The level from which on this version of an entry may be written. */
