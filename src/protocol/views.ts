@@ -363,7 +363,16 @@ export const statusSchema = z.object({
   asks: z.object({ tasks: z.int(), jobs: z.array(z.string()) }).optional(),
   stateBytes: z.number(),
   snapshot: z.object({ index: z.int() }).nullable(),
-  archive: z.object({ watermark: z.int() }),
+  /** Older masters give only the watermark. */
+  archive: z.object({
+    watermark: z.int(),
+    bytes: z.int().optional(),
+    bytesMax: z.int().optional(),
+    /** Every job that ended after this time is kept. Absent while no job has been deleted. */
+    since: z.string().optional(),
+    /** True if `bytesMax` makes the archive cover less time than `archiveMs`. */
+    cutBySize: z.boolean().optional(),
+  }),
   /** The first moment that this master can rebuild, and the disk space of its history (X4). */
   history: z
     .object({ since: z.string(), batch: z.int(), bytes: z.number(), bytesMax: z.number() })
