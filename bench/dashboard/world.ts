@@ -3,7 +3,7 @@
  * another process, and jobs in every state.
  */
 import { spawn, type ChildProcess } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { createClient, type Client } from "skein/client";
 import { ProcessCluster, endProcess, until } from "../../test/processes/process-cluster.ts";
 import { look, type Seen } from "../cluster.ts";
+import { profiled, profileHook } from "../profiled.ts";
 
 export interface Size {
   readonly jobs: number;
@@ -54,7 +55,7 @@ export const slotsPerWorker = 2;
 const inFlight = 32;
 const tasksPerPart = 5_000;
 const crowdProgram = fileURLToPath(new URL("crowd.ts", import.meta.url));
-const hooks = ["../probe.mjs", "profile.mjs"].map((name) => new URL(name, import.meta.url).href);
+const hooks = [new URL("../probe.mjs", import.meta.url).href, profileHook];
 
 export interface WorldOptions {
   readonly size: Size;
@@ -74,7 +75,7 @@ export async function startWorld(options: WorldOptions): Promise<World> {
     env: (dir) => ({
       NODE_OPTIONS: hooks.map((hook) => `--import ${hook}`).join(" "),
       SKEIN_PROBE: join(dir, "probe"),
-      SKEIN_PROFILE: profile ?? "",
+      BENCH_PROFILE: profile ?? "",
     }),
   });
   let crowd: ChildProcess | undefined;
@@ -146,19 +147,6 @@ export function startCrowd(
     if (code) throw new Error(`the simulated workers exited with code ${code}`);
   });
   return child;
-}
-
-async function profiled<T>(path: string | undefined, run: () => Promise<T>): Promise<T> {
-  if (path === undefined) return run();
-  const flag = `${path}.on`;
-  writeFileSync(flag, "");
-  await sleep(1_000);
-  try {
-    return await run();
-  } finally {
-    rmSync(flag);
-    await sleep(3_000);
-  }
 }
 
 // ── jobs ─────────────────────────────────────────────────────────────────────────────────

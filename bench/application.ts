@@ -1,0 +1,75 @@
+/** Jobs as a web application sends them, and what they do. Skein's tasks and the peers' workers share this file. */
+import { existsSync, renameSync, writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+
+/**
+ * - `plain` returns its number, and `answer` is the same with a caller who waits for the result.
+ * - `printing` also writes a line to its log. `delayed` is due in a week.
+ * - `waiting` waits for somebody else, and `crowd` until all other jobs have started too.
+ * - `after`, `mapping` and `running` are flows, whose parent adds up the results of its children.
+ */
+export type Work = "plain" | "answer" | "printing" | "delayed" | "waiting" | "crowd" | Flow;
+export type Flow = "after" | "mapping" | "running";
+
+export interface Input {
+  readonly n: number;
+  readonly to: string;
+  readonly template: string;
+}
+
+export const names = Array.from({ length: 20 }, (_, i) => `send-${i}`);
+export const waitMs = 200;
+export const delayMs = 7 * 86_400_000;
+export const childrenEach = 10;
+export const crowdSize = 10_000;
+
+export function isFlow(work: Work): work is Flow {
+  return work === "after" || work === "mapping" || work === "running";
+}
+
+/** Picks one of the twenty names, or one of twenty tasks. */
+export function pick<T>(twenty: readonly T[], n: number): T {
+  const one = twenty[n % twenty.length];
+  if (one === undefined) throw new Error(`there is no job ${n}`);
+  return one;
+}
+
+/** It has about 60 bytes as JSON. */
+export const inputOf = (n: number): Input => ({
+  n,
+  to: `user${n}@example.com`,
+  template: "welcome",
+});
+export const keyOf = (n: number): string => `order-${n}`;
+export const labelsOf = (n: number) => ({ order: String(n), customer: `c${n % 1_000}` });
+export const lineOf = ({ n, to }: Input): string => `sent message ${n} to ${to}`;
+
+export function childrenOf(parent: number): number[] {
+  return Array.from({ length: childrenEach }, (_, i) => parent * childrenEach + i);
+}
+
+export function total(numbers: readonly number[]): number {
+  return numbers.reduce((a, b) => a + b, 0);
+}
+
+export function checkResult(work: Work, n: number, result: unknown): void {
+  const right = isFlow(work) ? total(childrenOf(n)) : n;
+  if (result !== right) throw new Error(`job ${n} gave ${String(result)}, not ${right}`);
+}
+
+let arrived = 0;
+let release = (): void => {};
+const released = new Promise<void>((resolve) => (release = resolve));
+
+/**
+ * Returns only when the whole crowd is in this process at once. The last job to arrive writes the process's id
+ * to the file $BENCH_CROWD, and all go on when the benchmark has removed it.
+ */
+export async function joinCrowd(): Promise<void> {
+  if (++arrived < crowdSize) return released;
+  const file = process.env["BENCH_CROWD"] ?? "";
+  writeFileSync(`${file}.draft`, String(process.pid));
+  renameSync(`${file}.draft`, file);
+  while (existsSync(file)) await sleep(50);
+  release();
+}

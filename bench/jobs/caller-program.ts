@@ -1,0 +1,38 @@
+/** A program with callers. Each side has its own, so that no side pays for the garbage of another. */
+import { serveParent } from "../program.ts";
+import type { Caller, Setup, SystemName } from "./system.ts";
+
+/** How many jobs of each batch are read back afterwards. */
+const samplesEach = 20;
+
+let caller: Caller;
+let isSampled = false;
+const samples: [n: number, id: string][] = [];
+
+const methods = {
+  async open(_system: SystemName, address: unknown, setup: Setup): Promise<void> {
+    // The address is the one that this system's servers gave.
+    caller = await (await import("./skein.ts")).openSkeinCaller(address as never, setup);
+    isSampled = setup.work !== "answer" && setup.work !== "delayed";
+  },
+
+  /** Each caller sends its next job when the last one is acknowledged. */
+  async send(from: number, to: number, callers: number): Promise<void> {
+    const stride = Math.ceil((to - from) / samplesEach);
+    let next = from;
+    const one = async () => {
+      for (let n = next++; n < to; n = next++) {
+        const id = await caller.send(n);
+        if (isSampled && (to - 1 - n) % stride === 0) samples.push([n, id]);
+      }
+    };
+    await Promise.all(Array.from({ length: callers }, one));
+  },
+
+  async check(): Promise<void> {
+    await Promise.all(samples.splice(0).map(([n, id]) => caller.check(n, id)));
+  },
+};
+export type CallerProgram = typeof methods;
+
+serveParent(methods);

@@ -1,0 +1,66 @@
+/** The shapes of load whose rate is compared, with the ratios to BullMQ that Skein must and should reach. */
+import { childrenEach, waitMs } from "../application.ts";
+import type { Load } from "./side.ts";
+
+export interface Shape extends Load {
+  readonly what: string;
+  readonly goal?: { readonly atLeast: number; readonly target: number };
+  /** Every fsync of every server takes this much longer. */
+  readonly syncMs?: number;
+}
+
+const goal = (atLeast: number, target: number) => ({ goal: { atLeast, target } });
+const stream = { work: "plain", callers: 64 } as const;
+const flows = `flows of ${childrenEach} children`;
+const apart = { callers: 1, programs: 16 } as const;
+
+export const shapes = {
+  stream: { ...stream, what: "64 callers submit one job each and go on", ...goal(1, 1.5) },
+  "slow-disk": {
+    ...stream,
+    what: "64 callers go on, and every fsync is 2 ms slower",
+    syncMs: 2,
+    ...goal(1.5, 3),
+  },
+  answer: { ...stream, what: "64 callers wait for each result", work: "answer", ...goal(1.5, 3) },
+  waiting: {
+    ...stream,
+    what: `jobs that wait ${waitMs} ms, 200 at once`,
+    work: "waiting",
+    atOnce: 200,
+    ...goal(1, 1.5),
+  },
+  after: { ...stream, what: `${flows} by \`after\``, work: "after", ...goal(1.5, 3) },
+  printing: {
+    ...stream,
+    what: "64 callers go on, and each job prints a line",
+    work: "printing",
+    ...goal(1, 1.5),
+  },
+  "stream-1024": { ...stream, what: "1,024 callers go on", callers: 1_024, ...goal(1.5, 2.5) },
+  "waiting-2000": {
+    ...stream,
+    what: `jobs that wait ${waitMs} ms, 2,000 at once`,
+    work: "waiting",
+    atOnce: 2_000,
+    ...goal(1, 1.5),
+  },
+  "parents-map": {
+    ...stream,
+    what: `${flows} by \`ctx.skein.map\``,
+    work: "mapping",
+    ...goal(1, 1.5),
+  },
+  "parents-run": {
+    ...stream,
+    what: `${flows} by \`ctx.skein.run\``,
+    work: "running",
+    ...goal(1, 1.5),
+  },
+  "programs-stream": { ...apart, what: "16 programs with one caller each go on", work: "plain" },
+  "programs-answer": {
+    ...apart,
+    what: "16 programs with one caller each wait for each result",
+    work: "answer",
+  },
+} as const satisfies Record<string, Shape>;

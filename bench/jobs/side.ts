@@ -1,0 +1,104 @@
+/**
+ * One system under load: its servers, and the programs that call them. The clock of a batch runs from its first
+ * submit until the servers have stored its last outcome.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import type { Closer } from "../../src/lib/closer.ts";
+import { startProgram, type Program } from "../program.ts";
+import type { CallerProgram } from "./caller-program.ts";
+import type { Servers, Setup, SystemName } from "./system.ts";
+
+export interface Load extends Setup {
+  /** The callers in each program. */
+  readonly callers: number;
+  readonly programs?: number;
+}
+
+export interface Run {
+  readonly jobs: number;
+  readonly seconds: number;
+}
+
+const callerProgram = fileURLToPath(new URL("./caller-program.ts", import.meta.url));
+const stalledMs = 60_000;
+
+export class Side {
+  readonly servers: Servers;
+  readonly programs: readonly Program<CallerProgram>[];
+  /** The jobs or flows that these servers have seen. */
+  sent = 0;
+  /** Jobs a second in the last batch. */
+  rate = 0;
+  readonly #load: Load;
+
+  private constructor(servers: Servers, programs: Side["programs"], load: Load) {
+    this.servers = servers;
+    this.programs = programs;
+    this.#load = load;
+  }
+
+  /** `env` is for the callers' programs. */
+  static async open(
+    open: Closer,
+    of: { system: SystemName; servers: Servers; load: Load; env?: Setup["env"] },
+  ): Promise<Side> {
+    const { system, servers, load, env } = of;
+    const programs = Array.from({ length: load.programs ?? 1 }, () =>
+      open.use(startProgram<CallerProgram>(callerProgram, env)),
+    );
+    await Promise.all(programs.map((one) => one.call("open", system, servers.address, load)));
+    return new Side(servers, programs, load);
+  }
+
+  /**
+   * Runs for at least that long. Callers that do not wait could submit far more in that time than the servers can
+   * run, so the last rate decides how many jobs they send.
+   */
+  async runFor(wantedSeconds: number): Promise<Run> {
+    const least = Math.max(this.#load.callers * this.programs.length, this.#load.atOnce ?? 0);
+    let [jobs, seconds] = [0, 0];
+    while (seconds < wantedSeconds) {
+      // A short batch would mostly measure its own start and end.
+      const nextSeconds = Math.max(1.1 * (wantedSeconds - seconds), wantedSeconds / 4);
+      const batch = await this.run(Math.max(least, Math.ceil(this.rate * nextSeconds)));
+      jobs += batch.jobs;
+      seconds += batch.seconds;
+    }
+    return { jobs, seconds };
+  }
+
+  async run(jobs: number): Promise<Run> {
+    const { programs, sent } = this;
+    const edge = (at: number) => sent + Math.round((jobs * at) / programs.length);
+    const began = performance.now();
+    await Promise.all(
+      programs.map((one, at) => one.call("send", edge(at), edge(at + 1), this.#load.callers)),
+    );
+    this.sent += jobs;
+    await this.#drained(jobs, began);
+    const seconds = (performance.now() - began) / 1_000;
+    this.rate = jobs / seconds;
+    return { jobs, seconds };
+  }
+
+  /** Reads back a sample of the jobs since the last check. */
+  async check(): Promise<void> {
+    await Promise.all(this.programs.map((one) => one.call("check")));
+    await this.servers.check?.(this.sent);
+  }
+
+  /** Asks only after the last submit, and more often as the end comes near, so that asking costs next to nothing. */
+  async #drained(jobs: number, began: number): Promise<void> {
+    for (let [least, movedAt] = [Infinity, began]; ;) {
+      const missing = await this.servers.missing(this.sent);
+      const now = performance.now();
+      if (missing === 0) return;
+      if (missing < 0) throw new Error(`there are ${-missing} more jobs than were sent`);
+      if (missing < least) [least, movedAt] = [missing, now];
+      if (now - movedAt > stalledMs) throw new Error(`${missing} of ${jobs} jobs did not succeed`);
+      const leftMs = ((now - began) * missing) / Math.max(1, jobs - missing);
+      await sleep(Math.min(Math.max(5, leftMs / 4), (now - began) / 10, 1_000));
+    }
+  }
+}

@@ -1,0 +1,33 @@
+/** What the benchmark needs of Skein and of each peer: servers, and a caller that another process can open. */
+import type { Work } from "../application.ts";
+
+export type SystemName = "Skein" | "BullMQ" | "graphile-worker";
+
+export interface Setup {
+  readonly work: Work;
+  /** How many jobs run at once in one process, for work that waits. */
+  readonly atOnce?: number;
+  /** Added to the environment of all servers. */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+export interface Servers<Address = unknown> {
+  /** Plain data, with which a caller finds the servers. */
+  readonly address: Address;
+  /** The processes that were started. They may have children. */
+  pids(): number[];
+  /**
+   * How many of the `sent` jobs or flows have not reached their end: stored for delayed jobs, and succeeded for
+   * all others. It is negative if there are too many. One call is one cheap request.
+   */
+  missing(sent: number): Promise<number>;
+  /** Throws if the work was not done, where `missing` and the callers cannot tell. */
+  check?(sent: number): Promise<void>;
+}
+
+export interface Caller {
+  /** Submits job or flow `n`, and returns its id. If the work is `answer`, it waits for the result and checks it. */
+  send(n: number): Promise<string>;
+  /** Throws unless the job has the right result, and the right log. */
+  check(n: number, id: string): Promise<void>;
+}

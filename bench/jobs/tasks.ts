@@ -1,0 +1,48 @@
+/** Skein's tasks for the jobs of application.ts. Each sort of work has twenty names. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { defineTask, type Task, type TaskContext } from "skein";
+import * as app from "../application.ts";
+
+type Run = (input: app.Input, ctx: Required<TaskContext>) => number | Promise<number>;
+
+function twenty(sort: string, run: Run, policy: object = {}): Task<app.Input, number>[] {
+  return app.names.map((name) => defineTask({ ...policy, name: `${sort}${name}`, run }));
+}
+
+export const plain = twenty("", ({ n }) => n);
+
+export const printing = twenty("printing-", (input) => {
+  console.log(app.lineOf(input));
+  return input.n;
+});
+
+const wait: Run = ({ n }) => sleep(app.waitMs, n);
+
+/** By the number of attempts that share a slot. */
+export const waiting = new Map(
+  [200, 2_000].map((perSlot) => [perSlot, twenty(`waiting-${perSlot}-`, wait, { perSlot })]),
+);
+
+export const crowd = twenty("crowd-", ({ n }) => app.joinCrowd().then(() => n), {
+  perSlot: app.crowdSize,
+});
+
+export const sum = defineTask({ name: "sum", run: (results: number[]) => app.total(results) });
+
+export const mapping = twenty(
+  "mapping-",
+  async ({ n }, { skein }) => {
+    const children = await skein.map(app.pick(plain, n), app.childrenOf(n).map(app.inputOf));
+    return app.total(await children.results());
+  },
+  { perSlot: 200 },
+);
+
+export const running = twenty(
+  "running-",
+  async ({ n }, { skein }) => {
+    const run = (child: number) => skein.run(app.pick(plain, child), app.inputOf(child));
+    return app.total(await Promise.all(app.childrenOf(n).map(run)));
+  },
+  { perSlot: 200 },
+);
