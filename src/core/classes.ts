@@ -5,12 +5,12 @@
 // parents that a worker has enough of (F8). So they are set apart, in a class that lasts while any of them is ready.
 
 import type { WorkerNumber } from "../protocol/ids.ts";
-import { drillQueue, taskState, type JobSpec, type Needs } from "../protocol/model.ts";
+import { drillQueue, taskState, type Needs } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { insertJob, makeLine, removeJob } from "./job-line.ts";
 import { isCrowded, parentKeyOf } from "./flows/crowds.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
-import type { Amount, Job, State, TaskClass } from "./state.ts";
+import type { Amount, Job, JobSettings, State, TaskClass } from "./state.ts";
 
 /** Compares strings by code unit, so the order is the same on every machine and in every locale. */
 export function byText(a: string, b: string): number {
@@ -24,14 +24,14 @@ export function sortedAmounts(needs: Needs): readonly Amount[] {
     .filter(([, amount]) => amount > 0);
 }
 
-export function classKeyOf(spec: JobSpec): string {
+export function classKeyOf(spec: JobSettings): string {
   // Each version of a service is a class of its own, so that it can reserve a worker for itself.
   if (spec.serves) return JSON.stringify([spec.queue, spec.task]);
   const place = spec.childOf ? [spec.childOf.depth, spec.childOf.keeps] : [];
   return JSON.stringify([spec.queue, spec.priority, ...needsOf(spec), ...place]);
 }
 
-function needsOf({ needs, gang }: JobSpec) {
+function needsOf({ needs, gang }: JobSettings) {
   const pairs = (labels: Readonly<Record<string, string>>) =>
     Object.keys(labels)
       .toSorted(byText)

@@ -92,6 +92,6 @@ export type Effect =
   | { readonly kind: "note"; readonly note: Note };
 
 /** Call this when an attempt of the job begins or ends, because it may be a replica. */
-export function noteService({ serves }: JobSpec, effects: Effect[]): void {
+export function noteService({ serves }: Pick<JobSpec, "serves">, effects: Effect[]): void {
   if (serves) effects.push({ kind: "service", name: serves.service });
 }

@@ -1,12 +1,13 @@
 // Converts the state to plain data and back, for snapshots. Derived data, such as classes, timers, and
 // unsettled jobs, is omitted and rebuilt on load. The master serializes the plain data to bytes.
 
-import { servicesQueue, taskState } from "../protocol/model.ts";
+import { servicesQueue, taskState, type JobSpec } from "../protocol/model.ts";
 import { awakeOn, useSlots } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
+import { noteKindRuns, takeSpec, wholeSpec } from "./jobs/kinds.ts";
 import { featureLevels } from "./masters/feature-level.ts";
 import { levelOf, specLevel } from "./masters/level-table.ts";
 import { slotsMaxOf } from "./workers/register.ts";
@@ -83,6 +84,7 @@ export type Plain =
 /** The result shares the memory of columns and inputs. Serialize or clone it before the state changes. */
 export function encodeState(state: State): Plain {
   const {
+    kinds: _kinds,
     timers: _timers,
     wallTimers: _wallTimers,
     wallDoubtedUntil,
@@ -175,6 +177,9 @@ function encodeJob(job: Job): unknown {
     tasks,
     data,
     flow,
+    kind: _kind,
+    labels: _labels,
+    delayMs: _delayMs,
     paired: _paired,
     apartKey: _apart,
     otherA: _a,
@@ -184,6 +189,7 @@ function encodeJob(job: Job): unknown {
   const { count, run } = tasks;
   return {
     ...rest,
+    spec: wholeSpec(job),
     ...(data && { data }),
     ...(flow && { flow: encodeFlow(flow) }),
     tasks: {
@@ -267,7 +273,8 @@ export function decodeState(data: Plain): State {
   for (const worker of state.workers.values())
     state.workerNumbers.set(worker.info.id, worker.number);
   for (const item of loose["jobs"] as Loose[]) {
-    const job = decodeJob(item);
+    const job = decodeJob(state, item);
+    noteKindRuns(job.kind, job.runMicros, job.runCount);
     state.jobs.set(job.number, job);
     state.jobNumbers.set(job.id, job.number);
     sumAnew(job);
@@ -339,7 +346,7 @@ function decodeWorker(item: Loose): unknown {
   } as unknown as Worker;
 }
 
-function decodeJob(item: Loose): Job {
+function decodeJob(state: State, item: Loose): Job {
   const tasks = item["tasks"] as Loose;
   const run = tasks["run"] as Record<string, Uint8Array> | null;
   const data = item["data"] as Loose | undefined;
@@ -347,6 +354,7 @@ function decodeJob(item: Loose): Job {
   const bytes = (name: string) => asBytes(run?.[name]);
   return {
     ...item,
+    ...takeSpec(state, item["spec"] as JobSpec),
     waitsFor: new Set(item["waitsFor"] as number[]),
     dependents: new Set(item["dependents"] as number[]),
     paired: new Set(),

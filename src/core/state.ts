@@ -69,6 +69,8 @@ export interface State {
   /** The estimated memory use of all jobs, payloads, and names. */
   bytes: number;
 
+  /** Derived: the kinds of the jobs, by their keys. */
+  readonly kinds: Map<string, Kind>;
   /** Derived: the pending deadlines. Derived fields are never stored in a snapshot. */
   readonly timers: Timers;
   /** Derived: when delays and long backoffs end, in wall-clock time. */
@@ -151,10 +153,32 @@ export interface Totals {
   cancelled: number;
 }
 
+/** A spec without the two fields that differ between most jobs. */
+export type JobSettings = Omit<JobSpec, "labels" | "delayMs">;
+
+/** What many jobs have in common (see jobs/kinds.ts). */
+export interface Kind {
+  /** The JSON of `spec`. */
+  readonly key: string;
+  readonly spec: JobSettings;
+  readonly classKey: string;
+  readonly amounts: readonly Amount[];
+  /** Derived: its jobs in the state. */
+  jobs: number;
+  /** Derived: the total run time of its latest `runCount` attempts. It is only a hint for placement. */
+  runMicros: number;
+  runCount: number;
+}
+
 export interface Job {
   readonly number: JobNumber;
   readonly id: string;
-  readonly spec: JobSpec;
+  readonly kind: Kind;
+  /** The kind's own object, unless the job has rare fields. `wholeSpec` adds the next two fields. */
+  readonly spec: JobSettings;
+  /** JSON. Read it with `labelsOf`. */
+  readonly labels: string;
+  readonly delayMs: number;
   readonly classKey: string;
   /** Derived: while its ready tasks are in a class of their own, that class's key (see classes.ts). */
   apartKey: string | null;
@@ -475,6 +499,7 @@ export function createState(journalId: string): State {
     trimIndex: 0,
     totals: { submitted: 0, attempts: 0, attemptsLost: 0, succeeded: 0, failed: 0, cancelled: 0 },
     bytes: 0,
+    kinds: new Map(),
     timers: createTimers(),
     wallTimers: createTimers(),
     nameTimers: createTimers(),

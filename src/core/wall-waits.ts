@@ -29,8 +29,8 @@ export function isWallDoubted(state: State): boolean {
 }
 
 /** The wall-clock time at which the job's delay ends, if it goes by that clock too. */
-export function delayEndWall({ spec, createdWall, ignoresWall }: Job): number | undefined {
-  return spec.delayMs === 0 || ignoresWall ? undefined : createdWall + spec.delayMs;
+export function delayEndWall({ delayMs, createdWall, ignoresWall }: Job): number | undefined {
+  return delayMs === 0 || ignoresWall ? undefined : createdWall + delayMs;
 }
 
 /** Called for a job that is created with a delay. */

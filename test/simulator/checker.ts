@@ -162,7 +162,7 @@ export class Checker {
   #beforeDelayEnded(number: number): void {
     const { jobs, wall, leader } = this.shadow;
     const job = jobs.get(number);
-    const isDue = job !== undefined && wall >= job.createdWall + job.spec.delayMs;
+    const isDue = job !== undefined && wall >= job.createdWall + job.delayMs;
     this.#check(isDue, `T1: the delay of job ${number} ends before it is due`);
     const process = this.#world.masters.find(({ id }) => id === leader?.id)?.life?.process;
     const hasJumped = process?.wasJustSetAt(wall) === true;
@@ -189,7 +189,7 @@ export class Checker {
       this.#check(worker.info.labels[name] === value, `${where} is assigned in spite of ${name}`);
     }
     const isOver = this.#endedDelays.has(job.number);
-    const early = !isOver && shadow.time < job.createdTime + job.spec.delayMs;
+    const early = !isOver && shadow.time < job.createdTime + job.delayMs;
     this.#check(!early, `${where} is assigned before its delay is over`);
     for (let task = entry.first; task < entry.first + entry.count; task++) {
       this.#dispatch(job, task, entry.attempt, worker.info);

@@ -8,7 +8,8 @@ import { sortedAmounts } from "../classes.ts";
 import { isEnded, workerOf } from "../columns.ts";
 import { parentOf } from "./families.ts";
 import { refuse, type Refusal } from "../refusal.ts";
-import type { Job, State } from "../state.ts";
+import { labelsOf } from "../jobs/kinds.ts";
+import type { Job, JobSettings, State } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import type { AttemptName, Family, Parent } from "./flow.ts";
 
@@ -31,7 +32,7 @@ export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent)
     ...spec,
     queue: inherits.queue ? job.spec.queue : spec.queue,
     priority: inherits.priority ? job.spec.priority : spec.priority,
-    labels: { flow: job.spec.labels["flow"] ?? job.id, ...spec.labels },
+    labels: { flow: labelsOf(job)["flow"] ?? job.id, ...spec.labels },
     childOf: { job: job.id, task, depth, keeps: keeperOf(state, job, task) !== undefined },
   };
 }
@@ -86,7 +87,7 @@ function keeperOf(state: State, job: Job, task: number): string | undefined {
   return keeperOf(state, above, childOf.task);
 }
 
-function unlendable({ concurrency, needs }: JobSpec): string | undefined {
+function unlendable({ concurrency, needs }: JobSettings): string | undefined {
   if (concurrency !== null) return `the key "${concurrency.key}"`;
   const [name] = sortedAmounts(needs).find(([one]) => !isLendable(one)) ?? [];
   return name === undefined ? undefined : `the amount "${name}"`;

@@ -1,14 +1,13 @@
 // Indexes the unfinished jobs that have a unique name (F10). Each submitter has names of its own.
 
-import type { JobSpec } from "../../protocol/model.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, JobSettings, State } from "../state.ts";
 
-function keyOf({ by, unique }: JobSpec): string {
+function keyOf({ by, unique }: JobSettings): string {
   return JSON.stringify([by, unique]);
 }
 
 /** The jobs with the spec's unique name that have not ended and are not being stopped, oldest first. */
-export function namesakesOf(state: State, spec: JobSpec): Job[] {
+export function namesakesOf(state: State, spec: JobSettings): Job[] {
   return [...(state.unique.get(keyOf(spec)) ?? [])].filter(({ stopping }) => stopping === null);
 }
 

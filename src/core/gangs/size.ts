@@ -4,9 +4,14 @@
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { refuse, type Refusal } from "../refusal.ts";
+import type { JobSettings } from "../state.ts";
 
 /** `isOpen` says that more tasks may follow. */
-export function checkGangSize(spec: JobSpec, size: number, isOpen: boolean): Refusal | undefined {
+export function checkGangSize(
+  spec: JobSettings,
+  size: number,
+  isOpen: boolean,
+): Refusal | undefined {
   if (size > limits.gangMax) {
     return refuse("too_large", `A gang has at most ${limits.gangMax} tasks, not ${size}.`, {
       hint: "Give each member a larger part of the work.",

@@ -5,7 +5,6 @@ import { limits } from "../../protocol/limits.ts";
 import { splitLines } from "../../protocol/lines.ts";
 import { drillQueue, type JobSpec } from "../../protocol/model.ts";
 import { allocate, copyAs } from "../arrays.ts";
-import { classKeyOf, sortedAmounts } from "../classes.ts";
 import {
   bytesOfPart,
   bytesPerInput,
@@ -24,7 +23,7 @@ import { checkKeyRate, holdKeyRate } from "../rates/rates.ts";
 import { asGang, checkGangSize } from "../gangs/size.ts";
 import { keyChanged } from "../open-jobs.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
-import type { Job, Part, State } from "../state.ts";
+import type { Job, JobSettings, Part, State } from "../state.ts";
 import { sumDependent, sumPart } from "../sums.ts";
 import { addTasks } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
@@ -37,6 +36,7 @@ import { endJobIfDone, noteRetirable } from "./end-job.ts";
 import { checkSpecLevel } from "../masters/feature-level.ts";
 import { jobVersion } from "../masters/level-table.ts";
 import { rememberKey } from "./keys.ts";
+import { takeSpec } from "./kinds.ts";
 import { ensureQueue } from "./queue.ts";
 import { refuseVersion, stopJob } from "./stop.ts";
 import { useStored } from "../data/payload-uses.ts";
@@ -152,7 +152,7 @@ function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {
  */
 function roomFor(
   state: State,
-  { queue: name, childOf }: JobSpec,
+  { queue: name, childOf }: JobSettings,
   parts: readonly PartInput[],
   isDue = false,
 ): Refusal | undefined {
@@ -213,14 +213,17 @@ function dependencies(state: State, request: SubmitRequest) {
 }
 
 export function applyJobCreated(state: State, entry: JobCreated, effects: Effect[]): void {
-  const { spec } = entry;
+  const { kind, spec, classKey, labels, delayMs } = takeSpec(state, entry.spec);
   const job: Job = {
     number: entry.job,
     id: entry.id,
+    kind,
     spec,
-    classKey: classKeyOf(spec),
+    labels,
+    delayMs,
+    classKey,
     apartKey: null,
-    amounts: sortedAmounts(spec.needs),
+    amounts: kind.amounts,
     createdTime: state.time,
     createdWall: state.wall,
     startedWall: 0,
@@ -233,7 +236,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
     pairedWith: entry.pairedWith,
     dependents: new Set(),
     paired: new Set(),
-    wakeTime: state.time + spec.delayMs,
+    wakeTime: state.time + delayMs,
     tasks: createColumns(),
     parts: [],
     payloads: new Map(),

@@ -20,6 +20,7 @@ import { gangEnded } from "../gangs/life.ts";
 import { noteRunEnded } from "../schedules/runs.ts";
 import type { Job, State } from "../state.ts";
 import { sumDependent } from "../sums.ts";
+import { releaseKind } from "./kinds.ts";
 import { keepForArchive } from "../data/payloads.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
@@ -96,6 +97,7 @@ export function applyRetired(state: State, entry: Retired, effects: Effect[]): v
   assert(isRetirable(state, job), `job ${job.id} cannot be retired`);
   effects.push({ kind: "retired", job: job.number });
   keepForArchive(state, job);
+  releaseKind(state, job);
   state.finished.delete(job.number);
   state.retirable.delete(job.number);
   state.finishedTasks -= job.tasks.count;

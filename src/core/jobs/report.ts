@@ -44,6 +44,7 @@ import { emit, type Turn } from "../turn.ts";
 import { askTasks, mayAsk } from "../flows/asking.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
+import { noteRuns } from "./kinds.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { replicaEnded } from "../services/replica-ends.ts";
@@ -316,6 +317,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     dataOf(state, job).lastBlob = entry.blobs.at(-1) ?? "";
   }
   let over = 0;
+  let micros = 0;
   for (let i = 0; i < columns.count; i++) {
     const task = columns.tasks[i] ?? 0;
     const code = columns.codes[i] ?? 0;
@@ -328,12 +330,12 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     }
     endTask(state, job, task, { state: byte, reason: reason.code, attemptOver: own });
     if (own) over++;
-    job.runMicros += columns.micros[i] ?? 0;
+    micros += columns.micros[i] ?? 0;
     if ((code & storedBit) !== 0)
       useStored(state, job, decodeStored(outcomeItem(columns, i).value).hash);
   }
   for (const hash of entry.payloads ?? []) useStored(state, job, hash);
-  job.runCount += columns.count;
+  noteRuns(job, micros, columns.count);
   if (over > 0 && worker) {
     unbook(state, worker, job, over);
     touch(state, job, worker);
@@ -364,10 +366,8 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   unbook(state, worker, job, 1);
   const { task, attempt, lacked: hash } = entry;
   // An attempt that lacked data says nothing about how long the job's tasks run.
-  if (hash === undefined) {
-    job.runMicros += entry.micros;
-    job.runCount++;
-  } else {
+  if (hash === undefined) noteRuns(job, entry.micros, 1);
+  else {
     const times = timesLacked(job, task, hash);
     noteLack(state, job, task, { hash, attempt, worker: worker.number, times });
   }

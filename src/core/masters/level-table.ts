@@ -7,7 +7,7 @@
 import type { JobSpec } from "../../protocol/model.ts";
 import type { Entry, EntryKind } from "../entry.ts";
 import { present } from "../invariants.ts";
-import type { State } from "../state.ts";
+import type { JobSettings, State } from "../state.ts";
 
 type VersionOf<Kind extends EntryKind> = Extract<Entry, { kind: Kind }>["v"];
 
@@ -94,7 +94,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 };
 
 /** Field → the level that a spec needs if the field is set. A function gives the level if it depends on the value. */
-const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSpec) => number)>> = {
+const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) => number)>> = {
   task: 1,
   code: 1,
   queue: 1,
@@ -156,12 +156,12 @@ export function entryLevel(entry: Entry): number {
 }
 
 // The cast only restores the type of the keys. Each submit walks this list, so it leaves out the first level.
-const laterFields = (Object.keys(specLevels) as (keyof JobSpec)[])
+const laterFields = (Object.keys(specLevels) as (keyof JobSettings)[])
   .map((field) => ({ field, level: specLevels[field] }))
   .filter(({ level }) => level !== 1);
 
 /** The level that a spec needs. A field that is false counts as not set. */
-export function specLevel(spec: JobSpec): number {
+export function specLevel(spec: JobSettings): number {
   let needed = 1;
   for (const { field, level } of laterFields) {
     if ((spec[field] ?? false) === false) continue;

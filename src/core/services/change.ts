@@ -4,6 +4,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobSpec, ServiceRoute } from "../../protocol/model.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
 import { checkLevel } from "../masters/feature-level.ts";
+import { wholeSpec } from "../jobs/kinds.ts";
 import { jobVersion, levelOf } from "../masters/level-table.ts";
 import { findKey } from "../jobs/keys.ts";
 import { ensureQueue } from "../jobs/queue.ts";
@@ -113,7 +114,7 @@ function newSpec(
   const target = service && targetOf(service);
   const newest = service?.record.versions.at(-1);
   const from = target ?? newest;
-  const base = from && jobOf(state, from).spec;
+  const base = from && wholeSpec(jobOf(state, from));
   const code = change.code ?? base?.code;
   if (!code) return undefined;
   const version = (newest?.number ?? 0) + 1;

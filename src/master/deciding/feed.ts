@@ -4,6 +4,7 @@
 import { keepsAudit } from "../../core/audit.ts";
 import type { Effect } from "../../core/effect.ts";
 import { isAsking } from "../../core/flows/asks.ts";
+import { labelsOf } from "../../core/jobs/kinds.ts";
 import type { Note } from "../../core/note.ts";
 import type { State } from "../../core/state.ts";
 import { endReasons } from "../../protocol/model.ts";
@@ -34,7 +35,8 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
       const job = state.jobs.get(effect.job);
       if (!job) return undefined;
       const { number, id, spec, createdWall: created } = job;
-      const { queue, labels, task, by } = spec;
+      const { queue, task, by } = spec;
+      const labels = labelsOf(job);
       const json = encodeJob(job);
       const audited = keepsAudit(state);
       return { kind: "job", number, id, queue, labels, task, by, audited, created, json };

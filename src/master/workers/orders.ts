@@ -1,6 +1,7 @@
 // Pure functions that turn `start` effects into messages for a worker.
 
 import { workLevel } from "../../core/masters/feature-level.ts";
+import { labelsOf } from "../../core/jobs/kinds.ts";
 import { partOf } from "../../core/tasks.ts";
 import type { Job, State } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
@@ -35,7 +36,7 @@ export function describeJob(job: Job, unseal = cannotOpen): JobDescriptor {
     needs: spec.needs,
     timeouts: spec.timeouts,
     killGraceMs: limits.killGraceMs,
-    labels: spec.labels,
+    labels: labelsOf(job),
     attemptsMax: spec.retry.attempts,
     finalErrors: spec.retry.finalErrors,
     ...(spec.traceparent === undefined ? {} : { traceparent: spec.traceparent }),

@@ -1,6 +1,7 @@
 // GET /v1/jobs: jobs ordered by number. The archive has every job and the final state of those that ended.
 // Only the state knows whether an unfinished job is open, waiting or running.
 
+import { labelsOf } from "../../../core/jobs/kinds.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
@@ -222,7 +223,7 @@ function valueOf(job: Job, field: string): string | number | null | undefined {
   if (field === "child") return String(spec.childOf !== undefined);
   if (isTrait(field)) return traitsOf(spec)[field];
   if (field === "asks") return String(asksOf(job) !== undefined);
-  if (field.startsWith(labelPrefix)) return labelOf(spec.labels, field);
+  if (field.startsWith(labelPrefix)) return labelOf(labelsOf(job), field);
   const { queue, task, by } = spec;
   return { queue, task, by, created: createdWall, ended: job.ended === "" ? null : job.endedWall }[
     field

@@ -2,6 +2,7 @@
 // job is submitted in parts and then closed. The parts are deterministic, so a repeated request with the same
 // key resumes the same job. If the job has not ended, its tasks that ask are retried in place instead (F9).
 
+import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import { crc32 } from "node:zlib";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
@@ -71,11 +72,11 @@ export async function retry(
   const source = await seeJob<Source>(
     context,
     number,
-    ({ id, spec, ended, flow }) => ({
-      id,
-      spec,
-      ended: ended !== "",
-      hasChildren: Boolean(flow?.children),
+    (job) => ({
+      id: job.id,
+      spec: wholeSpec(job),
+      ended: job.ended !== "",
+      hasChildren: Boolean(job.flow?.children),
     }),
     (row) => ({ id: row.id, spec: specOfRow(row), ended: true }),
   );

@@ -2,6 +2,7 @@
 // body that repeats is parsed only once (submit-body.ts). A waiting request subscribes inside the callback of
 // its own batch, so it cannot miss the outcome.
 
+import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import { hash, randomBytes } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import type { SubmitRequest } from "../../../core/jobs/create.ts";
@@ -214,7 +215,7 @@ async function submitError(
   const known = await seeJob(
     context,
     number,
-    (job) => ({ id: job.id, spec: job.spec, created: job.createdWall }),
+    (job) => ({ id: job.id, spec: wholeSpec(job), created: job.createdWall }),
     (row) => ({ id: row.id, spec: specOfRow(row), created: row.created }),
   ).catch(() => undefined); // The job has left the archive too, so there are no details.
   if (!known) return toError(refusal);

@@ -14,7 +14,7 @@ export function jobView(job: Job): JobView {
     jobRecord(job),
     commandOf(job.spec.code),
     originOf(job.spec),
-    delayOf(job.spec, job.createdWall),
+    delayOf(job, job.createdWall),
     waitingOf(job),
   );
 }
@@ -54,7 +54,7 @@ export function specOfRow(row: JobRow): JobSpec {
   return decodeJob(row.json).spec;
 }
 
-function originOf({ childOf, unique, scheduled }: JobSpec): Partial<JobView> {
+function originOf({ childOf, unique, scheduled }: Job["spec"]): Partial<JobView> {
   const view: Partial<JobView> = {};
   if (childOf) view.childOf = { job: childOf.job, task: childOf.task };
   if (unique !== undefined) view.unique = unique;
@@ -62,7 +62,10 @@ function originOf({ childOf, unique, scheduled }: JobSpec): Partial<JobView> {
   return view;
 }
 
-function delayOf({ delayMs }: JobSpec, created: number): Pick<JobView, "delayMs" | "due"> {
+function delayOf(
+  { delayMs }: Pick<JobSpec, "delayMs">,
+  created: number,
+): Pick<JobView, "delayMs" | "due"> {
   return delayMs > 0 ? { delayMs, due: new Date(created + delayMs).toISOString() } : {};
 }
 

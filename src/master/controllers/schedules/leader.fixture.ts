@@ -13,6 +13,7 @@ import { openBatch, type BatchPosition, type Turn } from "../../../core/turn.ts"
 import type { Schedule, ScheduleSettings } from "../../../core/schedules/schedule.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { noteWords } from "../../storage/archive/timeline/timeline-words.ts";
+import { labelsOf } from "../../../core/jobs/kinds.ts";
 import { decodeEntries, encodeEntries, entriesFormat } from "../../deciding/state-machine/codec.ts";
 import { calendar } from "./calendar.ts";
 import { Planner } from "./planner.ts";
@@ -132,7 +133,7 @@ export class Leader {
 
   /** The time that each job stands for, without its year and seconds: "03-28T01:00". */
   runs(): string[] {
-    return this.jobs().map(({ spec }) => spec.labels["scheduled"]?.slice(5, 16) ?? "");
+    return this.jobs().map((job) => labelsOf(job)["scheduled"]?.slice(5, 16) ?? "");
   }
 
   #open(): Turn {

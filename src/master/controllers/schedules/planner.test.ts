@@ -22,7 +22,7 @@ describe("each run happens once", () => {
     leader.clock.pass(1);
     const [job] = leader.jobs();
     const scheduled = "2027-06-01T12:05:00.000Z";
-    expect(job?.spec.labels).toEqual({ team: "a", schedule: "s", scheduled });
+    expect(JSON.parse(job?.labels ?? "")).toEqual({ team: "a", schedule: "s", scheduled });
     expect(job?.spec.scheduled).toEqual({ name: "s", wall: Date.parse(scheduled) });
     expect([job?.tasks.count, job?.open]).toEqual([1, false]);
   });

@@ -1,12 +1,13 @@
 // Reads the load of a span from its entries (X20), and measures what really happened.
 
+import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
 import { isAway } from "../../../core/workers/worker.ts";
 import { unended } from "../../../core/columns.ts";
 import { present } from "../../../core/invariants.ts";
 import { isAsking } from "../../../core/flows/asks.ts";
-import type { Job, State } from "../../../core/state.ts";
+import type { State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
 import { endReasons, isDrillWorker, type WorkerInfo } from "../../../protocol/model.ts";
 import { isLoad, type EntryOf, type JobLoad, type Load, type WorkerEntry } from "./load.ts";
@@ -60,7 +61,7 @@ export class Recorder {
     this.#clock = [{ time: since.time, wall: since.wall }];
     for (const job of state.jobs.values()) {
       if (job.ended !== "" || job.spec.serves) continue;
-      this.#addJob(job, job.createdTime);
+      this.#addJob({ id: job.id, spec: wholeSpec(job) }, job.createdTime);
       this.tasks += unended(job);
     }
     checkSize({ tasks: this.tasks, jobs: this.load.jobs.size });
@@ -141,7 +142,7 @@ export class Recorder {
     return known.wall + time - known.time;
   }
 
-  #addJob({ id, spec }: Pick<Job, "id" | "spec">, createdTime: number): JobLoad {
+  #addJob({ id, spec }: Pick<JobLoad, "id" | "spec">, createdTime: number): JobLoad {
     const job = { id, spec, createdTime, isFired: false, isDoomed: false, changes: [], runs: [] };
     this.load.jobs.set(id, job);
     return job;

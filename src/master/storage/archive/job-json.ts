@@ -5,6 +5,7 @@
 
 import { countsOf, jobStateOf } from "../../../core/explain/job-status.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
+import { labelsOf, wholeSpec } from "../../../core/jobs/kinds.ts";
 import type { Job } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import type { Dependency, JobSpec, JobState, Labels, TaskCounts } from "../../../protocol/model.ts";
@@ -48,7 +49,7 @@ export interface JobJson extends JobRecord {
 
 export function encodeJob(job: Job): string {
   // Spreading the record would take longer than building it.
-  return JSON.stringify(Object.assign(jobRecord(job), { spec: job.spec }) satisfies JobJson);
+  return JSON.stringify(Object.assign(jobRecord(job), { spec: wholeSpec(job) }) satisfies JobJson);
 }
 
 export function decodeJob(json: string): JobJson {
@@ -68,7 +69,7 @@ export function jobRecord(job: Job): JobRecord {
     kind: spec.code.kind,
     queue: spec.queue,
     priority: spec.priority,
-    labels: spec.labels,
+    labels: labelsOf(job),
     namespace: spec.namespace,
     by: spec.by,
     parent: spec.parent,

@@ -12,7 +12,11 @@ export function isTrait(field: string): field is keyof Traits {
 }
 
 /** `child` is "true" or absent, so the archive takes `child:false` as `!child:true`. */
-export function traitsOf({ childOf, unique, scheduled }: JobSpec): Traits {
+export function traitsOf({
+  childOf,
+  unique,
+  scheduled,
+}: Pick<JobSpec, "childOf" | "unique" | "scheduled">): Traits {
   return {
     ...(childOf && { child: "true", parent: childOf.job }),
     ...(unique !== undefined && { unique }),

@@ -1,0 +1,131 @@
+// A kind is what many jobs have in common: their spec without its own fields. The state holds each kind once,
+// and measures how long its tasks run. Users never meet the word.
+
+import type { JobSpec, Labels } from "../../protocol/model.ts";
+import { classKeyOf, sortedAmounts } from "../classes.ts";
+import type { Job, JobSettings, Kind, State } from "../state.ts";
+
+/** The own fields that most jobs lack. A job that has none uses its kind's settings as they are. */
+export interface RareFields extends Partial<Pick<JobSpec, RareName>> {
+  /** The name of the concurrency key. Its limit and rate belong to the kind. */
+  readonly key?: string;
+}
+
+type RareName = "traceparent" | "after" | "unique" | "childOf" | "scheduled" | "parent" | "retryOf";
+
+/** What a job adds to its kind. Fields at their default are absent. */
+export type OwnFields = RareFields & Partial<Pick<JobSpec, "labels" | "delayMs">>;
+
+const nothing: readonly never[] = [];
+const noLabels = "{}";
+
+/** The part of a spec that belongs to its kind. */
+export function commonOf(spec: JobSpec): JobSettings {
+  const {
+    labels: _labels,
+    delayMs: _delayMs,
+    traceparent: _traceparent,
+    unique: _unique,
+    childOf: _childOf,
+    scheduled: _scheduled,
+    ...common
+  } = spec;
+  const concurrency = spec.concurrency && { ...spec.concurrency, key: "" };
+  return Object.assign(common, { concurrency, after: nothing, parent: null, retryOf: null });
+}
+
+export function rareOf(spec: JobSettings): RareFields | null {
+  const { traceparent, after, unique, childOf, scheduled, parent, retryOf, concurrency } = spec;
+  const some = traceparent ?? unique ?? childOf ?? scheduled ?? parent ?? retryOf ?? concurrency;
+  if (some === null && after.length === 0) return null;
+  return {
+    ...(traceparent !== undefined && { traceparent }),
+    ...(after.length > 0 && { after }),
+    ...(unique !== undefined && { unique }),
+    ...(childOf && { childOf }),
+    ...(scheduled && { scheduled }),
+    ...(parent !== null && { parent }),
+    ...(retryOf !== null && { retryOf }),
+    ...(concurrency && { key: concurrency.key }),
+  };
+}
+
+export function withRare(common: JobSettings, rare: RareFields | null): JobSettings {
+  if (rare === null) return common;
+  const { key = "", ...fields } = rare;
+  const concurrency = common.concurrency && { ...common.concurrency, key };
+  return { ...common, ...fields, concurrency };
+}
+
+/** Labels as a job keeps them. One string takes less memory than an object and its values. */
+export function labelsText(labels: Labels): string {
+  const text = JSON.stringify(labels);
+  return text === noLabels ? noLabels : text;
+}
+
+export function labelsOf({ labels }: Pick<Job, "labels">): Labels {
+  return JSON.parse(labels) as Labels; // `labelsText` wrote it
+}
+
+export function ownFieldsOf(job: Job): OwnFields {
+  return {
+    ...(job.spec !== job.kind.spec && rareOf(job.spec)),
+    ...(job.labels !== noLabels && { labels: labelsOf(job) }),
+    ...(job.delayMs > 0 && { delayMs: job.delayMs }),
+  };
+}
+
+/** Puts a kind's settings and a job's own fields together again. */
+export function specFrom(common: JobSettings, own: OwnFields): JobSpec {
+  const { labels = {}, delayMs = 0, ...rare } = own;
+  return { ...withRare(common, rare), labels, delayMs };
+}
+
+/** The job's spec as it was submitted. */
+export function wholeSpec(job: Job): JobSpec {
+  return { ...job.spec, labels: labelsOf(job), delayMs: job.delayMs };
+}
+
+// ── the table ────────────────────────────────────────────────────────────────────────────
+
+/** The fields that a job takes from its spec. The job counts as a user of its kind from now on. */
+export function takeSpec(state: State, whole: JobSpec) {
+  const common = commonOf(whole);
+  const key = JSON.stringify(common);
+  const kind = state.kinds.get(key) ?? createKind(key, common);
+  if (kind.jobs++ === 0) state.kinds.set(key, kind);
+  const spec = withRare(kind.spec, rareOf(whole));
+  const classKey = spec.childOf ? classKeyOf(spec) : kind.classKey;
+  return { kind, spec, classKey, labels: labelsText(whole.labels), delayMs: whole.delayMs };
+}
+
+function createKind(key: string, spec: JobSettings): Kind {
+  const [classKey, amounts] = [classKeyOf(spec), sortedAmounts(spec.needs)];
+  return { key, spec, classKey, amounts, jobs: 0, runMicros: 0, runCount: 0 };
+}
+
+/** Called when a job leaves the state. */
+export function releaseKind(state: State, { kind }: Job): void {
+  if (--kind.jobs === 0) state.kinds.delete(kind.key);
+}
+
+// ── run times ────────────────────────────────────────────────────────────────────────────
+
+/** Older runs fade, so that a kind that has become slow is soon known as slow. */
+const runsMax = 1_024;
+
+/** Adds attempts that have ended to the measures of a job and its kind. */
+export function noteRuns(job: Job, micros: number, count: number): void {
+  job.runMicros += micros;
+  job.runCount += count;
+  noteKindRuns(job.kind, micros, count);
+}
+
+export function noteKindRuns(kind: Kind, micros: number, count: number): void {
+  kind.runMicros += micros;
+  kind.runCount += count;
+  while (kind.runCount > runsMax) {
+    kind.runMicros = Math.floor(kind.runMicros / 2);
+    kind.runCount = Math.floor(kind.runCount / 2);
+  }
+}
