@@ -20,6 +20,7 @@ export const bytesPerUse = 80;
 /** The leader's memory for the places of a blob's copies (measured). */
 export const bytesPerCopies = 176;
 export const bytesPerLack = 200;
+export const bytesPerSuspect = 100;
 /** The record of a child in its family, and its share of the family itself. */
 export const bytesPerChild = 512;
 const bytesPerName = 400;

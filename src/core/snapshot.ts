@@ -365,6 +365,7 @@ function decodeJob(state: State, item: Loose): Job {
     data: data ? { ...data, lacks: new Map(pairs(data["lacks"])) } : null,
     flow: item["flow"] ? decodeFlow(item["flow"]) : null,
     ...(saves && { saves: { ...saves, byTask: new Map(pairs(saves["byTask"])) } }),
+    ...("suspects" in item && { suspects: new Map(pairs(item["suspects"])) }),
     ...("backoffWalls" in item && { backoffWalls: new Map(pairs(item["backoffWalls"])) }),
     deaths: new Map(pairs(item["deaths"])),
     parts: (item["parts"] as Loose[]).map((part) => ({

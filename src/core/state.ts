@@ -217,6 +217,8 @@ export interface Job {
   /** Absent unless the job is a gang. */
   gang?: Gang;
   saves?: JobSaves;
+  /** Absent until an attempt has died with its shared slot or with that slot's worker. */
+  suspects?: Map<number, Suspect>;
   attempts: number;
   attemptsLost: number;
   /** The total run time of the `runCount` attempts that have ended. */
@@ -239,6 +241,12 @@ export interface JobData {
   lastBlob: PayloadHash;
   /** Task → its latest attempt that lacked a payload. Almost always empty. */
   readonly lacks: Map<number, Lack>;
+}
+
+/** What has happened to the shared attempts of one task (see jobs/suspects.ts). */
+export interface Suspect {
+  readonly deaths: number;
+  readonly wasLost: boolean;
 }
 
 export interface Lack {

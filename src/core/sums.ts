@@ -2,7 +2,7 @@
 // computing a digest never walks through 100,000 items.
 
 import type { PayloadHash } from "../protocol/ids.ts";
-import type { Job, Lack, Part } from "./state.ts";
+import type { Job, Lack, Part, Suspect } from "./state.ts";
 import type { Save } from "./saves/entry.ts";
 
 type Sign = 1 | -1;
@@ -27,6 +27,10 @@ export function sumLack(job: Job, task: number, lack: Lack, sign: Sign): void {
   sumPayload(job, `${task} ${lack.attempt} ${lack.worker} ${lack.hash}`, lack.times, sign);
 }
 
+export function sumSuspect(job: Job, task: number, suspect: Suspect, sign: Sign): void {
+  sumPayload(job, `${task} suspect ${suspect.wasLost}`, suspect.deaths, sign);
+}
+
 /** A child with the attempt that has it, or with attempt 0 a child that its parent waits for. */
 export function sumKin(job: Job, child: number, attempt: number, sign: Sign): void {
   add(job, Math.imul(child, 0x2545f491) ^ Math.imul(attempt + 1, 0x9e3779b1), sign);
@@ -45,6 +49,7 @@ export function sumAnew(job: Job): void {
   for (const [hash, uses] of job.payloads) sumPayload(job, hash, uses, 1);
   for (const dependent of job.dependents) sumDependent(job, dependent, 1);
   for (const [task, lack] of job.data?.lacks ?? []) sumLack(job, task, lack, 1);
+  for (const [task, suspect] of job.suspects ?? []) sumSuspect(job, task, suspect, 1);
   for (const [task, saves] of job.saves?.byTask ?? []) {
     for (const save of saves) sumSave(job, task, save, 1);
   }

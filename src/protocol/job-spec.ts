@@ -144,7 +144,7 @@ export const jobSpecSchema = z.strictObject({
   /** All tasks start together and restart together. */
   gang: z.boolean().optional(),
   /** Up to this many attempts of a function run at once in one process, which `needs` then describes. */
-  perSlot: z.int().min(2).max(10_000).optional(),
+  perSlot: z.int().min(2, "at least 2; leave it out for 1").max(limits.perSlotMax).optional(),
 } satisfies Partial<Record<keyof JobSpec, z.ZodType>>);
 
 export type JobSpecInput = z.input<typeof jobSpecSchema>;

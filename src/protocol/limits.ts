@@ -517,6 +517,26 @@ export const limits = {
    */
   leftBehindShare: 0.5,
   /**
+   * The largest `perSlot`. All attempts of a slot run again if it dies.
+   * @reached `invalid`.
+   */
+  perSlotMax: 10_000,
+  /**
+   * Attempts that died with a shared slot run again with `perSlot` divided by this, for each such death.
+   * @reached An attempt that dies alone has failed.
+   */
+  suspectsDivisor: 16,
+  /**
+   * The time for which an attempt may block the event loop of a shared slot.
+   * @reached The slot gets no new attempts until it responds.
+   */
+  blockedMs: 1_000,
+  /**
+   * The time for which a shared slot may be blocked, or may go on after an attempt has spoiled it.
+   * @reached The slot is killed, and its attempts run again.
+   */
+  retireMs: 30_000,
+  /**
    * One frame of a worker's session.
    * @reached The connection is closed.
    */

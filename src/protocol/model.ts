@@ -374,6 +374,7 @@ export const endReasons = {
   unwanted: end(70, "unwanted", "cancelled", true, false, "its service no longer needed it"),
   startsOver: end(71, "starts_over", "cancelled", true, false, "a child's inputs had changed"),
   roundOver: end(72, "round_over", "cancelled", true, false, "another member of its gang ended"),
+  slotDied: end(73, "slot_died", "failed", true, false, "the process that it shared died"),
 } as const satisfies Record<string, EndReason>;
 
 const byCode = new Map<number, EndReason>(

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { FakeMaster } from "../client/fake-master.fixture.ts";
-import { connect, defineCommand } from "./index.ts";
+import { connect, defineCommand, defineTask } from "./index.ts";
 import type { SubmitOptions, TaskNeeds, TaskOptions, TaskRetry, TaskTimeouts } from "./index.ts";
 import { toSpec } from "./spec.ts";
 
@@ -88,6 +88,20 @@ describe("a concurrency key", () => {
     expect(() => sent({ key: "ai", rate: "500" })).toThrow(
       'concurrency.rate: "500" is not a rate.',
     );
+  });
+});
+
+describe("perSlot", () => {
+  const task = defineTask({ name: "mail", perSlot: 200, run: () => {} });
+  const sent = (options: object) => toSpec(task, { kind: "function", bundle: "a" }, options);
+
+  it("can be overridden by a submit, and 1 is not sent, so that older masters accept it", () => {
+    expect([sent({}).perSlot, sent({ perSlot: 5 }).perSlot]).toEqual([200, 5]);
+    expect(sent({ perSlot: 1 })).not.toHaveProperty("perSlot");
+  });
+
+  it.each([0, 2.5, "200", 10_001])("is refused as %j", (perSlot) => {
+    expect(() => sent({ perSlot })).toThrow("is not a valid number of attempts");
   });
 });
 

@@ -3,6 +3,7 @@
 import { parseRate } from "../protocol/data/rate.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
+import { limits } from "../protocol/limits.ts";
 import type { Concurrency, Dependency, Overlap } from "../protocol/model.ts";
 import { withOlderNames } from "./aliases.ts";
 import type { Task, TaskConcurrency, TaskNeeds, TaskPolicy } from "./task.ts";
@@ -101,7 +102,17 @@ export function toSpec(
   // Older masters would reject the field.
   if (options.scratch ?? policy.scratch) spec.scratch = true;
   if (options.gang ?? policy.gang) spec.gang = true;
+  const perSlot = options.perSlot ?? policy.perSlot ?? 1;
+  if (perSlot !== 1) spec.perSlot = checkPerSlot(perSlot);
   return Object.assign(spec, plainOptions(options));
+}
+
+function checkPerSlot(perSlot: number): number {
+  if (Number.isInteger(perSlot) && perSlot > 1 && perSlot <= limits.perSlotMax) return perSlot;
+  const given = typeof perSlot === "string" ? JSON.stringify(perSlot) : String(perSlot);
+  throw new SkeinError("invalid", `perSlot: ${given} is not a valid number of attempts.`, {
+    hint: `Write a whole number from 1 to ${limits.perSlotMax}.`,
+  });
 }
 
 /**
@@ -143,6 +154,7 @@ const policyNames = [
   "fenced",
   "scratch",
   "gang",
+  "perSlot",
 ] satisfies (keyof TaskPolicy)[];
 const submitNames = [
   ...policyNames,

@@ -95,6 +95,12 @@ export interface TaskPolicy<Cpu = number> {
   readonly fenced?: boolean | undefined;
   /** Stores one copy of large results instead of two. That is faster, but they are lost with their machine. */
   readonly scratch?: boolean | undefined;
+  /**
+   * Up to this many attempts run at once in one process, and share what `setup` returned. BullMQ calls this
+   * `concurrency`. `needs` then describes the process. If it dies, its attempts run again, even without retries.
+   * Defaults to 1. Commands and gangs cannot have it.
+   */
+  readonly perSlot?: number | undefined;
 }
 
 declare const inputType: unique symbol;

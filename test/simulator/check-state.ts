@@ -12,6 +12,7 @@ import {
   bytesPerChild,
   bytesPerCopies,
   bytesPerLack,
+  bytesPerSuspect,
   bytesPerPayload,
   bytesPerUse,
   runBytesPerTask,
@@ -426,8 +427,9 @@ function checkData(state: State, counted: Counted): void {
     for (const save of [...(saves?.byTask.values() ?? [])].flat())
       counted.bytes += bytesOfSave(save);
   }
-  for (const { data } of state.jobs.values())
-    counted.bytes += (data?.lacks.size ?? 0) * bytesPerLack;
+  for (const { data, suspects } of state.jobs.values())
+    counted.bytes +=
+      (data?.lacks.size ?? 0) * bytesPerLack + (suspects?.size ?? 0) * bytesPerSuspect;
 }
 
 function checkFinished(state: State): void {

@@ -2,6 +2,7 @@
 
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { parseRate } from "../../protocol/data/rate.ts";
+import { limits } from "../../protocol/limits.ts";
 import { overlaps } from "../../protocol/model.ts";
 import { eitherName } from "../../sdk/aliases.ts";
 import type { TaskConcurrency, TaskNeeds } from "../../sdk/task.ts";
@@ -31,6 +32,7 @@ export interface JobOptions extends PlainOptions {
   readonly queuedTimeout?: string;
   readonly delay?: string;
   readonly scratch?: boolean;
+  readonly perSlot?: number;
   readonly after?: readonly string[];
   readonly afterEnd?: readonly string[];
   readonly onFailure?: SubmitOptions<Cores>["onFailure"];
@@ -47,6 +49,11 @@ export function jobOptions(command: Command): Command {
     )
     .addOption(
       option("--needs <k=v...>", "cpu=2, memory=4GiB, gpu=1, or your own").argParser(pairs),
+    )
+    .addOption(
+      option("--per-slot <n>", "run n tasks of a function in one process").argParser(
+        wholeNumber(1, limits.perSlotMax),
+      ),
     )
     .addOption(option("--require <k=v...>", "labels its worker must have").argParser(pairs))
     .addOption(option("--prefer <k=v...>", "labels to prefer in a worker").argParser(pairs))
@@ -119,6 +126,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
     delay,
     concurrency: concurrencyOf(options),
     scratch: options.scratch,
+    perSlot: options.perSlot,
     labels: options.label,
     after: after.length > 0 ? after : undefined,
     onFailure,

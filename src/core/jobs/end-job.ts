@@ -5,6 +5,7 @@ import {
   bytesOfPart,
   bytesPerJob,
   bytesPerLack,
+  bytesPerSuspect,
   runBytesPerTask,
   stateBytesPerTask,
   unended,
@@ -106,6 +107,7 @@ export function applyRetired(state: State, entry: Retired, effects: Effect[]): v
   const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
   state.bytes -= bytesPerJob + job.tasks.count * perTask;
   state.bytes -= (job.data?.lacks.size ?? 0) * bytesPerLack;
+  state.bytes -= (job.suspects?.size ?? 0) * bytesPerSuspect;
   for (const part of job.parts) state.bytes -= bytesOfPart(part);
   state.touched.jobs.add(job.number);
 }

@@ -49,6 +49,7 @@ import { mayWrite } from "../masters/level-table.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { replicaEnded } from "../services/replica-ends.ts";
 import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
+import { noteSlotDeath } from "./suspects.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -362,6 +363,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   const started = assignedWall(job, entry.task);
   if (entry.charged) chargeFailure(state, job, entry.task);
+  if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);
   unassign(state, job, entry.task, entry.until);
   unbook(state, worker, job, 1);
   const { task, attempt, lacked: hash } = entry;

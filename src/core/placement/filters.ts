@@ -9,6 +9,7 @@ import {
   isDrillWorker,
   flowsProtocol,
   isHiddenLabel,
+  sharingLabel,
   replicasProtocol,
   servicesQueue,
 } from "../../protocol/model.ts";
@@ -42,6 +43,7 @@ export const workerFilters: readonly WorkerFilter[] = [
       for (const name of Object.keys(job.spec.needs.required)) {
         const wanted = job.spec.needs.required[name];
         if (worker.info.labels[name] === wanted) continue;
+        if (name === sharingLabel.name) return "too old to share slots (perSlot)";
         if (isHiddenLabel(name)) return "too old for what this command asks for";
         const has = worker.info.labels[name];
         return `${has === undefined ? `no label ${name}` : `${name}=${has}`} (${name}=${wanted} needed)`;

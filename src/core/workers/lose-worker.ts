@@ -1,5 +1,6 @@
 // Declares a worker lost. Its tasks become ready again immediately (P4). Only attempts that could have been
-// running are charged with the death, and a task charged with three deaths is poison (W9).
+// running are charged with the death, and a task charged with three deaths is poison (W9). An attempt that
+// shared its slot only becomes a suspect.
 
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState, type LossCause } from "../../protocol/model.ts";
@@ -21,6 +22,7 @@ import { emit, type Turn } from "../turn.ts";
 import { giveUp } from "../flows/asking.ts";
 import { holdsBrake, isMassSilence } from "./brake.ts";
 import { dropIfUnused } from "../jobs/end-job.ts";
+import { noteWorkerLoss, runsAlone } from "../jobs/suspects.ts";
 import { keepsOut, type StartedAttempt } from "./worker.ts";
 
 type TaskPair = readonly [job: number, task: number];
@@ -60,10 +62,10 @@ export function loseWorker(turn: Turn, worker: Worker, loss: Loss): void {
   // A replica is never poison, because its task must not end (V7).
   const charged = running.filter(([job]) => !turn.state.jobs.get(job)?.spec.serves);
   const poisoned = charged.filter(([number, task]) => {
+    const job = turn.state.jobs.get(number);
     // A gang is judged when its round is over (R7).
-    if (turn.state.jobs.get(number)?.gang) return false;
-    const before = turn.state.jobs.get(number)?.deaths.get(task) ?? [];
-    return isPoison(turn.state, number, [...before, worker.number]);
+    if (!job || job.gang || !runsAlone(job, task)) return false;
+    return isPoison(turn.state, number, [...(job.deaths.get(task) ?? []), worker.number]);
   });
   const { reason, cause, gone } = loss;
   const entry = { kind: "workerLost", v: 1, worker: worker.number, reason, gone, charged } as const;
@@ -134,7 +136,8 @@ export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect
   for (const [number, task] of entry.charged) {
     const job = state.jobs.get(number);
     if (!job || !isAssignedTo(job, task, worker)) continue;
-    job.deaths.set(task, [...(job.deaths.get(task) ?? []), worker.number]);
+    if (!runsAlone(job, task)) noteWorkerLoss(state, job, task);
+    else job.deaths.set(task, [...(job.deaths.get(task) ?? []), worker.number]);
   }
   effects.push({ kind: "note", note: lossOf(worker, entry) });
   worker.cordoned = keepsOut(worker);

@@ -12,6 +12,7 @@ import {
   type Code,
   type JobSpec,
 } from "../../../protocol/model.ts";
+import { sharedNeeds } from "../../../protocol/sharing.ts";
 import { parseBody, parseJson } from "../http/validation.ts";
 
 export interface SubmitHead {
@@ -133,7 +134,9 @@ export function piecesOf(code: Code): readonly string[] {
 }
 
 /** Requires a newer worker for a command's optional fields. An older one would silently ignore them. */
-function needsOf({ code, needs }: Pick<JobSpec, "code" | "needs">): JobSpec["needs"] {
+function needsOf(spec: Pick<JobSpec, "code" | "needs" | "gang" | "perSlot">): JobSpec["needs"] {
+  const { code, needs } = spec;
+  if (spec.perSlot !== undefined) return sharedNeeds(spec);
   if (code.kind !== "command") return needs;
   if ((code.fill ?? code.cwd ?? code.pieces ?? code.files) === undefined) return needs;
   const { name, value } = code.files ? filesLabel : commandsLabel;
