@@ -3,15 +3,23 @@
 // tracked, which is enough because the worker promotes them in the same order.
 //
 // - For each worker and amount, `used` is the sum over active attempts, less what the sleeping ones lend.
-// - `slotsUsed` counts the active attempts that are awake. Replicas do not count toward `slotsMax`.
+//   Attempts that share slots count once for each slot (sharing.ts).
+// - `slotsUsed` counts the slots of the active attempts that are awake. Replicas do not count toward `slotsMax`.
 // - No attempt starts unless it fits. Only one that wakes can exceed `total` or `slotsMax` (F5).
 // - An attempt is promoted only when it is the first of those ahead and it fits.
 
-import { assert, present } from "./invariants.ts";
+import { broken, present } from "./invariants.ts";
+import { amountEach, isShared, openPlaces, perSlotOf, share } from "./sharing.ts";
 import type { Amount, Job, State, Worker } from "./state.ts";
 
 /** How many more of the job's attempts fit into what is free; at least 0. */
 export function fitCount(worker: Worker, job: Job, most: number): number {
+  const slots = freeSlots(worker, job, most);
+  return isShared(job) ? Math.min(most, openPlaces(worker, job) + slots * perSlotOf(job)) : slots;
+}
+
+/** How many more slots with the job's needs fit into what is free. */
+export function freeSlots(worker: Worker, job: Job, most: number): number {
   const slots = job.spec.serves ? most : worker.slotsMax - worker.slotsUsed;
   return fitByAmounts(worker, job.amounts, Math.max(0, Math.min(most, slots)));
 }
@@ -27,7 +35,7 @@ export function fitByAmounts(worker: Worker, amounts: readonly Amount[], most: n
   return fit;
 }
 
-/** How many attempts with these amounts the worker could hold if it were empty. */
+/** How many slots with these amounts the worker could hold if it were empty. */
 export function slotCount(worker: Worker, amounts: readonly Amount[], most: number): number {
   let fit = Math.min(most, worker.slotsMax);
   for (const [name, amount] of amounts) {
@@ -36,30 +44,43 @@ export function slotCount(worker: Worker, amounts: readonly Amount[], most: numb
   return Math.max(0, fit);
 }
 
+/** How many of the job's attempts could become active at once, if they were assigned now. */
+export function roomNow(worker: Worker, job: Job, most: number): number {
+  // Replicas have a line of their own on the worker, and it goes first.
+  if (worker.aheadCount === 0 || job.spec.serves) return fitCount(worker, job, most);
+  // What waits ahead has no use for an open place, or it would have taken it.
+  return Math.min(most, openPlaces(worker, job));
+}
+
 /** Books `count` new attempts. Those that fit become active, unless others are already waiting ahead. */
 export function book(state: State, worker: Worker, job: Job, count: number): void {
-  // Replicas have a line of their own on the worker, and it goes first.
-  const fit = worker.aheadCount > 0 && !job.spec.serves ? 0 : fitCount(worker, job, count);
+  const fit = roomNow(worker, job, count);
   if (fit > 0) activate(state, worker, job, fit);
-  if (fit < count) {
-    const last = worker.ahead[worker.ahead.length - 1];
-    if (last?.job === job.number) last.count += count - fit;
-    else worker.ahead.push({ job: job.number, count: count - fit });
-    worker.aheadCount += count - fit;
-  }
+  if (fit === count) return;
+  const last = worker.ahead[worker.ahead.length - 1];
+  if (last?.job === job.number) last.count += count - fit;
+  else worker.ahead.push({ job: job.number, count: count - fit });
+  worker.aheadCount += count - fit;
+  countAhead(worker, job, count - fit);
+}
+
+export function countAhead({ aheadIn }: Worker, { spec: { queue } }: Job, change: number): void {
+  const count = (aheadIn.get(queue) ?? 0) + change;
+  if (count === 0) aheadIn.delete(queue);
+  else aheadIn.set(queue, count);
 }
 
 /** Frees the amounts of `count` finished attempts and promotes attempts that were sent ahead. */
 export function unbook(state: State, worker: Worker, job: Job, count: number): void {
   const fromActive = Math.min(awakeOn(worker, job), count);
   if (fromActive > 0) deactivate(state, worker, job, fromActive);
-  if (fromActive < count) takeAhead(worker, job.number, count - fromActive, "front");
+  if (fromActive < count) takeAhead(worker, job, count - fromActive, "front");
   promote(state, worker);
 }
 
 /** Removes `count` attempts that were given back unstarted: the last ones ahead first, then active ones. */
 export function unbookUnstarted(state: State, worker: Worker, job: Job, count: number): void {
-  const taken = takeAhead(worker, job.number, count, "back");
+  const taken = takeAhead(worker, job, count, "back");
   if (taken < count) deactivate(state, worker, job, count - taken);
   promote(state, worker);
 }
@@ -76,8 +97,7 @@ export function isLendable(amount: string): boolean {
 /** One of the job's attempts falls asleep. It stays active, and others may use its cpu and memory. */
 export function lend(state: State, worker: Worker, job: Job): void {
   // The worker has started it, although the reports that made room for it have not arrived yet.
-  if (awakeOn(worker, job) === 0)
-    activate(state, worker, job, takeAhead(worker, job.number, 1, "front"));
+  if (awakeOn(worker, job) === 0) activate(state, worker, job, takeAhead(worker, job, 1, "front"));
   useLendable(state, worker, job, -1);
   promote(state, worker);
 }
@@ -88,17 +108,25 @@ export function takeBack(state: State, worker: Worker, job: Job): void {
 }
 
 function useLendable(state: State, worker: Worker, job: Job, sign: 1 | -1): void {
-  const queue = present(state.queues.get(job.spec.queue), `queue ${job.spec.queue}`);
-  for (const [name, amount] of job.amounts) {
-    if (!isLendable(name)) continue;
-    worker.used.set(name, (worker.used.get(name) ?? 0) + sign * amount);
-    queue.used.set(name, (queue.used.get(name) ?? 0) + sign * amount);
-  }
-  useSlots(worker, job, sign);
+  use(state, worker, job, sign, isLendable);
 }
 
-export function useSlots(worker: Worker, job: Job, change: number): void {
-  if (!job.spec.serves) worker.slotsUsed += change;
+/** Changes what the job's attempts use, by `change` attempts. */
+function use(state: State, worker: Worker, job: Job, change: number, only?: typeof isLendable) {
+  const queue = state.queues.get(job.spec.queue) ?? broken(`queue ${job.spec.queue} is missing`);
+  const slots = useSlots(worker, job, change);
+  for (const [name, amount] of job.amounts) {
+    if (only && !only(name)) continue;
+    worker.used.set(name, (worker.used.get(name) ?? 0) + slots * amount);
+    queue.used.set(name, (queue.used.get(name) ?? 0) + change * amountEach(job, amount));
+  }
+}
+
+/** Changes the number of the job's awake attempts. Returns the change in slots. */
+export function useSlots(worker: Worker, job: Job, change: number): number {
+  const slots = isShared(job) ? share(worker, job, change) : change;
+  if (!job.spec.serves) worker.slotsUsed += slots;
+  return slots;
 }
 
 export function unbookAll(state: State, worker: Worker): void {
@@ -107,66 +135,56 @@ export function unbookAll(state: State, worker: Worker): void {
   }
   worker.ahead = [];
   worker.aheadCount = 0;
+  worker.aheadIn.clear();
 }
 
 function activate(state: State, worker: Worker, job: Job, count: number): void {
-  const queue = present(state.queues.get(job.spec.queue), `queue ${job.spec.queue}`);
-  for (const [name, amount] of job.amounts) {
-    worker.used.set(name, (worker.used.get(name) ?? 0) + amount * count);
-    queue.used.set(name, (queue.used.get(name) ?? 0) + amount * count);
-  }
+  use(state, worker, job, count);
   worker.active.set(job.number, (worker.active.get(job.number) ?? 0) + count);
   worker.activeCount += count;
-  useSlots(worker, job, count);
 }
 
 function deactivate(state: State, worker: Worker, job: Job, count: number): void {
   const active = worker.active.get(job.number) ?? 0;
-  assert(
-    active >= count,
-    `worker ${worker.info.id} holds ${active} of job ${job.id}, not ${count}`,
-  );
-  const queue = present(state.queues.get(job.spec.queue), `queue ${job.spec.queue}`);
-  for (const [name, amount] of job.amounts) {
-    worker.used.set(name, (worker.used.get(name) ?? 0) - amount * count);
-    queue.used.set(name, (queue.used.get(name) ?? 0) - amount * count);
-  }
+  if (active < count)
+    broken(`worker ${worker.info.id} holds ${active} of job ${job.id}, not ${count}`);
+  use(state, worker, job, -count);
   if (active === count) worker.active.delete(job.number);
   else worker.active.set(job.number, active - count);
   worker.activeCount -= count;
-  useSlots(worker, job, -count);
 }
 
-function takeAhead(worker: Worker, job: number, count: number, end: "front" | "back"): number {
+/** Many small jobs may be ahead, so this stops at the last run that it needs. */
+function takeAhead(worker: Worker, job: Job, count: number, end: "front" | "back"): number {
+  const { ahead } = worker;
+  const step = end === "front" ? 1 : -1;
   let left = count;
-  const order = end === "front" ? worker.ahead : worker.ahead.toReversed();
-  for (const run of order) {
-    if (left === 0) break;
-    if (run.job !== job) continue;
+  for (let at = step > 0 ? 0 : ahead.length - 1; left > 0 && at >= 0; at += step) {
+    const run = ahead[at];
+    if (!run) break;
+    if (run.job !== job.number) continue;
     const taken = Math.min(run.count, left);
     run.count -= taken;
     left -= taken;
+    if (run.count > 0) continue;
+    ahead.splice(at, 1);
+    if (step > 0) at--;
   }
-  if (left < count) {
-    if (worker.ahead.some((run) => run.count === 0)) {
-      worker.ahead = worker.ahead.filter((run) => run.count > 0);
-    }
-    worker.aheadCount -= count - left;
-  }
+  worker.aheadCount -= count - left;
+  countAhead(worker, job, left - count);
   return count - left;
 }
 
 function promote(state: State, worker: Worker): void {
-  let promoted = 0;
-  for (const run of worker.ahead) {
-    const job = present(state.jobs.get(run.job), `job ${run.job}`);
+  for (let run = worker.ahead[0]; run; run = worker.ahead[0]) {
+    const job = state.jobs.get(run.job) ?? broken(`job ${run.job} is missing`);
     const fit = fitCount(worker, job, run.count);
-    if (fit > 0) activate(state, worker, job, fit);
+    if (fit === 0) return;
+    activate(state, worker, job, fit);
     run.count -= fit;
-    promoted += fit;
-    if (run.count > 0) break;
+    worker.aheadCount -= fit;
+    countAhead(worker, job, -fit);
+    if (run.count > 0) return;
+    worker.ahead.shift();
   }
-  if (promoted === 0) return;
-  worker.aheadCount -= promoted;
-  if (worker.ahead[0]?.count === 0) worker.ahead = worker.ahead.filter((run) => run.count > 0);
 }

@@ -10,6 +10,7 @@ import { present } from "./invariants.ts";
 import { insertJob, makeLine, removeJob } from "./job-line.ts";
 import { isCrowded, parentKeyOf } from "./flows/crowds.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
+import { sharingOf } from "./sharing.ts";
 import type { Amount, Job, JobSettings, State, TaskClass } from "./state.ts";
 
 /** Compares strings by code unit, so the order is the same on every machine and in every locale. */
@@ -31,12 +32,15 @@ export function classKeyOf(spec: JobSettings): string {
   return JSON.stringify([spec.queue, spec.priority, ...needsOf(spec), ...place]);
 }
 
-function needsOf({ needs, gang }: JobSettings) {
+function needsOf(spec: JobSettings) {
+  const { needs, gang, perSlot } = spec;
   const pairs = (labels: Readonly<Record<string, string>>) =>
     Object.keys(labels)
       .toSorted(byText)
       .map((name) => [name, labels[name]]);
   const all = [sortedAmounts(needs), pairs(needs.required), pairs(needs.preferred)];
+  // An open place in a shared slot is room only for attempts that can share it.
+  if (perSlot) return [...all, sharingOf(spec)];
   // Gangs are placed in another way, and only on workers that know them.
   return gang ? [...all, "gang"] : all;
 }

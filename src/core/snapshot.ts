@@ -2,7 +2,7 @@
 // unsettled jobs, is omitted and rebuilt on load. The master serializes the plain data to bytes.
 
 import { servicesQueue, taskState, type JobSpec } from "../protocol/model.ts";
-import { awakeOn, useSlots } from "./accounting.ts";
+import { awakeOn, countAhead, useSlots } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
@@ -20,7 +20,7 @@ import { deriveGang } from "./gangs/life.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { restoreSchedules } from "./schedules/records.ts";
 import { sumAnew } from "./sums.ts";
-import { createState } from "./state.ts";
+import { createState, idleWorker } from "./state.ts";
 import type { Election, Job, State, Worker } from "./state.ts";
 import { isWallDoubted } from "./wall-waits.ts";
 import type { StoredPace } from "./rates/pace-state.ts";
@@ -115,8 +115,9 @@ export function encodeState(state: State): Plain {
   } = state;
   const jobs = [...state.jobs.values()].map(encodeJob);
   const workers = [...state.workers].map(([number, worker]) => {
-    const { ranges: _ranges, ranged: _ranged, slotsMax: _max, slotsUsed: _used, ...kept } = worker;
-    return [number, kept];
+    const derived = { slotsMax: 0, ...idleWorker() };
+    const kept = Object.entries(worker).filter(([name]) => !(name in derived));
+    return [number, Object.fromEntries(kept)];
   });
   const queues = [...state.queues].map(
     ([name, { held: _held, pace: _pace, asleep: _sleeping, ...kept }]) => [name, kept],
@@ -180,6 +181,7 @@ function encodeJob(job: Job): unknown {
     kind: _kind,
     labels: _labels,
     delayMs: _delayMs,
+    shareKey: _shareKey,
     paired: _paired,
     apartKey: _apart,
     otherA: _a,
@@ -282,6 +284,7 @@ export function decodeState(data: Plain): State {
     deriveTasksOn(state, job);
     if (job.gang) deriveGang(state, job);
     deriveFlow(state, job);
+    if (job.flow?.hasSlept) job.kind.sleeps = true;
   }
   for (const number of state.finished) noteRetirable(state, state.jobs.get(number));
   for (const job of state.jobs.values()) {
@@ -303,6 +306,10 @@ function deriveSlots(state: State, worker: Worker): void {
   for (const number of worker.active.keys()) {
     const job = state.jobs.get(number);
     if (job) useSlots(worker, job, awakeOn(worker, job));
+  }
+  for (const { job: number, count } of worker.ahead) {
+    const job = state.jobs.get(number);
+    if (job) countAhead(worker, job, count);
   }
 }
 
@@ -340,9 +347,7 @@ function decodeWorker(item: Loose): unknown {
     total: new Map(pairs(item["total"])),
     used: new Map(pairs(item["used"])),
     active: new Map(pairs(item["active"])),
-    ranges: [],
-    ranged: 0,
-    slotsUsed: 0,
+    ...idleWorker(),
   } as unknown as Worker;
 }
 

@@ -162,12 +162,15 @@ export interface Kind {
   readonly key: string;
   readonly spec: JobSettings;
   readonly classKey: string;
+  readonly shareKey: string;
   readonly amounts: readonly Amount[];
   /** Derived: its jobs in the state. */
   jobs: number;
   /** Derived: the total run time of its latest `runCount` attempts. It is only a hint for placement. */
   runMicros: number;
   runCount: number;
+  /** Derived: a task of this kind has slept, so its run time says nothing about its slot. */
+  sleeps: boolean;
 }
 
 export interface Job {
@@ -180,6 +183,8 @@ export interface Job {
   readonly labels: string;
   readonly delayMs: number;
   readonly classKey: string;
+  /** Derived: equal for jobs whose attempts can share a slot. It is empty without `perSlot`. */
+  readonly shareKey: string;
   /** Derived: while its ready tasks are in a class of their own, that class's key (see classes.ts). */
   apartKey: string | null;
   /** Amounts as sorted pairs, ready for arithmetic. */
@@ -340,7 +345,7 @@ export interface Queue {
   pace: Pace | null;
   paused: boolean;
   pausedReason: string;
-  /** Amounts assigned now, in thousandths. */
+  /** Amounts assigned now, in thousandths. An attempt in a shared slot counts with its part. */
   readonly used: Map<string, number>;
   assigned: number;
   /** Derived: attempts of ended tasks that still hold their amounts. They count toward `runningMax`. */
@@ -396,12 +401,39 @@ export interface Worker {
   ahead: { job: JobNumber; count: number }[];
   aheadCount: number;
   activeCount: number;
-  /** Derived: the most attempts that may be awake here (S8), and how many are. */
+  /** Derived: queue → its attempts among those ahead. */
+  readonly aheadIn: Map<string, number>;
+  /** Derived: the most slots that may have awake attempts here (S8), and how many have. */
   slotsMax: number;
   slotsUsed: number;
+  /** Derived: share key → the awake attempts that have it, and the slots that they take. */
+  readonly sharing: Map<string, { awake: number; slots: number }>;
+  /** Derived, and only a hint for placement (see placement/small-jobs.ts). */
+  readonly ends: RecentEnds;
   /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */
   ranges: TaskRange[];
   ranged: number;
+}
+
+export interface RecentEnds {
+  period: number;
+  /** The attempts that ended in that period, and in the one before it. */
+  count: number;
+  before: number;
+  /** Attempts have waited there for too long, and none has ended since. */
+  stalled: boolean;
+}
+
+/** The derived fields of a worker that has no attempts. */
+export function idleWorker() {
+  return {
+    aheadIn: new Map<string, number>(),
+    slotsUsed: 0,
+    sharing: new Map<string, never>(),
+    ends: { period: 0, count: 0, before: 0, stalled: false },
+    ranges: [],
+    ranged: 0,
+  };
 }
 
 /** Consecutive tasks of one job. */

@@ -422,6 +422,16 @@ export const limits = {
    */
   aheadMs: 100,
   /**
+   * The jobs whose attempts may be ahead on one worker.
+   * @reached Further jobs wait on the master.
+   */
+  aheadRunsMax: 1_024,
+  /**
+   * How long a small job may wait on a worker, because the tasks before it have turned out long.
+   * @reached The worker's small jobs are recalled, and it gets none ahead until it ends an attempt.
+   */
+  aheadAgeMs: 250,
+  /**
    * Jobs per class that placement checks individually because their tasks avoid certain workers.
    * @reached Other jobs go first.
    */

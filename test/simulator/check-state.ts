@@ -23,6 +23,7 @@ import { nextStartAt } from "../../src/core/rates/pace.ts";
 import { bytesOfEnd } from "../../src/core/gangs/ends.ts";
 import { tasksOn } from "../../src/core/on-worker.ts";
 import { sumAnew } from "../../src/core/sums.ts";
+import { amountEach } from "../../src/core/sharing.ts";
 import type { Job, Queue, State, Worker } from "../../src/core/state.ts";
 import type { Pace } from "../../src/core/rates/pace-state.ts";
 import { taskState } from "../../src/protocol/model.ts";
@@ -236,25 +237,47 @@ function checkWorker(state: State, worker: Worker, counted: Counted): void {
   const ranged = worker.ranges.reduce((sum, { count }) => sum + count, 0);
   same(worker.ranged, ranged, `${name} ranged`);
   const used = new Map<string, number>();
+  const sharing = new Map<string, { job: Job; awake: number }>();
   let [active, slots] = [0, 0];
   for (const [number, count] of worker.active) {
     active += count;
     const job = state.jobs.get(number);
-    if (job) addUsed(used, worker, job);
-    if (job && !job.spec.serves) slots += count - sleepersOn(worker, job);
+    if (!job) continue;
+    const awake = count - sleepersOn(worker, job);
+    if (job.spec.perSlot) {
+      sharing.set(job.shareKey, { job, awake: awake + (sharing.get(job.shareKey)?.awake ?? 0) });
+      continue;
+    }
+    addUsed(used, worker, job);
+    if (!job.spec.serves) slots += awake;
+  }
+  for (const [key, { job, awake }] of sharing) {
+    same(worker.sharing.get(key)?.awake ?? 0, awake, `${name} shares`);
+    const count = Math.ceil(awake / (job.spec.perSlot ?? 1));
+    slots += count;
+    for (const [amount, each] of job.amounts)
+      used.set(amount, (used.get(amount) ?? 0) + each * count);
   }
   same(worker.slotsUsed, slots, `${name} slotsUsed`);
   const mayHaveWoken = () => [...state.jobs.values()].some(({ flow }) => flow?.hasSlept);
   holds(slots <= worker.slotsMax || mayHaveWoken(), `capacity: ${name} uses ${slots} slots`);
   same(worker.activeCount, active, `${name} activeCount`);
-  const ahead = worker.ahead.reduce((sum, run) => sum + run.count, 0);
-  same(worker.aheadCount, ahead, `${name} aheadCount`);
+  checkAhead(state, worker, name);
   for (const [amount, value] of worker.used) {
     same(value, used.get(amount) ?? 0, `${name} used ${amount}`);
     if (isLent(amount) && mayHaveWoken()) continue;
     holds(value <= (worker.total.get(amount) ?? 0), `capacity: ${name} uses ${value} ${amount}`);
   }
   for (const [amount, value] of used) same(worker.used.get(amount) ?? 0, value, `${name} used`);
+}
+
+function checkAhead(state: State, worker: Worker, name: string): void {
+  const sum = (runs: Worker["ahead"]) => runs.reduce((all, { count }) => all + count, 0);
+  same(worker.aheadCount, sum(worker.ahead), `${name} aheadCount`);
+  for (const queue of state.queues.keys()) {
+    const own = worker.ahead.filter(({ job }) => state.jobs.get(job)?.spec.queue === queue);
+    same(worker.aheadIn.get(queue) ?? 0, sum(own), `${name} ahead in ${queue}`);
+  }
 }
 
 /** Only these can be used above a worker's total, by tasks that have woken. */
@@ -268,7 +291,7 @@ function addUsed(used: Map<string, number>, worker: Worker, job: Job): void {
   holds(asleep <= active, `job ${job.number} sleeps on ${worker.info.id} without being active`);
   for (const [amount, each] of job.amounts) {
     const count = isLent(amount) ? active - asleep : active;
-    used.set(amount, (used.get(amount) ?? 0) + each * count);
+    used.set(amount, (used.get(amount) ?? 0) + amountEach(job, each) * count);
   }
 }
 

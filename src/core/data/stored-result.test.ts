@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { encodeOutcomes, encodeStored, storedBit } from "../../protocol/outcome-block.ts";
+import { wholeSpec } from "../jobs/kinds.ts";
 import { Cluster } from "../cluster.fixture.ts";
 
 const hash = "b".repeat(64);
@@ -61,7 +62,7 @@ test("pairing with a job that failed and left the state is refused, not guessed"
   const answer = cluster.ask({
     kind: "submit",
     id: "f".repeat(16),
-    spec: { ...cluster.submit().spec, after: [{ job: "e".repeat(16), mode: "each" }] },
+    spec: { ...wholeSpec(cluster.submit()), after: [{ job: "e".repeat(16), mode: "each" }] },
     open: false,
     key: null,
     parts: [],

@@ -14,6 +14,7 @@ import {
   runningOf,
   workerFilters,
 } from "../placement/filters.ts";
+import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { InLine } from "./in-line.ts";
 
@@ -94,7 +95,8 @@ function drains({ state }: Worker): boolean {
 function changeOfLimit(job: Job, able: readonly Refused[], line: InLine): Change | undefined {
   const limited = able.find(({ by }) => by.length === 1 && by[0] === "slots")?.worker;
   if (limited) {
-    const more = fitByAmounts(limited, job.amounts, limited.aheadCount + line.tasks + 1);
+    const wanted = Math.ceil((limited.aheadCount + line.tasks + 1) / perSlotOf(job));
+    const more = fitByAmounts(limited, job.amounts, wanted);
     const to = Math.min(limits.slotsMax, limited.slotsUsed + more);
     return to > limited.slotsMax ? { kind: "slotsMax", worker: limited.info.id, to } : undefined;
   }

@@ -11,6 +11,7 @@ import { hasRoom } from "../placement/choose.ts";
 import { isEligible } from "../placement/filters.ts";
 import { roomBesideGang } from "../placement/gang-reservation.ts";
 import { allowancesOf } from "../placement/gang-room.ts";
+import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { InLine } from "./in-line.ts";
 
@@ -42,7 +43,7 @@ export function forecast(
     return { ms: 0, text: "It starts at once." };
   }
   const all = takers.reduce((sum, worker) => sum + slotCount(worker, job.amounts, 1_000_000), 0);
-  const slots = Math.max(1, Math.min(all, limit));
+  const slots = Math.max(1, Math.min(all * perSlotOf(job), limit));
   const known = runTimes(state, takers);
   const usual = meanMicros(job, known);
   let work = 0;

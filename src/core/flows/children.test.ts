@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
+import { wholeSpec } from "../jobs/kinds.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { lines } from "../cluster.fixture.ts";
 import { isAsleep, sleepersOn } from "./sleep.ts";
@@ -40,8 +41,14 @@ describe("lending", () => {
   test("a child takes its parent's queue, priority and flow, unless it names its own", () => {
     const { cluster, parent } = withParent({ queue: "film", priority: 7 });
     const child = cluster.child(parent);
-    expect(child.spec).toMatchObject({ queue: "film", priority: 7, labels: { flow: parent.id } });
-    expect(cluster.child(child, { spec: { queue: "other", priority: 0 } }).spec).toMatchObject({
+    expect(wholeSpec(child)).toMatchObject({
+      queue: "film",
+      priority: 7,
+      labels: { flow: parent.id },
+    });
+    expect(
+      wholeSpec(cluster.child(child, { spec: { queue: "other", priority: 0 } })),
+    ).toMatchObject({
       queue: "other",
       priority: 0,
       labels: { flow: parent.id },

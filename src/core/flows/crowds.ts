@@ -3,6 +3,7 @@
 
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
+import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
 
 /** Equal for jobs that are alike. It begins with the class key and a line break, which no class key has. */
@@ -35,11 +36,11 @@ export function hasEnoughAsleep(state: State, job: Job, worker: Worker): boolean
   return count > 0 && count >= asleepMaxOn(job, worker);
 }
 
-/** At most `asleepMax`, and no more once they need a quarter of the worker's memory. */
-export function asleepMaxOn({ spec }: Job, worker: Worker): number {
-  const memory = spec.needs.amounts["memory"] ?? 0;
-  if (memory === 0) return limits.asleepMax;
-  return Math.min(limits.asleepMax, Math.ceil((worker.total.get("memory") ?? 0) / (4 * memory)));
+/** Those that fill `asleepMax` slots, and no more once the slots need a quarter of the worker's memory. */
+export function asleepMaxOn(job: Job, worker: Worker): number {
+  const memory = job.spec.needs.amounts["memory"] ?? 0;
+  const byMemory = memory === 0 ? Infinity : (worker.total.get("memory") ?? 0) / (4 * memory);
+  return Math.min(limits.asleepMax, Math.ceil(byMemory)) * perSlotOf(job);
 }
 
 /** Whether any worker has enough sleeping tasks like the job's. `key` is its `parentKeyOf`. */

@@ -70,6 +70,7 @@ export function startWaiting(
   state.touched.jobs.add(job.number);
   if (family.waits.size > 1) return;
   flowOf(job).hasSlept = true;
+  job.kind.sleeps = true;
   lend(state, workerOfTask(state, job, family.task), job);
   countAsleep(state, job, family.task, 1);
   effects.push(lendEffect(job, family.task, true));

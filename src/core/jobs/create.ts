@@ -213,7 +213,7 @@ function dependencies(state: State, request: SubmitRequest) {
 }
 
 export function applyJobCreated(state: State, entry: JobCreated, effects: Effect[]): void {
-  const { kind, spec, classKey, labels, delayMs } = takeSpec(state, entry.spec);
+  const { kind, spec, classKey, shareKey, labels, delayMs } = takeSpec(state, entry.spec);
   const job: Job = {
     number: entry.job,
     id: entry.id,
@@ -222,6 +222,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
     labels,
     delayMs,
     classKey,
+    shareKey,
     apartKey: null,
     amounts: kind.amounts,
     createdTime: state.time,

@@ -3,6 +3,7 @@
 
 import type { JobSpec, Labels } from "../../protocol/model.ts";
 import { classKeyOf, sortedAmounts } from "../classes.ts";
+import { sharingOf } from "../sharing.ts";
 import type { Job, JobSettings, Kind, State } from "../state.ts";
 
 /** The own fields that most jobs lack. A job that has none uses its kind's settings as they are. */
@@ -95,13 +96,25 @@ export function takeSpec(state: State, whole: JobSpec) {
   const kind = state.kinds.get(key) ?? createKind(key, common);
   if (kind.jobs++ === 0) state.kinds.set(key, kind);
   const spec = withRare(kind.spec, rareOf(whole));
-  const classKey = spec.childOf ? classKeyOf(spec) : kind.classKey;
-  return { kind, spec, classKey, labels: labelsText(whole.labels), delayMs: whole.delayMs };
+  const { classKey, shareKey } = spec.childOf ? keysOf(spec) : kind;
+  return {
+    kind,
+    spec,
+    classKey,
+    shareKey,
+    labels: labelsText(whole.labels),
+    delayMs: whole.delayMs,
+  };
 }
 
 function createKind(key: string, spec: JobSettings): Kind {
-  const [classKey, amounts] = [classKeyOf(spec), sortedAmounts(spec.needs)];
-  return { key, spec, classKey, amounts, jobs: 0, runMicros: 0, runCount: 0 };
+  const amounts = sortedAmounts(spec.needs);
+  return { key, spec, ...keysOf(spec), amounts, jobs: 0, runMicros: 0, runCount: 0, sleeps: false };
+}
+
+function keysOf(spec: JobSettings): Pick<Job, "classKey" | "shareKey"> {
+  const sharing = spec.perSlot && [sortedAmounts(spec.needs), sharingOf(spec)];
+  return { classKey: classKeyOf(spec), shareKey: sharing ? JSON.stringify(sharing) : "" };
 }
 
 /** Called when a job leaves the state. */

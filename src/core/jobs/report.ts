@@ -45,6 +45,7 @@ import { askTasks, mayAsk } from "../flows/asking.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
 import { noteRuns } from "./kinds.ts";
+import { noteEnds } from "../placement/small-jobs.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { replicaEnded } from "../services/replica-ends.ts";
@@ -339,6 +340,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
   noteRuns(job, micros, columns.count);
   if (over > 0 && worker) {
     unbook(state, worker, job, over);
+    noteEnds(worker, state.time, over);
     touch(state, job, worker);
   }
   effects.push({ kind: "outcomes", job: job.number, worker: entry.worker, block: entry.block });
@@ -366,6 +368,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);
   unassign(state, job, entry.task, entry.until);
   unbook(state, worker, job, 1);
+  noteEnds(worker, state.time, 1);
   const { task, attempt, lacked: hash } = entry;
   // An attempt that lacked data says nothing about how long the job's tasks run.
   if (hash === undefined) noteRuns(job, entry.micros, 1);

@@ -7,33 +7,48 @@ import { keyOfClass } from "../classes.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import { needsWhatSleepersKeep } from "../flows/sleep.ts";
+import { keyPaceOf } from "../rates/rates.ts";
+import { isShared, perSlotOf } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { partOf } from "../tasks.ts";
 import { isEligible, queueRoom } from "./filters.ts";
+import { goesByKind, measureOf } from "./small-jobs.ts";
 
 /** Only this many stuck classes are checked before sending ahead, to keep turns short. */
 export const stuckClassesMax = 8;
 
 /**
  * The number of attempts to send ahead per slot: at most 100 ms of measured run time. It never exceeds the
- * number of finished attempts, so it grows by doubling. It is 0 for jobs with a concurrency key, a rate or
- * a group, and for those whose tasks sleep.
+ * number of finished attempts, so it grows by doubling. It is 0 for jobs with a rate or a group, and for those
+ * whose tasks sleep.
  */
 export function aheadDepth(state: State, job: Job): number {
-  if (job.runCount === 0 || !mayGoAhead(state, job)) return 0;
-  const byTime = Math.floor((limits.aheadMs * 1000) / averageMicros(job));
-  return Math.min(byTime, limits.aheadPerWorker, job.runCount);
+  const measure = measureOf(job);
+  if (measure.runCount === 0 || !mayWait(state, job)) return 0;
+  const micros = averageOf(measure);
+  // The attempts of a shared slot may all begin together, and then none ends before this time has passed.
+  if (micros > limits.aheadAgeMs * 1_000) return 0;
+  const byTime = Math.floor((limits.aheadMs * 1_000 * perSlotOf(job)) / micros);
+  const depth = Math.min(byTime, limits.aheadPerWorker, measure.runCount);
+  // Kinds of about the same speed get the same power of two, so that they share a heap of workers.
+  return measure === job || depth === 0 ? depth : 1 << (31 - Math.clz32(depth));
 }
 
-export function mayGoAhead(state: State, { spec, flow }: Job): boolean {
+/** Whether the job's attempts may wait on a worker. They count toward the limit of their key meanwhile. */
+function mayWait(state: State, job: Job): boolean {
   // An attempt that waits on its worker would start later than its rate has counted it.
-  if (state.queues.get(spec.queue)?.pace) return false;
-  return spec.concurrency === null && spec.group === null && !spec.gang && flow?.hasSlept !== true;
+  if (state.queues.get(job.spec.queue)?.pace || keyPaceOf(state, job)) return false;
+  return job.spec.group === null && !job.spec.gang && job.flow?.hasSlept !== true;
+}
+
+/** The same for attempts that may wait for long, which must not hold a key or miss an open place. */
+export function mayGoAhead(state: State, job: Job): boolean {
+  return job.spec.concurrency === null && !isShared(job) && mayWait(state, job);
 }
 
 /** Whether the job's tasks are long, but each slot gets one ahead so that it works while data moves (N2). */
 export function getsOneAhead(state: State, job: Job): boolean {
-  return job.data !== null && aheadDepth(state, job) === 0;
+  return job.data !== null && !isShared(job) && aheadDepth(state, job) === 0;
 }
 
 /** How many long attempts may still go ahead to the worker: one behind each attempt of the same class. */
@@ -78,7 +93,11 @@ function waitingFor(state: State, own: TaskClass, worker: Worker): Job | undefin
 }
 
 export function averageMicros(job: Job): number {
-  return Math.max(1, Math.floor(job.runMicros / Math.max(1, job.runCount)));
+  return averageOf(measureOf(job));
+}
+
+function averageOf({ runMicros, runCount }: ReturnType<typeof measureOf>): number {
+  return Math.max(1, Math.floor(runMicros / Math.max(1, runCount)));
 }
 
 /** A message to a worker costs the leader about this much. */
@@ -88,7 +107,8 @@ const orderMicros = 4_000;
 
 /** Whether the job's tasks are measured to take less time than a message. Spreading them thinly is a loss. */
 export function isTiny(job: Job): boolean {
-  return job.runCount > 0 && averageMicros(job) < messageMicros;
+  const measure = measureOf(job);
+  return measure.runCount > 0 && averageOf(measure) < messageMicros;
 }
 
 /** The number of tiny tasks per slot that go along with an order for a free worker. */
@@ -124,13 +144,21 @@ export function givesWay(
 ): boolean {
   // Such an attempt would stand in the way of the children that the sleeper waits for.
   if (needsWhatSleepersKeep(state, job, worker)) return true;
+  if (stuck.length === 0) return false;
   return stuck.slice(0, stuckClassesMax).some((other) => {
     const first = waitingFor(state, other, worker);
     if (!first) return false;
-    return (
-      isMoreUrgent(other, job) || (aheadDepth(state, first) === 0 && wouldFit(job, first, worker))
-    );
+    if (isMoreUrgent(other, job)) return true;
+    return !hasOwnWay(state, job, first, worker) && wouldFit(job, first, worker);
   });
+}
+
+/** Whether `first` gets onto the worker although `job` goes on. A stream of small jobs never ends by itself. */
+function hasOwnWay(state: State, job: Job, first: Job, worker: Worker): boolean {
+  if (isShared(job) && job.shareKey === first.shareKey) return true;
+  if (isShared(job) || aheadDepth(state, first) === 0) return false;
+  const { queue } = first.spec;
+  return !goesByKind(job) || (queue !== job.spec.queue && worker.aheadIn.has(queue));
 }
 
 /** Whether the job's attempts that were sent ahead to this worker should be recalled now. */

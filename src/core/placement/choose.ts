@@ -5,18 +5,25 @@
 // to scan all workers again. Cost is counted in "looks", where one look is one check of one worker.
 
 import { limits } from "../../protocol/limits.ts";
-import { fitCount, slotCount } from "../accounting.ts";
+import { servicesQueue } from "../../protocol/model.ts";
+import { fitCount, freeSlots, roomNow, slotCount } from "../accounting.ts";
 import { attemptOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
+import { freesRoomSoon, isShared, openPlaces } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
+import type { Turn } from "../turn.ts";
 import { aheadDepth, givesWay, inputsAheadMax, isTiny, orderDepth } from "./ahead.ts";
-import { isKept, isOpen, isSuitable } from "./filters.ts";
+import { isKept, isOpen, isSuitable, queueRoom } from "./filters.ts";
 import { Heap } from "./heap.ts";
 import type { Nearness } from "./nearness.ts";
+import { goesByKind, smallWindow } from "./small-jobs.ts";
 
 /** The workers' capacity, as seen by one placement call. */
 export interface Room {
   readonly state: State;
+  readonly time: number;
+  /** The total weight of the queues that wait for workers. They divide each worker's window (W13). */
+  readonly weights: number;
   /** The workers that may be given work. */
   readonly workers: readonly Worker[];
   /** The largest free quantity of each amount on any worker. A task that needs more fits nowhere. */
@@ -56,7 +63,7 @@ export interface Choice {
   readonly ahead: boolean;
 }
 
-export function openRoom(state: State, looks: number, resting: ReadonlySet<number>): Room {
+export function openRoom({ state, time }: Turn, looks: number, resting: ReadonlySet<number>): Room {
   const workers = [...state.workers.values()].filter(
     (worker) => isOpen(state, worker) && !resting.has(worker.number),
   );
@@ -68,7 +75,11 @@ export function openRoom(state: State, looks: number, resting: ReadonlySet<numbe
       if (free > (mostFree.get(name) ?? 0)) mostFree.set(name, free);
     }
   }
-  return { state, workers, mostFree, shapes: new Map(), nearness: null, looks };
+  let weights = 0;
+  for (const queue of state.classesOf.keys()) {
+    if (queueRoom(queue) > 0 && queue.name !== servicesQueue) weights += queue.settings.weight;
+  }
+  return { state, time, weights, workers, mostFree, shapes: new Map(), nearness: null, looks };
 }
 
 /** `stuck` lists the earlier classes that found no room. */
@@ -86,7 +97,7 @@ export function chooseWorker(
   if (!fits && depth === 0) return undefined;
   const shape = shapeOf(room, job, own);
   const avoided = avoidedFor(room, shape, job, own, task);
-  const free = fits ? chooseFree(room, shape, job, own, avoided) : undefined;
+  const free = fits ? chooseFree(room, shape, job, own, avoided, stuck) : undefined;
   if (free && depth > 0 && goesInBulk(room.state, job, task)) {
     const slots = fitCount(free, job, 1_000_000);
     const more = Math.min(
@@ -98,7 +109,7 @@ export function chooseWorker(
   }
   if (free) {
     const share = Math.ceil(own.ready / shape.suitable.length);
-    const count = fitCount(free, job, Math.max(1, share));
+    const count = roomNow(free, job, Math.max(1, share));
     return { worker: free, count, ahead: false };
   }
   if (depth === 0) return undefined;
@@ -111,10 +122,12 @@ export function chooseWorker(
  * waits, or for a task that has come back, because it may be longer than was measured.
  */
 function goesInBulk(state: State, job: Job, task: number): boolean {
+  if (isShared(job) || goesByKind(job)) return false;
   return isTiny(job) && state.classes.size === 1 && attemptOf(job.tasks, task) === 0;
 }
 
 function mayFit(room: Room, job: Job): boolean {
+  if (isShared(job)) return true;
   return job.amounts.every(([name, amount]) => amount <= (room.mostFree.get(name) ?? 0));
 }
 
@@ -152,7 +165,7 @@ export function shapeOf(room: Room, job: Job, own: TaskClass): Shape {
   for (const worker of suitable) {
     if (state.reserved.has(worker.number) || !hasRoom(worker, job)) continue;
     const bonus = preferredCount(job, worker) * 10_000;
-    seats.push({ worker, bonus, score: bonus + emptiness(job, worker) });
+    seats.push({ worker, bonus, score: bonus + appeal(job, worker) });
   }
   const kept = suitable.filter((worker) => state.reserved.has(worker.number));
   const shape: Shape = {
@@ -190,19 +203,23 @@ function avoidedFor(
 }
 
 export function hasRoom(worker: Worker, job: Job): boolean {
-  return worker.aheadCount === 0 && fitCount(worker, job, 1) > 0;
+  return roomNow(worker, job, 1) > 0;
 }
 
-/** The best worker with room now: preferred labels, then the emptiest, then the lowest number. */
+/** The best worker with room now: preferred labels, an open place, the emptiest, and then the lowest number. */
 function chooseFree(
   room: Room,
   shape: Shape,
   job: Job,
   own: TaskClass,
   avoided: readonly number[],
+  stuck: readonly TaskClass[],
 ): Worker | undefined {
+  // A steady stream would keep a shared slot, and its amounts, forever.
+  const yields = (worker: Worker) =>
+    isShared(job) && freeSlots(worker, job, 1) === 0 && givesWay(room.state, job, worker, stuck);
   const scoreOf = (worker: Worker, bonus: number) =>
-    hasRoom(worker, job) ? bonus + emptiness(job, worker) : 0;
+    hasRoom(worker, job) && !yields(worker) ? bonus + appeal(job, worker) : 0;
   let best = firstOf(room, shape.free, avoided, ({ worker, bonus }) => scoreOf(worker, bonus));
   for (const worker of othersKept(room, shape.keptFree, own, avoided)) {
     const bonus = preferredCount(job, worker) * 10_000;
@@ -260,6 +277,11 @@ export function preferredCount(job: Job, worker: Worker): number {
     .length;
 }
 
+/** An open place costs nothing, so it is worth more than any emptiness, and less than a preferred label. */
+function appeal(job: Job, worker: Worker): number {
+  return emptiness(job, worker) + (openPlaces(worker, job) > 0 ? 5_000 : 0);
+}
+
 /** A score from 1 to 1001: one plus the free thousandths of the job's scarcest amount on this worker. */
 export function emptiness(job: Job, worker: Worker): number {
   let least = 1000;
@@ -288,7 +310,7 @@ function chooseAhead(
   window: AheadWindow,
   stuck: readonly TaskClass[],
 ): Choice | undefined {
-  const key = `${window.perSlot} ${window.perWorker}`;
+  const key = `${window.perSlot} ${window.perWorker} ${goesByKind(job)} ${weightOf(room, job) < room.weights && own.queue}`;
   let seats = shape.ahead.get(key);
   if (!seats) {
     room.looks -= shape.suitable.length;
@@ -296,13 +318,13 @@ function chooseAhead(
     const all = others.map((worker) => ({
       worker,
       bonus: 0,
-      score: roomAhead(worker, job, window),
+      score: roomAhead(room, worker, job, window),
     }));
     seats = new Heap(all, isBetter);
     shape.ahead.set(key, seats);
   }
   const scoreOf = ({ worker }: Seat): number => {
-    const count = roomAhead(worker, job, window);
+    const count = roomAhead(room, worker, job, window);
     if (count === 0) return 0;
     room.looks -= stuck.length > 0 ? 8 : 0;
     return givesWay(room.state, job, worker, stuck) ? 0 : count;
@@ -317,14 +339,24 @@ function chooseAhead(
 }
 
 /** How many more attempts may be sent ahead to the worker. */
-export function roomAhead(worker: Worker, job: Job, { perSlot, perWorker }: AheadWindow): number {
-  if (hasRoom(worker, job)) return 0;
+export function roomAhead(room: Room, worker: Worker, job: Job, window: AheadWindow): number {
+  if (hasRoom(worker, job) || !freesRoomSoon(worker, job)) return 0;
+  if (worker.ahead.length >= limits.aheadRunsMax) return 0;
   const slots = slotCount(worker, job.amounts, 1_000_000);
   const countMax = Math.max(slots * (limits.aheadPerSlotMax - 1), limits.aheadPerWorker);
-  const allowed = Math.min(slots * perSlot, perWorker, countMax);
+  const byEnds = goesByKind(job) ? smallWindow(worker, room.time) : countMax;
+  const whole = Math.min(slots * window.perSlot, window.perWorker, countMax, byEnds);
+  // Attempts ahead run in the order sent, so the queues' parts of the window become their parts of the time.
+  const part = Math.floor((whole * weightOf(room, job)) / Math.max(1, room.weights));
+  const isDivided = part > 0 && part < whole;
+  const allowed = isDivided ? part : whole;
+  const has = isDivided ? (worker.aheadIn.get(job.spec.queue) ?? 0) : worker.aheadCount;
   // Refill only when half is gone, which makes a few large orders instead of many small ones.
-  if (worker.aheadCount * 2 > allowed || worker.ahead.length > 64) return 0;
-  return allowed - worker.aheadCount;
+  return has * 2 > allowed ? 0 : allowed - has;
+}
+
+function weightOf({ state }: Room, { spec }: Job): number {
+  return state.queues.get(spec.queue)?.settings.weight ?? 0;
 }
 
 // ── reserving ────────────────────────────────────────────────────────────────────────────

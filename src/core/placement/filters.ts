@@ -16,6 +16,7 @@ import {
 import { asleepOn, hasEnoughAsleep } from "../flows/crowds.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import { lacksWhatSleepersKeep } from "../flows/sleep.ts";
+import { openPlaces } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 
 export interface WorkerFilter {
@@ -100,7 +101,7 @@ export const workerFilters: readonly WorkerFilter[] = [
     name: "free",
     passing: true,
     refuses(_state, job, _own, worker) {
-      if (fitByAmounts(worker, job.amounts, 1) > 0) return undefined;
+      if (openPlaces(worker, job) + fitByAmounts(worker, job.amounts, 1) > 0) return undefined;
       for (const [name, amount] of job.amounts) {
         const total = worker.total.get(name) ?? 0;
         const used = worker.used.get(name) ?? 0;
@@ -117,6 +118,7 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: true,
     refuses(_state, job, _own, worker) {
       if (job.spec.serves || worker.slotsUsed < worker.slotsMax) return undefined;
+      if (openPlaces(worker, job) > 0) return undefined;
       const processes = worker.slotsMax === 1 ? "process" : "processes";
       return `running its limit of ${worker.slotsMax} ${processes} (--slots-max)`;
     },

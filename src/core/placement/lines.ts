@@ -3,6 +3,7 @@
 
 import { servicesQueue } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
+import { amountEach } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { queueRoom, runningOf } from "./filters.ts";
 import { Heap } from "./heap.ts";
@@ -111,7 +112,7 @@ export function fairCount(
   let each = 0;
   for (const [name, amount] of job.amounts) {
     const total = totals.get(name) ?? 0;
-    if (total > 0) each = Math.max(each, Math.floor((amount * 1_000_000) / total));
+    if (total > 0) each = Math.max(each, Math.floor((amountEach(job, amount) * 1_000_000) / total));
   }
   each = Math.floor((each * 1000) / line.queue.settings.weight);
   if (each === 0) return Number.MAX_SAFE_INTEGER;

@@ -10,6 +10,7 @@ import { taskState } from "../../protocol/model.ts";
 import { fitCount, slotCount } from "../accounting.ts";
 import { firstReady, readyRun } from "../columns.ts";
 import { present } from "../invariants.ts";
+import { isShared } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import {
   aheadDepth,
@@ -47,7 +48,7 @@ interface Pair extends Task {
 
 /** Whether the task is placed here. Tiny tasks that have only returned a blob once keep going out in bulk. */
 export function goesNear(job: Job, task: number): boolean {
-  if (job.data === null || job.deaths.has(task)) return false;
+  if (job.data === null || isShared(job) || job.deaths.has(task)) return false;
   return job.data.namesBlobs || job.spec.after.length > 0 || !isTiny(job);
 }
 
@@ -135,7 +136,7 @@ function busyTakers({ room, job, task, stuck }: Head, workers: readonly Worker[]
   const window = { perSlot: aheadDepth(room.state, job), perWorker: inputsAheadMax(job, task) };
   const countOf = (worker: Worker) => {
     if (window.perSlot === 0) return roomForOneAhead(room.state, job, worker);
-    const count = roomAhead(worker, job, window);
+    const count = roomAhead(room, worker, job, window);
     return count > 0 && givesWay(room.state, job, worker, stuck) ? 0 : count;
   };
   return workers

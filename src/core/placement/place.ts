@@ -82,7 +82,7 @@ function placeClasses(turn: Turn, options: PlaceOptions): Placed {
 /** Returns true if the budget ran out. Classes that found no room are added to `stuck`. */
 function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   const { state } = turn;
-  const room = openRoom(state, looksPerTurn, options.resting);
+  const room = openRoom(turn, looksPerTurn, options.resting);
   const totals = totalAmounts(room.workers);
   stuck.push(...passedBefore(state));
   const isNew = ({ key }: TaskClass) => !state.passedOver.has(key);

@@ -1,6 +1,6 @@
-// Chooses the attempts to recall among those sent ahead: the ones that block more urgent work, and the ones
-// that wait while another worker is idle (W8). A recall is only a request. An entry is written when the
-// worker gives the attempts back.
+// Chooses the attempts to recall among those sent ahead: the ones that block more urgent work, the ones
+// that wait while another worker is idle (W8), and small jobs that have waited for too long (W12). A recall is
+// only a request. An entry is written when the worker gives the attempts back.
 
 import { limits } from "../../protocol/limits.ts";
 import { servicesQueue, taskState } from "../../protocol/model.ts";
@@ -11,6 +11,7 @@ import type { Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { averageMicros, getsOneAhead, isRecalled, isTiny } from "./ahead.ts";
 import { isEligible } from "./filters.ts";
+import { goesByKind, smallAheadSince } from "./small-jobs.ts";
 import { classFor } from "../classes.ts";
 
 export interface Recall {
@@ -48,28 +49,47 @@ export function recallsFor(
   );
   if (busy.length === 0) return { recalls: [], lookAt: Infinity };
   const recalls: Recall[] = [];
-  makeWay(state, stuck, busy, recalls);
+  const moving: Worker[] = [];
   const due: Worker[] = [];
   let lookAt = Infinity;
   for (const worker of busy) {
-    const until = keepsUntil(state, worker);
+    const since = smallAheadSince(state, worker);
+    if (since + limits.aheadAgeMs <= time) {
+      recallSmall(state, worker, recalls);
+      continue;
+    }
+    moving.push(worker);
+    const until = keepsUntil(state, worker, since);
     if (until <= time) due.push(worker);
-    else lookAt = Math.min(lookAt, until);
+    lookAt = Math.min(lookAt, since + limits.aheadAgeMs, until > time ? until : Infinity);
   }
+  makeWay(state, stuck, moving, recalls);
   balance(state, due, resting, recalls);
   return { recalls, lookAt };
 }
 
+/** Something on the worker has turned out long. Its small jobs can start on any other that frees a slot. */
+function recallSmall(state: State, worker: Worker, recalls: Recall[]): void {
+  worker.ends.stalled = true;
+  for (const { job, count } of worker.ahead) {
+    if (goesByKind(present(state.jobs.get(job), "job of attempts ahead")))
+      recalls.push({ worker: worker.number, job, count });
+  }
+}
+
 /**
- * The time until which a worker keeps its backlog although others are idle, or 0. A short backlog of tiny
- * tasks is kept for `aheadMs` after its assignment. If it is still there then, a task has turned out long.
+ * The time until which a worker keeps its backlog although others are idle, or 0. A short backlog of tiny tasks
+ * or small jobs is kept for `aheadMs` after its assignment. If it is still there then, a task has turned out long.
  */
-function keepsUntil(state: State, worker: Worker): number {
+function keepsUntil(state: State, worker: Worker, smallSince: number): number {
   const range = worker.ranges.at(-1);
   const job = range && state.jobs.get(range.job);
-  if (!range || !job || !isTiny(job)) return 0;
-  const slots = worker.active.get(job.number) ?? 0;
+  if (!range || !job) return 0;
+  const isSmall = goesByKind(job) && smallSince < Infinity;
+  if (!isSmall && !isTiny(job)) return 0;
+  const slots = isSmall ? worker.activeCount : (worker.active.get(job.number) ?? 0);
   if (worker.aheadCount * averageMicros(job) > slots * backlogMicrosMin) return 0;
+  if (isSmall) return smallSince + limits.aheadMs;
   const last = range.first + range.count - 1;
   const isThere =
     stateOf(job.tasks, last) === taskState.assigned && workerOf(job.tasks, last) === worker.number;
@@ -86,15 +106,20 @@ function makeWay(
   if (stuck.length + state.copiesWanted + state.reserved.size + state.asleep.size === 0) return;
   for (const worker of busy) {
     const replicaWaits = state.reserved.get(worker.number)?.queue === servicesQueue;
+    // A thousand small jobs may be ahead. Those of one class have the same verdict.
+    let stays = "";
     for (const { job: number, count } of worker.ahead) {
-      const job = present(state.jobs.get(number), `job ${number}`);
-      if (!replicaWaits && !isRecalled(state, job, worker, stuck)) continue;
-      recalls.push({ worker: worker.number, job: number, count });
+      const job = present(state.jobs.get(number), "job of attempts ahead");
+      const isPlain = job.flow === null && job.data === null;
+      if (isPlain && job.classKey === stays) continue;
+      if (replicaWaits || isRecalled(state, job, worker, stuck))
+        recalls.push({ worker: worker.number, job: number, count });
+      else if (isPlain) stays = job.classKey;
     }
   }
 }
 
-/** For each idle worker, recalls half of a run that it could take over from a busy worker. */
+/** For each idle worker, recalls half of a backlog that it could take over from a busy worker. */
 function balance(
   state: State,
   busy: readonly Worker[],
@@ -120,9 +145,23 @@ function balance(
         looks -= helpAnother(state, helper, { from, next, looks }, recalls);
       continue;
     }
-    recalls.push({ worker: worker.number, job: run.job, count: Math.ceil(run.count / 2) });
+    recalls.push(...laterHalf(state, worker, job));
     next++;
   }
+}
+
+/** Half of the last runs on the worker that are in the class of `last`, so that one helper can take them all. */
+function laterHalf(state: State, { number, ahead }: Worker, last: Job): Recall[] {
+  const other = ahead.findLastIndex(({ job }) => state.jobs.get(job)?.classKey !== last.classKey);
+  const runs = ahead.slice(other + 1);
+  let left = Math.ceil(runs.reduce((sum, { count }) => sum + count, 0) / 2);
+  const recalls: Recall[] = [];
+  for (const { job, count } of runs.toReversed()) {
+    if (left <= 0) break;
+    recalls.push({ worker: number, job, count: Math.min(count, left) });
+    left -= count;
+  }
+  return recalls;
 }
 
 /**

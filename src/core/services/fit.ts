@@ -3,6 +3,7 @@
 import { awakeOn, fitCount } from "../accounting.ts";
 import { present } from "../invariants.ts";
 import { couldEverRun } from "../placement/filters.ts";
+import { isShared } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { Replica } from "./replicas.ts";
 
@@ -30,9 +31,13 @@ export function fitsWithout(
     for (const [name, amount] of amounts) used.set(name, (used.get(name) ?? 0) - amount * count);
   };
   for (const replica of replicas) free(replica.job, 1);
+  const shared = new Map(worker.sharing);
   for (const number of worker.active.keys()) {
     const other = present(state.jobs.get(number), `job ${number}`);
-    if (goes(other)) free(other, awakeOn(worker, other));
+    if (!goes(other)) continue;
+    if (!isShared(other)) free(other, awakeOn(worker, other));
+    else free(other, shared.get(other.shareKey)?.slots ?? 0);
+    shared.delete(other.shareKey);
   }
   return fitCount({ ...worker, used }, job, 1) > 0;
 }

@@ -6,7 +6,7 @@ import { byText } from "../classes.ts";
 import type { Effect } from "../effect.ts";
 import type { WorkerRegistered } from "../entry.ts";
 import { refuse, type Answer } from "../refusal.ts";
-import type { State, Worker } from "../state.ts";
+import { idleWorker, type State, type Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { safetyLevel } from "../masters/feature-level.ts";
 import { loseWorker } from "./lose-worker.ts";
@@ -134,9 +134,7 @@ export function applyWorkerRegistered(
     aheadCount: 0,
     activeCount: 0,
     slotsMax: slotsMaxOf(state, info),
-    slotsUsed: 0,
-    ranges: [],
-    ranged: 0,
+    ...idleWorker(),
   };
   state.away.delete(entry.worker);
   state.workers.set(entry.worker, made);

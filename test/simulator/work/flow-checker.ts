@@ -6,7 +6,7 @@ import type { Job } from "../../../src/core/state.ts";
 import type { ChildAdded, Claimed } from "../../../src/core/flows/entries.ts";
 import type { AttemptName, Parent } from "../../../src/core/flows/flow.ts";
 import { limits } from "../../../src/protocol/limits.ts";
-import { endReasons, taskState, type JobSpec } from "../../../src/protocol/model.ts";
+import { endReasons, taskState } from "../../../src/protocol/model.ts";
 import type { SimWork } from "../world.ts";
 
 interface Child extends AttemptName {
@@ -177,6 +177,6 @@ export class FlowChecker {
   }
 }
 
-function keeps({ concurrency, needs }: JobSpec): boolean {
+function keeps({ concurrency, needs }: Job["spec"]): boolean {
   return concurrency !== null || "license" in needs.amounts || "gpu" in needs.amounts;
 }

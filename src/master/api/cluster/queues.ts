@@ -49,7 +49,9 @@ export function queueDetail(state: State, name: string, time: number): QueueDeta
       idleMs: headSince < 0 ? 0 : Math.max(0, time - headSince),
     }));
   const { by, namespace, used } = found;
-  return { ...queueView(found), by, namespace, used: Object.fromEntries(used), ready };
+  // An attempt in a shared slot uses a fraction of a thousandth.
+  const whole = [...used].map(([amount, value]) => [amount, Math.ceil(value)] as const);
+  return { ...queueView(found), by, namespace, used: Object.fromEntries(whole), ready };
 }
 
 function noSuchQueue(name: string): SkeinError {

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
+import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec, settled } from "../api-world.fixture.ts";
 
@@ -72,13 +73,13 @@ describe("a job", () => {
       parts: [],
       archived: new Map(),
     } as const;
-    const spec = world.master.loop.peek((state) => state.jobs.get(1)?.spec);
+    const spec = world.master.loop.peek((state) => state.jobs.get(1));
     expect(spec).toBeUndefined();
     await world.submit([1]);
     const real = world.master.loop.peek((state) => state.jobs.get(1)?.spec);
     if (!real) throw new Error("no job");
     for (const id of ["abcd000000000001", "abcd000000000002"]) {
-      await propose(world.master, { ...request, id, spec: real, strictQueues: false });
+      await propose(world.master, { ...request, id, spec: wholeSpec(real), strictQueues: false });
     }
     const { status, json } = await world.get("/v1/jobs/abcd");
     expect([status, json["code"]]).toEqual([409, "ambiguous"]);

@@ -17,6 +17,8 @@ import {
   runningOf,
 } from "../../../core/placement/filters.ts";
 import { isAllowed } from "../../../core/placement/gang-room.ts";
+import { measureOf } from "../../../core/placement/small-jobs.ts";
+import { perSlotOf } from "../../../core/sharing.ts";
 import { replicasOf } from "../../../core/services/replicas.ts";
 import { mayStart } from "../../../core/services/stop-first.ts";
 import type { Job, State, TaskClass, Worker } from "../../../core/state.ts";
@@ -98,7 +100,7 @@ export function shareOf({ amounts, spec }: Job, shape: Pick<Shape, "total" | "sl
   const { total, slotsMax } = shape;
   const shares = amounts.map(([name, amount]) => 1 / Math.floor((total.get(name) ?? 0) / amount));
   if (slotsMax !== undefined && !spec.serves) shares.push(1 / slotsMax);
-  return Math.min(1, Math.max(shareMin, ...shares));
+  return Math.min(1, Math.max(shareMin, ...shares)) / perSlotOf({ spec });
 }
 
 function runningSlots(state: State, query: DemandQuery): Map<string, Slots> {
@@ -138,7 +140,9 @@ function weightOf(state: State, job: Job, query: DemandQuery): number {
 function runMsOf(state: State, job: Job, { time, times }: DemandQuery): number {
   const wall = state.wall + time - state.time;
   const ranMs = job.startedWall === 0 ? 0 : wall - job.startedWall;
-  return job.runCount > 0 ? averageMicros(job) / 1_000 : Math.max(times.poolRunUnknownMs, ranMs);
+  return measureOf(job).runCount > 0
+    ? averageMicros(job) / 1_000
+    : Math.max(times.poolRunUnknownMs, ranMs);
 }
 
 /** What the classes before this one have left of each limit. */
