@@ -3,10 +3,14 @@
  * batches, like no-ops. A job's `pace` label makes them take about that many milliseconds, which keeps the
  * cluster busy without using CPU. A task named `noop` never fails and returns its input, as the real one does.
  */
-import type { Executor, Slot, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
-import type { JobDescriptor } from "../../src/protocol/messages.ts";
+import type {
+  Executor,
+  Slot,
+  SlotAttempt,
+  SlotHandlers,
+  SlotOutcome,
+} from "../../src/worker/slots/executor.ts";
 import { endReasons } from "../../src/protocol/model.ts";
-import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
 
 /** Retryable and final failures per thousand attempts. */
 const retriedPerMille = 30;
@@ -17,12 +21,11 @@ const nothing = new Uint8Array(0);
 const messages = ["cannot read frame 17", "connection refused", "out of range: 4096", "bad header"];
 
 export function fakeExecutor(seed: number): Executor {
-  return { start: (job, id, handlers) => new FakeSlot({ seed, job, id, handlers }) };
+  return { start: (_job, id, handlers) => new FakeSlot({ seed, id, handlers }) };
 }
 
 interface Parts {
   readonly seed: number;
-  readonly job: JobDescriptor;
   readonly id: number;
   readonly handlers: SlotHandlers;
 }
@@ -32,22 +35,16 @@ class FakeSlot implements Slot {
   readonly pid = undefined;
   readonly #seed: number;
   readonly #handlers: SlotHandlers;
-  #job: JobDescriptor;
   #queue: SlotAttempt[] = [];
   #running: { readonly attempt: SlotAttempt; readonly began: number } | undefined;
   #timer: NodeJS.Timeout | undefined;
   #over = false;
 
-  constructor({ seed, job, id, handlers }: Parts) {
+  constructor({ seed, id, handlers }: Parts) {
     this.id = id;
     this.#seed = seed;
-    this.#job = job;
     this.#handlers = handlers;
     setImmediate(() => handlers.onReady());
-  }
-
-  serve(job: JobDescriptor): void {
-    this.#job = job;
   }
 
   give(attempts: readonly SlotAttempt[]): void {
@@ -55,22 +52,20 @@ class FakeSlot implements Slot {
     this.#turnSoon();
   }
 
-  drop(count: number): void {
+  drop(): void {
     setImmediate(() => {
       if (this.#over) return;
-      this.#handlers.onDropped(this.#queue.splice(Math.max(0, this.#queue.length - count)));
+      this.#handlers.onDropped(this.#queue.splice(0));
     });
   }
 
-  cancel(task: number, attempt: number, code: number): void {
+  cancel(given: SlotAttempt, code: number): void {
     setImmediate(() => {
-      const is = (one: SlotAttempt | undefined) => one?.task === task && one.attempt === attempt;
-      const at = this.#queue.findIndex(is);
-      const found = is(this.#running?.attempt) ? this.#running?.attempt : this.#queue[at];
-      if (!found || this.#over) return;
+      const at = this.#queue.indexOf(given);
+      if (this.#over || (at < 0 && this.#running?.attempt !== given)) return;
       if (at >= 0) this.#queue.splice(at, 1);
       else this.#halt();
-      this.#handlers.onOutcomes([endOf(found, code, 0, nothing)]);
+      this.#handlers.onOutcomes([endOf(given, code, 0, nothing)]);
       this.#turnSoon();
     });
   }
@@ -97,16 +92,15 @@ class FakeSlot implements Slot {
 
   #turn(): void {
     if (this.#over || this.#running || this.#queue.length === 0) return;
-    const pace = Number(this.#job.labels["pace"] ?? 0);
-    if (pace === 0) {
-      const items = this.#queue.splice(0).map((attempt) => this.#end(attempt, quickMicros));
-      return this.#handlers.onOutcomes(items);
-    }
+    const paced = this.#queue.findIndex((attempt) => paceOf(attempt) > 0);
+    const quick = this.#queue.splice(0, paced < 0 ? Infinity : paced);
+    if (quick.length > 0)
+      this.#handlers.onOutcomes(quick.map((one) => this.#end(one, quickMicros)));
     const [attempt] = this.#queue.splice(0, 1);
     if (!attempt) return;
     this.#running = { attempt, began: performance.now() };
-    this.#handlers.onStarted(attempt.task, attempt.attempt);
-    const ms = pace * (0.5 + this.#chance(attempt, 1));
+    this.#handlers.onStarted(attempt);
+    const ms = paceOf(attempt) * (0.5 + this.#chance(attempt, 1));
     this.#timer = setTimeout(() => this.#ended(), ms);
   }
 
@@ -118,8 +112,8 @@ class FakeSlot implements Slot {
     this.#turn();
   }
 
-  #end(attempt: SlotAttempt, micros: number): OutcomeItem {
-    if (this.#job.task === "noop") {
+  #end(attempt: SlotAttempt, micros: number): SlotOutcome {
+    if (attempt.job.task === "noop") {
       return endOf(attempt, endReasons.succeeded.code, noopMicros, attempt.input);
     }
     const perMille = this.#chance(attempt, 2) * 1_000;
@@ -138,21 +132,20 @@ class FakeSlot implements Slot {
   }
 
   /** A deterministic number from 0 to 1 for this attempt and purpose. */
-  #chance({ task, attempt }: SlotAttempt, purpose: number): number {
-    let mixed = this.#seed ^ Math.imul(this.#job.number, 0x9e3779b1) ^ Math.imul(task, 0x85ebca6b);
+  #chance({ job, task, attempt }: SlotAttempt, purpose: number): number {
+    let mixed = this.#seed ^ Math.imul(job.number, 0x9e3779b1) ^ Math.imul(task, 0x85ebca6b);
     mixed = Math.imul(mixed ^ (attempt << 4) ^ purpose ^ (mixed >>> 15), 0x2c1b3c6d);
     mixed = Math.imul(mixed ^ (mixed >>> 12), 0x297a2d39);
     return ((mixed ^ (mixed >>> 15)) >>> 0) / 2 ** 32;
   }
 }
 
-function endOf(
-  { task, attempt }: SlotAttempt,
-  code: number,
-  micros: number,
-  value: Uint8Array,
-): OutcomeItem {
-  return { task, attempt, code, micros, logBytes: 0, value };
+function paceOf({ job }: SlotAttempt): number {
+  return Number(job.labels["pace"] ?? 0);
+}
+
+function endOf(given: SlotAttempt, code: number, micros: number, value: Uint8Array): SlotOutcome {
+  return { given, task: given.task, attempt: given.attempt, code, micros, logBytes: 0, value };
 }
 
 function utf8(text: string): Uint8Array {

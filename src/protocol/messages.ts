@@ -10,7 +10,7 @@ import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.
 import type { Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
 import type { ServedFunction, WorkerInfo } from "./model.ts";
 
-export const protocolVersion = 4;
+export const protocolVersion = 5;
 export const protocolVersionMin = 1;
 /** The protocol that `GET /v1/version` reports. Clients compare it with theirs, and they use no sessions. */
 export const clientProtocol = 1;
@@ -239,20 +239,24 @@ export interface MasterVerdict {
 }
 
 /** The facts that a worker needs about a job. Every start message for the job includes them. */
-export interface JobDescriptor {
+export interface JobDescriptor extends JobKind {
   readonly number: JobNumber;
   readonly id: JobId;
+  readonly labels: Labels;
+  /** W3C trace context of the submit, if it had one. */
+  readonly traceparent?: string;
+}
+
+/** The facts that many jobs have in common. */
+export interface JobKind {
   readonly task: string;
   readonly code: Code;
   readonly needs: Needs;
   readonly timeouts: Timeouts;
   readonly killGraceMs: number;
-  readonly labels: Labels;
   readonly attemptsMax: number;
   /** Names of errors that are never retried: the slot reports them as final (see `Retry`). */
   readonly finalErrors: readonly string[];
-  /** W3C trace context of the submit, if it had one. */
-  readonly traceparent?: string;
   /** One copy of each result is enough. */
   readonly scratch?: boolean;
   /** Set if the attempts are replicas. The values of its `env` are open. */
@@ -292,6 +296,33 @@ export interface MasterStart {
   readonly jobs: readonly JobDescriptor[];
   readonly ranges: readonly StartRange[];
 }
+
+/** The short form of `start`, from version 5 on. run-message.ts expands it. */
+export interface MasterRun {
+  readonly kind: "run";
+  readonly term: number;
+  /** Each is the JSON of a `JobKind`. As text, neither side has to encode or check it again. */
+  readonly kinds: readonly string[];
+  readonly records: readonly RunRecord[];
+}
+
+/** A `StartRange` and its job. `kind` is an index into `kinds`, and `labels` is JSON. */
+export type RunRecord = readonly [
+  kind: number,
+  job: JobNumber,
+  id: JobId,
+  labels: string,
+  first: TaskNumber,
+  count: number,
+  attempt: number,
+  fence: number,
+  inputs: Uint8Array,
+  extras: RunExtras | null,
+];
+
+/** The fields that most records lack. All but `traceparent` belong to the range. */
+export type RunExtras = Pick<JobDescriptor, "traceparent"> &
+  Omit<StartRange, keyof AttemptRange | "fence" | "inputs">;
 
 /** Give back up to `count` attempts of this job that have not started, the last sent first. */
 export interface MasterRecall {
@@ -378,6 +409,9 @@ export type MasterMessage =
   | LogStop
   | MasterRefuse
   | BlobOrder;
+
+/** What is on the wire. A worker turns each `run` into a `start` as it reads the frame. */
+export type SentMessage = MasterMessage | MasterRun;
 
 /** The messages that only the leader of the worker's current term may send. */
 export type LeaderOrder = Exclude<

@@ -73,7 +73,7 @@ test("a slot that gives back its work, and runs none, is a doubt too", () => {
   for (let i = 0; i < 2; i++) {
     const slot = start();
     slot.onReady();
-    slot.onDropped([{ task: 0, attempt: 1 }]);
+    slot.onDropped([{ job: jobOf(1), task: 0, attempt: 1, fence: 1, input: new Uint8Array() }]);
     slot.onExit("a command's folder could not be made");
   }
   expect(trials()).toBe(1);

@@ -34,7 +34,8 @@ const trialJob: JobDescriptor = {
   finalErrors: [],
 };
 
-const nothing = new TextEncoder().encode("null");
+const input = new TextEncoder().encode("null");
+const trialAttempt = { job: trialJob, task: 0, attempt: 1, fence: 0, input };
 
 export class Health implements Executor {
   readonly #o: HealthOptions;
@@ -94,7 +95,7 @@ export class Health implements Executor {
     const none = (): void => {};
     // Negative ids cannot collide with those of lanes.
     this.#trial = this.#o.executor.start(trialJob, -++this.#trials, {
-      onReady: () => this.#trial?.give([{ task: 0, attempt: 1, fence: 0, input: nothing }]),
+      onReady: () => this.#trial?.give([trialAttempt]),
       // Any outcome counts. Even "command not found" proves that a process ran.
       onOutcomes: () => {
         ran = true;

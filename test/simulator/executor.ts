@@ -3,8 +3,13 @@
 
 import { endReasons } from "../../src/protocol/model.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
-import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
-import type { Executor, Slot, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
+import type {
+  Executor,
+  Slot,
+  SlotAttempt,
+  SlotHandlers,
+  SlotOutcome,
+} from "../../src/worker/slots/executor.ts";
 import type { WorkerBlobs } from "./data/worker-blobs.ts";
 import type { Process } from "./process.ts";
 import { SimReplica } from "./services/replica.ts";
@@ -93,6 +98,7 @@ export class SimExecutor implements Executor {
 }
 
 interface Running extends SlotAttempt {
+  readonly given: SlotAttempt;
   readonly startedAt: number;
   cancelCode?: number;
   releaseInput?: () => void;
@@ -101,13 +107,14 @@ interface Running extends SlotAttempt {
 export class SimSlot implements Slot {
   readonly id: number;
   readonly pid = undefined;
+  /** The job that the slot was started for, and then that of the attempt that began last. */
   job: JobDescriptor;
   running: Running | undefined;
   isAsleep = false;
   /** An attempt has slept since the slot was last idle. */
   hasSlept = false;
   #queue: SlotAttempt[] = [];
-  #done: OutcomeItem[] = [];
+  #done: SlotOutcome[] = [];
   /** The attempts whose results wait for their copies, each with the function that gives up. */
   readonly #copying = new Map<SlotAttempt, () => void>();
   #ready = false;
@@ -131,30 +138,28 @@ export class SimSlot implements Slot {
     });
   }
 
-  serve(job: JobDescriptor): void {
-    this.#check(this.#queue.length === 0 && !this.running, "a busy slot is told to serve");
-    this.job = job;
-  }
-
   give(attempts: readonly SlotAttempt[]): void {
     this.#check(this.#alive && this.#ready, "a slot that is not ready is given work");
+    const fits = attempts.every(({ job }) => processOf(job) === processOf(this.job));
+    this.#check(fits, "a slot is given a job with other code or needs");
     if (this.#isIdle) this.hasSlept = false;
     this.#queue.push(...attempts);
     this.#soon(0, "begins", () => this.#begin());
   }
 
-  drop(count: number): void {
+  drop(): void {
+    const asked = new Set(this.#queue);
     this.#soon(0.3, "drops", () => {
-      const dropped = this.#queue.splice(Math.max(0, this.#queue.length - count));
+      const dropped = this.#queue.filter((one) => asked.has(one));
+      this.#queue = this.#queue.filter((one) => !asked.has(one));
       this.#flush();
       this.#handlers.onDropped(dropped);
     });
   }
 
-  cancel(task: number, attempt: number, code: number, graceMs: number): void {
+  cancel(given: SlotAttempt, code: number, graceMs: number): void {
     this.#soon(0.3, "cancels", () => {
-      const is = (one: SlotAttempt) => one.task === task && one.attempt === attempt;
-      if (this.running && is(this.running)) {
+      if (this.running?.given === given) {
         this.running.cancelCode = code;
         const obeys = this.#executor.world.random.slots.chance(0.7);
         const wait = obeys ? Math.min(graceMs, 5) : graceMs;
@@ -162,16 +167,16 @@ export class SimSlot implements Slot {
         this.#cancelEnd = this.#executor.process.clock.after(wait, () => this.#end(code));
         return;
       }
-      const copying = [...this.#copying.keys()].find(is);
-      if (copying && code !== endReasons.drained.code) return this.#giveUp(copying, code);
-      const at = this.#queue.findIndex(is);
+      const isCopying = this.#copying.has(given);
+      if (isCopying && code !== endReasons.drained.code) return this.#giveUp(given, code);
+      const at = this.#queue.indexOf(given);
       if (at < 0) return;
       this.#queue.splice(at, 1);
-      this.#report(task, attempt, code, 0, `"cancelled"`);
+      this.#report(given, code, 0, `"cancelled"`);
     });
   }
 
-  sleep(_task: number, _attempt: number, on: boolean): void {
+  sleep(_given: SlotAttempt, on: boolean): void {
     this.isAsleep = on;
     this.hasSlept ||= on;
   }
@@ -188,8 +193,8 @@ export class SimSlot implements Slot {
   crash(reason: string): void {
     if (!this.#alive) return;
     if (this.running) {
-      const { task, attempt, cancelCode } = this.running;
-      this.#report(task, attempt, cancelCode ?? endReasons.crashed.code, 1, `"crashed"`);
+      const { given, cancelCode } = this.running;
+      this.#report(given, cancelCode ?? endReasons.crashed.code, 1, `"crashed"`);
       this.running.releaseInput?.();
       this.running = undefined;
     }
@@ -223,12 +228,13 @@ export class SimSlot implements Slot {
     if (!next) return;
     const { world, process, plan } = this.#executor;
     const input = JSON.parse(new TextDecoder().decode(next.input)) as SimInput;
-    this.running = { ...next, startedAt: process.clock.now() };
+    this.job = next.job;
+    this.running = { ...next, given: next, startedAt: process.clock.now() };
     world.checker.began(plan.id, this.job, next, input);
     this.#executor.checkAmounts();
     if (process.clock.now() - this.#noticedAt >= 50) {
       this.#noticedAt = process.clock.now();
-      this.#handlers.onStarted(next.task, next.attempt);
+      this.#handlers.onStarted(next);
     }
     if (input.kill) {
       process.later(5, "killed by its task", () => world.killWorker(plan.id));
@@ -309,37 +315,38 @@ export class SimSlot implements Slot {
     this.running = undefined;
     running.releaseInput?.();
     if (code === 0 && input.makes !== undefined) this.#store(running, input.makes, micros, value);
-    else this.#report(running.task, running.attempt, code, micros, value);
+    else this.#report(running.given, code, micros, value);
     this.#begin();
   }
 
   #store(running: Running, hash: string, micros: number, value: string): void {
-    const { task, attempt } = running;
+    const { given, task, attempt } = running;
     const giveUp = this.#executor.data?.store(hash, this.job.scratch === true, () => {
-      this.#copying.delete(running);
+      this.#copying.delete(given);
       const item = { task, attempt, code: 0, micros, logBytes: 0, value: text.encode(value) };
-      this.#add({ ...item, payloads: [hash] });
+      this.#add({ ...item, given, payloads: [hash] });
       if (this.#stopping) this.stop(false);
     });
-    if (giveUp) this.#copying.set(running, giveUp);
+    if (giveUp) this.#copying.set(given, giveUp);
     this.#soon(0.1, "copies", () => {
-      if (this.#copying.has(running)) this.#handlers.onCopying?.(task, attempt);
+      if (this.#copying.has(given)) this.#handlers.onCopying?.(given);
     });
   }
 
   #giveUp(copying: SlotAttempt, code: number): void {
     this.#copying.get(copying)?.();
     this.#copying.delete(copying);
-    this.#report(copying.task, copying.attempt, code, 1, `"not stored"`);
+    this.#report(copying, code, 1, `"not stored"`);
     if (this.#stopping) this.stop(false);
   }
 
-  #report(task: number, attempt: number, code: number, micros: number, value: string): void {
-    this.#add({ task, attempt, code, micros, logBytes: 0, value: text.encode(value) });
+  #report(given: SlotAttempt, code: number, micros: number, value: string): void {
+    const { task, attempt } = given;
+    this.#add({ given, task, attempt, code, micros, logBytes: 0, value: text.encode(value) });
   }
 
-  #add(item: OutcomeItem): void {
-    this.#executor.world.checker.ended(this.job.number, item.task, item.attempt, item.code);
+  #add(item: SlotOutcome): void {
+    this.#executor.world.checker.ended(item.given.job.number, item.task, item.attempt, item.code);
     this.#done.push(item);
     if (this.#flushing) return;
     this.#flushing = true;
@@ -354,6 +361,12 @@ export class SimSlot implements Slot {
   #check(condition: boolean, what: string): void {
     this.#executor.world.check(condition, what);
   }
+}
+
+/** What a slot's process is bound to. */
+function processOf({ code, needs }: JobDescriptor): string {
+  const amounts = Object.entries(needs.amounts).map(String).toSorted();
+  return `${code.kind === "function" ? code.bundle : "command"} ${amounts.join()}`;
 }
 
 function codeOf(input: SimInput, attempt: number): number {

@@ -6,7 +6,7 @@ import type {
   MasterIdentity,
 } from "../../src/master/deciding/state-machine/state-machine.ts";
 import type { WorkerConnection } from "../../src/master/workers/session-ports.ts";
-import type { MasterMessage, WorkerMessage } from "../../src/protocol/messages.ts";
+import type { SentMessage, WorkerMessage } from "../../src/protocol/messages.ts";
 import { Ground } from "./ground.ts";
 import { SimJournal } from "./journal.ts";
 import type { MasterMachine, Parts } from "./master-parts.ts";
@@ -120,7 +120,7 @@ class WorkerEnd implements WorkerConnection {
   readonly #life: MasterLife;
   readonly #parts: Parts;
   readonly #link: Link;
-  readonly #framed: Framed<MasterMessage, WorkerMessage>;
+  readonly #framed: Framed<SentMessage, WorkerMessage>;
   #cancelPing = () => {};
 
   constructor(world: World, life: MasterLife, parts: Parts, link: Link, token?: string) {
@@ -141,7 +141,7 @@ class WorkerEnd implements WorkerConnection {
     });
   }
 
-  send(messages: readonly MasterMessage[]): void {
+  send(messages: readonly SentMessage[]): void {
     if (messages.length > 0) this.#framed.send(messages);
   }
 

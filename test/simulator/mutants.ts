@@ -185,8 +185,8 @@ export const mutants: readonly Mutant[] = [
   one(
     "a worker that returns is not asked what it lacks",
     "src/master/workers/verdict.ts",
-    "    ...startMessages(state, resend, unseal, clusterToken),\n",
-    "    ...startMessages(state, resend.slice(1), unseal, clusterToken),\n",
+    "    ...orderMessages(state, worker, resend, secrets),\n",
+    "    ...orderMessages(state, worker, resend.slice(1), secrets),\n",
     5,
   ),
   one(

@@ -1,6 +1,7 @@
 // A simulated worker: the real agent, with simulated sessions, slots and spool around it.
 
 import { protocolVersion } from "../../src/protocol/messages.ts";
+import { runProtocol } from "../../src/protocol/run-message.ts";
 import type { MasterMessage, WorkerMessage, WorkerReport } from "../../src/protocol/messages.ts";
 import type { JournalPosition, WorkerInfo } from "../../src/protocol/model.ts";
 import { Agent } from "../../src/worker/agent/agent.ts";
@@ -239,7 +240,8 @@ function infoOf(worker: SimWorker, life: number, incarnation: string): WorkerInf
     id,
     incarnation,
     version: "0.0.0",
-    protocol: protocolVersion,
+    // Some lives get their orders in the long form, as older workers do.
+    protocol: life % 3 === 2 ? runProtocol - 1 : protocolVersion,
     hostname: id,
     pid: life,
     node: "v0",

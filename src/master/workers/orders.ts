@@ -1,12 +1,14 @@
-// Pure functions that turn `start` effects into messages for a worker.
+// Turns `start` effects into messages for a worker. Every message describes the jobs that it names, so neither
+// side depends on what the other remembers.
 
 import { workLevel } from "../../core/masters/feature-level.ts";
-import { labelsOf } from "../../core/jobs/kinds.ts";
 import { partOf } from "../../core/tasks.ts";
-import type { Job, State } from "../../core/state.ts";
+import type { Job, Kind, State, Worker } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { JobDescriptor, MasterStart, StartRange } from "../../protocol/messages.ts";
+import type { JobKind, MasterRun, MasterStart } from "../../protocol/messages.ts";
+import type { RunExtras, RunRecord } from "../../protocol/messages.ts";
+import { expandRun, runProtocol } from "../../protocol/run-message.ts";
 import { roundOf } from "./rounds.ts";
 import type { Code, Serves } from "../../protocol/model.ts";
 
@@ -21,25 +23,126 @@ export interface AssignedRange {
 /** Opens the value of a service's variable. Returns undefined if the cluster's token has changed. */
 export type Unseal = (name: string, sealed: string) => string | undefined;
 
+export interface OrderSecrets {
+  /** Without it, no replica that has variables can start. */
+  readonly unseal?: Unseal | undefined;
+  /** The cluster's own token, from which the secrets of gangs are derived. */
+  readonly token?: string | undefined;
+}
+
 /** A check that fails asks for each host, so it must not have many. */
 const hostsMax = 3;
 
 const cannotOpen: Unseal = () => undefined;
 
-export function describeJob(job: Job, unseal = cannotOpen): JobDescriptor {
-  const { spec } = job;
+/** The size of a record without its labels and inputs. */
+const recordBytes = 128;
+
+/** The text of each kind whose jobs are all described alike. */
+const kindTexts = new WeakMap<Kind, string>();
+
+/** Builds the orders for one worker, in the form that its version reads. */
+export function orderMessages(
+  state: State,
+  { info }: Worker,
+  starts: readonly AssignedRange[],
+  { unseal, token }: OrderSecrets,
+): readonly (MasterRun | MasterStart)[] {
+  const build = info.protocol >= runProtocol ? runMessages : startMessages;
+  return build(state, starts, unseal, token);
+}
+
+export function startMessages(...args: Parameters<typeof runMessages>): MasterStart[] {
+  return runMessages(...args).map((run) =>
+    expandRun(run, { kind: JSON.parse, labels: JSON.parse }),
+  );
+}
+
+/** Each message has up to about 1 MiB. */
+function runMessages(
+  state: State,
+  starts: readonly AssignedRange[],
+  unseal = cannotOpen,
+  clusterToken = "",
+): MasterRun[] {
+  const messages: MasterRun[] = [];
+  const kinds = new Map<string, number>();
+  let records: RunRecord[] = [];
+  let bytes = 0;
+  const flush = () => {
+    if (records.length === 0) return;
+    messages.push({ kind: "run", term: state.term, kinds: [...kinds.keys()], records });
+    kinds.clear();
+    records = [];
+    bytes = 0;
+  };
+  for (const start of starts) {
+    const job = state.jobs.get(start.job);
+    if (!job) continue;
+    const text = kindText(state, job, unseal);
+    const extras = extrasOf(job, start, clusterToken);
+    const { number, id, labels } = job;
+    for (const { first, count, inputs } of piecesOf(job, start)) {
+      let kind = kinds.get(text);
+      if (kind === undefined) {
+        kinds.set(text, (kind = kinds.size));
+        bytes += text.length;
+      }
+      const { attempt, fence } = start;
+      const record = [
+        kind,
+        number,
+        id,
+        labels,
+        first,
+        count,
+        attempt,
+        fence,
+        inputs,
+        extras,
+      ] as const;
+      records.push(record);
+      bytes += bytesOf(record);
+      if (bytes > limits.batchBytesMax) flush();
+    }
+  }
+  flush();
+  return messages;
+}
+
+/** About how many bytes a record takes in a frame. */
+export function bytesOf(record: RunRecord): number {
+  const [, , , labels, , , , , inputs, extras] = record;
+  return recordBytes + labels.length + inputs.length + (extras?.round?.hosts.join().length ?? 0);
+}
+
+function kindText(state: State, job: Job, unseal: Unseal): string {
+  const passes = state.featureLevel >= workLevel;
+  const isLasting = passes && !job.spec.scheduled && !job.spec.serves;
+  const known = isLasting ? kindTexts.get(job.kind) : undefined;
+  if (known !== undefined) return known;
+  const kind = { ...describeKind(job, unseal), ...(passes && { passes }), ...hostsOf(state, job) };
+  const text = JSON.stringify(kind);
+  if (isLasting) kindTexts.set(job.kind, text);
+  return text;
+}
+
+function extrasOf(job: Job, start: AssignedRange, clusterToken: string): RunExtras | null {
+  const { traceparent } = job.spec;
+  const round = job.gang && roundOf(clusterToken, job, start.attempt);
+  if (traceparent === undefined && !round) return null;
+  return { ...(traceparent !== undefined && { traceparent }), ...(round && { round }) };
+}
+
+export function describeKind({ spec }: Job, unseal = cannotOpen): JobKind {
   return {
-    number: job.number,
-    id: job.id,
     task: spec.task,
     code: spec.scheduled ? withScheduled(spec.code, spec.scheduled.wall) : spec.code,
     needs: spec.needs,
     timeouts: spec.timeouts,
     killGraceMs: limits.killGraceMs,
-    labels: labelsOf(job),
     attemptsMax: spec.retry.attempts,
     finalErrors: spec.retry.finalErrors,
-    ...(spec.traceparent === undefined ? {} : { traceparent: spec.traceparent }),
     ...(spec.scratch && { scratch: true }),
     ...(spec.serves && opened(spec.serves, unseal)),
   };
@@ -51,7 +154,7 @@ export function withScheduled(code: Code, wall: number): Code {
   return { ...code, env: { ...code.env, SKEIN_SCHEDULED: new Date(wall).toISOString() } };
 }
 
-function opened(serves: Serves, unseal: Unseal): Pick<JobDescriptor, "serves" | "unopened"> {
+function opened(serves: Serves, unseal: Unseal): Pick<JobKind, "serves" | "unopened"> {
   const values: [string, string][] = [];
   const unopened: string[] = [];
   for (const [name, sealed] of Object.entries(serves.env)) {
@@ -63,75 +166,27 @@ function opened(serves: Serves, unseal: Unseal): Pick<JobDescriptor, "serves" | 
   return { serves: { ...serves, env }, ...(unopened.length > 0 && { unopened }) };
 }
 
-/**
- * Builds the start messages for one worker, in order, each with up to about 1 MiB of inputs. Every message
- * describes the jobs that it names, so neither side depends on what the other remembers.
- */
-export function startMessages(
-  state: State,
-  starts: readonly AssignedRange[],
-  unseal?: Unseal,
-  clusterToken = "",
-): MasterStart[] {
-  const messages: MasterStart[] = [];
-  let jobs: JobDescriptor[] = [];
-  let ranges: StartRange[] = [];
-  let bytes = 0;
-  const told = new Set<number>();
-  const passes = state.featureLevel >= workLevel && { passes: true };
-  const flush = () => {
-    if (ranges.length > 0) messages.push({ kind: "start", term: state.term, jobs, ranges });
-    jobs = [];
-    ranges = [];
-    bytes = 0;
-    told.clear();
-  };
-  for (const start of starts) {
-    const job = state.jobs.get(start.job);
-    if (!job) continue;
-    const round = job.gang && roundOf(clusterToken, job, start.attempt);
-    for (const range of rangesOf(job, start)) {
-      if (!told.has(job.number)) {
-        jobs.push(Object.assign(describeJob(job, unseal), passes, hostsOf(state, job)));
-      }
-      told.add(job.number);
-      ranges.push(round ? { ...range, round } : range);
-      bytes += range.inputs.length + (round ? round.hosts.join().length : 0);
-      if (bytes > limits.batchBytesMax) flush();
-    }
-  }
-  flush();
-  return messages;
-}
-
 /** Routes belong to the service and not to a version, so a replica knows those of the time of its start. */
-function hostsOf({ services }: State, { spec }: Job): Pick<JobDescriptor, "hosts"> {
+function hostsOf({ services }: State, { spec }: Job): Pick<JobKind, "hosts"> {
   const routes = spec.serves && services.get(spec.serves.service)?.record.routes;
   const hosts = [...new Set(routes?.map(({ host }) => host))].filter((host) => host !== "");
   return hosts.length > 0 ? { hosts: hosts.slice(0, hostsMax) } : {};
 }
 
-/** Splits a start at part boundaries, and attaches the inputs to each range. */
-function rangesOf(job: Job, start: AssignedRange): StartRange[] {
-  const ranges: StartRange[] = [];
+/** Splits a start at part boundaries, and attaches the inputs to each piece. */
+function piecesOf(job: Job, start: AssignedRange) {
+  const pieces: { first: number; count: number; inputs: Uint8Array }[] = [];
   const over = start.first + start.count;
   let first = start.first;
   while (first < over) {
-    const part = present(partOf(job, first), `part of ${job.id}/${first}`);
+    const part = present(partOf(job, first), "the part of an assigned task");
     const end = Math.min(over, part.first + part.count);
-    const offsets = present(part.offsets, `inputs of ${job.id}/${first}`);
+    const offsets = present(part.offsets, "the inputs of an assigned task");
     const from = offsets[first - part.first] ?? 0;
     const to = offsets[end - part.first] ?? 0;
-    const inputs = present(part.bytes, `inputs of ${job.id}/${first}`).subarray(from, to);
-    ranges.push({
-      job: job.number,
-      first,
-      count: end - first,
-      attempt: start.attempt,
-      fence: start.fence,
-      inputs,
-    });
+    const inputs = present(part.bytes, "the inputs of an assigned task").subarray(from, to);
+    pieces.push({ first, count: end - first, inputs });
     first = end;
   }
-  return ranges;
+  return pieces;
 }

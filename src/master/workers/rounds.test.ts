@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { GangCluster } from "../../core/gangs/gangs.fixture.ts";
 import { decodeState, encodeState } from "../../core/snapshot.ts";
-import type { MasterMessage } from "../../protocol/messages.ts";
+import type { SentMessage } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { startMessages } from "./orders.ts";
 import { reachableHost } from "./rounds.ts";
 import { verdictMessages } from "./verdict.ts";
 
-const roundsIn = (messages: readonly MasterMessage[]) =>
+const roundsIn = (messages: readonly SentMessage[]) =>
   messages.flatMap((one) => (one.kind === "start" ? one.ranges.map(({ round }) => round) : []));
 const ordered = (cluster: GangCluster, token = "token") =>
   roundsIn(startMessages(cluster.state, cluster.seen("start"), undefined, token));
@@ -24,7 +24,7 @@ describe("the start orders of a gang", () => {
     expect(other).toEqual(round);
     cluster.end(job);
     const state = (cluster.state = decodeState(encodeState(cluster.state)));
-    expect(roundsIn(verdictMessages(state, cluster.workerOf(2), [], undefined, "token"))).toEqual([
+    expect(roundsIn(verdictMessages(state, cluster.workerOf(2), [], { token: "token" }))).toEqual([
       round,
     ]);
   });

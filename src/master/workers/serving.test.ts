@@ -7,7 +7,7 @@ import { ApiWorld } from "../api/api-world.fixture.ts";
 import { addWorker, end, patch, replicas, server } from "../api/services/service-world.fixture.ts";
 import type { Endpoint } from "../data/blobs/blob-ports.ts";
 import type { ReplicaWork } from "./busy-replicas.ts";
-import { describeJob, startMessages } from "./orders.ts";
+import { describeKind, startMessages } from "./orders.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 
@@ -170,7 +170,7 @@ test("the cores of a replica count only from its own worker, while fresh, and fo
 });
 
 test("an order has the values that could be opened, and the names of the others", () => {
-  const { serves, unopened } = describeJob(replica().job, (name) =>
+  const { serves, unopened } = describeKind(replica().job, (name) =>
     name === "A" ? "1" : undefined,
   );
   expect([serves?.env, unopened]).toEqual([{ A: "1" }, ["B"]]);

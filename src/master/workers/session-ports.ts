@@ -4,8 +4,8 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type {
   LogChunk,
-  MasterMessage,
   MasterWelcome,
+  SentMessage,
   WorkerHello,
   WorkerMessage,
 } from "../../protocol/messages.ts";
@@ -15,12 +15,12 @@ import type { Blobs } from "../data/blobs/blobs.ts";
 import type { Loop } from "../deciding/loop/loop.ts";
 import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
 import type { ReplicaWork } from "./busy-replicas.ts";
-import type { Unseal } from "./orders.ts";
+import type { OrderSecrets } from "./orders.ts";
 
 /** One connection of a worker. It hides frames, acks and pings. */
 export interface WorkerConnection {
   readonly remote: string;
-  send(messages: readonly MasterMessage[]): void;
+  send(messages: readonly SentMessage[]): void;
   /** Writes what was sent at once, instead of after the rest of this turn. */
   flush?(): void;
   close(reason: string): void;
@@ -28,7 +28,7 @@ export interface WorkerConnection {
   ping?(withinMs: number, done: (answered: boolean) => void): void;
 }
 
-export interface SessionsPorts {
+export interface SessionsPorts extends OrderSecrets {
   readonly clock: Clock;
   readonly log: Log;
   readonly loop: Loop;
@@ -41,10 +41,6 @@ export interface SessionsPorts {
   readonly blobs?: Blobs;
   /** What a worker needs to serve blobs on its port. */
   forPort?(hello: WorkerHello): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;
-  /** Without it, no replica that has variables can start. */
-  readonly unseal?: Unseal;
-  /** The cluster's own token, from which the secrets of gangs are derived. */
-  readonly token?: string;
   /** Checks a worker's port. Without it, replicas can be reached only from their own machines. */
   readonly probe?: BlobPorts["probe"];
   /** Takes a `replicaId`. Without it, every replica whose checks get no answer is sick. */

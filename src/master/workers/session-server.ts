@@ -7,7 +7,8 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { may } from "../../protocol/access/may.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
+import type { SentMessage, WorkerMessage } from "../../protocol/messages.ts";
+import { bytesOf } from "./orders.ts";
 import type { WorkerConnection } from "./session-ports.ts";
 import type { WorkerSessions } from "./sessions.ts";
 import { bearerOf } from "../access/bearer.ts";
@@ -47,7 +48,7 @@ export function serveSessions(options: SessionServerOptions): ServeSocket {
 function serve(socket: WebSocket, request: IncomingMessage, options: SessionServerOptions): void {
   const { sessions, clock, log } = options;
   const messages = new WorkerMessages();
-  const wire = new Wire<MasterMessage, WorkerMessage>(socket, {
+  const wire = new Wire<SentMessage, WorkerMessage>(socket, {
     remote: remoteOf(request),
     check: (raw) => messages.check(raw),
     weight,
@@ -92,7 +93,7 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
 
 /** A worker that came by plain HTTP is told loopback addresses, which outlive a change of network. */
 function local(wire: WorkerConnection, nearest: (address: string) => string): WorkerConnection {
-  const translate = (message: MasterMessage): MasterMessage =>
+  const translate = (message: SentMessage): SentMessage =>
     message.kind === "welcome" || message.kind === "masters"
       ? { ...message, masters: message.masters.map(nearest) }
       : message;
@@ -104,7 +105,7 @@ function local(wire: WorkerConnection, nearest: (address: string) => string): Wo
   };
 }
 
-function refuse(wire: Wire<MasterMessage, WorkerMessage>, error: unknown, log: Log): void {
+function refuse(wire: Wire<SentMessage, WorkerMessage>, error: unknown, log: Log): void {
   const why = asError(error).message;
   log.warn("a worker sent an invalid frame", { remote: wire.remote, why });
   log.debug("where it failed", { error });
@@ -125,9 +126,16 @@ function storedBy(message: WorkerMessage, { isBlob }: SessionServerOptions): rea
   return isBlob && named.length > 0 ? named.filter((hash) => !isBlob(hash)) : named;
 }
 
-function weight(message: MasterMessage): number {
+function weight(message: SentMessage): number {
+  if (message.kind === "run") {
+    const kinds = message.kinds.reduce((sum, text) => sum + text.length, 256);
+    return message.records.reduce((sum, record) => sum + bytesOf(record), kinds);
+  }
   if (message.kind === "start")
-    return message.ranges.reduce((sum, range) => sum + range.inputs.length, 1_024);
+    return message.ranges.reduce(
+      (sum, range) => sum + range.inputs.length,
+      1_024 * message.jobs.length,
+    );
   if (message.kind === "free") return 256 + message.hashes.length;
   if (message.kind === "fetch") return 512 * (message.peers.length + 1);
   return message.kind === "verdict" ? 64 * (message.kill.length + 1) : 256;

@@ -18,6 +18,7 @@ import { isBlobNews } from "../../protocol/data/blob-messages.ts";
 import { limits } from "../../protocol/limits.ts";
 import type {
   MasterMessage,
+  SentMessage,
   TaskProgress,
   WorkerHello,
   WorkerMessage,
@@ -30,7 +31,7 @@ import { Conditions } from "./conditions.ts";
 import { addressesOf, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
 import { lossBytes, WorkerLiveness } from "./liveness.ts";
-import { startMessages, type AssignedRange } from "./orders.ts";
+import { orderMessages, type AssignedRange } from "./orders.ts";
 import { Recalls } from "./recalls.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
@@ -230,7 +231,8 @@ export class WorkerSessions {
 
   #flush(state: State, starts: Map<WorkerSession, AssignedRange[]>): void {
     for (const [session, list] of starts) {
-      session.connection.send(startMessages(state, list, this.#ports.unseal, this.#ports.token));
+      const worker = state.workers.get(session.worker);
+      if (worker) session.connection.send(orderMessages(state, worker, list, this.#ports));
     }
     starts.clear();
   }
@@ -428,10 +430,10 @@ export class WorkerSessions {
   #giveVerdict(session: WorkerSession, message: WorkerRegister): void {
     const { blobs, log, loop } = this.#ports;
     const { worker, incarnation } = session;
-    const look = (state: State): MasterMessage[] | undefined => {
+    const look = (state: State): SentMessage[] | undefined => {
       const found = state.workers.get(worker);
       if (found?.info.incarnation !== incarnation) return undefined;
-      return verdictMessages(state, found, message.held, this.#ports.unseal, this.#ports.token);
+      return verdictMessages(state, found, message.held, this.#ports);
     };
     loop.read(look, (verdict) => {
       if (session.phase !== "registering" || this.#bound.get(worker) !== session) return;

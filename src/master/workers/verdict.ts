@@ -9,22 +9,21 @@ import type {
   MasterCancel,
   MasterDrain,
   MasterLend,
-  MasterMessage,
   OutcomeBlock,
+  SentMessage,
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, flowsProtocol } from "../../protocol/model.ts";
-import { startMessages, type Unseal } from "./orders.ts";
+import { orderMessages, type OrderSecrets } from "./orders.ts";
 
 export function verdictMessages(
   state: State,
   worker: Worker,
   held: readonly HeldRange[],
-  unseal?: Unseal,
-  clusterToken?: string,
-): MasterMessage[] {
+  secrets: OrderSecrets = {},
+): SentMessage[] {
   const { kill, resend } = reconcile(state, worker, held);
   const position = positionOf(state);
   const from = position ? { position } : {};
@@ -35,12 +34,12 @@ export function verdictMessages(
     // Always sent, because a drain may have been undone while the worker was disconnected.
     drainMessage(state, worker),
     ...cancelMessages(state, worker, held),
-    ...startMessages(state, resend, unseal, clusterToken),
+    ...orderMessages(state, worker, resend, secrets),
   ];
 }
 
 /** Adds to a verdict that the worker keeps blobs. */
-export function withData(messages: readonly MasterMessage[]): MasterMessage[] {
+export function withData(messages: readonly SentMessage[]): SentMessage[] {
   return messages.map((one) => (one.kind === "verdict" ? { ...one, data: true } : one));
 }
 

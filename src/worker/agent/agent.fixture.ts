@@ -14,26 +14,26 @@ import type {
 import type { Amounts, WorkerInfo } from "../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { Agent, type AgentPorts } from "./agent.ts";
-import type { Executor, Slot, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
+import type { Executor, Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { Spool } from "../reports/reports.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
-
-interface Queued extends SlotAttempt {
-  cancelCode?: number;
-}
 
 /** A slot that the test drives step by step. Like a real process, it responds to requests asynchronously. */
 export class FakeSlot implements Slot {
   readonly pid = undefined;
   readonly id: number;
+  /** The job of the attempt that was given first or begun last. */
   job: JobDescriptor;
-  readonly queue: Queued[] = [];
-  running: Queued | undefined;
+  /** The size of each batch that it was given. */
+  readonly batches: number[] = [];
+  readonly queue: SlotAttempt[] = [];
+  running: SlotAttempt | undefined;
   ownBytes: number | undefined;
   alive = true;
   isReady = false;
-  #sleeper: Queued | undefined;
+  #sleeper: SlotAttempt | undefined;
+  readonly #cancelCodes = new Map<SlotAttempt, number>();
   readonly #handlers: SlotHandlers;
   readonly #world: World;
 
@@ -50,15 +50,12 @@ export class FakeSlot implements Slot {
     this.#handlers.onReady();
   }
 
-  serve(job: JobDescriptor): void {
-    if (this.queue.length > 0 || this.running) throw new Error("a busy slot was told to serve");
-    this.job = job;
-  }
-
   give(attempts: readonly SlotAttempt[]): void {
     if (!this.alive || !this.isReady) throw new Error("a slot that is not ready was given work");
     this.#world.onGive?.(this);
-    this.queue.push(...attempts.map((attempt) => ({ ...attempt })));
+    if (!this.running) this.job = (this.queue[0] ?? attempts[0])?.job ?? this.job;
+    this.batches.push(attempts.length);
+    this.queue.push(...attempts);
   }
 
   /** Begins the next attempt, if it is idle. */
@@ -66,20 +63,21 @@ export class FakeSlot implements Slot {
     if (this.running || !this.alive) return;
     this.running = this.queue.shift();
     if (!this.running) return;
+    this.job = this.running.job;
     this.#world.starts.push(this.#name(this.running));
-    this.#handlers.onStarted(this.running.task, this.running.attempt);
+    this.#handlers.onStarted(this.running);
   }
 
   /** Ends up to `count` attempts in one batch. */
   finish(count = 1, code = 0, micros = 50_000): void {
-    const items: OutcomeItem[] = [];
+    const items: SlotOutcome[] = [];
     for (let i = 0; i < count; i++) {
       this.begin();
       if (!this.running) break;
-      const { task, attempt, cancelCode } = this.running;
-      const end = cancelCode ?? code;
-      const value = new TextEncoder().encode(String(task));
-      items.push({ task, attempt, code: end, micros, logBytes: 0, value });
+      const value = new TextEncoder().encode(String(this.running.task));
+      items.push(
+        outcomeOf(this.running, this.#cancelCodes.get(this.running) ?? code, micros, value),
+      );
       this.running = undefined;
     }
     if (items.length > 0) this.#handlers.onOutcomes(items);
@@ -87,24 +85,25 @@ export class FakeSlot implements Slot {
 
   /** Ends the running attempt with this outcome. */
   end(item: OutcomeItem): void {
+    this.begin();
+    const given = this.running;
     this.running = undefined;
-    this.#handlers.onOutcomes([item]);
+    if (given) this.#handlers.onOutcomes([{ ...item, given }]);
   }
 
   /** Runs the next attempt, whose outcome then waits for a copy of its result. */
   runUntilCopy(): () => void {
     this.begin();
-    const { task = 0, attempt = 0 } = this.running ?? {};
+    const given = this.running;
+    if (!given) throw new Error("the slot has no attempt");
     this.running = undefined;
-    this.#handlers.onCopying?.(task, attempt);
-    const value = new Uint8Array();
-    return () =>
-      this.#handlers.onOutcomes([{ task, attempt, code: 0, micros: 50_000, logBytes: 0, value }]);
+    this.#handlers.onCopying?.(given);
+    return () => this.#handlers.onOutcomes([outcomeOf(given, 0, 50_000)]);
   }
 
   progress(percent: number): void {
     if (!this.running) return;
-    this.#handlers.onProgress(this.running.task, this.running.attempt, percent);
+    this.#handlers.onProgress(this.running, percent);
   }
 
   /** Says that the replica of this slot is ready or sick, and what it uses. */
@@ -114,38 +113,37 @@ export class FakeSlot implements Slot {
     if (cpu !== undefined) this.#handlers.onLoad?.(cpu);
   }
 
-  sleep(task: number, attempt: number, on: boolean): void {
-    const { running } = this;
-    if (running?.task === task && running.attempt === attempt)
-      this.#sleeper = on ? running : undefined;
+  sleep(given: SlotAttempt, on: boolean): void {
+    if (this.running === given) this.#sleeper = on ? given : undefined;
   }
 
   get isAsleep(): boolean {
     return this.running !== undefined && this.running === this.#sleeper;
   }
 
-  drop(count: number): void {
+  drop(): void {
+    const unstarted = new Set(this.queue);
     this.#world.later(() => {
       if (!this.alive) return;
-      this.#handlers.onDropped(this.queue.splice(Math.max(0, this.queue.length - count)));
+      const dropped = this.queue.filter((one) => unstarted.has(one));
+      this.queue.splice(0, Infinity, ...this.queue.filter((one) => !unstarted.has(one)));
+      this.#handlers.onDropped(dropped);
     });
   }
 
-  cancel(task: number, attempt: number, code: number, graceMs: number): void {
-    this.#world.cancels.push({ task, attempt, code, graceMs });
+  cancel(given: SlotAttempt, code: number, graceMs: number): void {
+    this.#world.cancels.push({ task: given.task, attempt: given.attempt, code, graceMs });
     this.#world.later(() => {
       if (!this.alive) return;
-      const is = (other: SlotAttempt): boolean => other.task === task && other.attempt === attempt;
-      if (this.running && is(this.running)) {
-        this.running.cancelCode = code;
+      if (this.running === given) {
+        this.#cancelCodes.set(given, code);
         if (graceMs === 0) this.finish();
         return;
       }
-      const at = this.queue.findIndex(is);
+      const at = this.queue.indexOf(given);
       if (at < 0) return;
       this.queue.splice(at, 1);
-      const value = new Uint8Array();
-      this.#handlers.onOutcomes([{ task, attempt, code, micros: 0, logBytes: 0, value }]);
+      this.#handlers.onOutcomes([outcomeOf(given, code, 0)]);
     });
   }
 
@@ -166,6 +164,15 @@ export class FakeSlot implements Slot {
   #name({ task, attempt }: SlotAttempt): string {
     return `${this.job.number}/${task}#${attempt}`;
   }
+}
+
+function outcomeOf(
+  given: SlotAttempt,
+  code: number,
+  micros: number,
+  value: Uint8Array = new Uint8Array(),
+): SlotOutcome {
+  return { given, task: given.task, attempt: given.attempt, code, micros, logBytes: 0, value };
 }
 
 /** The test decides which payloads the leader has and when uploads finish. */

@@ -59,13 +59,15 @@ export class WorkerAttempts {
       room: this.#room,
       orders: this.#orders,
       events: {
-        started: (job, task, attempt) => hints.started(job.number, task, attempt),
-        progress: (job, at, percent, message) => {
+        started: ({ job, task, attempt }) => hints.started(job.number, task, attempt),
+        progress: ({ job, task, attempt }, percent, message) => {
           const text = message === undefined ? {} : { message };
-          hints.progress({ job: job.number, ...at, percent, ...text });
+          hints.progress({ job: job.number, task, attempt, percent, ...text });
         },
-        ended: (job, items) => this.#ended(job.number, items),
-        returned: (job, attempt) => this.#return(job.number, attempt),
+        ended: (outcomes) => {
+          for (const outcome of outcomes) this.#ended(outcome.given.job.number, outcome);
+        },
+        returned: (attempt) => this.#return(attempt.job.number, attempt),
         changed: onChange,
       },
     });
@@ -74,7 +76,7 @@ export class WorkerAttempts {
       ...options,
       room: this.#room,
       pool: this.#lanes.pool,
-      onEnded: (job, item) => this.#ended(job.number, [item]),
+      onEnded: (job, item) => this.#ended(job.number, item),
     });
   }
 
@@ -82,19 +84,21 @@ export class WorkerAttempts {
 
   accept({ jobs, ranges }: MasterStart): void {
     for (const descriptor of jobs) this.#jobs.describe(descriptor);
-    for (const range of ranges) {
-      const job = this.#jobs.get(range.job);
-      // The leader describes each job again on every new session.
-      if (!job) throw new RangeError(`job ${range.job} was ordered but never described`);
-      const refusal = this.#refusal(job);
-      const known = this.#jobs.known(job.number);
-      if (refusal !== undefined) this.#decline(job, range, refusal);
-      else {
-        const line = job.descriptor.serves ? this.replicas : this.#orders;
-        line.push(job, range, (task) => known.add(range.attempt, task));
-      }
-      this.#jobs.settle(job.number);
+    try {
+      for (const range of ranges) this.#acceptRange(range);
+    } finally {
+      for (const { number } of jobs) this.#jobs.settle(number);
     }
+  }
+
+  #acceptRange(range: StartRange): void {
+    const job = this.#jobs.get(range.job);
+    if (!job) throw new RangeError(`job ${range.job} was ordered but never described`);
+    const refusal = this.#refusal(job);
+    if (refusal !== undefined) return this.#decline(job, range, refusal);
+    const known = this.#jobs.known(job.number);
+    const line = job.descriptor.serves ? this.replicas : this.#orders;
+    line.push(job, range, (task) => known.add(range.attempt, task));
   }
 
   /** Why this job's attempts cannot be accepted now, or undefined if they can. */
@@ -126,9 +130,9 @@ export class WorkerAttempts {
 
   // ── 3. end: finished, cancelled, or returned ───────────────────────────────────────────
 
-  #ended(job: JobNumber, items: readonly OutcomeItem[]): void {
-    for (const { task, attempt } of items) this.#o.hints.ended(job, task, attempt);
-    this.#o.reports.ended(job, items);
+  #ended(job: JobNumber, item: OutcomeItem): void {
+    this.#o.hints.ended(job, item.task, item.attempt);
+    this.#o.reports.ended(job, item);
     this.#o.onChange();
   }
 
@@ -151,10 +155,7 @@ export class WorkerAttempts {
       this.#lanes.cancel(job, range, code);
       if (job.descriptor.serves) this.replicas.cancel(range, code);
     }
-    if (unstarted.length === 0) return;
-    const items = unstarted.map((key) => endItem(key, code));
-    this.#o.reports.ended(range.job, items);
-    this.#o.onChange();
+    for (const key of unstarted) this.#ended(range.job, endItem(key, code));
   }
 
   /** Cancels the attempts in slots as drained. `now` skips the grace period. */

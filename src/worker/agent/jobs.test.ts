@@ -25,9 +25,17 @@ test.each<[string, JobDescriptor, { slots: boolean; runTimes: boolean }]>([
   expect(b?.needs).toEqual(Object.entries(next.needs.amounts));
 });
 
-test("the oldest idle jobs are forgotten, but not a job with attempts", () => {
+test("a job is forgotten with its last attempt, and the measure of its kind stays", () => {
   const jobs = new Jobs();
-  jobs.known(1).add(1, 0);
-  for (let number = 1; number <= 20_002; number++) jobs.describe(jobOf(number));
-  expect([1, 2, 1_000].map((number) => jobs.get(number)?.number)).toEqual([1, undefined, 1_000]);
+  jobs.describe(jobOf(1));
+  const profile = jobs.get(1)?.profile;
+  for (const task of [0, 1]) jobs.known(1).add(1, task);
+  const numbers = [0, 1].map((task) => {
+    jobs.known(1).delete(1, task);
+    jobs.settle(1);
+    return jobs.get(1)?.number;
+  });
+  expect(numbers).toEqual([1, undefined]);
+  jobs.describe(jobOf(2));
+  expect(jobs.get(2)?.profile).toBe(profile);
 });

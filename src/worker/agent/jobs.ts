@@ -1,4 +1,4 @@
-// The worker's view of each job: its descriptor, its known attempts, and its measured run time.
+// The worker's view of each job: its descriptor, its known attempts, and the run time of its kind of task.
 //
 // An attempt is known while it is held here or is in an unrecorded report. That is enough to start it at most
 // once (W3), because an attempt with a recorded outcome cannot arrive again:
@@ -6,17 +6,15 @@
 //   order therefore arrived while the attempt was still known.
 // - A later leader applies every durable batch, including this outcome, before it leads.
 // - The agent ignores leaders of lower terms and replaced connections.
-// Memory use is therefore bounded by the attempts that the leader has sent but not recorded.
+// Every start message describes its jobs, so a job is forgotten with its last known attempt. Memory use is
+// therefore bounded by the attempts that the leader has sent but not recorded.
 
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
-import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import { needList, type NeedList } from "./amounts.ts";
 import { KnownAttempts } from "./known-attempts.ts";
+import { Profile } from "./profile.ts";
 
-/** How many idle descriptors to keep. A leader describes a job once per session, then sends its number. */
-const idleJobsMax = 20_000;
-const evictedAtOnce = 256;
 const profilesMax = 4_096;
 
 type Derived = Pick<WorkerJob, "needs" | "slotKey" | "profile">;
@@ -44,15 +42,15 @@ export class Jobs {
   readonly #jobs = new Map<JobNumber, WorkerJob>();
   /** Includes jobs that were never described, because a cancel may name attempts that never arrived. */
   readonly #known = new Map<JobNumber, KnownAttempts>();
-  /** Described jobs without a known attempt, the longest idle first. */
-  readonly #idle = new Set<JobNumber>();
   readonly #profiles = new Map<string, Profile>();
-  #last: WorkerJob | undefined;
+  /** For each task name, the job from which the others of its kind take what was derived. */
+  readonly #models = new Map<string, WorkerJob>();
 
   get(number: JobNumber): WorkerJob | undefined {
     return this.#jobs.get(number);
   }
 
+  /** Call `settle` once its attempts are known. */
   describe(descriptor: JobDescriptor): void {
     const { number } = descriptor;
     const described = this.#jobs.get(number);
@@ -60,12 +58,13 @@ export class Jobs {
       described.descriptor = descriptor;
       return;
     }
-    // Small jobs usually come in series of one kind, and share what was derived for the first.
-    const last = this.#last;
-    const like = last && runsAlike(last.descriptor, descriptor) ? last : this.#derive(descriptor);
-    this.#last = new WorkerJob(descriptor, like);
-    this.#jobs.set(number, this.#last);
-    this.settle(number);
+    const model = this.#models.get(descriptor.task);
+    const isAlike = model && runsAlike(model.descriptor, descriptor);
+    const job = new WorkerJob(descriptor, isAlike ? model : this.#derive(descriptor));
+    this.#jobs.set(number, job);
+    if (isAlike) return;
+    if (this.#models.size >= profilesMax) this.#models.clear();
+    this.#models.set(descriptor.task, job);
   }
 
   /** The known attempts of a job; call `settle` after a change. */
@@ -75,23 +74,11 @@ export class Jobs {
     return known;
   }
 
-  /** Marks a job without known attempts as idle, and evicts the oldest idle jobs above the limit. */
+  /** Forgets a job that has no known attempts. */
   settle(number: JobNumber): void {
-    const known = this.#known.get(number);
-    if (known && known.count > 0) {
-      this.#idle.delete(number);
-      return;
-    }
+    if (this.#known.get(number)?.count) return;
     this.#known.delete(number);
-    if (!this.#jobs.has(number)) return;
-    this.#idle.add(number);
-    if (this.#idle.size <= idleJobsMax) return;
-    // Evict many at once, because a new iterator has to skip all entries that were deleted before.
-    for (const oldest of this.#idle) {
-      this.#idle.delete(oldest);
-      this.#jobs.delete(oldest);
-      if (this.#idle.size <= idleJobsMax - evictedAtOnce) break;
-    }
+    this.#jobs.delete(number);
   }
 
   /** Attempts known here, over all jobs. */
@@ -137,6 +124,7 @@ export class Jobs {
 function runsAlike(a: JobDescriptor, b: JobDescriptor): boolean {
   if (a.code.kind !== "function" || b.code.kind !== "function") return false;
   if (a.code.bundle !== b.code.bundle || a.task !== b.task) return false;
+  if (a.needs === b.needs) return true;
   const isSame = (name: string) => a.needs.amounts[name] === b.needs.amounts[name];
   return Object.keys(a.needs.amounts).every(isSame) && Object.keys(b.needs.amounts).every(isSame);
 }
@@ -147,50 +135,4 @@ function slotKeyOf({ id, code, needs }: JobDescriptor): string {
   // The job's stdin file is in the slot's folder, so such a slot cannot serve another job.
   const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
   return `${code.kind === "function" ? code.bundle : command} ${JSON.stringify(amounts)}`;
-}
-
-const busyMicros = 10_000;
-/** The slot's own cost per attempt, for parsing the input and writing the outcome. */
-const overheadMicros = 4;
-/** Bounds the cost of taking attempts back from a slot. */
-const depthMax = 2_048;
-
-/**
- * Decides how many attempts a slot gets at once: about 10 ms of work, by measured run time.
- *
- * Long or unmeasured tasks go one at a time, so nothing waits behind them while another slot is free. Short
- * tasks go in batches, because each handoff between processes costs 50 µs.
- */
-class Profile {
-  #meanMicros: number | undefined;
-  /** Doubles with every batch of outcomes: the first few runs may not be typical. */
-  #ceiling = 1;
-
-  /** Attempts that a slot may have, the running one included. */
-  get depth(): number {
-    if (this.#meanMicros === undefined) return 1;
-    const fitting = Math.floor(busyMicros / (this.#meanMicros + overheadMicros));
-    return Math.max(1, Math.min(this.#ceiling, fitting));
-  }
-
-  measured(items: readonly OutcomeItem[]): void {
-    if (items.length === 0) return;
-    let sum = 0;
-    for (const item of items) sum += item.micros;
-    const mean = sum / items.length;
-    this.#meanMicros =
-      this.#meanMicros === undefined ? mean : this.#meanMicros + (mean - this.#meanMicros) * 0.3;
-    this.#ceiling = Math.min(depthMax, this.#ceiling * 2);
-  }
-
-  /** Records that an attempt waits for a child. The next ones may do so too, so they go one at a time. */
-  slept(): void {
-    this.slow(busyMicros);
-  }
-
-  /** Records that an attempt has already taken this long and is still running. */
-  slow(micros: number): void {
-    this.#meanMicros = Math.max(this.#meanMicros ?? 0, micros);
-    this.#ceiling = 1;
-  }
 }

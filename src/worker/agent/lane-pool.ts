@@ -13,6 +13,7 @@ import type { Executor, SlotHandlers } from "../slots/executor.ts";
 import type { NeedList, WorkerResources } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
 import { type AssignedAttempt, Lane } from "./lane.ts";
+import { laneFull } from "./profile.ts";
 
 export interface LanePoolOptions {
   readonly clock: Clock;
@@ -72,26 +73,21 @@ export class LanePool {
     // Lanes that have woken may exceed the limit.
     if (this.#awakeCount - this.#idle.size >= this.#o.slotsMax) return undefined;
     let found: Lane | undefined;
-    for (const lane of this.#idle) {
-      if (lane.job === job) found = lane;
-      // An outcome does not name its job, so a lane keeps its job while outcomes are due.
-      else if (found?.job === job || lane.copying.length > 0) continue;
-      else if (lane.job.slotKey === job.slotKey && lane.slot?.serve) found = lane;
-    }
+    for (const lane of this.#idle) if (lane.job.slotKey === job.slotKey) found = lane;
     return found;
   }
 
-  /** This job's busy lane with the shortest queue, if that queue is at most half full. */
-  laneWithRoom(job: WorkerJob): Lane | undefined {
-    const { depth } = job.profile;
+  /** The least loaded busy lane that can serve this job, if it is at most half full and has moved since then. */
+  laneWithRoom(job: WorkerJob, movedSince: number): Lane | undefined {
+    if (job.profile.weight > laneFull / 2) return undefined;
     let found: Lane | undefined;
     for (const lane of this.#lanes.values()) {
-      if (lane.job !== job || !lane.holds || lane.sleeper) continue;
-      if (lane.state !== "ready" || lane.dropping) continue;
-      if (lane.waiting.length > 0 || lane.givenCount > depth / 2) continue;
-      if (!found || lane.givenCount < found.givenCount) found = lane;
+      if (lane.load > laneFull / 2 || lane.movedAt <= movedSince) continue;
+      if (lane.job.slotKey !== job.slotKey || !lane.holds || lane.sleeper) continue;
+      if (lane.state !== "ready" || lane.dropping || lane.waiting.length > 0) continue;
+      if (!found || lane.load < found.load) found = lane;
     }
-    return depth > 1 ? found : undefined;
+    return found;
   }
 
   /** Starts a slot, stopping idle ones to make room. Returns undefined if none can start now. */
@@ -144,11 +140,12 @@ export class LanePool {
 
   // ── busy and idle ──────────────────────────────────────────────────────────────────────
 
-  /** Makes a lane hold the job's amounts, unless it is already busy. */
-  occupy(lane: Lane, job: WorkerJob): void {
+  /** Makes a lane hold its amounts, unless it is already busy. */
+  occupy(lane: Lane): void {
     if (lane.holds) return;
+    const { job } = lane;
     const { room, clock } = this.#o;
-    if (this.#idle.delete(lane)) room.cool(lane.job.needs);
+    if (this.#idle.delete(lane)) room.cool(job.needs);
     room.take(job.needs);
     lane.holds = job.needs;
     lane.movedAt = clock.now();
@@ -159,7 +156,7 @@ export class LanePool {
     lane.sleeper = sleeper;
     this.#asleep.add(lane);
     this.#o.room.lend(lane.job.needs);
-    lane.slot?.sleep?.(sleeper.task, sleeper.attempt, true);
+    lane.slot?.sleep?.(sleeper, true);
   }
 
   /** The attempt goes on at once, even if its amounts are in use. */
@@ -169,7 +166,7 @@ export class LanePool {
     lane.sleeper = undefined;
     this.#asleep.delete(lane);
     this.#o.room.takeBack(lane.job.needs);
-    lane.slot?.sleep?.(sleeper.task, sleeper.attempt, false);
+    lane.slot?.sleep?.(sleeper, false);
   }
 
   /** Releases the amounts of a lane that has no attempts left, and marks it idle. */

@@ -1,13 +1,14 @@
 // A lane is one slot plus the unfinished attempts assigned to it.
 //
 // `waiting` attempts have not reached the slot, because it is starting or an input is being fetched. `given`
-// attempts are with the slot, and the first of them is probably running.
+// attempts are with the slot, and the first of them is probably running. They may belong to any jobs with the
+// lane's `slotKey`.
 
 import type { AttemptRange } from "../../protocol/messages.ts";
 import type { Round } from "../../protocol/messages.ts";
 import { endReason, type TaskError } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
-import type { Slot, SlotAttempt } from "../slots/executor.ts";
+import type { Slot, SlotAttempt, SlotOutcome } from "../slots/executor.ts";
 import type { NeedList } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
 
@@ -15,7 +16,8 @@ export type LaneState = "starting" | "ready" | "stopping" | "gone";
 
 export class Lane {
   readonly id: number;
-  job: WorkerJob;
+  /** The job that the slot was started for. All its attempts have the same `slotKey` and `needs`. */
+  readonly job: WorkerJob;
   state: LaneState = "starting";
   slot: Slot | undefined;
   waiting: AssignedAttempt[] = [];
@@ -23,10 +25,6 @@ export class Lane {
   readonly copying: AssignedAttempt[] = [];
   /** Aborts the input fetch of the waiting attempt. */
   cancelInput: (() => void) | undefined;
-  /** A drop request is unanswered. The slot gets no more attempts until it responds. */
-  dropping = false;
-  /** Drops are expected. One request may get several responses. */
-  askedToDrop = false;
   /** When the slot last got work while idle, or last ended an attempt. */
   movedAt = 0;
   /** The slot dropped attempts without being asked. */
@@ -39,6 +37,10 @@ export class Lane {
   sleeper: AssignedAttempt | undefined;
   #given: AssignedAttempt[] = [];
   #head = 0;
+  #load = 0;
+  #unansweredDrops = 0;
+  /** The last drop request is unanswered, and covers all attempts that the slot has. */
+  #isDroppingAll = false;
 
   constructor(id: number, job: WorkerJob) {
     this.id = id;
@@ -53,6 +55,16 @@ export class Lane {
     return this.#given.length - this.#head;
   }
 
+  /** The sum of the weights of the attempts with the slot. */
+  get load(): number {
+    return this.#load;
+  }
+
+  /** A drop request is unanswered. Nothing more is queued behind the running attempt until it is. */
+  get dropping(): boolean {
+    return this.#unansweredDrops > 0;
+  }
+
   /** The attempts with the slot, oldest first. */
   get given(): readonly AssignedAttempt[] {
     if (this.#head > 0) {
@@ -62,11 +74,19 @@ export class Lane {
     return this.#given;
   }
 
-  /** Asks the slot for the last `count` attempts, if they have not started. */
-  drop(count: number): void {
-    this.dropping = true;
-    this.askedToDrop = true;
-    this.slot?.drop(count);
+  /** Asks the slot for the attempts that have not started. Many recalls at once share one request. */
+  drop(): void {
+    if (this.#isDroppingAll) return;
+    this.#isDroppingAll = true;
+    this.#unansweredDrops++;
+    this.slot?.drop();
+  }
+
+  /** Notes that the slot has dropped attempts. Returns whether it was asked to. */
+  dropped(): boolean {
+    if (this.#unansweredDrops === 0) return false;
+    if (--this.#unansweredDrops === 0) this.#isDroppingAll = false;
+    return true;
   }
 
   /** Hands the waiting attempts to the slot. */
@@ -74,37 +94,35 @@ export class Lane {
     const attempts = this.waiting;
     this.waiting = [];
     if (this.#head > 1_024) void this.given;
-    this.askedToDrop = false;
-    for (const attempt of attempts) this.#given.push(attempt);
+    this.#isDroppingAll = false;
+    for (const attempt of attempts) {
+      this.#given.push(attempt);
+      this.#load += attempt.weight;
+    }
     this.slot?.give(attempts);
   }
 
-  find(task: number, attempt: number): AssignedAttempt | undefined {
+  find(given: SlotAttempt): AssignedAttempt | undefined {
     const first = this.#given[this.#head];
-    if (first?.task === task && first.attempt === attempt) return first;
-    return this.given.find((given) => given.task === task && given.attempt === attempt);
+    return first === given ? first : this.given.find((one) => one === given);
   }
 
   /** Takes an attempt that ended or was dropped; undefined when the slot does not have it. */
-  end(task: number, attempt: number): AssignedAttempt | undefined {
-    const first = this.#given[this.#head];
-    if (first?.task === task && first.attempt === attempt) {
-      this.#head++;
-      if (this.#head === this.#given.length) {
-        this.#given = [];
-        this.#head = 0;
-        this.dropping = false;
-      }
-      return first;
+  end(given: SlotAttempt): AssignedAttempt | undefined {
+    const found = this.find(given);
+    if (!found) return this.#endCopying(given);
+    this.#load -= found.weight;
+    if (found === this.#given[this.#head]) this.#head++;
+    else this.#given.splice(this.#given.indexOf(found), 1);
+    if (this.#head === this.#given.length) {
+      this.#given = [];
+      this.#head = 0;
     }
-    const found = this.find(task, attempt);
-    if (found) this.#given.splice(this.#given.indexOf(found), 1);
-    if (this.#given.length === 0) this.dropping = false;
-    return found ?? this.#endCopying(task, attempt);
+    return found;
   }
 
-  #endCopying(task: number, attempt: number): AssignedAttempt | undefined {
-    const at = this.copying.findIndex((one) => one.task === task && one.attempt === attempt);
+  #endCopying(given: SlotAttempt): AssignedAttempt | undefined {
+    const at = this.copying.findIndex((one) => one === given);
     return at < 0 ? undefined : this.copying.splice(at, 1)[0];
   }
 
@@ -112,6 +130,7 @@ export class Lane {
   takeGiven(): AssignedAttempt[] {
     const given = [...this.given];
     this.#given = [];
+    this.#load = 0;
     return given;
   }
 
@@ -129,6 +148,9 @@ export class Lane {
  * second, copying it with a spread would cost more than the rest of the agent.
  */
 export interface AssignedAttempt extends SlotAttempt {
+  readonly owner: WorkerJob;
+  /** The part of `laneFull` that its expected run time takes. */
+  readonly weight: number;
   /** The slot reported that the attempt is running. */
   started: boolean;
   /** If the slot drops the attempt, it returns to the leader instead of the queue. */
@@ -138,22 +160,32 @@ export interface AssignedAttempt extends SlotAttempt {
 }
 
 export function assigned(
+  { job: owner, attempt, fence, round }: Assignment,
   task: number,
-  attempt: number,
-  fence: number,
   input: Uint8Array,
-  round: Round | undefined,
+  weight: number,
 ): AssignedAttempt {
   return {
+    job: owner.descriptor,
     task,
     attempt,
     fence,
     input,
     round,
+    owner,
+    weight,
     started: false,
     recalled: false,
     cancelCode: undefined,
   };
+}
+
+/** What the attempts of one order have in common. */
+export interface Assignment {
+  readonly job: WorkerJob;
+  readonly attempt: number;
+  readonly fence: number;
+  readonly round?: Round | undefined;
 }
 
 export interface AttemptKey {
@@ -161,8 +193,19 @@ export interface AttemptKey {
   readonly attempt: number;
 }
 
-export function isIn(range: AttemptRange, { task, attempt }: AttemptKey): boolean {
-  return attempt === range.attempt && task >= range.first && task < range.first + range.count;
+export function isIn(range: AttemptRange, { job, task, attempt }: SlotAttempt): boolean {
+  if (job.number !== range.job || attempt !== range.attempt) return false;
+  return task >= range.first && task < range.first + range.count;
+}
+
+/** Like `endItem`, for an attempt on a lane. */
+export function endOutcome(
+  given: SlotAttempt,
+  code: number,
+  message?: string,
+  more?: Pick<TaskError, "hash">,
+): SlotOutcome {
+  return { ...endItem(given, code, message, more), given };
 }
 
 /** An outcome for an attempt that never reached a slot, or whose slot is gone. */

@@ -3,6 +3,7 @@
 //
 // - Attempts are assigned strictly in the order sent. If the next one does not fit, nothing behind it starts,
 //   so small tasks cannot starve a large one (W8).
+// - A lane takes the attempts of all jobs that its slot can serve, up to 10 ms of measured work.
 // - An attempt is on exactly one lane or in the queue. A dropped attempt goes back to the front of the queue,
 //   or to the leader if it was recalled.
 // - Attempts stuck behind an unexpectedly long one are taken back so that they can start elsewhere.
@@ -12,27 +13,21 @@ import type { Log } from "../../lib/log.ts";
 import { isReferenceLine } from "../../protocol/lines.ts";
 import type { AttemptRange } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
-import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { ResolvedInput, ResolveInput } from "../payloads/inputs.ts";
 import type { RangeList } from "../reports/ranges.ts";
+import type { SlotAttempt, SlotOutcome } from "../slots/executor.ts";
 import type { WorkerJob } from "./jobs.ts";
 import { LanePool, type LanePoolOptions } from "./lane-pool.ts";
-import {
-  type AssignedAttempt,
-  assigned,
-  type AttemptKey,
-  endItem,
-  isIn,
-  type Lane,
-} from "./lane.ts";
+import { type AssignedAttempt, endOutcome, isIn, type Lane } from "./lane.ts";
 import type { OrderQueue } from "./orders.ts";
+import { laneFull, RunTimes } from "./profile.ts";
 
 export interface LaneEvents {
-  ended(job: WorkerJob, items: readonly OutcomeItem[]): void;
+  ended(outcomes: readonly SlotOutcome[]): void;
   /** The attempt goes back to the leader unstarted. */
-  returned(job: WorkerJob, attempt: AttemptKey): void;
-  started(job: WorkerJob, task: number, attempt: number): void;
-  progress(job: WorkerJob, at: AttemptKey, percent: number, message?: string): void;
+  returned(attempt: SlotAttempt): void;
+  started(attempt: SlotAttempt): void;
+  progress(attempt: SlotAttempt, percent: number, message?: string): void;
   /** Resources may have been freed. */
   changed(): void;
 }
@@ -75,12 +70,11 @@ export class SlotLanes {
       onRetry: () => options.events.changed(),
       handlersOf: (lane) => ({
         onReady: () => this.#ready(lane),
-        onOutcomes: (items) => this.#outcomes(lane, items),
-        onCopying: (task, attempt) => this.#ran(lane, task, attempt),
+        onOutcomes: (outcomes) => this.#outcomes(lane, outcomes),
+        onCopying: (given) => this.#ran(lane, given),
         onDropped: (attempts) => this.#dropped(lane, attempts),
-        onStarted: (task, attempt) => this.#started(lane, task, attempt),
-        onProgress: (task, attempt, percent, message) =>
-          this.#o.events.progress(lane.job, { task, attempt }, percent, message),
+        onStarted: (given) => this.#started(lane, given),
+        onProgress: (given, percent, message) => options.events.progress(given, percent, message),
         onExit: (reason) => this.#exited(lane, reason),
       }),
     });
@@ -105,19 +99,20 @@ export class SlotLanes {
 
   /** Lists the attempts on lanes, and those of them that may have started. */
   ranges(held: RangeList, started: RangeList): void {
-    for (const { job, copying } of this.#copying) {
-      for (const { attempt, task } of copying) {
-        held.add(job.number, attempt, task);
-        started.add(job.number, attempt, task);
+    const add = (list: RangeList, { job, attempt, task }: SlotAttempt) =>
+      list.add(job.number, attempt, task);
+    for (const { copying } of this.#copying) {
+      for (const attempt of copying) {
+        add(held, attempt);
+        add(started, attempt);
       }
     }
-    for (const { job, waiting, given, sleeper } of this.#pool.all) {
-      for (const { attempt, task } of waiting) held.add(job.number, attempt, task);
-      given.forEach((assignment, i) => {
-        held.add(job.number, assignment.attempt, assignment.task);
+    for (const { waiting, given, sleeper } of this.#pool.all) {
+      for (const attempt of waiting) add(held, attempt);
+      given.forEach((attempt, i) => {
+        add(held, attempt);
         // Start notices are throttled, so the slot's first attempt always counts as started.
-        if (i > 0 && !assignment.started && assignment !== sleeper) return;
-        started.add(job.number, assignment.attempt, assignment.task);
+        if (i === 0 || attempt.started || attempt === sleeper) add(started, attempt);
       });
     }
   }
@@ -135,23 +130,22 @@ export class SlotLanes {
   }
 
   #place(job: WorkerJob): boolean {
-    const { orders, room } = this.#o;
+    const { orders, room, clock } = this.#o;
     const reference = isReferenceLine(orders.nextInput ?? new Uint8Array());
     if (orders.isMemberNext) return this.#placeMember(job, reference);
     if (room.fits(job.needs)) {
       const idle = this.#pool.idleLane(job);
       const lane = idle ?? this.#pool.startLane(job);
       if (lane) {
-        const share = Math.ceil(job.queued / room.copies(job.needs, this.#o.slotsMax));
-        const count = reference || !idle ? 1 : Math.min(job.profile.depth, share);
-        this.#assign(lane, job, count, reference);
+        const share = Math.ceil(orders.size / room.copies(job.needs, this.#o.slotsMax));
+        this.#assign(lane, orders.take(reference || !idle ? 1 : share), reference);
         return true;
       }
     }
-    const fed = reference || room.isOverdrawn ? undefined : this.#pool.laneWithRoom(job);
-    if (!fed) return false;
-    this.#assign(fed, job, job.profile.depth - fed.givenCount, false);
-    return true;
+    if (reference || room.isOverdrawn) return false;
+    const fed = this.#pool.laneWithRoom(job, clock.now() - stuckMs);
+    if (fed) this.#assign(fed, orders.take(Infinity, laneFull - fed.load), false);
+    return fed !== undefined;
   }
 
   /**
@@ -161,29 +155,23 @@ export class SlotLanes {
   #placeMember(job: WorkerJob, reference: boolean): boolean {
     const { orders, room, slotsMax, events } = this.#o;
     if (!room.fits(job.needs)) return false;
-    const members = [...this.#pool.all].filter((lane) => lane.job === job && lane.busy);
+    const members = [...this.#pool.all].filter(
+      ({ waiting, given }) => (waiting[0] ?? given[0])?.owner === job,
+    );
     if (members.length >= slotsMax) {
       const text = `its worker runs at most ${slotsMax} members of a gang. Give each member more cpu, so that they spread over more workers`;
-      const refused = orders.take(1, isReferenceLine);
-      events.ended(
-        job,
-        refused.map((member) => endItem(member, endReasons.finalError.code, text)),
-      );
+      const { code } = endReasons.finalError;
+      events.ended(orders.take(1).map((member) => endOutcome(member, code, text)));
       return true;
     }
     const lane = this.#pool.idleLane(job) ?? this.#pool.startLane(job, { isMember: true });
-    if (lane) this.#assign(lane, job, 1, reference);
+    if (lane) this.#assign(lane, orders.take(1), reference);
     return lane !== undefined;
   }
 
-  #assign(lane: Lane, job: WorkerJob, count: number, reference: boolean): void {
-    const attempts = this.#o.orders.take(count, isReferenceLine);
-    this.#pool.occupy(lane, job);
-    if (lane.job !== job) {
-      lane.job = job;
-      lane.slot?.serve?.(job.descriptor);
-    }
-    lane.waiting.push(...attempts);
+  #assign(lane: Lane, attempts: AssignedAttempt[], reference: boolean): void {
+    this.#pool.occupy(lane);
+    lane.waiting = attempts;
     if (reference) this.#resolve(lane);
     this.#pass(lane);
   }
@@ -199,18 +187,17 @@ export class SlotLanes {
       lane.cancelInput = undefined;
       if (lane.waiting[0] !== attempt) return;
       if (resolved.kind === "input") {
-        const { task, attempt: number, fence, round } = attempt;
-        lane.waiting = [assigned(task, number, fence, resolved.input, round)];
+        lane.waiting = [{ ...attempt, input: resolved.input }];
         this.#pass(lane);
         return;
       }
       lane.waiting = [];
       const { code } = unresolvedReasons[resolved.kind];
       const blob = resolved.kind === "away" ? { hash: resolved.hash } : {};
-      this.#o.events.ended(lane.job, [endItem(attempt, code, resolved.message, blob)]);
+      this.#o.events.ended([endOutcome(attempt, code, resolved.message, blob)]);
       this.#pool.settle(lane);
     };
-    const cancel = this.#o.resolveInput(lane.job.descriptor, attempt.input, done);
+    const cancel = this.#o.resolveInput(attempt.job, attempt.input, done);
     if (settled) return;
     lane.cancelInput = () => {
       settled = true;
@@ -235,8 +222,8 @@ export class SlotLanes {
         this.#watchStuck();
         const ranMs = now - lane.movedAt;
         if (ranMs < stuckMs || lane.dropping || lane.state !== "ready") continue;
-        lane.job.profile.slow(ranMs * 1_000);
-        lane.drop(lane.givenCount - 1);
+        lane.given[0]?.owner.profile.slow(ranMs * 1_000);
+        lane.drop();
       }
     });
   }
@@ -251,16 +238,16 @@ export class SlotLanes {
     this.#o.events.changed();
   }
 
-  #started(lane: Lane, task: number, attempt: number): void {
-    const found = lane.find(task, attempt);
+  #started(lane: Lane, given: SlotAttempt): void {
+    const found = lane.find(given);
     if (!found || found.started) return;
     found.started = true;
-    this.#o.events.started(lane.job, task, attempt);
+    this.#o.events.started(found);
   }
 
   /** Frees the lane for the next attempt, while this one's result gets its second copy. */
-  #ran(lane: Lane, task: number, attempt: number): void {
-    const found = lane.end(task, attempt);
+  #ran(lane: Lane, given: SlotAttempt): void {
+    const found = lane.end(given);
     if (!found) return;
     lane.copying.push(found);
     lane.proven = true;
@@ -269,9 +256,17 @@ export class SlotLanes {
     this.#o.events.changed();
   }
 
-  #outcomes(lane: Lane, items: readonly OutcomeItem[]): void {
-    const own = items.filter((item) => lane.end(item.task, item.attempt));
-    if (own.length < items.length) {
+  #outcomes(lane: Lane, outcomes: readonly SlotOutcome[]): void {
+    const own: SlotOutcome[] = [];
+    const runs = new RunTimes();
+    for (const outcome of outcomes) {
+      const found = lane.end(outcome.given);
+      if (!found) continue;
+      own.push(outcome);
+      if (outcome.code === 0 || outcome.micros > 0) runs.add(found.owner.profile, outcome.micros);
+    }
+    runs.flush();
+    if (own.length < outcomes.length) {
       // A duplicate outcome, or an outcome for a dropped attempt, must never reach the leader.
       this.#o.log.error("a slot ended attempts it did not have", { slot: lane.id });
     }
@@ -280,25 +275,22 @@ export class SlotLanes {
     lane.movedAt = this.#o.clock.now();
     lane.proven = true;
     this.#pool.slotWorked();
-    const ran = own.every((item) => item.code === 0) ? own : own.filter((item) => item.micros > 0);
-    lane.job.profile.measured(ran);
-    this.#o.events.ended(lane.job, own);
+    this.#o.events.ended(own);
     this.#pool.settle(lane);
     this.#o.events.changed();
   }
 
-  #dropped(lane: Lane, attempts: readonly AttemptKey[]): void {
-    lane.dropping = false;
-    if (!lane.askedToDrop && attempts.length > 0 && lane.state === "ready") {
+  #dropped(lane: Lane, attempts: readonly SlotAttempt[]): void {
+    if (!lane.dropped() && attempts.length > 0 && lane.state === "ready") {
       // The slot is about to exit (recycled or crashed), so it would drop any further attempts too.
       lane.state = "stopping";
       lane.gaveUp = true;
       lane.slot?.stop(false);
     }
-    const found = attempts.flatMap(({ task, attempt }) => lane.end(task, attempt) ?? []);
+    const found = attempts.flatMap((given) => lane.end(given) ?? []);
     if (lane.gaveUp && this.#pool.keepsFailing)
       for (const attempt of found) attempt.recalled = true;
-    this.#backToQueue(lane.job, found);
+    this.#backToQueue(found);
     this.#pool.settle(lane);
     this.#o.events.changed();
   }
@@ -316,35 +308,31 @@ export class SlotLanes {
     const failed = !lane.proven && (starting || lane.gaveUp || lane.holds !== undefined);
     if (silent.length > 0) {
       const text = `its slot ended: ${reason}`;
-      events.ended(
-        lane.job,
-        silent.map((attempt) =>
-          endItem(attempt, attempt.cancelCode ?? endReasons.crashed.code, text),
-        ),
-      );
+      const { code } = endReasons.crashed;
+      events.ended(silent.map((attempt) => endOutcome(attempt, attempt.cancelCode ?? code, text)));
     }
     if (failed) {
       const waitMs = this.#pool.slotFailed();
       log.warn("a slot ended before it ran anything", { slot: lane.id, reason, waitMs });
       if (this.#pool.keepsFailing) for (const attempt of unstarted) attempt.recalled = true;
     }
-    this.#backToQueue(lane.job, unstarted);
+    this.#backToQueue(unstarted);
     this.#pool.settle(lane);
     events.changed();
   }
 
   /** Sends unstarted attempts back to the front of the queue, or to the leader. */
-  #backToQueue(job: WorkerJob, attempts: readonly AssignedAttempt[]): void {
+  #backToQueue(attempts: readonly AssignedAttempt[]): void {
     const again = attempts.filter((attempt) => {
       if (attempt.cancelCode !== undefined) {
-        this.#o.events.ended(job, [endItem(attempt, attempt.cancelCode)]);
+        this.#o.events.ended([endOutcome(attempt, attempt.cancelCode)]);
         return false;
       }
       if (!this.givingBack && !attempt.recalled) return true;
-      this.#o.events.returned(job, attempt);
+      this.#o.events.returned(attempt);
       return false;
     });
-    if (again.length > 0) this.#o.orders.pushFront(job, again);
+    this.#o.orders.pushFront(again);
   }
 
   // ── recall and cancel ──────────────────────────────────────────────────────────────────
@@ -354,7 +342,7 @@ export class SlotLanes {
     let left = count;
     for (const lane of [...this.#pool.all].toReversed()) {
       if (left === 0) return;
-      if (lane.job === job) left -= this.#recallFrom(lane, left);
+      if (lane.job.slotKey === job.slotKey) left -= this.#recallFrom(lane, left, job);
     }
   }
 
@@ -363,30 +351,27 @@ export class SlotLanes {
     for (const lane of this.#pool.all) this.#recallFrom(lane, Number.POSITIVE_INFINITY);
   }
 
-  #recallFrom(lane: Lane, count: number): number {
-    const { events } = this.#o;
-    if (lane.waiting.length > 0) {
+  /** The slot gives back all that waits in it. Attempts that were not recalled go to the front of the queue. */
+  #recallFrom(lane: Lane, count: number, job?: WorkerJob): number {
+    const isWanted = ({ owner, recalled, cancelCode }: AssignedAttempt) =>
+      (job === undefined || owner === job) && !recalled && cancelCode === undefined;
+    // Only a lane that has no other attempt keeps one waiting.
+    if (lane.waiting.some(isWanted)) {
       const unstarted = lane.takeWaiting();
-      const kept = unstarted.slice(0, Math.max(0, unstarted.length - count));
-      for (const attempt of unstarted.slice(kept.length)) events.returned(lane.job, attempt);
-      lane.waiting = kept;
+      for (const attempt of unstarted) this.#o.events.returned(attempt);
       this.#pool.settle(lane);
-      return unstarted.length - kept.length;
+      return unstarted.length;
     }
-    const behind = lane.given
-      .slice(1)
-      .filter((attempt) => !attempt.recalled && attempt.cancelCode === undefined);
-    const asked = behind.slice(Math.max(0, behind.length - count));
-    if (asked.length === 0) return 0;
+    const asked = lane.given.filter((attempt, i) => i > 0 && isWanted(attempt)).slice(-count);
     for (const attempt of asked) attempt.recalled = true;
-    lane.drop(asked.length);
+    if (asked.length > 0) lane.drop();
     return asked.length;
   }
 
   /** Cancels the attempts in `range` that are on lanes. */
   cancel(job: WorkerJob, range: AttemptRange, code: number): void {
     for (const lane of this.#withAttempts) {
-      if (lane.job === job) this.#cancelOn(lane, range, { code });
+      if (lane.job.slotKey === job.slotKey) this.#cancelOn(lane, range, { code });
     }
   }
 
@@ -400,21 +385,17 @@ export class SlotLanes {
   }
 
   #cancelOn(lane: Lane, range: AttemptRange | undefined, { code, now }: Cancel): void {
-    const hit = (attempt: AttemptKey): boolean => range === undefined || isIn(range, attempt);
+    const hit = (attempt: SlotAttempt): boolean => range === undefined || isIn(range, attempt);
     const unstarted = lane.waiting.filter(hit);
     if (unstarted.length > 0) {
       lane.waiting = lane.takeWaiting().filter((attempt) => !hit(attempt));
-      this.#o.events.ended(
-        lane.job,
-        unstarted.map((attempt) => endItem(attempt, code)),
-      );
+      this.#o.events.ended(unstarted.map((attempt) => endOutcome(attempt, code)));
       this.#pool.settle(lane);
     }
-    const graceMs = now ? 0 : lane.job.descriptor.killGraceMs;
     for (const attempt of [...lane.copying, ...lane.given].filter(hit)) {
       if (attempt.cancelCode !== undefined && !now) continue;
       attempt.cancelCode ??= code;
-      lane.slot?.cancel(attempt.task, attempt.attempt, attempt.cancelCode, graceMs);
+      lane.slot?.cancel(attempt, attempt.cancelCode, now ? 0 : attempt.job.killGraceMs);
     }
   }
 

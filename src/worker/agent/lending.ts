@@ -51,14 +51,15 @@ export class Lending {
   }
 
   #sleep(lane: Lane, attempt: AssignedAttempt): void {
-    const { given, sleeper, job } = lane;
+    const { given, sleeper } = lane;
+    const job = attempt.owner;
     const at = given.indexOf(attempt);
     // The attempts before a sleeper have run. Only their outcomes are still on the way.
     if (sleeper && given.indexOf(sleeper) >= at) return;
     this.#o.pool.sleep(lane, attempt);
     job.profile.slept();
     this.#lately.add(job.profile);
-    if (at < given.length - 1) lane.drop(given.length - 1 - at);
+    if (at < given.length - 1) lane.drop();
   }
 
   /**
@@ -83,7 +84,9 @@ export class Lending {
 
   /** The leader stops at the same point (F8), but it has sent these attempts before it knew. */
   #isCrowded(definition: Definition): boolean {
-    const lanes = [...this.#o.pool.asleep].filter(({ job }) => job.profile === definition);
+    const lanes = [...this.#o.pool.asleep].filter(
+      (one) => one.sleeper?.owner.profile === definition,
+    );
     const memory = lanes.length * (lanes[0]?.job.descriptor.needs.amounts["memory"] ?? 0);
     if (lanes.length >= limits.asleepMax) return true;
     return memory > 0 && memory * 4 >= this.#o.room.capacityOf("memory");
@@ -91,7 +94,5 @@ export class Lending {
 }
 
 function lastNamed(lane: Lane, ranges: readonly AttemptRange[]): AssignedAttempt | undefined {
-  const own = ranges.filter(({ job }) => job === lane.job.number);
-  if (own.length === 0) return undefined;
-  return lane.given.findLast((attempt) => own.some((range) => isIn(range, attempt)));
+  return lane.given.findLast((attempt) => ranges.some((range) => isIn(range, attempt)));
 }

@@ -48,7 +48,7 @@ test("members get slots while other tasks fill the limit on slots", () => {
   const world = ledWorld({ amounts: { cpu: 8_000 }, slotsMax: 3 });
   world.tell(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, 2)));
   world.turn();
-  world.tell(1, startOf(1, [], members(2, 3)));
+  world.tell(1, startOf(1, [jobOf(2)], members(2, 3)));
   expect(ranksBySlot(world)).toEqual([[0], [1], [2]]);
 });
 
@@ -63,7 +63,7 @@ test("a member that its slot drops keeps its round", () => {
   const world = ledWorld({ amounts: { cpu: 1_000 } });
   world.tell(1, startOf(1, [jobOf(2)], members(2, 1)));
   world.turn();
-  world.alive[0]?.drop(1);
+  world.alive[0]?.drop();
   world.turn();
   expect(ranksBySlot(world)).toEqual([[0]]);
   expect(world.slots).toHaveLength(2);

@@ -4,23 +4,19 @@
 // The members of gangs go first. The leader has booked room for them, which attempts that were sent ahead would
 // otherwise take, while the rest of the gang waits.
 
-import { splitLines } from "../../protocol/lines.ts";
-import type { AttemptRange, Round, StartRange } from "../../protocol/messages.ts";
+import { isReferenceLine, splitLines } from "../../protocol/lines.ts";
+import type { AttemptRange, StartRange } from "../../protocol/messages.ts";
 import type { QueuedAttempt } from "../data/early-fetches.ts";
 import type { RangeList } from "../reports/ranges.ts";
-import type { SlotAttempt } from "../slots/executor.ts";
 import type { WorkerJob } from "./jobs.ts";
-import { type AssignedAttempt, assigned } from "./lane.ts";
+import { type AssignedAttempt, assigned, type Assignment } from "./lane.ts";
+import { laneFull } from "./profile.ts";
 
 /**
  * Tasks `base + next` … `base + end - 1` of a job; line i of `inputs` is offsets[i] … offsets[i +
  * 1] - 1.
  */
-interface Order {
-  readonly job: WorkerJob;
-  readonly attempt: number;
-  readonly fence: number;
-  readonly round: Round | undefined;
+interface Order extends Assignment {
   readonly base: number;
   readonly inputs: Uint8Array;
   readonly offsets: Uint32Array;
@@ -60,12 +56,13 @@ export class OrderQueue {
   }
 
   /** Puts attempts that a slot dropped back at the front, in their original order. */
-  pushFront(job: WorkerJob, attempts: readonly SlotAttempt[]): void {
-    for (const { task: base, attempt, fence, round, input: inputs } of attempts.toReversed()) {
+  pushFront(attempts: readonly AssignedAttempt[]): void {
+    for (const dropped of attempts.toReversed()) {
+      const { owner: job, task: base, attempt, fence, round, input: inputs } = dropped;
       const offsets = Uint32Array.of(0, inputs.length + 1);
       this.#putFirst({ job, attempt, fence, round, inputs, offsets, base, next: 0, end: 1 });
+      this.#count(job, 1);
     }
-    this.#count(job, attempts.length);
   }
 
   /** Puts an order before all others, except those of gangs. */
@@ -110,21 +107,27 @@ export class OrderQueue {
     return found;
   }
 
-  /** Takes up to `count` attempts of the next job. After the first, stops at an input that matches `stop`. */
-  take(count: number, stop: (input: Uint8Array) => boolean): AssignedAttempt[] {
+  /**
+   * Takes the next attempt, and those behind it that can wait in the same slot: up to `count` in all, with
+   * weights of up to `load`. References and members of gangs are never taken behind another attempt.
+   */
+  take(count: number, load = laneFull): AssignedAttempt[] {
     const taken: AssignedAttempt[] = [];
-    const job = this.nextJob;
-    if (!job) return taken;
-    for (let order = this.#first(); order?.job === job; order = this.#first()) {
+    const slotKey = this.nextJob?.slotKey;
+    let left = load;
+    for (let order = this.#first(); order; order = this.#first()) {
+      const { job, next: from } = order;
+      if (job.slotKey !== slotKey) break;
+      const weight = order.round ? laneFull : job.profile.weight;
       while (order.next < order.end && taken.length < count) {
         const input = lineOf(order, order.next);
-        if (taken.length > 0 && stop(input)) break;
-        const { attempt, fence, round } = order;
-        taken.push(assigned(order.base + order.next++, attempt, fence, input, round));
+        if (taken.length > 0 && (weight > left || isReferenceLine(input))) break;
+        taken.push(assigned(order, order.base + order.next++, input, weight));
+        left -= weight;
       }
+      this.#count(job, from - order.next);
       if (order.next < order.end) break;
     }
-    this.#count(job, -taken.length);
     return taken;
   }
 

@@ -13,7 +13,7 @@ import type { JobDescriptor, StartRange } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { RangeList } from "../reports/ranges.ts";
-import type { Executor, Serving, Slot, SlotHandlers } from "../slots/executor.ts";
+import type { Executor, Serving, Slot, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
 import type { WorkerResources } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
 import type { LanePool } from "./lane-pool.ts";
@@ -39,6 +39,7 @@ interface Replica {
   /** A `running` replica has been given to its slot. */
   phase: "waiting" | "starting" | "running";
   slot?: Slot;
+  given?: SlotAttempt;
   isSlotReady?: boolean;
   startTimer?: CancelTimer;
   serving?: Serving;
@@ -111,7 +112,8 @@ export class WorkerReplicas {
     const { job, task, attempt, fence, slot, phase, isSlotReady, outcome } = replica;
     if (!slot || !isSlotReady || phase !== "starting" || outcome) return;
     replica.phase = "running";
-    slot.give([{ task, attempt, fence, input: noInput }]);
+    replica.given = { job: job.descriptor, task, attempt, fence, input: noInput };
+    slot.give([replica.given]);
     this.#o.hints.started(job.number, task, attempt);
   }
 
@@ -174,7 +176,7 @@ export class WorkerReplicas {
   }
 
   #cancel(replica: Replica, code: number, now: boolean): void {
-    const { job, task, attempt, phase, slot, cancelCode } = replica;
+    const { job, given, phase, slot, cancelCode } = replica;
     // Any other reason shortens a planned stop: the worker's own deadline, or a successor that already runs (K6).
     const isSooner = cancelCode === endReasons.unwanted.code && code !== cancelCode;
     if (cancelCode !== undefined && !now && !isSooner) return;
@@ -184,10 +186,10 @@ export class WorkerReplicas {
       this.#all.delete(replica);
       this.#waiting--;
       this.#o.onEnded(job, endItem(replica, code));
-    } else if (phase === "starting" || replica.outcome) {
+    } else if (!given || replica.outcome) {
       replica.outcome ??= endItem(replica, replica.cancelCode);
       slot?.stop(true);
-    } else slot?.cancel(task, attempt, replica.cancelCode, now ? 0 : graceMsOf(replica, code));
+    } else slot?.cancel(given, replica.cancelCode, now ? 0 : graceMsOf(replica, code));
   }
 
   /** Takes the replicas that wait for room. */

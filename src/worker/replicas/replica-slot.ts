@@ -17,9 +17,8 @@ import type { Serving, Slot, SlotAttempt, SlotHandlers } from "../slots/executor
 import type { SentAttempt } from "../slots/parent/attempt-queue.ts";
 import { exitText } from "../slots/parent/exit-cause.ts";
 import { FileAnswers } from "../slots/parent/file-answers.ts";
-import type { WatchedSlot } from "../slots/parent/memory-watch.ts";
 import { errorItem } from "../slots/parent/outcome-items.ts";
-import { memoryLimitMiB } from "../slots/parent/process-slot.ts";
+import { memoryLimitMiB, type WatchedSlot } from "../slots/parent/memory-watch.ts";
 import type { ChildExit } from "../slots/parent/slot-child.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
 import { OutputTail } from "../slots/shared/command-output.ts";
@@ -260,7 +259,7 @@ export class ReplicaSlot implements Slot {
     queueMicrotask(() => this.#handlers.onDropped([]));
   }
 
-  cancel(_task: number, _attempt: number, code: number, graceMs: number): void {
+  cancel(_given: SlotAttempt, code: number, graceMs: number): void {
     const isLate = code === endReasons.notReady.code && !this.#isGone;
     this.#stop(code, isLate ? whyNotReady(this.#startView()) : endReason(code).text, graceMs);
   }

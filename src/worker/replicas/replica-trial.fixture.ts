@@ -17,7 +17,7 @@ import {
   type TaskError,
 } from "../../protocol/model.ts";
 import { partsFolder } from "../logs/log-parts.ts";
-import type { Serving, Slot } from "../slots/executor.ts";
+import type { Serving, Slot, SlotAttempt } from "../slots/executor.ts";
 import { createExecutor, type ExecutorOptions } from "../slots/parent/process-executor.ts";
 import { taskPrelude, withoutHeads } from "../slots/slot-trial.fixture.ts";
 import { ReplicaExecutor } from "./replica-executor.ts";
@@ -90,12 +90,16 @@ export class ReplicaTrial {
     this.slot = this.start();
   }
 
+  get #given(): SlotAttempt {
+    return { job: this.job, task: 2, attempt: 1, fence: 77, input: new Uint8Array() };
+  }
+
   /** Starts the replica, or its successor. */
   start(): Slot {
     this.states.length = 0;
     this.hasExited = false;
     this.slot = this.executor.start(this.job, 1, {
-      onReady: () => this.slot.give([{ task: 2, attempt: 1, fence: 77, input: new Uint8Array() }]),
+      onReady: () => this.slot.give([this.#given]),
       onServing: (serving) => this.states.push(serving),
       onLoad: (cpu) => this.loads.push(cpu),
       onOutcomes: ([item]) => {
@@ -156,7 +160,7 @@ export class ReplicaTrial {
   }
 
   cancel(reason: EndReason = endReasons.unwanted, graceMs = waitMs): void {
-    this.slot.cancel(2, 1, reason.code, graceMs);
+    this.slot.cancel(this.#given, reason.code, graceMs);
   }
 
   async ended(): Promise<ReplicaTrial["end"]> {

@@ -74,10 +74,10 @@ export class Reports {
     for (const { blocks, returned } of predecessor) this.#keep(blocks, returned, [], true);
   }
 
-  ended(job: JobNumber, items: readonly OutcomeItem[]): void {
+  ended(job: JobNumber, item: OutcomeItem): void {
     const pending = this.#pending.get(job);
-    if (!pending) this.#pending.set(job, [...items]);
-    else for (const item of items) pending.push(item);
+    if (pending) pending.push(item);
+    else this.#pending.set(job, [item]);
   }
 
   /** Attempts that never started and never will here. */

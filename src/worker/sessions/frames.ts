@@ -12,10 +12,15 @@ import type {
   AttemptRange,
   Frame,
   JobDescriptor,
+  JobKind,
   MasterMessage,
+  MasterRun,
+  SentMessage,
   StartRange,
   WorkerMessage,
 } from "../../protocol/messages.ts";
+import type { Labels } from "../../protocol/model.ts";
+import { expandRun, type RunTexts } from "../../protocol/run-message.ts";
 
 /** The bytes are not a valid frame. */
 export class FrameError extends Error {
@@ -41,7 +46,44 @@ export function decodeFrame(bytes: Uint8Array): Frame<MasterMessage> {
   if (!Array.isArray(frame) || frame.length !== 3) throw new FrameError("not a frame");
   const [n, ack, messages] = frame as unknown[];
   if (!isCount(n) || !isCount(ack) || !Array.isArray(messages)) throw new FrameError("not a frame");
-  return [n, ack, messages.filter((message) => isMessage(message))];
+  const known = messages.filter((message) => isMessage(message));
+  return [n, ack, known.map((message) => (message.kind === "run" ? expand(message) : message))];
+}
+
+function expand(run: MasterRun): MasterMessage {
+  try {
+    return expandRun(run, runTexts);
+  } catch (error) {
+    throw new FrameError("a malformed run", { cause: error });
+  }
+}
+
+/** Nearly every message repeats the kinds of the one before. Their jobs then share one object. */
+const parsedKinds = new Map<string, JobKind>();
+const kindCharsMax = 4 * 1024 * 1024;
+let kindChars = 0;
+
+const runTexts: RunTexts = {
+  kind(text) {
+    const known = parsedKinds.get(text);
+    if (known) return known;
+    const kind = parse(text, jobKind) as JobKind;
+    if (kindChars > kindCharsMax) {
+      parsedKinds.clear();
+      kindChars = 0;
+    }
+    kindChars += text.length;
+    parsedKinds.set(text, kind);
+    return kind;
+  },
+  labels: (text) => parse(text, labels) as Labels,
+};
+
+/** The check justifies the caller's cast. */
+function parse(text: string, check: Check): unknown {
+  const value: unknown = JSON.parse(text);
+  if (!check(value)) throw new TypeError("a field is missing or has the wrong type");
+  return value;
 }
 
 function decode(bytes: Uint8Array): unknown {
@@ -129,11 +171,12 @@ const round = fields({
   port: isCount,
   workers: maybe(listOf(isCount)),
 });
+const rangeExtras = { round: maybe(round) };
 const startRange = fields({
   ...rangeChecks,
   fence: isCount,
   inputs: isBytes,
-  round: maybe(round),
+  ...rangeExtras,
 }) as (value: unknown) => value is StartRange;
 
 // A hash becomes a path, and so does a job's id.
@@ -147,19 +190,31 @@ const commandCode = fields({
   stdin: (value) => value === "none" || value === "input",
 });
 
-const descriptor = fields({
-  number: isCount,
-  id: jobId,
+const kindChecks: Readonly<Record<string, Check>> = {
   task: isString,
   code: (value) => functionCode(value) || commandCode(value),
   needs: fields({ amounts: recordOf(isCount), required: labels, preferred: labels }),
   timeouts: fields({ queuedMs: isCount, runMs: isCount, silenceMs: isCount }),
   killGraceMs: isCount,
-  labels,
   attemptsMax: isCount,
   finalErrors: listOf(isString),
   passes: maybe(isBoolean),
-}) as (value: unknown) => value is JobDescriptor;
+};
+const descriptor = fields({ ...kindChecks, number: isCount, id: jobId, labels }) as (
+  value: unknown,
+) => value is JobDescriptor;
+
+/** A kind must not replace what was checked in the record. */
+const isAbsent: Check = (value) => value === undefined;
+const jobKind = fields({ ...kindChecks, number: isAbsent, id: isAbsent, labels: isAbsent });
+const extras = fields({ ...rangeExtras, traceparent: maybe(isString) });
+const runRecord: Check = (value) => {
+  if (!Array.isArray(value)) return false;
+  const [kind, job, id, own, first, count, attempt, fence, inputs, more] = value as unknown[];
+  const isJob = isCount(kind) && isCount(job) && jobId(id) && isString(own);
+  const isRange = task(first) && task(count) && isCount(attempt) && isCount(fence);
+  return isJob && isRange && isBytes(inputs) && (more === null || extras(more));
+};
 
 const peer = fields({
   id: isString,
@@ -170,7 +225,7 @@ const peer = fields({
   partial: maybe(isBoolean),
 });
 
-const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
+const checks: { readonly [kind in SentMessage["kind"]]: Check } = {
   welcome: fields({
     protocol: isCount,
     version: isString,
@@ -195,6 +250,7 @@ const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
     lent: maybe(listOf(range)),
   }),
   start: fields({ term: isCount, jobs: listOf(descriptor), ranges: listOf(startRange) }),
+  run: fields({ term: isCount, kinds: listOf(isString), records: listOf(runRecord) }),
   recall: fields({ term: isCount, job: isCount, count: isCount }),
   cancel: fields({ term: isCount, ranges: listOf(range), reason: isCount, index: maybe(isCount) }),
   lend: fields({ term: isCount, ranges: listOf(range), on: isBoolean }),
@@ -224,11 +280,11 @@ const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
   relieved: fields({ term: isCount }),
 };
 
-function isMessage(value: unknown): value is MasterMessage {
+function isMessage(value: unknown): value is SentMessage {
   const kind = isFields(value) ? value["kind"] : undefined;
   if (typeof kind !== "string") throw new FrameError("a message without a kind");
   if (!Object.hasOwn(checks, kind)) return false;
-  const check = checks[kind as MasterMessage["kind"]];
+  const check = checks[kind as SentMessage["kind"]];
   if (!check(value)) throw new FrameError(`a malformed ${kind}`);
   return true;
 }

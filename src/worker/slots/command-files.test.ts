@@ -17,7 +17,7 @@ afterAll(() => trial[Symbol.asyncDispose]());
 let jobs = 0;
 function run(script: string, input: unknown, more: Partial<CommandCode> = {}) {
   const code = { kind: "command", ...command, argv: ["sh", "-ec", script], ...more } as const;
-  trial.slot.serve({ ...trial.job, id: String(++jobs).padStart(16, "0"), code });
+  trial.job = { ...trial.job, id: String(++jobs).padStart(16, "0"), code };
   return trial.one(input);
 }
 
@@ -114,7 +114,7 @@ test("the wait for files is not run time, and a cancel ends it", async () => {
     return store.needs.length > 0 && trial.started.includes(task);
   });
   clock.pass(120_000);
-  trial.slot.cancel(task, 1, endReasons.cancelled.code, 1_000);
+  trial.cancel(task, endReasons.cancelled.code, 1_000);
   expect(await ending).toMatchObject({ reason: "cancelled", logBytes: 0 });
   open();
   expect(await printed("cat {}", clip)).toBe("one");

@@ -259,8 +259,8 @@ describe("the end of a command", () => {
     trial.give(1, 2);
     await trial.until(() => trial.started.includes(0));
     await new Promise((resolve) => setTimeout(resolve, 100));
-    trial.slot.cancel(0, 1, 32, 10_000);
-    trial.slot.cancel(1, 1, 32, 10_000);
+    trial.cancel(0, 32, 10_000);
+    trial.cancel(1, 32, 10_000);
     await trial.until(() => trial.ends.length === 2);
     expect(await trial.output(0)).toBe("ready\ntidied\n");
     expect(trial.exit).toBe(undefined);
@@ -314,7 +314,7 @@ describe("the end of a command", () => {
     await using trial = new Trial({ command: shell("echo one") });
     expect((await trial.one()).value.stdout).toBe("one\n");
     const code = { kind: "command" as const, ...shell("echo two") };
-    trial.slot.serve({ ...trial.job, id: "fedcba9876543210", code });
+    trial.job = { ...trial.job, id: "fedcba9876543210", code };
     expect((await trial.one()).value.stdout).toBe("two\n");
   });
 });

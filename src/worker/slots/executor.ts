@@ -4,6 +4,8 @@
 // reports outcomes in batches. The contract uses callbacks instead of promises, so the simulator can drive
 // the agent with fake slots.
 //
+// - A slot takes the attempts of all jobs with the code and needs that it was started for. Both sides name an
+//   attempt by the object that was given.
 // - Every attempt given to a slot ends in exactly one outcome or one drop.
 // - A slot that dies reports an outcome for the running attempt, drops the rest, and then calls `onExit`
 //   once. It is given nothing after that.
@@ -16,6 +18,7 @@ import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messag
 
 /** One attempt for a slot. `input` is a line of JSON without its line end, references resolved. */
 export interface SlotAttempt {
+  readonly job: JobDescriptor;
   readonly task: number;
   readonly attempt: number;
   readonly fence: number;
@@ -24,18 +27,23 @@ export interface SlotAttempt {
   readonly round?: Round | undefined;
 }
 
+/** A value is JSON, or a stored payload if `storedBit` is set. */
+export interface SlotOutcome extends OutcomeItem {
+  readonly given: SlotAttempt;
+}
+
 export interface SlotHandlers {
   /** The slot can take attempts. `setup(ctx)` runs with the first one. */
   readonly onReady: () => void;
-  /** Outcomes, in order of completion. A value is JSON, or a stored payload if `storedBit` is set. */
-  readonly onOutcomes: (items: readonly OutcomeItem[]) => void;
+  /** Outcomes, in order of completion. */
+  readonly onOutcomes: (outcomes: readonly SlotOutcome[]) => void;
   /** The attempt has run, and its outcome waits for a copy of its result. The slot can run another. */
-  readonly onCopying?: (task: number, attempt: number) => void;
+  readonly onCopying?: (given: SlotAttempt) => void;
   /** Attempts that the slot gives back without starting them. */
-  readonly onDropped: (attempts: readonly { task: number; attempt: number }[]) => void;
+  readonly onDropped: (attempts: readonly SlotAttempt[]) => void;
   /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */
-  readonly onStarted: (task: number, attempt: number) => void;
-  readonly onProgress: (task: number, attempt: number, percent: number, message?: string) => void;
+  readonly onStarted: (given: SlotAttempt) => void;
+  readonly onProgress: (given: SlotAttempt, percent: number, message?: string) => void;
   /** A replica has become ready, or its health has changed. */
   readonly onServing?: (serving: Serving) => void;
   /** The cores that a replica has used lately, in thousandths. */
@@ -50,19 +58,17 @@ export interface Slot {
   readonly pid: number | undefined;
   /** The memory that the process shares with no other. Undefined where that cannot be read. */
   readonly ownBytes?: number | undefined;
-  /** Switches an idle slot to another job with the same code. Without this, a slot serves one job. */
-  serve?(job: JobDescriptor): void;
   /** Queues attempts behind those already given. */
   give(attempts: readonly SlotAttempt[]): void;
-  /** Drops up to `count` unstarted attempts, newest first. The response comes through `onDropped`. */
-  drop(count: number): void;
+  /** Gives back all attempts that have not started. Each call gets one `onDropped`, which may be empty. */
+  drop(): void;
   /**
    * Cancels one attempt. A waiting attempt ends with `code`. For a running attempt, `ctx.signal` is aborted
    * (a command gets SIGTERM), and the process group is killed after `graceMs`.
    */
-  cancel(task: number, attempt: number, code: number, graceMs: number): void;
+  cancel(given: SlotAttempt, code: number, graceMs: number): void;
   /** Says that the running attempt waits for a child, or no longer does. It is not silent meanwhile. */
-  sleep?(task: number, attempt: number, on: boolean): void;
+  sleep?(given: SlotAttempt, on: boolean): void;
   /** Exits once idle, or immediately with `force`, which kills the running attempt. `onExit` follows. */
   stop(force: boolean): void;
 }

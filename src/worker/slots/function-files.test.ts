@@ -163,7 +163,7 @@ test("a task that waits for data is not silent, and a cancel ends its wait", asy
   trial.give({ code: "await file.text()", file: away });
   await trial.until(() => store.needs.length > 0 && trial.started.includes(1));
   clock.pass(3_600_000);
-  trial.slot.cancel(1, 1, endReasons.cancelled.code, 1_000);
+  trial.cancel(1, endReasons.cancelled.code, 1_000);
   await trial.until(() => trial.ends.length === 2);
   expect([trial.ends[1]?.reason, store.holders]).toEqual(["cancelled", 0]);
 });

@@ -389,7 +389,7 @@ describe("input and context", () => {
         { setup: () => ++loads });`,
     });
     const first = await trial.one();
-    trial.slot.serve({ ...trial.job, id: "fedcba9876543210", number: 2 });
+    trial.job = { ...trial.job, id: "fedcba9876543210", number: 2 };
     const second = await trial.one();
     expect([first.value, second.value]).toEqual([
       ["0123456789abcdef", 1],
@@ -416,25 +416,22 @@ describe("recall and cancel", () => {
     : i === "deaf" ? new Promise((done) => setTimeout(() => done("late"), 150))
     : i);`;
 
-  test("drop gives back what has not started, the last given first", async () => {
+  test("drop gives back what has not started, in order", async () => {
     await using trial = new Trial({ module: waits });
     trial.give("wait", 1, 2, 3, 4);
     await trial.until(() => trial.started.length === 1);
-    trial.slot.drop(2);
-    await trial.until(() => trial.dropped.length === 2);
-    expect(trial.dropped.map(({ task }) => task)).toEqual([3, 4]);
-    trial.slot.drop(10);
+    trial.slot.drop();
     await trial.until(() => trial.dropped.length === 4);
-    expect(trial.dropped.map(({ task }) => task)).toEqual([3, 4, 1, 2]);
+    expect(trial.dropped.map(({ task }) => task)).toEqual([1, 2, 3, 4]);
   });
 
-  test("drop reaches what was sent ahead to a slot that does short tasks", async () => {
+  test.each(["wait", "spin"])("drop reaches what was sent ahead, behind a %s", async (first) => {
     await using trial = new Trial({ module: waits });
     await trial.run(...Array(2_000).fill(0));
-    trial.give("wait", ...Array(300).fill(0));
+    trial.give(first, ...Array(300).fill(0));
     // Until it has started, the first attempt can be dropped too.
     await trial.until(() => trial.started.includes(2_000));
-    trial.slot.drop(1_000);
+    trial.slot.drop();
     await trial.until(() => trial.dropped.length === 300);
     expect(trial.ends.length).toBe(2_000);
   });
@@ -443,7 +440,7 @@ describe("recall and cancel", () => {
     await using trial = new Trial({ module: waits });
     trial.give("wait", 1, 2);
     await trial.until(() => trial.started.length === 1);
-    trial.slot.cancel(1, 1, 32, 1_000);
+    trial.cancel(1, 32, 1_000);
     await trial.until(() => trial.ends.length === 1);
     expect(trial.ends[0]).toMatchObject({ task: 1, reason: "cancelled", micros: 0 });
   });
@@ -452,7 +449,7 @@ describe("recall and cancel", () => {
     await using trial = new Trial({ module: waits });
     trial.give("wait", 1);
     await trial.until(() => trial.started.length === 1);
-    trial.slot.cancel(0, 1, 32, 10_000);
+    trial.cancel(0, 32, 10_000);
     await trial.until(() => trial.ends.length === 2);
     expect(trial.events).toEqual(["cancelled 0", "succeeded 1"]);
     expect(trial.exit).toBe(undefined);
@@ -462,7 +459,7 @@ describe("recall and cancel", () => {
     await using trial = new Trial({ module: waits });
     trial.give("late");
     await trial.until(() => trial.started.length === 1);
-    trial.slot.cancel(0, 1, 32, 10_000);
+    trial.cancel(0, 32, 10_000);
     await trial.until(() => trial.ends.length === 1);
     expect(trial.ends[0]).toMatchObject({ reason: "succeeded", value: "late" });
   });
@@ -471,7 +468,7 @@ describe("recall and cancel", () => {
     await using trial = new Trial({ module: waits });
     trial.give(0, "spin", 2);
     await trial.until(() => trial.started.includes(1));
-    trial.slot.cancel(1, 1, 35, 100);
+    trial.cancel(1, 35, 100);
     await trial.until(() => trial.exit !== undefined);
     expect(trial.events).toEqual(["succeeded 0", "superseded 1", "dropped 2", "exit"]);
   });
@@ -502,12 +499,12 @@ describe("recall and cancel", () => {
       // After "turn" the slot looks at its messages before it starts one more.
       trial.give("turn", { until: file }, 1, 2);
       await trial.until(() => existsSync(`${file}.began`));
-      trial.slot.drop(2);
-      for (const next of [1, 2, 3]) trial.slot.cancel(given + next, 1, 32, graceMs);
+      trial.slot.drop();
+      for (const next of [1, 2, 3]) trial.cancel(given + next, 32, graceMs);
       writeFileSync(file, "");
       await trial.until(() => trial.ends.length + trial.dropped.length === given + 4);
     }
-    trial.slot.serve({ ...trial.job, id: "fedcba9876543210", number: 2 });
+    trial.job = { ...trial.job, id: "fedcba9876543210", number: 2 };
     const next = join(trial.dataDir, "next");
     trial.give({ until: next });
     await trial.until(() => existsSync(`${next}.began`));
@@ -522,8 +519,8 @@ describe("recall and cancel", () => {
     await using trial = new Trial({ module: waits });
     trial.give("spin");
     await trial.until(() => trial.started.includes(0));
-    trial.slot.cancel(0, 1, 32, 1_000_000);
-    trial.slot.cancel(0, 1, 66, 0);
+    trial.cancel(0, 32, 1_000_000);
+    trial.cancel(0, 66, 0);
     await trial.until(() => trial.exit !== undefined);
     expect(trial.events).toEqual(["cancelled 0", "exit"]);
   });

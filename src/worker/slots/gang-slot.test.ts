@@ -11,7 +11,7 @@ const hosts = ["127.0.0.1", "127.0.0.1"];
 
 async function runMember(trial: Trial, round: Round, task: number, attempt = 1) {
   const before = trial.ends.length;
-  trial.slot.give([{ task, attempt, fence: 1, input: Buffer.from("null"), round }]);
+  trial.slot.give([trial.attemptOf(null, { task, attempt, fence: 1, round })]);
   await trial.until(() => trial.ends.length > before);
   return trial.ends.at(-1);
 }
@@ -42,7 +42,7 @@ it("a cancel ends the wait of a member without killing its slot", async () => {
   });
   const end = runMember(trial, await freeRound(hosts), 0);
   await trial.until(() => trial.progress.length > 0);
-  trial.slot.cancel(0, 1, endReasons.roundOver.code, 600_000);
+  trial.cancel(0, endReasons.roundOver.code, 600_000);
   expect((await end)?.reason).toBe("round_over");
   expect(trial.exit).toBeUndefined();
 });

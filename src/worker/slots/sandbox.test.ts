@@ -89,7 +89,7 @@ describe.skipIf(!maySandbox)("in a sandbox (needs bubblewrap)", () => {
     await using trial = boxed(shell(script));
     trial.give(1);
     await trial.until(() => trial.executor.logs.openJobs().size > 0);
-    trial.slot.cancel(0, 1, endReasons.cancelled.code, 200_000);
+    trial.cancel(0, endReasons.cancelled.code, 200_000);
     await trial.until(() => trial.ends.length === 1);
     expect([trial.ends[0]?.reason, await trial.output(0)]).toEqual(["cancelled", "set\ntidied\n"]);
   });

@@ -21,7 +21,7 @@ const worker = (code: object, dataDir: string) => `
   const nothing = () => {};
   const slot = executor.start(job, 1, { onReady: nothing, onOutcomes: nothing, onDropped: nothing,
     onStarted: nothing, onProgress: nothing, onExit: nothing });
-  slot.give([{ task: 0, attempt: 1, fence: 1, input: Buffer.from("null") }]);
+  slot.give([{ job, task: 0, attempt: 1, fence: 1, input: Buffer.from("null") }]);
   setInterval(nothing, 1000);
 `;
 

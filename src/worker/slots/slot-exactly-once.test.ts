@@ -45,8 +45,8 @@ test.each([...Array(24).keys()])(
       trial.give(...kinds);
       given += kinds.length;
       if (random(2) === 0) await new Promise((resolve) => setTimeout(resolve, random(30)));
-      if (random(3) === 0) trial.slot.drop(random(50));
-      for (let i = random(4); i > 0; i--) trial.slot.cancel(random(given), 1, 32, random(20));
+      if (random(3) === 0) trial.slot.drop();
+      for (let i = random(4); i > 0; i--) trial.cancel(random(given), 32, random(20));
     }
     trial.slot.stop(random(3) === 0);
     await trial.until(() => trial.exit !== undefined);

@@ -96,7 +96,7 @@ describe("an attempt that must run again", () => {
       });
       trial.give(null);
       await trial.until(() => trial.progress.length > 0);
-      trial.slot.cancel(0, 1, code, 60_000);
+      trial.cancel(0, code, 60_000);
       await trial.until(() => trial.ends.length > 0);
       expect(trial.events).toEqual([`${name} 0`]);
     },
@@ -114,7 +114,7 @@ describe("memory", () => {
     });
     await trial.until(() => trial.ready);
     trial.give(null);
-    await trial.until(() => (trial.slot.sleep(0, 1, true), trial.ends.length > 0));
+    await trial.until(() => (trial.sleep(0, true), trial.ends.length > 0));
     expect(trial.ends[0]?.reason).toBe("out_of_memory");
   });
 

@@ -34,14 +34,17 @@ describe("frames", () => {
 describe("the attempts of a slot", () => {
   test("that were given back are not taken for the author of what is printed late", () => {
     const queue = new AttemptQueue();
-    queue.give([0, 1, 2].map((task) => ({ task, attempt: 1, fence: 1, input: Buffer.from("0") })));
+    const job = {} as JobDescriptor;
+    queue.give(
+      [0, 1, 2].map((task) => ({ job, task, attempt: 1, fence: 1, input: Buffer.from("0") })),
+    );
     const end = (seq: number, micros?: number) => {
       const entry = queue.find(seq);
       if (entry) queue.end(entry, micros);
     };
-    queue.next({} as JobDescriptor);
+    queue.next();
     end(1, 10);
-    queue.next({} as JobDescriptor);
+    queue.next();
     end(2, 10);
     end(3);
     expect(queue.openCount).toBe(0);

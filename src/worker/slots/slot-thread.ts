@@ -4,16 +4,17 @@
 //   and the running command (W7).
 // - It reports an attempt that has been running for a while, which starts the attempt's timeouts.
 // - It sends rows that the main thread could not send because a task is blocking it (rows.ts).
+// - It gives back the attempts that wait behind such a task.
 //
 // The main thread updates cells in shared memory, which costs almost nothing per task. This thread polls them
 // every 10 ms and sleeps after half a second without work.
 
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
-import { encodeSlotFrame } from "./shared/frames.ts";
+import { encodeSlotFrame, SlotFrameReader } from "./shared/frames.ts";
 import { killSlot } from "./child/kill-slot.ts";
-import { cell, cellBytes } from "./shared/rows.ts";
-import type { FromSlot } from "./shared/wire.ts";
+import { cell, cellBytes, claim } from "./shared/rows.ts";
+import type { FromSlot, SlotWithdraw } from "./shared/wire.ts";
 
 const lookMs = 10;
 const idleLooksMax = 50;
@@ -22,6 +23,7 @@ const { shared, fd } = workerData as { shared: SharedArrayBuffer; fd: number };
 const cells = new Int32Array(shared, 0, cellBytes / 4);
 const rows = new Uint8Array(shared, cellBytes);
 const socket = new Socket({ fd, readable: true, writable: true });
+const reader = new SlotFrameReader();
 
 let idleLooks = 0;
 let seenSeq = 0;
@@ -34,11 +36,19 @@ let sentPending = 0;
 
 socket.on("error", () => killSlot(cells));
 socket.on("close", () => killSlot(cells));
-socket.resume();
+socket.on("data", (chunk) => {
+  // The worker sends nothing else on this pipe.
+  for (const message of reader.push(chunk)) withdraw(message as SlotWithdraw);
+});
 parentPort?.on("message", () => {
   idleLooks = 0;
   look();
 });
+
+function withdraw({ seq }: SlotWithdraw): void {
+  const count = claim(cells, seq);
+  send({ kind: "dropped", seqs: Array.from({ length: count }, (_, i) => seq - count + 1 + i) });
+}
 
 function look(): void {
   const seq = Atomics.load(cells, cell.seq);

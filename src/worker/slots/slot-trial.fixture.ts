@@ -9,6 +9,7 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import { type Code, endReason } from "../../protocol/model.ts";
 import { decodeStored, type OutcomeItem, storedBit } from "../../protocol/outcome-block.ts";
 import type { ResultSource } from "../payloads/upload.ts";
+import type { SlotAttempt } from "./executor.ts";
 import {
   createExecutor,
   type ExecutorOptions,
@@ -47,9 +48,12 @@ export const taskPrelude = `const task = (name, run, more = {}) =>
 export class Trial {
   readonly dataDir = mkdtempSync(join(tmpdir(), "skein-slot-"));
   readonly executor: SlotExecutor;
-  readonly job: JobDescriptor;
+  /** The job of the attempts that are given next. */
+  job: JobDescriptor;
+  /** The attempts that were given, by task. */
+  readonly given: SlotAttempt[] = [];
   readonly ends: TrialEnd[] = [];
-  readonly dropped: { task: number; attempt: number }[] = [];
+  readonly dropped: SlotAttempt[] = [];
   readonly started: number[] = [];
   readonly progress: { task: number; percent: number; message: string | undefined }[] = [];
   /** The recorded events, in order. */
@@ -58,7 +62,6 @@ export class Trial {
   exit: string | undefined;
   ready = false;
   slot: ProcessSlot;
-  #given = 0;
 
   constructor(options: TrialOptions) {
     mkdirSync(join(this.dataDir, "bundles"));
@@ -101,9 +104,8 @@ export class Trial {
         this.dropped.push(...attempts);
         for (const { task } of attempts) this.events.push(`dropped ${task}`);
       },
-      onStarted: (task) => this.started.push(task),
-      onProgress: (task, _attempt, percent, message) =>
-        this.progress.push({ task, percent, message }),
+      onStarted: ({ task }) => this.started.push(task),
+      onProgress: ({ task }, percent, message) => this.progress.push({ task, percent, message }),
       onExit: (reason) => {
         this.exit = reason;
         this.events.push("exit");
@@ -114,14 +116,36 @@ export class Trial {
 
   /** Gives one attempt per input; tasks are numbered in the order given. */
   give(...inputs: unknown[]): void {
-    this.slot.give(
-      inputs.map((input) => ({
-        task: this.#given++,
-        attempt: 1,
-        fence: 77,
-        input: Buffer.from(JSON.stringify(input)),
-      })),
-    );
+    this.slot.give(inputs.map((input) => this.attemptOf(input)));
+  }
+
+  /** Gives one job per input, all at once. Tasks are numbered across the jobs. */
+  giveJobs(
+    inputs: readonly unknown[],
+    more: (task: number) => Partial<JobDescriptor> = () => ({}),
+  ): void {
+    const attempts = inputs.map((input) => {
+      const task = this.given.length;
+      const job = { ...this.job, number: task + 2, id: idOf(task), ...more(task) };
+      return this.attemptOf(input, { job });
+    });
+    this.slot.give(attempts);
+  }
+
+  attemptOf(input: unknown, more: Partial<SlotAttempt> = {}): SlotAttempt {
+    const numbers = { task: this.given.length, attempt: 1, fence: 77 };
+    const given = { job: this.job, ...numbers, input: Buffer.from(JSON.stringify(input)), ...more };
+    return (this.given[given.task] = given);
+  }
+
+  cancel(task: number, code: number, graceMs: number): void {
+    const given = this.given[task];
+    if (given) this.slot.cancel(given, code, graceMs);
+  }
+
+  sleep(task: number, on: boolean): void {
+    const given = this.given[task];
+    if (given) this.slot.sleep(given, on);
   }
 
   /** Gives one attempt per input and waits until all attempts have ended. */
@@ -152,7 +176,8 @@ export class Trial {
   async output(task: number, stream: "stdout" | "stderr" = "stdout"): Promise<string> {
     const chunks: Uint8Array[] = [];
     await new Promise<void>((resolve) => {
-      const query = { job: this.job.id, task, attempt: 1, stream, from: 0, follow: true };
+      const { id } = this.given[task]?.job ?? this.job;
+      const query = { job: id, task, attempt: 1, stream, from: 0, follow: true };
       this.executor.readLog(query, (part) => {
         chunks.push(part.bytes);
         if (part.end) resolve();
@@ -189,6 +214,11 @@ export class Trial {
     this.payloads.set(hash, bytes);
     return Promise.resolve({ hash, size: bytes.length });
   }
+}
+
+/** The id of the job that `giveJobs` makes for a task. */
+export function idOf(task: number): string {
+  return String(task).padStart(16, "0");
 }
 
 export function withoutHeads(records: Buffer): string {

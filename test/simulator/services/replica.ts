@@ -82,16 +82,12 @@ export class SimReplica implements Slot {
     else if (behavior !== "never ready") this.#after(ms, () => this.#listen());
   }
 
-  serve(): void {
-    this.#services.world.fail(`the slot of replica ${this.name} is given another job`);
-  }
-
   drop(): void {
     this.#services.world.fail(`replica ${this.name} is recalled`);
   }
 
   /** Most programs exit on SIGTERM without finishing their calls. Others ignore it. */
-  cancel(_task: number, _attempt: number, code: number, graceMs: number): void {
+  cancel(_given: SlotAttempt, code: number, graceMs: number): void {
     this.#endCode ??= code;
     this.#services.checker.cancelled(this, code);
     const obeys = this.health !== "hung" && this.#services.random.chance(0.8);
@@ -175,7 +171,9 @@ export class SimReplica implements Slot {
       world.checker.ended(job.number, task, attempt, code);
       if (this.#endCode === undefined) checker.factsOf(job.number).ends++;
       const value = new TextEncoder().encode(JSON.stringify({ message: reason }));
-      this.#handlers.onOutcomes([{ task, attempt, code, micros: 1, logBytes: 0, value }]);
+      this.#handlers.onOutcomes([
+        { given: running, task, attempt, code, micros: 1, logBytes: 0, value },
+      ]);
     }
     this.#handlers.onExit(reason);
   }

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { createState } from "../../../core/state.ts";
 import { createDigestCheck, foldBatch } from "../../deciding/state-machine/replay.ts";
 import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
-import { describeJob } from "../../workers/orders.ts";
+import { startMessages } from "../../workers/orders.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 
 const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
@@ -24,8 +24,8 @@ async function submitted(headers: Record<string, string>): Promise<string> {
 /** The description of the job that workers receive. */
 function told(job: string) {
   return world.master.loop.peek((state) => {
-    const found = state.jobs.get(state.jobNumbers.get(job) ?? 0);
-    return found && describeJob(found);
+    const range = { job: state.jobNumbers.get(job) ?? 0, first: 0, count: 1, attempt: 1, fence: 1 };
+    return startMessages(state, [range])[0]?.jobs[0];
   });
 }
 

@@ -13,6 +13,8 @@ import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
 import { newToken, parseToken, type PassAttempt } from "../../../protocol/access/token.ts";
 import { protocolVersion, type MasterMessage } from "../../../protocol/messages.ts";
+import type { Frame, SentMessage } from "../../../protocol/messages.ts";
+import { expandRun } from "../../../protocol/run-message.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import {
   commandSpec,
@@ -149,9 +151,11 @@ export async function sessionOf(world: ApiWorld, who: Holder, id: string, regist
   const closed = once(socket, "close")
     .then(([, reason]) => String(reason))
     .finally(() => clearInterval(pings));
-  socket.on("message", (data: Buffer) =>
-    told.push(...(decode(data) as [0, 0, MasterMessage[]])[2]),
-  );
+  socket.on("message", (data: Buffer) => {
+    const [, , messages] = decode(data) as Frame<SentMessage>;
+    const texts = { kind: JSON.parse, labels: JSON.parse };
+    told.push(...messages.map((one) => (one.kind === "run" ? expandRun(one, texts) : one)));
+  });
   const protocol = [protocolVersion, protocolVersion];
   const { incarnation, version } = info;
   const { loop } = world.master;

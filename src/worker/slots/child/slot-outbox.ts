@@ -4,17 +4,19 @@
 
 import type { Socket } from "node:net";
 import { encodeSlotFrame } from "../shared/frames.ts";
-import type { RowBuffer } from "../shared/rows.ts";
+import { printCode, type RowBuffer } from "../shared/rows.ts";
 import type { FromSlot } from "../shared/wire.ts";
 
 const rowsMax = 1_024;
 const rowsMs = 2;
+const printedBytesMax = 4_096;
 
 export class SlotOutbox {
   readonly #socket: Socket;
   readonly #rows: RowBuffer;
   #firstAt = 0;
   #hasPrinted = false;
+  #printedRows = 0;
 
   constructor(socket: Socket, rows: RowBuffer) {
     this.#socket = socket;
@@ -29,6 +31,23 @@ export class SlotOutbox {
     // The watchdog has a pipe of its own, on which the row would overtake output that still waits here.
     if (rows.count >= rowsMax || now - this.#firstAt >= rowsMs || this.holdsOutput) this.flush();
     else rows.share();
+  }
+
+  /** Sends short output with the next rows, so that a line does not cost a message. A crash loses none of it. */
+  printLater(seq: number, stream: "stdout" | "stderr", bytes: Uint8Array): void {
+    const rows = this.#rows;
+    const mayWait = bytes.length <= printedBytesMax && this.backlog === 0;
+    if (!mayWait || !rows.fits(bytes.length)) return this.send({ kind: "log", seq, stream, bytes });
+    this.#hasPrinted = true;
+    if (rows.count === 0) this.#firstAt = performance.now();
+    rows.add(seq, printCode[stream], ++this.#printedRows, bytes);
+    rows.share();
+    this.save();
+  }
+
+  /** Makes sure that a crash does not lose the rows so far. */
+  save(): void {
+    if (!this.#rows.save()) this.flush();
   }
 
   /** Whether printed output is waiting for room in the pipe. */

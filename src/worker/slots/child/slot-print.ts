@@ -27,7 +27,8 @@ export function createPrint(runner: Runner): Print {
       // Send one byte over the limit, so the worker can tell that the output was truncated.
       const kept = bytes.length > left ? bytes.subarray(0, left + 1) : bytes;
       left -= kept.length;
-      runner.outbox.send({ kind: "log", seq, stream, bytes: kept });
+      if (runner.running?.isAmongJobs) runner.outbox.printLater(seq, stream, kept);
+      else runner.outbox.send({ kind: "log", seq, stream, bytes: kept });
       return;
     }
     const now = performance.now();

@@ -1,6 +1,7 @@
 // The main loop of a slot. It runs attempts one at a time, in the order given.
 //
 // - Every attempt leaves as a row, a value, outputs, or in `dropped`.
+// - The outcomes of one job are saved before the next job starts, so a crash is never blamed on another job.
 // - A synchronous attempt needs no promise, timer, or message of its own.
 // - The loop yields at least every 5 ms unless user code blocks it, so drops and cancels are seen between
 //   short tasks.
@@ -13,7 +14,7 @@ import { SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { SlotSkein } from "./slot-skein.ts";
 import type { AttemptPass } from "../shared/file-questions.ts";
-import { cell, phase, type RowBuffer } from "../shared/rows.ts";
+import { cell, claim, phase, type RowBuffer } from "../shared/rows.ts";
 import { errorJson } from "../shared/task-errors.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
 import type {
@@ -24,6 +25,7 @@ import type {
   SlotRound,
   SlotValue,
 } from "../shared/wire.ts";
+import { jobsOf } from "../shared/wire.ts";
 
 const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
@@ -31,6 +33,9 @@ const betweenMs = 20;
 
 export interface RunnerAttempt {
   readonly seq: number;
+  readonly job: SlotJob;
+  /** It came together with attempts of other jobs. */
+  readonly isAmongJobs: boolean;
   readonly task: number;
   readonly attempt: number;
   readonly fence: number;
@@ -72,8 +77,11 @@ export class Runner {
   readonly #wake: () => void;
   readonly #performerOf: (job: SlotJob, runner: Runner) => AttemptPerformer;
   readonly #between: () => void;
+  /** The last `job` message. */
+  #told: SlotJob | undefined;
+  /** The job of the attempt that started last, and what runs it. */
+  #job: SlotJob | undefined;
   #performer: AttemptPerformer | undefined;
-  #name = "";
   #queue: RunnerAttempt[] = [];
   #head = 0;
   #running: RunnerAttempt | undefined;
@@ -85,7 +93,6 @@ export class Runner {
   #runScheduled = false;
   #flushScheduled = false;
   #closed = false;
-  #job = "";
   #runsCommands = false;
   #isSpoiled = false;
 
@@ -127,17 +134,15 @@ export class Runner {
   skeinOf(attempt: RunnerAttempt): SlotSkein {
     if (attempt.skein) return attempt.skein;
     const traceparent = attempt.trace?.traceparent;
-    const skein = new SlotSkein({ name: this.#name, traceparent, files: this.files });
+    const skein = new SlotSkein({ name: attempt.job.name, traceparent, files: this.files });
     if (attempt.abort || attempt !== this.#running) skein.end(attempt.abort?.reason);
     return (attempt.skein = skein);
   }
 
   serve(job: SlotJob): void {
-    this.#name = job.name;
+    this.#told = job;
     this.files.isOffered = job.answers === true;
-    this.#job = job.job;
     this.#runsCommands = job.code.kind === "command";
-    this.#performer = this.#performerOf(job, this);
   }
 
   give(message: SlotGive): void {
@@ -148,9 +153,13 @@ export class Runner {
     )
       .toString("utf8")
       .split("\n");
-    for (let i = 0; i < message.tasks.length; i++) {
+    const jobs = this.#told ? jobsOf(message, this.#told) : [];
+    const isAmongJobs = jobs[0] !== jobs.at(-1);
+    jobs.forEach((job, i) => {
       this.#queue.push({
         seq: message.first + i,
+        job,
+        isAmongJobs,
         task: message.tasks[i] ?? 0,
         attempt: message.attempts[i] ?? 0,
         fence: message.fences[i] ?? 0,
@@ -164,7 +173,7 @@ export class Runner {
         member: undefined,
         skein: undefined,
       });
-    }
+    });
     this.#turn();
   }
 
@@ -285,7 +294,7 @@ export class Runner {
         break;
       }
       this.#head++;
-      this.#start(attempt);
+      if (claim(this.#cells, attempt.seq) > 0) this.#start(attempt);
     }
     this.#looping = false;
     if (this.#head > 1_024 || this.#head === this.#queue.length) {
@@ -304,6 +313,12 @@ export class Runner {
   }
 
   #start(attempt: RunnerAttempt): void {
+    if (attempt.job !== this.#job) {
+      if (attempt.job.job !== this.#job?.job) this.outbox.save();
+      this.#job = attempt.job;
+      this.#performer = this.#performerOf(attempt.job, this);
+      this.#now = performance.now();
+    }
     this.#running = attempt;
     attempt.startedAt = this.#now;
     // Reset the phase, in case the previous attempt ended during setup.
@@ -320,7 +335,7 @@ export class Runner {
   /** The port opens first, so that the other members reach it however long loading and setup take. */
   async #startMember(attempt: RunnerAttempt, round: SlotRound): Promise<void> {
     const { joinRound } = await import("../gang/member.ts");
-    const identity = { job: this.#job, task: attempt.task, attempt: attempt.attempt };
+    const identity = { job: attempt.job.job, task: attempt.task, attempt: attempt.attempt };
     const joined = await joinRound(round, identity, this.#runsCommands ? "command" : "function");
     if (joined.kind === "joined") attempt.member = joined.member;
     if (this.endsUnstarted(attempt)) return;

@@ -5,15 +5,11 @@
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
 import type { SlotAttempt } from "../executor.ts";
-import type { SlotGive } from "../shared/wire.ts";
-import type { Passes } from "./slot-support.ts";
 
 /** Enough work to keep a slot busy until the worker's next turn. */
 const windowMicros = 20_000;
 const windowMax = 2_048;
 const frameBytesMax = 256 * 1_024;
-/** Up to this size, a loop copies an input faster than the native calls do. */
-const shortInputBytes = 64;
 
 /** The worker's reason for ending an attempt. It overrides the outcome that the process reports. */
 export interface Verdict {
@@ -84,6 +80,11 @@ export class AttemptQueue {
     return this.#ended;
   }
 
+  /** The number of the newest sent attempt. */
+  get lastSeq(): number {
+    return this.#base + this.#sent.length - 1;
+  }
+
   /** The oldest sent attempt that has not ended. */
   get head(): SentAttempt | undefined {
     while (this.#sent[this.#sentHead]?.done) this.#sentHead++;
@@ -99,39 +100,43 @@ export class AttemptQueue {
     return entry ?? (this.last?.seq === seq ? this.last : undefined);
   }
 
-  findSent(task: number, attempt: number): SentAttempt | undefined {
+  findSent(given: SlotAttempt): SentAttempt | undefined {
+    return this.#findOpen((one) => one === given);
+  }
+
+  #findOpen(is: (given: SlotAttempt) => boolean): SentAttempt | undefined {
     for (let i = this.#sentHead; i < this.#sent.length; i++) {
       const entry = this.#sent[i];
-      if (entry && !entry.done && matches(entry.given, task, attempt)) return entry;
+      if (entry && !entry.done && is(entry.given)) return entry;
     }
     return undefined;
   }
 
-  has(task: number, attempt: number): boolean {
-    const held = this.#held.findIndex(
-      (given, i) => i >= this.#heldHead && matches(given, task, attempt),
-    );
-    return held >= 0 || this.findSent(task, attempt) !== undefined;
+  has(job: string, task: number, attempt: number): boolean {
+    const is = (one: SlotAttempt) =>
+      one.task === task && one.attempt === attempt && one.job.id === job;
+    return this.#held.slice(this.#heldHead).some(is) || this.#findOpen(is) !== undefined;
   }
 
-  /** The message with the next attempts, or undefined if the process has enough. */
-  next(job: JobDescriptor, passes?: Passes): SlotGive | undefined {
+  /**
+   * The attempts to send now, or none if the process has enough. With `isOneJob`, the process never has
+   * attempts of two jobs.
+   */
+  next(isOneJob = false): readonly SentAttempt[] {
     const window = this.#window();
     // Refill half a window at a time. One message per attempt would cost more than short tasks do.
-    if (this.heldCount === 0 || this.#open > window / 2) return undefined;
-    const count = this.#countThatFits(window - this.#open);
+    if (this.heldCount === 0 || this.#open > window / 2) return [];
+    const only = isOneJob ? (this.head ?? this.#held[this.#heldHead])?.job.id : undefined;
+    const count = this.#countThatFits(window - this.#open, only);
     const taken = this.#held.slice(this.#heldHead, this.#heldHead + count);
     this.#heldHead += count;
     if (this.#heldHead === this.#held.length) {
       this.#held = [];
       this.#heldHead = 0;
     }
-    const message = this.#message(taken, job);
-    if (!passes || !job.passes) return message;
-    const tokens = taken.map(({ task, attempt }) =>
-      passes.sign({ job: job.number, task, attempt }),
-    );
-    return { ...message, passes: tokens.map((token) => ({ url: passes.url, token })) };
+    this.#forget();
+    this.#open += count;
+    return taken.map((given) => this.#number(given));
   }
 
   /** Returns false if the attempt had already ended. Omit `micros` if it never ran. */
@@ -142,29 +147,24 @@ export class AttemptQueue {
     this.#ended++;
     if (micros !== undefined) {
       this.last = entry;
-      // Favor recent runs, because the first runs of cold code are not typical.
-      this.#micros = this.#micros === undefined ? micros : this.#micros * 0.9 + micros * 0.1;
+      // Favor recent runs, because the first runs of cold code are not typical. One long run among many
+      // short ones must not shrink the window for long.
+      const run = Math.min(micros, windowMicros);
+      this.#micros = this.#micros === undefined ? run : this.#micros * 0.9 + run * 0.1;
     }
     return true;
   }
 
-  /** Resets the measured run time when the slot switches to another task definition. */
-  forgetPace(): void {
-    this.#micros = undefined;
+  /** Removes all held attempts. */
+  takeHeld(): SlotAttempt[] {
+    return this.#held.splice(this.#heldHead);
   }
 
-  /** Removes the newest `count` held attempts. */
-  takeHeld(count: number): SlotAttempt[] {
-    const from = Math.max(this.#heldHead, this.#held.length - count);
-    return this.#held.splice(from);
-  }
-
-  /** Removes one held attempt. */
-  takeOne(task: number, attempt: number): SlotAttempt | undefined {
-    const at = this.#held.findIndex(
-      (given, i) => i >= this.#heldHead && matches(given, task, attempt),
-    );
-    return at < 0 ? undefined : this.#held.splice(at, 1)[0];
+  /** Removes one held attempt. Returns false if it is not held. */
+  takeOne(given: SlotAttempt): boolean {
+    const at = this.#held.indexOf(given, this.#heldHead);
+    if (at >= 0) this.#held.splice(at, 1);
+    return at >= 0;
   }
 
   /** Removes all sent attempts that have not ended. */
@@ -180,12 +180,12 @@ export class AttemptQueue {
     return Math.min(windowMax, Math.max(1, Math.floor(windowMicros / Math.max(1, this.#micros))));
   }
 
-  #countThatFits(countMax: number): number {
+  #countThatFits(countMax: number, only: string | undefined): number {
     let bytes = 0;
     let count = 0;
     while (count < countMax) {
       const attempt = this.#held[this.#heldHead + count];
-      if (!attempt) break;
+      if (!attempt || (only !== undefined && attempt.job.id !== only)) break;
       bytes += attempt.input.length + 1;
       if (count > 0 && bytes > frameBytesMax) break;
       count++;
@@ -193,41 +193,18 @@ export class AttemptQueue {
     return count;
   }
 
-  #message(taken: readonly SlotAttempt[], job: JobDescriptor): SlotGive {
-    this.#forget();
-    const first = this.#base + this.#sent.length;
-    let bytes = 0;
-    for (const attempt of taken) bytes += attempt.input.length + 1;
-    const inputs = new Uint8Array(bytes);
-    let offset = 0;
-    for (const given of taken) {
-      copyLine(given.input, inputs, offset);
-      offset += given.input.length;
-      inputs[offset++] = 10;
-      const seq = this.#base + this.#sent.length;
-      this.#sent.push({
-        seq,
-        given,
-        job,
-        done: false,
-        logBytes: 0,
-        verdict: undefined,
-        interrupted: false,
-      });
-    }
-    this.#open += taken.length;
-    const round = taken[0]?.round;
-    return {
-      kind: "give",
-      first,
-      tasks: taken.map((given) => given.task),
-      attempts: taken.map((given) => given.attempt),
-      fences: taken.map((given) => given.fence),
-      inputs,
-      ...(round && {
-        round: { ...round, amounts: job.needs.amounts, attemptsMax: job.attemptsMax },
-      }),
+  #number(given: SlotAttempt): SentAttempt {
+    const entry = {
+      seq: this.lastSeq + 1,
+      given,
+      job: given.job,
+      done: false,
+      logBytes: 0,
+      verdict: undefined,
+      interrupted: false,
     };
+    this.#sent.push(entry);
+    return entry;
   }
 
   /** Discards ended entries in bulk so that a long-lived slot's memory stays bounded. */
@@ -238,21 +215,4 @@ export class AttemptQueue {
     this.#base += this.#sentHead;
     this.#sentHead = 0;
   }
-}
-
-function matches(given: SlotAttempt, task: number, attempt: number): boolean {
-  return given.task === task && given.attempt === attempt;
-}
-
-/** Copies an input and blanks its newlines. In JSON they are whitespace, but here they would end the input. */
-function copyLine(input: Uint8Array, into: Uint8Array, offset: number): void {
-  if (input.length <= shortInputBytes) {
-    for (let i = 0; i < input.length; i++)
-      into[offset + i] = input[i] === 10 ? 32 : (input[i] ?? 0);
-    return;
-  }
-  into.set(input, offset);
-  // A Buffer searches many times faster than a Uint8Array.
-  const bytes = Buffer.from(input.buffer, input.byteOffset, input.length);
-  for (let at = bytes.indexOf(10); at >= 0; at = bytes.indexOf(10, at + 1)) into[offset + at] = 32;
 }

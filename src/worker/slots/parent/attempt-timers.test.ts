@@ -15,7 +15,7 @@ function running(runMs: number, silenceMs: number) {
   });
   const entry: SentAttempt = {
     seq: 1,
-    given: { task: 0, attempt: 1, fence: 1, input: new Uint8Array() },
+    given: { job: {} as JobDescriptor, task: 0, attempt: 1, fence: 1, input: new Uint8Array() },
     job: { ...jobOf(1), timeouts: { queuedMs: 0, runMs, silenceMs } },
     done: false,
     logBytes: 0,

@@ -1,7 +1,7 @@
 // Works out why a slot's process exited, which determines the outcome of the running attempt.
 
 import { type EndReason, endReasons } from "../../../protocol/model.ts";
-import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
+import type { SlotOutcome } from "../executor.ts";
 import { bystander, type SentAttempt } from "./attempt-queue.ts";
 import { errorItem, verdictItem } from "./outcome-items.ts";
 import type { ChildExit } from "./slot-child.ts";
@@ -26,7 +26,7 @@ export interface ExitView {
 }
 
 /** The outcome of the oldest unfinished attempt, or undefined if it did not run and can be dropped. */
-export function exitItem(entry: SentAttempt, view: ExitView): OutcomeItem | undefined {
+export function exitItem(entry: SentAttempt, view: ExitView): SlotOutcome | undefined {
   if (entry.verdict) return verdictItem(entry, entry.verdict);
   // The attempt that used too much memory has finished, and the kill hit the next one.
   if (view.killedForMemory) return verdictItem(entry, bystander);

@@ -5,6 +5,7 @@
 import { readFileSync } from "node:fs";
 import type { Clock } from "../../../lib/clock.ts";
 import { pageBytes, statFields } from "../../../lib/proc.ts";
+import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { listPids, sliceSize } from "../shared/process-tree.ts";
 
 const lookMs = 500;
@@ -86,4 +87,13 @@ export function usageOf(pid: number | string): { own: number; shared: number } |
   } catch {
     return undefined;
   }
+}
+
+/** Node itself needs about 60 MiB, so no function would start with much less. */
+const functionMiBLeast = 100;
+
+export function memoryLimitMiB({ needs, code }: JobDescriptor): number | undefined {
+  const { memory } = needs.amounts;
+  const least = code.kind === "function" ? functionMiBLeast : 1;
+  return memory === undefined ? undefined : Math.max(least, Math.floor(memory / 1_000));
 }

@@ -12,10 +12,11 @@ import {
   type StoredPayload,
   type TaskError,
 } from "../../../protocol/model.ts";
-import { encodeStored, type OutcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
+import { encodeStored, storedBit } from "../../../protocol/outcome-block.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
 import type { TaskFiles } from "../../payloads/task-files.ts";
 import type { ResultSource } from "../../payloads/upload.ts";
+import type { SlotAttempt, SlotOutcome } from "../executor.ts";
 import { eachLimited } from "../shared/each-limited.ts";
 import type { Row } from "../shared/rows.ts";
 import { errorBytes, toTaskError } from "../shared/task-errors.ts";
@@ -29,12 +30,12 @@ const storeTriesMax = 5;
 const notStoredName = "result_not_stored";
 
 function outcomeItem(
-  { given, logBytes }: SentAttempt,
+  { given, logBytes }: Pick<SentAttempt, "given" | "logBytes">,
   code: number,
   micros: number,
   value: Uint8Array,
-): OutcomeItem {
-  return { task: given.task, attempt: given.attempt, code, micros, logBytes, value };
+): SlotOutcome {
+  return { task: given.task, attempt: given.attempt, code, micros, logBytes, value, given };
 }
 
 export function errorItem(
@@ -42,15 +43,22 @@ export function errorItem(
   code: number,
   error: TaskError,
   micros = 0,
-): OutcomeItem {
+): SlotOutcome {
   return outcomeItem(entry, code, micros, errorBytes(error));
+}
+
+/** For an attempt that is cancelled before the process has it. */
+export function unstartedItem(given: SlotAttempt, code: number): SlotOutcome {
+  const { name, text } = endReason(code);
+  const value = errorBytes({ name, message: `${text}; it had not started` });
+  return outcomeItem({ given, logBytes: 0 }, code, 0, value);
 }
 
 export function verdictItem(
   entry: SentAttempt,
   { code, reason, hash }: Verdict,
   micros = 0,
-): OutcomeItem {
+): SlotOutcome {
   const error = {
     name: endReason(code).name,
     message: reason,
@@ -60,7 +68,7 @@ export function verdictItem(
 }
 
 /** A verdict overrides the process's outcome, except that a success beats a late cancel. */
-export function rowItem(entry: SentAttempt, row: Row): OutcomeItem {
+export function rowItem(entry: SentAttempt, row: Row): SlotOutcome {
   const { verdict } = entry;
   if (verdict?.hash !== undefined) return verdictItem(entry, verdict, row.micros);
   if (!verdict || row.code === verdict.code || (row.code === 0 && !verdict.overSuccess)) {
@@ -104,7 +112,7 @@ export async function storedItem(
   entry: SentAttempt,
   said: SlotValue,
   context: StoreContext,
-): Promise<OutcomeItem> {
+): Promise<SlotOutcome> {
   const { value, micros, names = [] } = said;
   let payloads: string[] = [];
   try {
@@ -127,7 +135,7 @@ export async function outputsItem(
   entry: SentAttempt,
   said: SlotOutputs,
   context: StoreContext,
-): Promise<OutcomeItem> {
+): Promise<SlotOutcome> {
   const { files, layout = [], stdout, micros } = said;
   const payloads: string[] = [];
   try {
@@ -185,7 +193,7 @@ async function valueItem(
   value: SlotValue["value"],
   micros: number,
   context: StoreContext,
-): Promise<OutcomeItem> {
+): Promise<SlotOutcome> {
   if ("bytes" in value && value.bytes.length <= limits.inlineBytesMax) {
     return outcomeItem(entry, 0, micros, value.bytes);
   }
@@ -236,7 +244,7 @@ function notStored(
   error: unknown,
   micros: number,
   { isForced, cancelled }: StoreContext,
-): OutcomeItem {
+): SlotOutcome {
   const code = cancelled();
   if (code !== undefined) {
     const { name, text } = endReason(code);

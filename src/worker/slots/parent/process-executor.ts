@@ -278,7 +278,7 @@ export function deadSlot(id: number, handlers: SlotHandlers, reason: string): Sl
     id,
     pid: undefined,
     give: (attempts) => queueMicrotask(() => handlers.onDropped(attempts)),
-    drop: () => {},
+    drop: () => queueMicrotask(() => handlers.onDropped([])),
     cancel: () => {},
     stop: () => {},
   };

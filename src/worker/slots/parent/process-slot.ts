@@ -5,28 +5,28 @@
 //   `onDropped`.
 // - When the process dies, the oldest unfinished sent attempt is the one that was running. Attempts run in
 //   order, and outcomes arrive within milliseconds (rows.ts).
+// - The process has attempts of several jobs at once, unless their output could not be told apart.
 // - `onExit` comes after all outcomes and drops, including those whose results were still being stored.
 
 import { randomBytes } from "node:crypto";
 import { mayHaveChildren } from "../../../lib/proc.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
-import { endReason } from "../../../protocol/model.ts";
-import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
-import type { Slot, SlotAttempt, SlotHandlers } from "../executor.ts";
+import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
 import { OutputTail } from "../shared/command-output.ts";
 import { killStraysGently } from "../shared/process-tree.ts";
 import { shortFolder } from "../shared/short-folder.ts";
-import { decodeRows } from "../shared/rows.ts";
-import { errorBytes } from "../shared/task-errors.ts";
+import { decodeRows, printCode } from "../shared/rows.ts";
 import type { FromSlot, SlotCode } from "../shared/wire.ts";
 import { AttemptQueue, cancelVerdict, type SentAttempt, interrupted } from "./attempt-queue.ts";
 import { AttemptTimers, StartedNotices } from "./attempt-timers.ts";
 import { exitItem, exitText } from "./exit-cause.ts";
-import { usageOf } from "./memory-watch.ts";
+import { memoryLimitMiB, usageOf } from "./memory-watch.ts";
 import { FileAnswers } from "./file-answers.ts";
-import { removeResult, rowItem, verdictItem } from "./outcome-items.ts";
+import { giveMessage, jobMessage } from "./give-message.ts";
+import { removeResult, rowItem, unstartedItem, verdictItem } from "./outcome-items.ts";
 import { ResultUploads } from "./result-uploads.ts";
 import { sandboxCommand } from "./sandbox.ts";
+import { openRowsFile, takeSavedRows } from "./saved-rows.ts";
 import { type ChildExit, SlotChild } from "./slot-child.ts";
 import { makeSlotFolder, recordGroup, removeFiles } from "./slot-folder.ts";
 import { SlotKiller } from "./slot-killer.ts";
@@ -36,10 +36,6 @@ const stopMs = 5_000;
 /** The limit on results waiting for upload. More could fill the disk while no master takes them. */
 const uploadsMax = 4;
 const stderrBytes = 16 * 1_024;
-/** Node itself needs about 60 MiB, so no function would start with much less. */
-const functionMiBLeast = 100;
-
-type Dropped = { task: number; attempt: number };
 
 export class ProcessSlot implements Slot {
   readonly id: number;
@@ -57,7 +53,14 @@ export class ProcessSlot implements Slot {
   readonly #files: FileAnswers;
   readonly #heapMiB: number | undefined;
   readonly #recycleFrom: number;
+  readonly #rowsFd: number;
+  /** For each unanswered drop, the attempts that were held here. */
+  readonly #drops: SlotAttempt[][] = [];
+  /** The job of the last `job` message. */
   #job: JobDescriptor;
+  /** Raw output does not say whose it is. A slot that has printed any gets one job at a time. */
+  #printsRaw = false;
+  #printedRows = 0;
   #code: SlotCode | undefined;
   /** Only a slot for commands has this. A function asks for its pass when it needs one. */
   #passes: Passes | undefined;
@@ -68,7 +71,7 @@ export class ProcessSlot implements Slot {
   #stopping = false;
   #forced = false;
   #gone = false;
-  #items: OutcomeItem[] = [];
+  #items: SlotOutcome[] = [];
 
   // ── 1. start ───────────────────────────────────────────────────────────────────────────
 
@@ -82,10 +85,9 @@ export class ProcessSlot implements Slot {
       clock: support.clock,
       onExpired: (entry, verdict) => this.#killer.abort(entry, verdict),
     });
-    this.#started = new StartedNotices(support.clock, ({ given }) =>
-      handlers.onStarted(given.task, given.attempt),
-    );
+    this.#started = new StartedNotices(support.clock, ({ given }) => handlers.onStarted(given));
     this.#folder = makeSlotFolder(support.dataDir, id, this.#cookie);
+    this.#rowsFd = openRowsFile(this.#folder);
     this.#files = new FileAnswers(this.#folder, support, {
       send: (answer) => this.#child.send(answer),
       abort: (entry, verdict) => this.#killer.abort(entry, verdict),
@@ -109,6 +111,7 @@ export class ProcessSlot implements Slot {
         cookie: this.#cookie,
         heapMiB: this.#heapMiB,
         pipes: support.pipes,
+        rowsFd: this.#rowsFd,
         sandbox: support.sandbox && sandboxCommand(support.sandbox, support.dataDir, this.#folder),
       },
       {
@@ -155,47 +158,17 @@ export class ProcessSlot implements Slot {
   async #prepare(job: JobDescriptor): Promise<void> {
     try {
       if (job.code.kind === "command") this.#passes = await this.#support.openPasses();
-      const code = await this.#support.codeOf(job, this.#folder);
-      // The slot may have switched to another job with the same bundle, or with a different command.
-      const now = this.#job;
-      this.#code = now.code.kind === "command" && now.id !== job.id ? now.code : code;
+      this.#code = await this.#support.codeOf(job, this.#folder);
     } catch (error) {
       this.#leaving ??= `its code could not be fetched: ${(error as Error).message}`;
       this.#killer.kill();
       return;
     }
-    this.#sendJob(this.#code);
+    this.#child.send(jobMessage(job, this.#code, this.#support.workerId));
     this.#feed();
   }
 
-  #sendJob(code: SlotCode): void {
-    const { id, task, labels, finalErrors, traceparent } = this.#job;
-    const worker = this.#support.workerId;
-    const trace = traceparent === undefined ? {} : { traceparent };
-    this.#child.send({
-      kind: "job",
-      job: id,
-      name: task,
-      code,
-      labels,
-      finalErrors,
-      worker,
-      answers: true,
-      ...trace,
-    });
-  }
-
   // ── 2. send attempts ───────────────────────────────────────────────────────────────────
-
-  /** Switches an idle slot to another job with the same code and needs. */
-  serve(job: JobDescriptor): void {
-    if (job === this.#job) return;
-    if (job.task !== this.#job.task) this.#queue.forgetPace();
-    this.#job = job;
-    // A job with a stdin file does not share slots, so its prepared code is still valid.
-    if (job.code.kind === "command" && !job.code.pieces) this.#code = job.code;
-    if (this.#code) this.#sendJob(this.#code);
-  }
 
   give(attempts: readonly SlotAttempt[]): void {
     if (this.#gone || this.#stopping) {
@@ -208,7 +181,7 @@ export class ProcessSlot implements Slot {
 
   /** Whether the slot has this attempt, started or not. */
   has(job: string, task: number, attempt: number): boolean {
-    return this.#job.id === job && this.#queue.has(task, attempt);
+    return this.#queue.has(job, task, attempt);
   }
 
   #feed(): void {
@@ -221,8 +194,16 @@ export class ProcessSlot implements Slot {
 
   #sendNext(): void {
     if (!this.#ready || !this.#code || this.#uploads.size >= uploadsMax) return;
-    const message = this.#queue.next(this.#job, this.#passes);
-    if (message) this.#child.send(message);
+    const runsCommands = this.#code.kind === "command";
+    const sent = this.#queue.next(runsCommands || this.#printsRaw);
+    const [first] = sent;
+    if (!first) return;
+    // A job with a stdin file does not share slots, so no other command needs to be prepared.
+    if (first.job.code.kind === "command" && first.job.id !== this.#job.id) {
+      this.#job = first.job;
+      this.#child.send(jobMessage(first.job, first.job.code, this.#support.workerId));
+    }
+    this.#child.send(giveMessage(first, sent, this.#passes));
   }
 
   // ── 3. receive output and outcomes ─────────────────────────────────────────────────────
@@ -244,13 +225,7 @@ export class ProcessSlot implements Slot {
       case "running":
         return this.#onRunning(message.seq, message.phase, message.forMs);
       case "rows":
-        for (const row of decodeRows(message.bytes)) {
-          const entry = this.#end(row.seq, row.micros);
-          if (!entry) continue;
-          this.#items.push(rowItem(entry, row));
-          this.#files.ended(entry);
-        }
-        return;
+        return this.#onRows(message.bytes);
       case "value":
       case "outputs":
         return this.#onStored(message);
@@ -279,6 +254,23 @@ export class ProcessSlot implements Slot {
     }
   }
 
+  /** A row may come twice: from the main thread, the watchdog or the file. */
+  #onRows(bytes: Uint8Array): void {
+    for (const row of decodeRows(bytes)) {
+      if (row.code >= printCode.stdout) {
+        if (row.micros !== this.#printedRows + 1) continue;
+        this.#printedRows++;
+        const stream = row.code === printCode.stdout ? "stdout" : "stderr";
+        this.#print(this.#queue.find(row.seq), stream, row.value);
+        continue;
+      }
+      const entry = this.#end(row.seq, row.micros);
+      if (!entry) continue;
+      this.#items.push(rowItem(entry, row));
+      this.#files.ended(entry);
+    }
+  }
+
   #onRunning(seq: number, phase: number, forMs: number): void {
     const entry = this.#queue.find(seq);
     if (!entry || entry.done) return;
@@ -290,11 +282,11 @@ export class ProcessSlot implements Slot {
     const entry = this.#queue.find(seq);
     if (!entry || entry.done) return;
     this.#timers.moved();
-    this.#handlers.onProgress(entry.given.task, entry.given.attempt, percent, text);
+    this.#handlers.onProgress(entry.given, percent, text);
   }
 
-  sleep(task: number, attempt: number, on: boolean): void {
-    const entry = this.#queue.findSent(task, attempt);
+  sleep(given: SlotAttempt, on: boolean): void {
+    const entry = this.#queue.findSent(given);
     if (entry) this.#timers.waiting(entry, "child", on);
   }
 
@@ -302,6 +294,7 @@ export class ProcessSlot implements Slot {
   #onRaw(stream: "stdout" | "stderr", bytes: Uint8Array): void {
     if (stream === "stderr") this.#stderr.push(bytes);
     const entry = this.#queue.head ?? this.#queue.last;
+    this.#printsRaw ||= entry !== undefined;
     if (entry) return this.#print(entry, stream, bytes);
     const text = Buffer.from(bytes).toString("utf8").trimEnd();
     this.#support.log.debug("a slot printed before it had work", { slot: this.id, text });
@@ -358,46 +351,38 @@ export class ProcessSlot implements Slot {
 
   // ── 4. take attempts back ──────────────────────────────────────────────────────────────
 
-  drop(count: number): void {
-    if (this.#gone) return;
-    const held = this.#queue.takeHeld(count);
-    const more = count - held.length;
-    const ask = more > 0 && this.#queue.openCount > 1;
-    if (ask) this.#child.send({ kind: "drop", count: more });
-    // Respond even if there is nothing to drop.
-    if (held.length > 0 || !ask) queueMicrotask(() => this.#handlers.onDropped(held));
+  drop(): void {
+    const held = this.#queue.takeHeld();
+    if (this.#gone || (this.#queue.openCount < 2 && this.#drops.length === 0)) {
+      return queueMicrotask(() => this.#handlers.onDropped(held));
+    }
+    this.#drops.push(held);
+    this.#child.tellWatchdog({ kind: "withdraw", seq: this.#queue.lastSeq });
   }
 
   #onDropped(seqs: readonly number[]): void {
-    const dropped: Dropped[] = [];
+    const dropped: SlotAttempt[] = [];
     for (const seq of seqs) {
       const entry = this.#queue.find(seq);
       if (entry && this.#queue.end(entry)) dropped.push(entry.given);
     }
     this.#killer.armKill();
     this.#flushItems();
-    this.#handlers.onDropped(dropped);
+    this.#handlers.onDropped(dropped.concat(this.#drops.shift() ?? []));
   }
 
-  #dropSoon(attempts: readonly Dropped[]): void {
+  #dropSoon(attempts: readonly SlotAttempt[]): void {
     if (attempts.length === 0) return;
     queueMicrotask(() => this.#handlers.onDropped(attempts));
   }
 
-  cancel(task: number, attempt: number, code: number, graceMs: number): void {
-    const { text } = endReason(code);
-    const held = this.#queue.takeOne(task, attempt);
-    if (held) {
-      const error = { name: endReason(code).name, message: `${text}; it had not started` };
-      const value = errorBytes(error);
-      queueMicrotask(() =>
-        this.#handlers.onOutcomes([{ task, attempt, code, micros: 0, logBytes: 0, value }]),
-      );
-      return;
+  cancel(given: SlotAttempt, code: number, graceMs: number): void {
+    if (this.#queue.takeOne(given)) {
+      return queueMicrotask(() => this.#handlers.onOutcomes([unstartedItem(given, code)]));
     }
-    const entry = this.#queue.findSent(task, attempt);
+    const entry = this.#queue.findSent(given);
     if (entry) this.#killer.abort(entry, cancelVerdict(code, graceMs));
-    else this.#uploads.cancel(task, attempt, code);
+    else this.#uploads.cancel(given, code);
   }
 
   // ── 5. stop ────────────────────────────────────────────────────────────────────────────
@@ -416,7 +401,7 @@ export class ProcessSlot implements Slot {
   /** Retires the slot. Held attempts are dropped, sent attempts finish, and then the process exits. */
   #recycle(): void {
     this.#stopping = true;
-    this.#dropSoon(this.#queue.takeHeld(this.#queue.heldCount));
+    this.#dropSoon(this.#queue.takeHeld());
   }
 
   #leaveIfIdle(): void {
@@ -432,14 +417,15 @@ export class ProcessSlot implements Slot {
 
   async #onExit(exit: ChildExit): Promise<void> {
     this.#gone = true;
+    this.#onRows(takeSavedRows(this.#rowsFd));
     this.#timers.stop();
     this.#started.stop();
     this.#killer.exited();
     const open = this.#queue.takeOpen();
     const ran = open[0] && this.#blame(open[0], exit);
     if (ran) this.#items.push(ran);
-    const dropped: Dropped[] = (ran ? open.slice(1) : open).map(({ given }) => given);
-    for (const given of this.#queue.takeHeld(this.#queue.heldCount)) dropped.push(given);
+    const unstarted = (ran ? open.slice(1) : open).map(({ given }) => given);
+    const dropped = unstarted.concat(...this.#drops.splice(0), this.#queue.takeHeld());
     this.#flushItems();
     if (dropped.length > 0) this.#handlers.onDropped(dropped);
     for (const { job, given } of open) {
@@ -454,7 +440,7 @@ export class ProcessSlot implements Slot {
     this.#handlers.onExit(this.#ready || stderr === "" ? why : `${why}: ${stderr}`);
   }
 
-  #blame(entry: SentAttempt, exit: ChildExit): OutcomeItem | undefined {
+  #blame(entry: SentAttempt, exit: ChildExit): SlotOutcome | undefined {
     this.#excuse(entry);
     return exitItem(entry, {
       exit,
@@ -466,10 +452,4 @@ export class ProcessSlot implements Slot {
       heapMiB: this.#heapMiB,
     });
   }
-}
-
-export function memoryLimitMiB({ needs, code }: JobDescriptor): number | undefined {
-  const { memory } = needs.amounts;
-  const least = code.kind === "function" ? functionMiBLeast : 1;
-  return memory === undefined ? undefined : Math.max(least, Math.floor(memory / 1_000));
 }

@@ -40,7 +40,7 @@ test("a cancel ends the wait, and the attempt as cancelled", async () => {
   await using _ = trial;
   trial.give(null);
   await trial.until(() => told.length > 0);
-  trial.slot.cancel(0, 1, endReasons.cancelled.code, 5_000);
+  trial.cancel(0, endReasons.cancelled.code, 5_000);
   await trial.until(() => trial.ends.length > 0);
   expect(trial.ends.map(({ reason }) => reason)).toEqual(["cancelled"]);
   expect(told).toEqual([why, undefined]);
@@ -66,6 +66,6 @@ test("a run timeout bounds how long such a master is waited for", async () => {
   await trial.until(() => told.length > 0);
   expect(all[0]?.patienceMs).toBeLessThanOrEqual(30_000);
   expect(all[0]?.patienceMs).toBeGreaterThanOrEqual(10_000);
-  trial.slot.cancel(0, 1, endReasons.cancelled.code, 0);
+  trial.cancel(0, endReasons.cancelled.code, 0);
   await trial.until(() => trial.ends.length > 0);
 });

@@ -2,7 +2,7 @@
 // the worker's resources for as long as no master can store the result.
 
 import { endReasons } from "../../../protocol/model.ts";
-import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
+import type { SlotAttempt, SlotOutcome } from "../executor.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import type { FileAnswers } from "./file-answers.ts";
 import { outputsItem, storedItem } from "./outcome-items.ts";
@@ -15,8 +15,8 @@ export interface UploadHandlers {
   readonly files: FileAnswers;
   /** The slot is stopped by force. */
   readonly isForced: () => boolean;
-  readonly onCopying?: ((task: number, attempt: number) => void) | undefined;
-  readonly onDone: (item: OutcomeItem) => void;
+  readonly onCopying?: ((given: SlotAttempt) => void) | undefined;
+  readonly onDone: (item: SlotOutcome) => void;
 }
 
 interface Stored {
@@ -64,7 +64,7 @@ export class ResultUploads {
         signal: ending.signal,
         patienceMs: patienceOf(entry, said.micros),
         scratch: entry.job.scratch === true,
-        onCopying: () => this.#handlers.onCopying?.(task, attempt),
+        onCopying: () => this.#handlers.onCopying?.(entry.given),
         onWaits: (why: string) => {
           stored.waits = true;
           onUnstored(at, why);
@@ -82,10 +82,9 @@ export class ResultUploads {
   }
 
   /** Aborts one upload. A drain aborts only uploads that the leader has failed to store. */
-  cancel(task: number, attempt: number, code: number): void {
+  cancel(given: SlotAttempt, code: number): void {
     for (const stored of this.#all) {
-      const { given } = stored.entry;
-      if (given.task !== task || given.attempt !== attempt) continue;
+      if (stored.entry.given !== given) continue;
       if (code === endReasons.drained.code && !stored.waits) continue;
       stored.code ??= code;
       stored.ending.abort(new Error("the result is not wanted any more"));

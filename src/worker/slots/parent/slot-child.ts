@@ -9,7 +9,7 @@ import { encodeSlotFrame, SlotFrameReader } from "../shared/frames.ts";
 import { passEnvName } from "../shared/kept-environment.ts";
 import { cookieName, killGroup, tryKill } from "../shared/process-tree.ts";
 import type { Piped, RealPipes } from "../shared/real-pipes.ts";
-import type { FromSlot, ToSlot } from "../shared/wire.ts";
+import type { FromSlot, SlotWithdraw, ToSlot } from "../shared/wire.ts";
 import { outerPid, signalOfCode } from "./sandbox.ts";
 
 export interface ChildExit {
@@ -34,6 +34,8 @@ export interface SlotChildOptions {
   readonly pipes: RealPipes;
   /** The command that starts Node in a sandbox, if there is one. */
   readonly sandbox?: readonly string[] | undefined;
+  /** An open file that the process gets as fd 5. */
+  readonly rowsFd?: number;
   /** The entry point. The default is slot-main.ts. */
   readonly main?: URL;
   /** More variables. They also reach the programs that set up the sandbox. */
@@ -55,6 +57,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
   readonly #handlers: ChildHandlers<From>;
   readonly #sandboxed: boolean;
   readonly #pipe: Duplex | undefined;
+  readonly #watchdog: Duplex | undefined;
   /** Empty if the process never started. */
   readonly #streams: readonly Readable[] = [];
   #outgoing: To[] = [];
@@ -88,6 +91,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
     if (this.pid === undefined) return;
     const [pipe, aside] = child.stdio.slice(3) as unknown as [Duplex, Duplex];
     this.#pipe = pipe;
+    this.#watchdog = aside;
     this.#streams = [stdout, stderr, pipe, aside];
     stdout.on("data", (bytes: Buffer) => handlers.onRaw("stdout", bytes));
     stderr.on("data", (bytes: Buffer) => handlers.onRaw("stderr", bytes));
@@ -110,6 +114,10 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
       this.#outgoing = [];
       if (this.#pipe?.writable) this.#pipe.write(encodeSlotFrame(messages));
     });
+  }
+
+  tellWatchdog(message: SlotWithdraw): void {
+    if (this.#watchdog?.writable) this.#watchdog.write(encodeSlotFrame([message]));
   }
 
   /** Stops reading messages, which applies backpressure to the slot's output. */
@@ -200,7 +208,7 @@ function checked(message: unknown): object {
 }
 
 function startProcess(options: SlotChildOptions): Piped {
-  const { folder, cookie, heapMiB, pipes, sandbox = [] } = options;
+  const { folder, cookie, heapMiB, pipes, rowsFd, sandbox = [] } = options;
   const main = runnableFile(options.main ?? new URL("../slot-main.ts", import.meta.url));
   const thread = runnableFile(new URL("../slot-thread.ts", import.meta.url));
   const [heap, memory] =
@@ -213,7 +221,7 @@ function startProcess(options: SlotChildOptions): Piped {
     env: { ...slotEnvironment(cookie), ...options.env },
     detached: true,
     stdin: "ignore",
-    more: ["pipe", "pipe"],
+    more: rowsFd === undefined ? ["pipe", "pipe"] : ["pipe", "pipe", rowsFd],
   });
 }
 

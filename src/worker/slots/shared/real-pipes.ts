@@ -31,7 +31,7 @@ export interface PipedOptions extends Omit<SpawnOptions, "stdio"> {
   readonly folder: string;
   readonly stdin: "ignore" | number;
   /** Descriptors from 3 on. */
-  readonly more?: readonly "pipe"[];
+  readonly more?: readonly ("pipe" | number)[];
 }
 
 export class RealPipes {

@@ -6,6 +6,11 @@
 // sends a copy of the unsent rows (slot-thread.ts). So rows are never late and are rarely lost in a crash.
 // The worker ignores duplicates. Written rows do not change until `epoch` does, so a copy is consistent if
 // the epoch is the same afterward.
+//
+// A crash must not cost another job its outcome. So unsent rows are appended to a file before the next job
+// starts, and the worker reads that file if the process dies. This costs far less than waking the worker.
+
+import { ftruncateSync, writeSync } from "node:fs";
 
 const rowHeaderBytes = 17;
 
@@ -23,7 +28,27 @@ export const cell = {
   awake: 4,
   /** Process group of the command that runs; 0 when none does. */
   group: 5,
+  /** Attempts up to this one have started or were withdrawn. */
+  claimed: 6,
 } as const;
+
+/**
+ * Claims the attempts up to `seq`, and returns how many were still free. The main thread claims one to start
+ * it, and the watchdog claims all to withdraw them. So no attempt is both started and withdrawn.
+ */
+export function claim(cells: Int32Array, seq: number): number {
+  for (;;) {
+    const before = Atomics.load(cells, cell.claimed);
+    if (before >= seq) return 0;
+    if (Atomics.compareExchange(cells, cell.claimed, before, seq) === before) return seq - before;
+  }
+}
+
+/** A row with one of these codes is printed output. In place of a run time, it has its number from 1. */
+export const printCode = { stdout: 254, stderr: 255 } as const;
+
+/** The file for unsent rows. It is emptied when it has reached about this size. */
+export const rowsFile = { fd: 5, bytes: 1_024 * 1_024 } as const;
 
 /** During `files`, a command's files are moved into or out of its folder. */
 export const phase = { run: 0, load: 1, setup: 2, files: 3 } as const;
@@ -38,14 +63,15 @@ export interface Row {
   readonly value: Uint8Array;
 }
 
-/** Values are views into `bytes`. */
+/** Values are views into `bytes`. A last row that is cut off is left out. */
 export function decodeRows(bytes: Uint8Array): Row[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const rows: Row[] = [];
   let offset = 0;
-  while (offset < bytes.length) {
+  while (offset + rowHeaderBytes <= bytes.length) {
     const start = offset + rowHeaderBytes;
     const end = start + view.getUint32(offset + 13, true);
+    if (end > bytes.length) break;
     rows.push({
       seq: view.getUint32(offset, true),
       code: view.getUint8(offset + 4),
@@ -64,6 +90,10 @@ export class RowBuffer {
   readonly #view = new DataView(this.shared, cellBytes);
   readonly #bytes = Buffer.from(this.shared, cellBytes, rowBytesMax);
   #length = 0;
+  /** The rows up to here are in the file. */
+  #saved = 0;
+  /** Undefined after a failed write, which may have left half a row. */
+  #fileBytes: number | undefined = 0;
   count = 0;
 
   /** Whether a value of this many UTF-16 units is certain to fit. */
@@ -71,7 +101,7 @@ export class RowBuffer {
     return this.#length + rowHeaderBytes + units * 3 <= rowBytesMax;
   }
 
-  add(seq: number, code: number, micros: number, value: string): void {
+  add(seq: number, code: number, micros: number, value: string | Uint8Array): void {
     const view = this.#view;
     const offset = this.#length;
     const start = offset + rowHeaderBytes;
@@ -89,6 +119,26 @@ export class RowBuffer {
     Atomics.store(this.cells, cell.pending, this.#length);
   }
 
+  /** Makes the rows so far survive a crash of this process. Returns false if that fails. */
+  save(): boolean {
+    if (this.#saved === this.#length) return true;
+    let fileBytes = this.#fileBytes;
+    if (fileBytes === undefined) return false;
+    this.#fileBytes = undefined;
+    const size = this.#length - this.#saved;
+    try {
+      if (this.#saved === 0 && fileBytes > rowsFile.bytes)
+        ftruncateSync(rowsFile.fd, (fileBytes = 0));
+      if (writeSync(rowsFile.fd, this.#bytes, this.#saved, size, fileBytes) < size) return false;
+    } catch {
+      // The disk is full. The caller sends the rows instead.
+      return false;
+    }
+    this.#fileBytes = fileBytes + size;
+    this.#saved = this.#length;
+    return true;
+  }
+
   /** Returns a copy of the rows and empties the buffer. */
   take(): Uint8Array {
     const copy = new Uint8Array(this.#length);
@@ -96,13 +146,18 @@ export class RowBuffer {
     Atomics.add(this.cells, cell.epoch, 1);
     Atomics.store(this.cells, cell.pending, 0);
     this.#length = 0;
+    this.#saved = 0;
     this.count = 0;
     return copy;
   }
 
   /** Short ASCII, the usual result, is faster by hand than through Buffer. */
-  #write(value: string, start: number): number {
+  #write(value: string | Uint8Array, start: number): number {
     const bytes = this.#bytes;
+    if (typeof value !== "string") {
+      bytes.set(value, start);
+      return value.length;
+    }
     if (value.length > 48) return bytes.write(value, start, "utf8");
     for (let i = 0; i < value.length; i++) {
       const unit = value.charCodeAt(i);

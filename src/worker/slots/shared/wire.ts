@@ -16,7 +16,7 @@ export type SlotCode =
       readonly stdinFile?: string | undefined;
     });
 
-/** The job of the attempts that follow. Sent first, and again when a warm slot switches jobs. */
+/** The job of the attempts that follow, unless they name their own. It is always sent first. */
 export interface SlotJob {
   readonly kind: "job";
   readonly job: string;
@@ -26,7 +26,7 @@ export interface SlotJob {
   readonly finalErrors: readonly string[];
   readonly worker: string;
   /** W3C trace context of the job's submit, if it had one. */
-  readonly traceparent?: string;
+  readonly traceparent?: string | undefined;
   /** The worker answers questions about files. One that has kept running through an upgrade may not. */
   readonly answers?: true;
 }
@@ -38,6 +38,8 @@ export interface SlotGive {
   readonly tasks: readonly number[];
   readonly attempts: readonly number[];
   readonly fences: readonly number[];
+  /** The JSON of the `GivenJob`s that the attempts belong to, in order. All have the code of the last `job`. */
+  readonly jobs?: string;
   /** Only commands get their passes this way, one for each attempt. */
   readonly passes?: readonly AttemptPass[];
   /** Lines of JSON, each ended by a newline, one per attempt. */
@@ -46,16 +48,58 @@ export interface SlotGive {
   readonly round?: SlotRound;
 }
 
+/** A job, and how many of the next attempts belong to it. */
+export type GivenJob = readonly [
+  count: number,
+  id: string,
+  name: string,
+  labels: Labels,
+  finalErrors: readonly string[],
+  traceparent: string | null,
+];
+
+/** The job of each attempt in a message. `last` is the last `job` message. */
+export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): SlotJob[] {
+  if (jobs === undefined) return tasks.map(() => last);
+  const { code, worker } = last;
+  const all: SlotJob[] = [];
+  // The worker wrote this text.
+  for (const [count, id, name, labels, finalErrors, trace] of JSON.parse(jobs) as GivenJob[]) {
+    const traceparent = trace ?? undefined;
+    const job = {
+      kind: "job",
+      job: id,
+      name,
+      code,
+      labels,
+      finalErrors,
+      worker,
+      traceparent,
+    } as const;
+    for (let i = 0; i < count; i++) all.push(job);
+  }
+  return all;
+}
+
 export interface SlotRound extends Round {
   /** What each member needs. */
   readonly amounts: Amounts;
   readonly attemptsMax?: number;
 }
 
-/** Drops up to `count` unstarted attempts, newest first. The slot responds with `dropped`. */
+/** Drops up to `count` unstarted attempts, newest first. Only workers before 0.7.0 send this. */
 export interface SlotDrop {
   readonly kind: "drop";
   readonly count: number;
+}
+
+/**
+ * Drops the unstarted attempts up to `seq`. This goes to the watchdog thread on fd 4, which responds with
+ * `dropped` even while a task blocks the main thread.
+ */
+export interface SlotWithdraw {
+  readonly kind: "withdraw";
+  readonly seq: number;
 }
 
 /** Aborts one attempt. A waiting attempt ends in a row with `code`. A running one has its signal aborted. */

@@ -1,0 +1,53 @@
+import { encode } from "@msgpack/msgpack";
+import { expect, test } from "vitest";
+import { Cluster } from "../../core/cluster.fixture.ts";
+import type { MasterRun } from "../../protocol/messages.ts";
+import { runProtocol } from "../../protocol/run-message.ts";
+import { decodeFrame, FrameError } from "../../worker/sessions/frames.ts";
+import { orderMessages } from "./orders.ts";
+
+const code = { kind: "function", bundle: "a".repeat(64) } as const;
+const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+const read = (messages: readonly object[]) => decodeFrame(encode([1, 0, messages]))[2];
+
+/** The orders for four jobs of two names, to a worker of this version. */
+function ordersFor(protocol: number) {
+  const cluster = new Cluster();
+  cluster.worker("w1", { cpu: 4_000 }, { protocol });
+  for (const [order, task] of ["mail", "bill", "mail", "bill"].entries()) {
+    const trace = order === 2 && { traceparent };
+    cluster.submit({ spec: { task, code, labels: { order: String(order) }, ...trace } });
+  }
+  const starts = [1, 2, 3, 4].map((job) => ({ job, first: 0, count: 1, attempt: 1, fence: 9 }));
+  return orderMessages(cluster.state, cluster.workerOf(1), starts, {});
+}
+
+test("a message describes each kind once, and means what an older worker is told", () => {
+  const [short, long] = [ordersFor(runProtocol), ordersFor(runProtocol - 1)];
+  expect(short).toMatchObject([{ kind: "run", kinds: { length: 2 }, records: { length: 4 } }]);
+  expect(long).toMatchObject([{ kind: "start" }]);
+  expect(read(short)).toEqual(read(long));
+  expect(read(short)[0]).toMatchObject({
+    jobs: [
+      { number: 1, task: "mail", labels: { order: "0" } },
+      { number: 2, task: "bill", labels: { order: "1" } },
+      { number: 3, task: "mail", labels: { order: "2" }, traceparent },
+      { number: 4, task: "bill", labels: { order: "3" } },
+    ],
+  });
+});
+
+test.each<[string, (run: MasterRun) => object]>([
+  ["a missing kind", () => ({ kinds: [] })],
+  ["a kind that is not JSON", () => ({ kinds: ["{", "{"] })],
+  ["a kind without its fields", () => ({ kinds: ["{}", "{}"] })],
+  ["an id that is a path", ({ records }) => ({ records: records.map((one) => one.with(2, "..")) })],
+  [
+    "labels that are no map",
+    ({ records }) => ({ records: records.map((one) => one.with(3, "1")) }),
+  ],
+  ["a short record", ({ records }) => ({ records: records.map((one) => one.slice(0, 8)) })],
+])("a worker refuses a frame with %s", (_what, damage) => {
+  const runs = ordersFor(runProtocol).filter((message) => message.kind === "run");
+  expect(() => read(runs.map((run) => ({ ...run, ...damage(run) })))).toThrow(FrameError);
+});

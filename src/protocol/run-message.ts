@@ -1,0 +1,32 @@
+// Expands a `run` message into the `start` that it stands for. A worker does so when it reads a frame, and a
+// master does so for workers that are too old to read `run`.
+
+import type { JobDescriptor, JobKind, MasterRun, MasterStart, StartRange } from "./messages.ts";
+import type { Labels } from "./model.ts";
+
+/** The first version of the session protocol whose workers read `run`. */
+export const runProtocol = 5;
+
+/** Parses the JSON in a message. */
+export interface RunTexts {
+  kind(text: string): JobKind;
+  labels(text: string): Labels;
+}
+
+/** @throws RangeError if a record names a kind that the message lacks. */
+export function expandRun({ term, kinds, records }: MasterRun, texts: RunTexts): MasterStart {
+  const parsed = kinds.map((text) => texts.kind(text));
+  const jobs: JobDescriptor[] = [];
+  const ranges: StartRange[] = [];
+  for (const [index, job, id, labels, first, count, attempt, fence, inputs, extras] of records) {
+    const kind = parsed[index];
+    if (!kind) throw new RangeError(`job ${job} has kind ${index} of ${parsed.length}`);
+    const range = { job, first, count, attempt, fence, inputs };
+    const { traceparent, ...ofRange } = extras ?? {};
+    ranges.push(extras ? { ...ofRange, ...range } : range);
+    if (jobs.at(-1)?.number === job) continue;
+    const own = { number: job, id, labels: texts.labels(labels) };
+    jobs.push(Object.assign(own, kind, traceparent !== undefined && { traceparent }));
+  }
+  return { kind: "start", term, jobs, ranges };
+}

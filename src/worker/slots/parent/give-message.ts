@@ -1,0 +1,76 @@
+// Builds the messages that tell a slot's process what to run.
+
+import type { JobDescriptor } from "../../../protocol/messages.ts";
+import type { GivenJob, SlotCode, SlotGive, SlotJob } from "../shared/wire.ts";
+import type { SentAttempt } from "./attempt-queue.ts";
+import type { Passes } from "./slot-support.ts";
+
+/** Up to this size, a loop copies an input faster than the native calls do. */
+const shortInputBytes = 64;
+
+export function jobMessage(job: JobDescriptor, code: SlotCode, worker: string): SlotJob {
+  const { id, task: name, labels, finalErrors, traceparent } = job;
+  const trace = traceparent === undefined ? {} : { traceparent };
+  return { kind: "job", job: id, name, code, labels, finalErrors, worker, answers: true, ...trace };
+}
+
+/** The attempts of a function may belong to any jobs. Those of a command belong to the last `jobMessage`. */
+export function giveMessage(
+  { seq: first, job, given: { round } }: SentAttempt,
+  sent: readonly SentAttempt[],
+  passes?: Passes,
+): SlotGive {
+  return {
+    kind: "give",
+    first,
+    tasks: sent.map(({ given }) => given.task),
+    attempts: sent.map(({ given }) => given.attempt),
+    fences: sent.map(({ given }) => given.fence),
+    inputs: inputsOf(sent),
+    ...(job.code.kind === "function" && { jobs: JSON.stringify(jobsAmong(sent)) }),
+    ...(passes && job.passes && { passes: sent.map((entry) => passOf(entry, passes)) }),
+    ...(round && { round: { ...round, amounts: job.needs.amounts, attemptsMax: job.attemptsMax } }),
+  };
+}
+
+function inputsOf(sent: readonly SentAttempt[]): Uint8Array {
+  let bytes = 0;
+  for (const { given } of sent) bytes += given.input.length + 1;
+  const inputs = new Uint8Array(bytes);
+  let offset = 0;
+  for (const { given } of sent) {
+    copyLine(given.input, inputs, offset);
+    offset += given.input.length;
+    inputs[offset++] = 10;
+  }
+  return inputs;
+}
+
+/** Copies an input and blanks its newlines. In JSON they are whitespace, but here they would end the input. */
+function copyLine(input: Uint8Array, into: Uint8Array, offset: number): void {
+  if (input.length <= shortInputBytes) {
+    for (let i = 0; i < input.length; i++)
+      into[offset + i] = input[i] === 10 ? 32 : (input[i] ?? 0);
+    return;
+  }
+  into.set(input, offset);
+  // A Buffer searches many times faster than a Uint8Array.
+  const bytes = Buffer.from(input.buffer, input.byteOffset, input.length);
+  for (let at = bytes.indexOf(10); at >= 0; at = bytes.indexOf(10, at + 1)) into[offset + at] = 32;
+}
+
+function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
+  const jobs: GivenJob[] = [];
+  let count = 0;
+  sent.forEach(({ job }, i) => {
+    count++;
+    if (sent[i + 1]?.job.id === job.id) return;
+    jobs.push([count, job.id, job.task, job.labels, job.finalErrors, job.traceparent ?? null]);
+    count = 0;
+  });
+  return jobs;
+}
+
+function passOf({ job, given: { task, attempt } }: SentAttempt, passes: Passes) {
+  return { url: passes.url, token: passes.sign({ job: job.number, task, attempt }) };
+}
