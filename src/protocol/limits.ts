@@ -582,6 +582,21 @@ export const limits = {
    */
   logBytesMax: 64 * mib,
   /**
+   * The size up to which a log shares a file with others on its worker. A file costs a block and an inode.
+   * @reached The log gets a file of its own.
+   */
+  logShortBytesMax: 16 * 1024,
+  /**
+   * One file of short logs on a worker, which is the unit of removal and of a search.
+   * @reached A new segment starts.
+   */
+  logWorkerSegmentBytes: 8 * mib,
+  /**
+   * The size of the logs on a worker's disk.
+   * @reached The oldest files are removed.
+   */
+  logsWorkerBytesMax: 1_024 * mib,
+  /**
    * How often a worker pushes task output to the masters.
    * @reached Until the next push, new output is only on the worker.
    */
@@ -602,7 +617,7 @@ export const limits = {
    */
   logShipBytesMax: 8 * mib,
   /**
-   * Unpushed logs tracked in a worker's memory.
+   * Unpushed logs with files of their own that a worker tracks in memory.
    * @reached The worker scans those jobs' folders later.
    */
   logShipAttemptsMax: 50_000,
@@ -612,7 +627,7 @@ export const limits = {
    */
   logIntakeBytesMax: 16 * mib,
   /**
-   * How long a master keeps logs.
+   * How long masters and workers keep logs.
    * @reached Whole segments are removed, oldest first.
    * @user
    */

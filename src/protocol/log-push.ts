@@ -1,4 +1,5 @@
-// The body of POST /v1/worker-logs: a sequence of log pieces (docs/internals/logs.md). Sizes are in bytes, big endian:
+// A sequence of log pieces: the body of POST /v1/worker-logs, and a worker's segment of short logs
+// (docs/internals/logs.md). Sizes are in bytes, big endian:
 //
 //   1 flags    1: the log ends here. 2: possibly pushed before. 4, 8: stdout, stderr start in mid-line.
 //              16: the log keeps only its newest output. 32: the output before this piece was dropped
@@ -47,58 +48,125 @@ export function pieceBytes(piece: Pick<LogPiece, "job" | "bytes">): number {
 /** zlib's CRC-32. It is passed in because this layer cannot use Node's modules. */
 export type Crc32 = (bytes: Uint8Array) => number;
 
-export function encodePiece(piece: Omit<LogPiece, "crc">, crc32: Crc32): Uint8Array {
-  const { job, bytes } = piece;
-  const out = new Uint8Array(pieceBytes(piece));
+export type UnsealedPiece = Omit<LogPiece, "crc">;
+
+export function encodePiece(piece: UnsealedPiece, crc32: Crc32): Uint8Array {
+  return encodePieces([piece], crc32);
+}
+
+export function encodePieces(pieces: readonly UnsealedPiece[], crc32: Crc32): Uint8Array {
+  const out = new Uint8Array(pieces.reduce((sum, piece) => sum + pieceBytes(piece), 0));
   const view = new DataView(out.buffer);
-  out[0] = piece.flags;
-  out[1] = job.length;
-  for (let i = 0; i < job.length; i++) out[2 + i] = job.charCodeAt(i);
-  const fields = 2 + job.length;
-  view.setUint32(fields, piece.task);
-  view.setUint32(fields + 4, piece.attempt);
-  view.setFloat64(fields + 8, piece.from);
-  view.setFloat64(fields + 16, piece.at);
-  view.setUint32(fields + 24, bytes.length);
-  view.setUint32(fields + 28, crc32(bytes));
-  out.set(bytes, fields + 32);
+  let start = 0;
+  for (const { flags, job, task, attempt, from, at, bytes } of pieces) {
+    out[start] = flags;
+    out[start + 1] = job.length;
+    for (let i = 0; i < job.length; i++) out[start + 2 + i] = job.charCodeAt(i);
+    const fields = start + 2 + job.length;
+    view.setUint32(fields, task);
+    view.setUint32(fields + 4, attempt);
+    view.setFloat64(fields + 8, from);
+    view.setFloat64(fields + 16, at);
+    view.setUint32(fields + 24, bytes.length);
+    view.setUint32(fields + 28, crc32(bytes));
+    out.set(bytes, fields + 32);
+    start = fields + 32 + bytes.length;
+  }
   return out;
 }
 
 /** @throws SkeinError `invalid` if the body is malformed or a checksum does not match. */
 export function decodePieces(body: Uint8Array, crc32: Crc32): LogPiece[] {
-  const view = new DataView(body.buffer, body.byteOffset, body.length);
+  const { pieces, fault } = soundPieces(body, crc32);
+  if (fault !== undefined) throw invalid(fault);
+  return pieces;
+}
+
+export interface SoundPieces {
+  readonly pieces: LogPiece[];
+  /** Where the last of them ends. */
+  readonly length: number;
+  /** What is wrong with the bytes after that. */
+  readonly fault?: string;
+}
+
+/** Decodes pieces up to the first that is incomplete or damaged. */
+export function soundPieces(body: Uint8Array, crc32: Crc32, countMax = Infinity): SoundPieces {
   const pieces: LogPiece[] = [];
-  let at = 0;
-  while (at < body.length) {
-    const fields = at + 2 + (body[at + 1] ?? 0);
-    const head = fields + 32;
-    if (head > body.length) throw invalid("it ends within a piece");
-    const end = head + view.getUint32(fields + 24);
-    if (end > body.length) throw invalid("it ends within a piece");
-    const piece: LogPiece = {
-      flags: body[at] ?? 0,
-      job: String.fromCharCode(...body.subarray(at + 2, fields)),
+  let length = 0;
+  for (const piece of uncheckedPieces(body)) {
+    const fault = faultOf(piece, crc32);
+    if (fault !== undefined) return { pieces, length, fault };
+    length += pieceBytes(piece);
+    if (pieces.push(piece) === countMax) return { pieces, length };
+  }
+  return { pieces, length, ...(length < body.length && { fault: "it ends within a piece" }) };
+}
+
+/** Decodes pieces up to the first that is incomplete. */
+export function* uncheckedPieces(body: Uint8Array): Generator<LogPiece> {
+  const view = new DataView(body.buffer, body.byteOffset, body.length);
+  for (let start = 0, end; (end = pieceEnd(view, start)) !== undefined; start = end) {
+    const fields = start + 2 + view.getUint8(start + 1);
+    yield {
+      flags: view.getUint8(start),
+      job: textOf(view, start + 2, fields),
       task: view.getUint32(fields),
       attempt: view.getUint32(fields + 4),
       from: view.getFloat64(fields + 8),
       at: view.getFloat64(fields + 16),
       crc: view.getUint32(fields + 28),
-      bytes: body.subarray(head, end),
+      bytes: new Uint8Array(body.buffer, body.byteOffset + fields + 32, end - fields - 32),
     };
-    check(piece, crc32);
-    pieces.push(piece);
-    at = end;
   }
-  return pieces;
 }
 
-function check({ flags, job, from, at, crc, bytes }: LogPiece, crc32: Crc32): void {
-  if (!jobIdPattern.test(job)) throw invalid("a piece has an invalid job id");
+/** Finds one job's pieces among many, and does not check them. It looks only at the heads of the others. */
+export function piecesOfJob(body: Uint8Array, job: string): LogPiece[] {
+  const view = new DataView(body.buffer, body.byteOffset, body.length);
+  const found: LogPiece[] = [];
+  for (let start = 0, end; (end = pieceEnd(view, start)) !== undefined; start = end) {
+    let same = body[start + 1] === job.length;
+    for (let i = 0; same && i < job.length; i++) same = body[start + 2 + i] === job.charCodeAt(i);
+    if (same) found.push(...uncheckedPieces(body.subarray(start, end)));
+  }
+  return found;
+}
+
+/** Thirty bits for the indexes of stored pieces, which depend on this function. It also mixes in `numbers`. */
+export function hashOfJob(job: string, ...numbers: number[]): number {
+  let hash = 0;
+  for (let i = 0; i < job.length; i++) hash = mix(hash, job.charCodeAt(i));
+  for (const number of numbers) hash = mix(hash, number);
+  return mix(hash, 0) >>> 2;
+}
+
+function mix(hash: number, value: number): number {
+  const product = Math.imul(hash ^ value, 0x9e3779b1);
+  return product ^ (product >>> 15);
+}
+
+/** Undefined if the piece that starts here is incomplete. */
+function pieceEnd(view: DataView, start: number): number | undefined {
+  if (start + fixedBytes > view.byteLength) return undefined;
+  const head = start + fixedBytes + view.getUint8(start + 1);
+  if (head > view.byteLength) return undefined;
+  const end = head + view.getUint32(head - 8);
+  return end > view.byteLength ? undefined : end;
+}
+
+function textOf(view: DataView, from: number, to: number): string {
+  const codes: number[] = [];
+  for (let at = from; at < to; at++) codes.push(view.getUint8(at));
+  return String.fromCharCode(...codes);
+}
+
+function faultOf({ flags, job, from, at, crc, bytes }: LogPiece, crc32: Crc32): string | undefined {
+  if (!jobIdPattern.test(job)) return "a piece has an invalid job id";
   const endMax = (flags & pieceFlags.rolls) === 0 ? positionMax : Number.MAX_SAFE_INTEGER;
   const sane = Number.isSafeInteger(from) && from >= 0 && from + bytes.length <= endMax;
-  if (!sane || !Number.isFinite(at)) throw invalid("a piece has an impossible position or time");
-  if (crc32(bytes) !== crc) throw invalid("the CRC of a piece does not match its bytes");
+  if (!sane || !Number.isFinite(at)) return "a piece has an impossible position or time";
+  return crc32(bytes) === crc ? undefined : "the CRC of a piece does not match its bytes";
 }
 
 /** An upper bound for the positions of a log that does not roll, with room for time marks and record headers. */

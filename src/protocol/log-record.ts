@@ -37,7 +37,7 @@ export function encodeLogRecord(stream: "stdout" | "stderr", bytes: Uint8Array):
 
 export function encodeLogTime(wall: number): Uint8Array {
   const record = head(time, 8);
-  viewOf(record).setFloat64(logHeadBytes, wall);
+  setFloat(record, logHeadBytes, wall);
   return record;
 }
 
@@ -57,7 +57,7 @@ export function encodeLogPicked(
 
 function placed(kind: number, next: number, bytes: Uint8Array): Uint8Array {
   const record = head(kind, 8 + bytes.length);
-  viewOf(record).setFloat64(logHeadBytes, next);
+  setFloat(record, logHeadBytes, next);
   record.set(bytes, logHeadBytes + 8);
   return record;
 }
@@ -65,7 +65,7 @@ function placed(kind: number, next: number, bytes: Uint8Array): Uint8Array {
 function head(kind: number, length: number): Uint8Array {
   const record = new Uint8Array(logHeadBytes + length);
   record[0] = kind;
-  viewOf(record).setUint32(1, length);
+  for (let i = 0; i < 4; i++) record[4 - i] = length >>> (8 * i);
   return record;
 }
 
@@ -112,11 +112,11 @@ export class LogRecordReader {
     this.#position += record.length;
     const kind = record[0];
     if (kind === time) {
-      if (record.length >= logHeadBytes + 8) this.#at = viewOf(record).getFloat64(logHeadBytes);
+      if (record.length >= logHeadBytes + 8) this.#at = floatAt(record, logHeadBytes);
       return;
     }
     const isPlaced = (kind ?? 0) >= missing && record.length >= logHeadBytes + 8;
-    if (isPlaced) this.#position = viewOf(record).getFloat64(logHeadBytes);
+    if (isPlaced) this.#position = floatAt(record, logHeadBytes);
     into.push({
       stream: kind === logStreams.stdout || kind === picked.stdout ? "stdout" : "stderr",
       bytes: record.subarray(isPlaced ? logHeadBytes + 8 : logHeadBytes),
@@ -130,15 +130,26 @@ export class LogRecordReader {
 /** The size of the record at `offset`, or undefined if its header is incomplete. */
 export function recordSize(bytes: Uint8Array, offset: number): number | undefined {
   if (offset + logHeadBytes > bytes.length) return undefined;
-  return logHeadBytes + viewOf(bytes).getUint32(offset + 1);
+  let length = 0;
+  for (let i = 1; i < logHeadBytes; i++) length = length * 256 + (bytes[offset + i] ?? 0);
+  return logHeadBytes + length;
 }
 
 /** The wall time in the record at `offset`, if that record is a time mark. */
 export function markAt(bytes: Uint8Array, offset: number): number | undefined {
   if (bytes[offset] !== time || offset + logHeadBytes + 8 > bytes.length) return undefined;
-  return viewOf(bytes).getFloat64(offset + logHeadBytes);
+  return floatAt(bytes, offset + logHeadBytes);
 }
 
-function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+/** Numbers pass through this view, because a view of each record would cost more than the rest of a short line. */
+const float = new DataView(new ArrayBuffer(8));
+
+function floatAt(bytes: Uint8Array, offset: number): number {
+  for (let i = 0; i < 8; i++) float.setUint8(i, bytes[offset + i] ?? 0);
+  return float.getFloat64(0);
+}
+
+function setFloat(bytes: Uint8Array, offset: number, value: number): void {
+  float.setFloat64(0, value);
+  for (let i = 0; i < 8; i++) bytes[offset + i] = float.getUint8(i);
 }

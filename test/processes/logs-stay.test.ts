@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Skein } from "skein";
 import { expect, test } from "vitest";
@@ -20,9 +20,11 @@ async function read(skein: Skein, id: string, options: { follow?: boolean; tail?
   return { text, missing };
 }
 
-function onDisk(cluster: ProcessCluster, id: string): string {
-  const file = join(cluster.dir, "workers", "w1", "logs", id, "0.1.log");
-  return existsSync(file) ? readFileSync(file, "latin1") : "";
+/** All that the worker's segments of short logs hold. */
+function onDisk(cluster: ProcessCluster): string {
+  const folder = join(cluster.dir, "workers", "w1", "logs", "short");
+  const names = existsSync(folder) ? readdirSync(folder) : [];
+  return names.map((name) => readFileSync(join(folder, name), "latin1")).join("");
 }
 
 async function keptBy(cluster: ProcessCluster, id: string): Promise<number> {
@@ -46,7 +48,7 @@ test("a worker that starts again pushes what its predecessor had not pushed", as
   await until(async () => (await skein.client.task(id, 0)).state === "running");
   // Without masters, the worker cannot push the output.
   for (const master of cluster.masters) await master.kill();
-  await until(() => onDisk(cluster, id).includes("late"));
+  await until(() => onDisk(cluster).includes("late"));
   await cluster.killWorker("w1");
   await cluster.startMasters();
   cluster.startWorker("w1");

@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { appendFile } from "node:fs/promises";
+import { appendFile, type FileHandle } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ConservativeClock } from "../../lib/conservative-clock.ts";
 import { silentLog } from "../../lib/log.ts";
+import { limits } from "../../protocol/limits.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
 import { AttemptLogs } from "./attempt-logs.ts";
 import { readLog, type LogFilePart, type LogQuery } from "./log-reader.ts";
@@ -18,11 +19,11 @@ let held: boolean;
 
 beforeEach(() => {
   dataDir = mkdtempSync(join(tmpdir(), "skein-logs-"));
-  logs = new AttemptLogs({ dataDir, log: silentLog, bytesMax: 100 });
+  logs = new AttemptLogs({ dataDir, log: silentLog });
   held = true;
 });
 afterEach(async () => {
-  await logs.flushed();
+  await logs.close();
   rmSync(dataDir, { recursive: true, force: true });
 });
 
@@ -72,7 +73,46 @@ async function until(condition: () => boolean): Promise<void> {
   }
 }
 
-describe("a log", () => {
+describe.each([
+  ["in a shared segment", 1_000],
+  ["that outgrows its segment", 25],
+  ["in a file of its own", 0],
+])("a log %s", (_, shortBytesMax) => {
+  beforeEach(() => {
+    logs = new AttemptLogs({ dataDir, log: silentLog, bytesMax: 100, shortBytesMax });
+  });
+
+  test("is read by the next worker in this directory", async () => {
+    for (const text of ["a\n", "b\n", "c\n"]) {
+      print(text);
+      await logs.flushed();
+    }
+    end();
+    await logs.close();
+    logs = new AttemptLogs({ dataDir, log: silentLog });
+    const read = reading();
+    await read.ended();
+    expect([read.text(), read.parts.at(-1)?.problem]).toEqual(["a\nb\nc\n", undefined]);
+  });
+
+  test("goes on where it ended when its process prints much later", async () => {
+    const log = logs.of({ job, task: 3, attempt: 1 });
+    const say = (text: string) => logs.print(log, { stream: "stdout", bytes: Buffer.from(text) });
+    say("a\n");
+    end();
+    await logs.flushed();
+    // This instance has never heard of the log, like one that has forgotten it.
+    await logs.close();
+    logs = new AttemptLogs({ dataDir, log: silentLog, shortBytesMax });
+    say("late\n");
+    end();
+    await logs.close();
+    logs = new AttemptLogs({ dataDir, log: silentLog });
+    const read = reading();
+    await read.ended();
+    expect(read.text()).toBe("a\nlate\n");
+  });
+
   test("is read as it was printed, both streams in order", async () => {
     print("a\n");
     print("b\n", "stderr");
@@ -163,7 +203,7 @@ describe("a log", () => {
     let room: number;
 
     /** Writes only the bytes that fit, like a full disk. */
-    async function append(file: string, bytes: Uint8Array): Promise<void> {
+    async function append(file: string | FileHandle, bytes: Uint8Array): Promise<void> {
       const taken = bytes.subarray(0, room);
       room -= taken.length;
       await appendFile(file, taken);
@@ -172,12 +212,10 @@ describe("a log", () => {
 
     beforeEach(() => {
       room = Infinity;
-      logs = new AttemptLogs({ dataDir, log: silentLog, append });
+      logs = new AttemptLogs({ dataDir, log: silentLog, append, shortBytesMax });
     });
 
     test("goes on behind what was written whole, and says what is missing", async () => {
-      const told: number[] = [];
-      logs.tell({ written: (_address, from, { length }) => told.push(from, length), ended() {} });
       print("a\n");
       await logs.flushed();
       room = 7;
@@ -189,8 +227,11 @@ describe("a log", () => {
       const read = reading();
       await read.ended();
       expect(read.text()).toMatch(/^a\n!\n\[skein\] output is missing here.*\nb\n$/);
-      const [from = 0, length = 0, next] = told;
-      expect([from, next]).toEqual([0, length]);
+      await logs.close();
+      logs = new AttemptLogs({ dataDir, log: silentLog });
+      const fromDisk = reading();
+      await fromDisk.ended();
+      expect(fromDisk.text()).toBe(read.text());
     });
 
     test("says so at its end, too", async () => {
@@ -214,7 +255,7 @@ describe("a log", () => {
       end();
       const read = reading();
       await read.ended();
-      expect([read.text(), logs.openJobs().size]).toEqual(["a\n", 0]);
+      expect([read.text(), logs.isOpen({ job, task: 3, attempt: 1 })]).toEqual(["a\n", false]);
     });
   });
 
@@ -232,7 +273,7 @@ describe("a log", () => {
     }
     held = false;
     await logs.flushed();
-    expect(logs.openJobs().size).toBe(0);
+    expect(logs.isOpen({ job, task: 137, attempt: 1 })).toBe(false);
     const read = reading({ task: 137 });
     await read.ended();
     expect(read.text()).toBe("abc");
@@ -290,8 +331,8 @@ describe("old logs", () => {
   });
 
   test("of a job that prints now are known by name", () => {
-    print("a");
-    expect(logs.openJobs()).toEqual(new Map([[job, new Set(["3.1.log"])]]));
+    print("a".repeat(limits.logShortBytesMax));
+    expect(logs.filesInUse()).toEqual(new Map([[job, new Set(["3.1.log"])]]));
   });
 
   test("stay when the clock is ahead for a moment, and go when it still says so after a day", async () => {

@@ -1,44 +1,43 @@
-// Writes task output to <dataDir>/logs/<job>/<task>.<attempt>.log as records (protocol/log-record.ts). A file
-// exists only if the attempt printed something.
+// Writes the output of attempts to the worker's disk (docs/internals/logs.md).
 //
+// - A log begins short. Short logs are written together to shared segments, and stay in memory while their
+//   attempts run. A log that outgrows this moves to a file of its own, with its beginning.
 // - Writes are batched. Output that arrives during one write goes into the next.
-// - At the size limit, a final record states that the log was truncated. A rolling log drops its oldest
-//   output instead (log-parts.ts).
 // - Pending output is bounded. Above the limit (`behind`), the worker stops reading from slots.
-// - Only output that is on disk is passed on to be pushed to masters (docs/internals/logs.md).
+// - Only output that is on disk is read, or pushed to masters.
 // - A log has only complete records. A partial write is rolled back, and a line notes the missing output.
 
-import { statSync } from "node:fs";
-import { appendFile, mkdir, rm, truncate } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { appendFile, type FileHandle } from "node:fs/promises";
+import { basename, join } from "node:path";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
-import { jobIdPattern, type JobId, type TaskNumber } from "../../protocol/ids.ts";
+import type { JobId, TaskNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { recordBytesMax, rollSteps } from "../../protocol/log-push.ts";
-import { encodeLogRecord, encodeLogTime, type LogRecord } from "../../protocol/log-record.ts";
-import { partsFolder } from "./log-parts.ts";
+import { cutRecords, type LogPlace, pieceFlags, placeFlags } from "../../protocol/log-push.ts";
+import { logStart } from "../../protocol/log-push.ts";
+import { encodeLogTime, type LogRecord } from "../../protocol/log-record.ts";
+import { AttemptLog } from "./attempt-log.ts";
+import { type AttemptAddress, isAddress, keyOf } from "./log-address.ts";
+import { OwnFile } from "./own-file.ts";
+import { segmentsFolder, SharedSegments } from "./shared-segments.ts";
 
-const writesMax = 8;
-const pendingBytesMax = 8 * 1_024 * 1_024;
+const mib = 1_024 * 1_024;
+const fileWritesMax = 8;
+const pendingBytesMax = 8 * mib;
+/** Short logs wait this long for each other, unless somebody reads. A quick attempt has ended by then. */
+const gatherMs = 10;
+/** When the short logs of running attempts take this much memory, those that print more get files. */
+const shortMemoryBytesMax = 32 * mib;
+/** Each of the two generations of ended logs in memory holds this much. */
+const recentBytesMax = mib;
+/** What a log takes in memory beside its output. */
+const logObjectBytes = 400;
 
-/** The resolution of timestamps in a log. */
-const markMs = 50;
-
-/** Identifies an attempt's log. */
-export interface AttemptAddress {
-  readonly job: JobId;
-  readonly task: TaskNumber;
-  readonly attempt: number;
-  /** The log keeps only its newest output. */
-  readonly rolls?: true;
-}
-
-/** Receives output after it is written to disk. */
+/** Receives the output of logs that have files of their own, after it is written. */
 export interface LogSink {
-  /** Complete records were written at position `from`. */
-  written(address: AttemptAddress, from: number, bytes: Uint8Array): void;
-  /** A nonempty log is complete. */
+  /** Complete records were written at position `from`. `place` is the context there, if that is known. */
+  written(address: AttemptAddress, from: number, bytes: Uint8Array, place: LogPlace): void;
+  /** The log is complete. */
   ended(address: AttemptAddress): void;
 }
 
@@ -47,138 +46,92 @@ export interface AttemptLogsOptions {
   readonly clock?: Pick<Clock, "wall">;
   readonly log: Log;
   readonly bytesMax?: number;
+  readonly shortBytesMax?: number;
+  readonly segmentBytes?: number;
   /** Appends to a file, creating it but not its folder. A full disk may take some bytes before rejecting. */
-  readonly append?: (file: string, bytes: Uint8Array) => Promise<void>;
-}
-
-/** A log that is being written. */
-interface OpenLog {
-  readonly address: AttemptAddress;
-  readonly key: string;
-  /** The file, or the folder of a rolling log. */
-  readonly file: string;
-  /** The positions at which the parts of a rolling log begin. */
-  readonly starts: number[];
-  pending: Uint8Array[];
-  writing: boolean;
-  /** Position of the end of the file. */
-  written: number;
-  markedAt: number;
-  /** The time mark that is in force where `pending` begins. */
-  pendingAt: number;
-  bytes: number;
-  cut: boolean;
-  /** The last write failed: its output is lost, and the log does not say so yet. */
-  lost: boolean;
-  ended: boolean;
-  /** The final retry after the attempt ended has been made. */
-  last: boolean;
+  readonly append?: (file: string | FileHandle, bytes: Uint8Array) => Promise<void>;
 }
 
 export class AttemptLogs {
-  readonly #options: AttemptLogsOptions;
-  readonly #bytesMax: number;
-  readonly #open = new Map<string, OpenLog>();
-  readonly #dirty = new Set<OpenLog>();
+  readonly folder: string;
+  readonly segments: SharedSegments;
+  /** Called with the size of each write. */
+  onGrown: (bytes: number) => void = () => {};
+  readonly #o: Required<Omit<AttemptLogsOptions, "segmentBytes">>;
+  readonly #open = new Map<string, AttemptLog>();
+  /** Logs are mostly read just after their end. And an attempt whose slot died may go on in another. */
+  #recent = {
+    newer: new Map<string, AttemptLog>(),
+    older: new Map<string, AttemptLog>(),
+    bytes: 0,
+  };
+  #dirtyShort = new Set<AttemptLog>();
+  readonly #dirtyFiles = new Set<AttemptLog>();
   readonly #listeners = new Map<string, Set<() => void>>();
-  #writes = 0;
+  #gathering: NodeJS.Timeout | undefined;
+  #isWritingShort = false;
+  #fileWrites = 0;
   #pendingBytes = 0;
+  #shortBytes = 0;
   #onCaughtUp: (() => void)[] = [];
   #onIdle: (() => void)[] = [];
   #failed = false;
   #sink: LogSink | undefined;
 
   constructor(options: AttemptLogsOptions) {
-    this.#options = options;
-    this.#bytesMax = options.bytesMax ?? limits.logBytesMax;
+    const { logBytesMax: bytesMax, logShortBytesMax: shortBytesMax } = limits;
+    this.#o = { clock: systemClock, append: appendFile, bytesMax, shortBytesMax, ...options };
+    this.folder = join(options.dataDir, "logs");
+    this.segments = new SharedSegments({ ...this.#o, folder: this.folder });
   }
 
-  /** Sends all further output to `sink`. */
-  tell(sink: LogSink): void {
-    this.#sink = sink;
-  }
-
-  get folder(): string {
-    return join(this.#options.dataDir, "logs");
-  }
-
-  file(job: JobId, task: TaskNumber, attempt: number): string | undefined {
-    if (!jobIdPattern.test(job) || !Number.isInteger(task) || !Number.isInteger(attempt)) {
-      return undefined;
-    }
-    return join(this.folder, job, `${task}.${attempt}.log`);
-  }
+  // ── for slots ──────────────────────────────────────────────────────────────────────────
 
   /** Appends to an attempt's log and returns how many bytes were kept. */
   append(job: JobId, task: TaskNumber, attempt: number, record: LogRecord): number {
     return this.appendTo({ job, task, attempt }, record);
   }
 
-  /** Nothing may be appended to a rolling log after `ended`. */
   appendTo(address: AttemptAddress, record: LogRecord): number {
-    const open = this.#opened(address);
-    if (!open || open.cut) return 0;
-    const room = address.rolls ? record.bytes.length : Math.max(0, this.#bytesMax - open.bytes);
-    const kept = record.bytes.subarray(0, room);
-    open.bytes += kept.length;
-    if (kept.length > 0) this.#mark(open);
-    for (let from = 0; from < kept.length; from += recordBytesMax) {
-      const part = kept.subarray(from, from + recordBytesMax);
-      this.#push(open, encodeLogRecord(record.stream, part));
+    return this.print(this.of(address), record);
+  }
+
+  /** An ended log is soon forgotten. So whoever may print to it much later must keep this object. */
+  of(address: AttemptAddress): AttemptLog {
+    const key = keyOf(address);
+    const known = this.#known(key);
+    if (known) return known;
+    const log = new AttemptLog(address, key);
+    log.isCut = !isAddress(address);
+    return log;
+  }
+
+  print(log: AttemptLog, record: LogRecord): number {
+    if (log.isCut || record.bytes.length === 0) return 0;
+    if (!log.isOpen) this.#begin(log);
+    const before = log.pendingBytes;
+    const kept = log.add(record, this.#o.clock.wall(), this.#o.bytesMax);
+    this.#pendingBytes += log.pendingBytes - before;
+    if (!log.file && !this.#staysShort(log)) {
+      log.file = new OwnFile(this.folder, log.address);
+      this.#dirtyShort.delete(log);
     }
-    if (kept.length < record.bytes.length) {
-      open.cut = true;
-      const text = `\n[skein] the output was cut here: an attempt's log holds ${this.#bytesMax} bytes\n`;
-      this.#push(open, encodeLogRecord("stderr", Buffer.from(text)));
-    }
-    this.#dirty.add(open);
-    this.#write();
-    return kept.length;
+    this.#writeSoon(log);
+    return kept;
   }
 
   /** Marks a log as complete. This is cheap if the attempt printed nothing and has no followers. */
   ended(job: JobId, task: TaskNumber, attempt: number): void {
     if (this.#open.size === 0 && this.#listeners.size === 0) return;
-    const key = keyOf(job, task, attempt);
-    const open = this.#open.get(key);
-    if (open) {
-      open.ended = true;
-      this.#settle(open);
+    const key = keyOf({ job, task, attempt });
+    const log = this.#open.get(key);
+    if (log) {
+      log.hasEnded = true;
+      // The masters learn of a short log's end from its last piece.
+      if (log.file) this.#settle(log);
+      else this.#writeSoon(log);
     }
     this.#notify(key);
-  }
-
-  /** Whether the log may still be written to. */
-  isOpen(job: JobId, task: TaskNumber, attempt: number): boolean {
-    return this.#open.has(keyOf(job, task, attempt));
-  }
-
-  /** The position up to which a rolling log is on disk, if it is still being written. */
-  rollingEnd(job: JobId, task: TaskNumber, attempt: number): number | undefined {
-    const open = this.#open.get(keyOf(job, task, attempt));
-    return open?.address.rolls && open.written;
-  }
-
-  /** Jobs whose logs are being written, with the names of those files. */
-  openJobs(): Map<JobId, Set<string>> {
-    const jobs = new Map<JobId, Set<string>>();
-    for (const { address, file } of this.#open.values()) {
-      const names = jobs.get(address.job) ?? new Set();
-      jobs.set(address.job, names.add(basename(file)));
-    }
-    return jobs;
-  }
-
-  /** Calls `wake` after each write and when the attempt ends. Returns a function that unsubscribes. */
-  listen(job: JobId, task: TaskNumber, attempt: number, wake: () => void): () => void {
-    const key = keyOf(job, task, attempt);
-    const listeners = this.#listeners.get(key) ?? new Set();
-    this.#listeners.set(key, listeners);
-    listeners.add(wake);
-    return () => {
-      listeners.delete(wake);
-      if (listeners.size === 0) this.#listeners.delete(key);
-    };
   }
 
   /** Whether too much output is waiting to be written. */
@@ -190,140 +143,214 @@ export class AttemptLogs {
     this.#onCaughtUp.push(go);
   }
 
-  /** Resolves when all that was printed so far is written. */
-  flushed(): Promise<void> {
-    if (this.#writes === 0 && this.#dirty.size === 0) return Promise.resolve();
-    return new Promise((resolve) => this.#onIdle.push(resolve));
+  // ── for readers, the shipper and retention ─────────────────────────────────────────────
+
+  /** Sends all further output in files to `sink`. */
+  tell(sink: LogSink): void {
+    this.#sink = sink;
   }
 
-  #opened(address: AttemptAddress): OpenLog | undefined {
-    const { job, task, attempt } = address;
-    const key = keyOf(job, task, attempt);
-    const known = this.#open.get(key);
-    if (known) return known;
-    const file = this.file(job, task, attempt);
-    if (file === undefined) return undefined;
-    // The file already exists if a process prints after its attempt has ended.
-    const bytes = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-    const cut = bytes >= this.#bytesMax;
-    const open: OpenLog = {
-      address,
-      key,
-      file: address.rolls ? partsFolder(file) : file,
-      starts: [0],
-      pending: [],
-      writing: false,
-      written: bytes,
-      markedAt: 0,
-      pendingAt: 0,
-      bytes,
-      cut,
-      lost: false,
-      ended: false,
-      last: false,
+  /** Whether the log may still be written to. */
+  isOpen(address: AttemptAddress): boolean {
+    return this.#open.has(keyOf(address));
+  }
+
+  hasUnwritten(address: AttemptAddress): boolean {
+    const log = this.#open.get(keyOf(address));
+    return log !== undefined && (log.isWriting || log.pendingBytes > 0);
+  }
+
+  /** All that is written of a short log that is open or has just ended. */
+  inMemory(address: AttemptAddress): Uint8Array | undefined {
+    const short = this.#known(keyOf(address))?.short;
+    return short === undefined ? undefined : Buffer.from(short, "latin1");
+  }
+
+  /** The position up to which a rolling log is on disk, if it is still being written. */
+  rollingEnd(address: AttemptAddress): number | undefined {
+    const log = this.#open.get(keyOf(address));
+    return log?.address.rolls && log.written;
+  }
+
+  /** The names of the files that are being written, by folder. */
+  filesInUse(): Map<string, Set<string>> {
+    const folders = new Map<string, Set<string>>();
+    const { nameInUse } = this.segments;
+    if (nameInUse !== undefined) folders.set(segmentsFolder, new Set([nameInUse]));
+    for (const { address, file } of this.#open.values()) {
+      if (!file) continue;
+      const names = folders.get(address.job) ?? new Set();
+      folders.set(address.job, names.add(basename(file.path)));
+    }
+    return folders;
+  }
+
+  /** Calls `wake` after each write and when the attempt ends. Returns a function that unsubscribes. */
+  listen(address: AttemptAddress, wake: () => void): () => void {
+    const key = keyOf(address);
+    const listeners = this.#listeners.get(key) ?? new Set();
+    this.#listeners.set(key, listeners);
+    listeners.add(wake);
+    this.#write();
+    return () => {
+      listeners.delete(wake);
+      if (listeners.size === 0) this.#listeners.delete(key);
     };
-    this.#open.set(key, open);
-    return open;
   }
 
-  #mark(open: OpenLog): void {
-    const wall = (this.#options.clock ?? systemClock).wall();
-    if (Math.abs(wall - open.markedAt) < markMs) return;
-    open.markedAt = wall;
-    this.#push(open, encodeLogTime(wall));
+  /** Resolves when nothing is left to write. */
+  flushed(): Promise<void> {
+    if (this.#isIdle) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#onIdle.push(resolve);
+      this.#write();
+    });
   }
 
-  #push(open: OpenLog, bytes: Uint8Array): void {
-    open.pending.push(bytes);
-    this.#pendingBytes += bytes.length;
+  async close(): Promise<void> {
+    await this.flushed();
+    await this.segments.close();
   }
 
+  // ── writing ────────────────────────────────────────────────────────────────────────────
+
+  #known(key: string): AttemptLog | undefined {
+    return this.#open.get(key) ?? this.#recent.newer.get(key) ?? this.#recent.older.get(key);
+  }
+
+  #begin(log: AttemptLog): void {
+    log.isOpen = true;
+    log.hasEnded = log.hasRetried = false;
+    this.#open.set(log.key, log);
+    this.#shortBytes += log.short?.length ?? 0;
+  }
+
+  #staysShort({ short, written, pendingBytes }: AttemptLog): boolean {
+    if (short === undefined || written + pendingBytes > this.#o.shortBytesMax) return false;
+    return written === 0 || this.#shortBytes < shortMemoryBytesMax;
+  }
+
+  get #isIdle(): boolean {
+    const dirty = this.#dirtyShort.size + this.#dirtyFiles.size;
+    return dirty === 0 && this.#fileWrites === 0 && !this.#isWritingShort;
+  }
+
+  #writeSoon(log: AttemptLog): void {
+    (log.file ? this.#dirtyFiles : this.#dirtyShort).add(log);
+    this.#write();
+  }
+
+  /** Starts the writes that are due. They never reject: a log that cannot be written must not fail the work. */
   #write(): void {
-    for (const open of this.#dirty) {
-      if (this.#writes >= writesMax) return;
-      if (open.writing) continue;
-      this.#dirty.delete(open);
-      void this.#writeOne(open);
+    for (const log of this.#dirtyFiles) {
+      if (this.#fileWrites >= fileWritesMax) break;
+      if (log.isWriting || !log.file) continue;
+      this.#dirtyFiles.delete(log);
+      void this.#writeFile(log, log.file);
     }
+    if (this.#isWritingShort || this.#dirtyShort.size === 0) return;
+    if (this.#listeners.size > 0 || this.#onIdle.length > 0) void this.#writeShort();
+    else this.#gathering ??= setTimeout(() => void this.#writeShort(), gatherMs);
   }
 
-  /** Never rejects: a log that cannot be written must not fail the work. */
-  async #writeOne(open: OpenLog): Promise<void> {
-    const { pending, pendingAt } = open;
-    const waited = pending.reduce((sum, { length }) => sum + length, 0);
-    open.pending = [];
-    open.pendingAt = open.markedAt;
-    open.writing = true;
-    this.#writes++;
-    try {
-      // Truncate again, in case the rollback failed along with the write.
-      if (open.lost) await rollBack(open);
-      else if (open.address.rolls && (await this.#roll(open))) {
-        // A reader may begin here, and needs a time for the first lines.
-        pending.unshift(encodeLogTime(pendingAt));
+  async #writeShort(): Promise<void> {
+    clearTimeout(this.#gathering);
+    this.#gathering = undefined;
+    if (this.#dirtyShort.size === 0) return;
+    let waited = 0;
+    const pieces = [...this.#dirtyShort].map((log) => {
+      waited += log.pendingBytes;
+      log.isWriting = true;
+      return nextPiece(log);
+    });
+    this.#dirtyShort = new Set();
+    this.#isWritingShort = true;
+    const isWritten = await this.#tried(this.segments.append(pieces), this.folder);
+    this.#isWritingShort = false;
+    for (const { log, bytes, after } of pieces) {
+      if (isWritten) {
+        log.short += bytes.toString("latin1");
+        log.place = after;
+        log.written += bytes.length;
+        this.#shortBytes += bytes.length;
       }
-      const bytes = Buffer.concat(open.lost ? [lostNote(open.markedAt), ...pending] : pending);
-      await this.#append(currentFile(open), bytes);
-      this.#failed = false;
-      open.lost = false;
-      this.#sink?.written(open.address, open.written, bytes);
-      open.written += bytes.length;
-    } catch (error) {
-      open.lost = true;
-      await rollBack(open).catch(() => {});
-      this.#sayFailed(open, error);
+      this.#wrote(log, isWritten || bytes.length === 0);
     }
-    this.#writes--;
-    open.writing = false;
+    this.#goOn(waited);
+  }
+
+  async #writeFile(log: AttemptLog, file: OwnFile): Promise<void> {
+    const waited = log.pendingBytes;
+    log.isWriting = true;
+    this.#fileWrites++;
+    const isWritten = await this.#tried(this.#appendToFile(log, file), file.path);
+    this.#fileWrites--;
+    this.#wrote(log, isWritten);
+    this.#goOn(waited);
+  }
+
+  async #appendToFile(log: AttemptLog, file: OwnFile): Promise<number> {
+    const { short, pendingAt } = log;
+    let bytes = log.take();
+    // A reader may begin at a new part, and needs a time for the first lines.
+    if (await file.roll(this.#o.bytesMax)) bytes = Buffer.concat([encodeLogTime(pendingAt), bytes]);
+    const all = short ? Buffer.concat([Buffer.from(short, "latin1"), bytes]) : bytes;
+    await file.append(all, this.#o.append);
+    this.#sink?.written(log.address, log.written, bytes, log.place);
+    this.#shortBytes -= short?.length ?? 0;
+    log.short = undefined;
+    log.place = logStart;
+    log.written += bytes.length;
+    return all.length;
+  }
+
+  /** Returns whether the write succeeded. */
+  async #tried(write: Promise<number>, file: string): Promise<boolean> {
+    try {
+      this.onGrown(await write);
+      this.#failed = false;
+    } catch (error) {
+      const text = "output of tasks cannot be written and is lost; look at the disk";
+      if (!this.#failed) this.#o.log.error(text, { file, error });
+      this.#failed = true;
+    }
+    return !this.#failed;
+  }
+
+  #wrote(log: AttemptLog, isWhole: boolean): void {
+    log.isWriting = false;
+    log.hasLost = !isWhole;
+    this.#settle(log);
+    if (this.#listeners.size > 0) this.#notify(log.key);
+  }
+
+  #goOn(waited: number): void {
     this.#pendingBytes -= waited;
-    this.#settle(open);
-    this.#notify(open.key);
     this.#write();
     if (!this.behind) for (const go of this.#onCaughtUp.splice(0)) go();
-    if (this.#writes === 0 && this.#dirty.size === 0) {
-      for (const go of this.#onIdle.splice(0)) go();
-    }
+    if (this.#isIdle) for (const go of this.#onIdle.splice(0)) go();
   }
 
-  /** Begins a new part if the current one is full, and removes the oldest. Returns whether it did. */
-  async #roll({ file, starts, written }: OpenLog): Promise<boolean> {
-    if (written - (starts.at(-1) ?? 0) < this.#bytesMax / rollSteps) return false;
-    starts.push(written);
-    while (written - (starts[1] ?? written) >= this.#bytesMax) {
-      await rm(join(file, String(starts.shift())), { force: true });
-    }
-    return true;
-  }
-
-  async #append(file: string, bytes: Uint8Array): Promise<void> {
-    const { append = appendFile } = this.#options;
-    try {
-      await append(file, bytes);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-      await mkdir(dirname(file), { recursive: true });
-      await append(file, bytes);
-    }
-  }
-
-  #sayFailed({ file }: OpenLog, error: unknown): void {
-    if (!this.#failed) {
-      const text = "output of tasks cannot be written and is lost; look at the disk";
-      this.#options.log.error(text, { file, error });
-    }
-    this.#failed = true;
-  }
-
-  #settle(open: OpenLog): void {
-    if (!open.ended || open.writing || open.pending.length > 0) return;
-    if (open.lost && !open.last) {
+  #settle(log: AttemptLog): void {
+    const dirty = log.file ? this.#dirtyFiles : this.#dirtyShort;
+    if (!log.hasEnded || log.isWriting || dirty.has(log)) return;
+    if (log.hasLost && !log.hasRetried) {
       // The disk may now have room for the note about missing output.
-      open.last = true;
-      this.#dirty.add(open);
-      return this.#write();
+      log.hasRetried = true;
+      return this.#writeSoon(log);
     }
-    this.#open.delete(open.key);
-    this.#sink?.ended(open.address);
+    log.isOpen = false;
+    this.#open.delete(log.key);
+    this.#shortBytes -= log.short?.length ?? 0;
+    this.#remember(log);
+    if (log.file) this.#sink?.ended(log.address);
+  }
+
+  #remember(log: AttemptLog): void {
+    const { newer, bytes } = this.#recent;
+    if (bytes > recentBytesMax) this.#recent = { newer: new Map(), older: newer, bytes: 0 };
+    this.#recent.newer.set(log.key, log);
+    this.#recent.bytes += logObjectBytes + (log.short?.length ?? 0);
   }
 
   #notify(key: string): void {
@@ -331,25 +358,11 @@ export class AttemptLogs {
   }
 }
 
-function keyOf(job: JobId, task: TaskNumber, attempt: number): string {
-  return `${job}/${task}.${attempt}`;
-}
-
-function currentFile({ address, file, starts }: OpenLog): string {
-  return address.rolls ? join(file, String(starts.at(-1))) : file;
-}
-
-/** Removes a partial record. Otherwise the next bytes would be read as its remainder. */
-async function rollBack(open: OpenLog): Promise<void> {
-  try {
-    await truncate(currentFile(open), open.written - (open.starts.at(-1) ?? 0));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-  }
-}
-
-/** The note repeats the last timestamp, which may have been lost too. */
-function lostNote(markedAt: number): Uint8Array {
-  const text = "\n[skein] output is missing here: it could not be written to the worker's disk\n";
-  return Buffer.concat([encodeLogTime(markedAt), encodeLogRecord("stderr", Buffer.from(text))]);
+/** Takes what is pending of a short log. `after` is the context behind it. */
+function nextPiece(log: AttemptLog) {
+  const { job, task, attempt } = log.address;
+  const bytes = log.take();
+  const { at, after } = cutRecords(bytes, bytes.length, log.place);
+  const flags = placeFlags(log.place) | (log.hasEnded ? pieceFlags.ends : 0);
+  return { flags, job, task, attempt, from: log.written, at, bytes, log, after };
 }

@@ -1,4 +1,4 @@
-// Tracks task output that has not been pushed to the masters yet (docs/internals/logs.md).
+// Tracks the output in logs' own files that has not been pushed to the masters yet (docs/internals/logs.md).
 //
 // - Memory is bounded. Above `logShipBytesMax`, only positions are kept and the bytes are reread from disk.
 //   Above `logShipAttemptsMax`, only job ids are kept and their folders are scanned later.
@@ -20,7 +20,8 @@ import {
   recordBytesMax,
 } from "../../protocol/log-push.ts";
 import { logHeadBytes } from "../../protocol/log-record.ts";
-import type { AttemptAddress, LogSink } from "./attempt-logs.ts";
+import type { LogSink } from "./attempt-logs.ts";
+import { type AttemptAddress, keyOf, logFile } from "./log-address.ts";
 import { partsFolder, partsSuffix, readParts, statLog } from "./log-parts.ts";
 
 interface Waiting {
@@ -82,15 +83,15 @@ export class LogBacklog implements LogSink {
     return oldest?.since ?? this.#o.wall();
   }
 
-  written(address: AttemptAddress, from: number, bytes: Uint8Array): void {
+  written(address: AttemptAddress, from: number, bytes: Uint8Array, place: LogPlace): void {
     const key = keyOf(address);
     let log = this.#waiting.get(key);
     if (!log) {
       if (this.#waiting.size >= limits.logShipAttemptsMax) return this.#leaveToDisk(address);
       const known = this.#places.get(key);
       this.#places.delete(key);
-      // Earlier bytes were pushed by a predecessor, or a scan will find them.
-      log = this.#add(address, known?.from ?? from, known?.place ?? logStart, false);
+      // Earlier bytes are pushed from a segment, or a scan will find them.
+      log = this.#add(address, known?.from ?? from, known?.place ?? place, false);
       log.chunks = [];
     }
     log.size = from + bytes.length;
@@ -124,11 +125,11 @@ export class LogBacklog implements LogSink {
   }
 
   /** Undefined when there is nothing to push now. */
-  async next(): Promise<PushBody | undefined> {
+  async next(bytesMax: number = limits.logPushBytesMax): Promise<PushBody | undefined> {
     if (this.#waiting.size === 0) await this.#continueScan();
     const pieces: Uint8Array[] = [];
     const done: (() => void)[] = [];
-    let room: number = limits.logPushBytesMax;
+    let room = bytesMax;
     // With only a few logs, each gets a larger share so that the body is full.
     const share = Math.max(pieceBytesMax, Math.floor(room / this.#waiting.size) - 128);
     for (const [key, log] of [...firsts(this.#waiting)]) {
@@ -180,8 +181,7 @@ export class LogBacklog implements LogSink {
       const [only] = some;
       return some.length === 1 && only ? only : Buffer.concat(some);
     }
-    const { job, task, attempt } = log.address;
-    const file = join(this.#o.folder, job, `${task}.${attempt}.log`);
+    const file = logFile(this.#o.folder, log.address);
     try {
       if (log.address.rolls) return await this.#readRolling(log, partsFolder(file), room);
       await using handle = await open(file, "r");
@@ -283,10 +283,6 @@ export class LogBacklog implements LogSink {
     log.ended = !this.#o.isOpen(address);
     this.#places.delete(keyOf(address));
   }
-}
-
-function keyOf({ job, task, attempt }: AttemptAddress): string {
-  return `${job}/${task}.${attempt}`;
 }
 
 /** Yields only as many logs as could fit in one body. */

@@ -13,6 +13,7 @@ import {
 } from "../../protocol/log-push.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
 import { AttemptLogs } from "./attempt-logs.ts";
+import { logFile } from "./log-address.ts";
 import { LogBacklog } from "./log-backlog.ts";
 import { partsFolder, statLog } from "./log-parts.ts";
 import { type LogFilePart, readLog } from "./log-reader.ts";
@@ -31,7 +32,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dataDir, { recursive: true }));
 
-const folder = () => partsFolder(logs.file(address.job, 0, 1) ?? "");
+const folder = () => partsFolder(logFile(logs.folder, address));
 
 /** Prints numbered lines of 2,000 bytes. */
 async function print(lines: number): Promise<void> {
@@ -137,7 +138,7 @@ test("the times in a rolling log never go back, because masters sort its lines b
 test("an old rolling log is removed as a whole, but not while it is written", async () => {
   await print(20);
   const remove = () =>
-    removeOldLogs({ folder: logs.folder, now: Date.now() + 1e10, spare: logs.openJobs() });
+    removeOldLogs({ folder: logs.folder, now: Date.now() + 1e10, spare: logs.filesInUse() });
   expect(await remove()).toEqual([]);
   logs.ended(address.job, 0, 1);
   expect(await remove()).toEqual([address.job]);

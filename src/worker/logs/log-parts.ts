@@ -5,9 +5,10 @@
 // Positions keep rising when the oldest part is removed. Each part begins with a whole record.
 
 import type { Stats } from "node:fs";
-import { open, readdir, stat } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { cutRecords, logStart } from "../../protocol/log-push.ts";
+import { readRange } from "./read-range.ts";
 
 export const partsSuffix = ".parts";
 
@@ -43,16 +44,8 @@ export async function readParts(
 }
 
 async function readRecords(file: string, from: number, bytesMax: number): Promise<Uint8Array> {
-  try {
-    await using handle = await open(file, "r");
-    const buffer = Buffer.allocUnsafeSlow(bytesMax);
-    const { bytesRead } = await handle.read(buffer, 0, bytesMax, from);
-    return buffer.subarray(0, cutRecords(buffer, bytesRead, logStart).length);
-  } catch (error) {
-    // The part was dropped after the folder had been listed.
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
-    throw error;
-  }
+  const bytes = (await readRange(file, from, bytesMax)) ?? new Uint8Array(0);
+  return bytes.subarray(0, cutRecords(bytes, bytesMax, logStart).length);
 }
 
 /** Describes a log of either kind, if it exists. `size` is the position of its end. */

@@ -1,10 +1,12 @@
 // Reads an attempt's log from a position, and optionally follows it until the attempt ends.
 
-import { open, type FileHandle } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
 import type { JobId, TaskNumber } from "../../protocol/ids.ts";
 import { encodeLogRecord, LogRecordReader } from "../../protocol/log-record.ts";
 import type { AttemptLogs } from "./attempt-logs.ts";
+import { isAddress, logFile } from "./log-address.ts";
 import { partsFolder, readParts } from "./log-parts.ts";
+import { openIfThere } from "./read-range.ts";
 
 const chunkBytes = 128 * 1_024;
 /** Followers also poll, because they are not notified when an attempt is returned unstarted. */
@@ -61,6 +63,9 @@ class LogRead {
   #told: number;
   #handle: FileHandle | undefined;
   #rolls = false;
+  /** All that was written of a short log, when it was last looked at. */
+  #short: Uint8Array | undefined;
+  #hasSearched = false;
   #stopped = false;
   #wake: (() => void) | undefined;
   /** The log has changed since the last read. */
@@ -84,8 +89,7 @@ class LogRead {
   }
 
   async run(): Promise<void> {
-    const { job, task, attempt } = this.#query;
-    const forget = this.#options.logs.listen(job, task, attempt, () => {
+    const forget = this.#options.logs.listen(this.#query, () => {
       this.#moved = true;
       this.#wake?.();
     });
@@ -103,25 +107,26 @@ class LogRead {
     const { job, task, attempt, follow } = this.#query;
     const { logs, isHeld } = this.#options;
     // A replica may never stop printing, so a reader that does not follow it stops at the present end.
-    const until = follow ? undefined : logs.rollingEnd(job, task, attempt);
+    const until = follow ? undefined : logs.rollingEnd(this.#query);
     while (!this.#stopped) {
       if (until !== undefined && this.#position >= until) return this.#finish(true);
       // Check before reading. If the attempt has ended by now, the read sees all its output.
-      const live = isHeld(job, task, attempt) || logs.isOpen(job, task, attempt);
+      const live = isHeld(job, task, attempt) || logs.isOpen(this.#query);
       this.#moved = false;
-      if (!follow && live && until === undefined) await logs.flushed();
-      const bytes = await this.#read();
+      const expects = follow ? live : until === undefined && logs.hasUnwritten(this.#query);
+      const bytes = await this.#read(live);
       if (bytes.length > 0) {
         await this.#hand(bytes);
         continue;
       }
-      if (!follow || !live) return this.#finish(live);
+      if (!expects) return this.#finish(live);
       await this.#wait();
     }
   }
 
   #finish(live: boolean): void | Promise<void> {
-    if (this.#handle || this.#rolls || live) return this.#tell([], undefined);
+    if (this.#handle || this.#rolls || this.#short?.length || live)
+      return this.#tell([], undefined);
     return this.#tell(
       [],
       "no output is kept here: the attempt printed nothing, its log was removed " +
@@ -129,21 +134,44 @@ class LogRead {
     );
   }
 
-  async #read(): Promise<Uint8Array> {
-    const { job, task, attempt } = this.#query;
-    const file = this.#options.logs.file(job, task, attempt);
-    if (file === undefined) return new Uint8Array(0);
+  /** A short log may move to a file of its own between two reads. Its positions stay the same. */
+  async #read(live: boolean): Promise<Uint8Array> {
+    const { logs } = this.#options;
+    if (!isAddress(this.#query)) return new Uint8Array(0);
+    const inMemory = logs.inMemory(this.#query);
+    if (inMemory) return this.#readShort(inMemory);
+    const file = logFile(logs.folder, this.#query);
     this.#handle ??= await openIfThere(file);
-    if (!this.#handle) return this.#readRolling(partsFolder(file));
+    if (this.#handle) return this.#readFile(this.#handle);
+    return (
+      (await this.#readRolling(partsFolder(file))) ?? this.#readShort(await this.#search(live))
+    );
+  }
+
+  #readShort(whole: Uint8Array | undefined): Uint8Array {
+    this.#short = whole;
+    const bytes = whole?.subarray(this.#position) ?? new Uint8Array(0);
+    this.#position += bytes.length;
+    return bytes;
+  }
+
+  /** The follower of a silent attempt searches only at first and at the end. New output is in memory. */
+  async #search(live: boolean): Promise<Uint8Array | undefined> {
+    if (this.#hasSearched && live) return this.#short;
+    this.#hasSearched = true;
+    return (await this.#options.logs.segments.read(this.#query)) ?? this.#short;
+  }
+
+  async #readFile(handle: FileHandle): Promise<Uint8Array> {
     const buffer = new Uint8Array(chunkBytes);
-    const { bytesRead } = await this.#handle.read(buffer, 0, chunkBytes, this.#position);
+    const { bytesRead } = await handle.read(buffer, 0, chunkBytes, this.#position);
     this.#position += bytesRead;
     return buffer.subarray(0, bytesRead);
   }
 
-  async #readRolling(folder: string): Promise<Uint8Array> {
+  async #readRolling(folder: string): Promise<Uint8Array | undefined> {
     const found = await readParts(folder, this.#position, chunkBytes);
-    if (!found) return new Uint8Array(0);
+    if (!found) return undefined;
     const { offset, bytes } = found;
     this.#rolls = true;
     this.#told = offset;
@@ -191,14 +219,5 @@ class LogRead {
         resolve();
       };
     });
-  }
-}
-
-async function openIfThere(file: string): Promise<FileHandle | undefined> {
-  try {
-    return await open(file, "r");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
   }
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -7,12 +7,13 @@ import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { decodePieces, pieceFlags, type LogPiece } from "../../protocol/log-push.ts";
 import { limits } from "../../protocol/limits.ts";
-import { LogRecordReader } from "../../protocol/log-record.ts";
+import { encodeLogRecord, LogRecordReader } from "../../protocol/log-record.ts";
 import type { Pushed } from "./log-push.ts";
 import { LogShipper } from "./log-shipper.ts";
 import { AttemptLogs } from "./attempt-logs.ts";
 
 const job = "0123456789abcdef";
+const long = `${"x".repeat(limits.logShortBytesMax)}\n`;
 let dataDir: string;
 let logs: AttemptLogs;
 let shipper: LogShipper;
@@ -35,7 +36,7 @@ beforeEach(() => {
 });
 afterEach(async () => {
   await shipper.close(0);
-  await logs.flushed();
+  await logs.close();
   rmSync(dataDir, { recursive: true, force: true });
 });
 
@@ -166,17 +167,46 @@ describe("what tasks print", () => {
 
   test("and was not pushed is pushed by the next worker here, and only that", async () => {
     print(1, "before\n");
-    await until(() => has("m1", 1).text === "before\n");
+    await until(() => has("m1", 1).text === "before\n" && existsSync(join(dataDir, "logs-pushed")));
     masters = [];
     print(2, "late\n");
-    logs.ended(job, 2, 1);
-    await logs.flushed();
+    print(3, long);
+    for (const task of [2, 3]) logs.ended(job, task, 1);
+    await logs.close();
     taken.clear();
     masters = ["m1"];
     begin();
     await shipper.start();
-    await until(() => has("m1", 2).text === "late\n" && has("m1", 2).ends);
-    expect(taken.get("m1")?.every(({ flags }) => (flags & pieceFlags.again) !== 0)).toBe(true);
+    await until(() => has("m1", 2).ends && has("m1", 3).ends);
+    expect([1, 2, 3].map((task) => has("m1", task).text)).toEqual(["", "late\n", long]);
+    // A file is cut anew, so the masters must look for what they have of it.
+    const ofFile = taken.get("m1")?.filter(({ task }) => task === 3);
+    expect(ofFile?.every(({ flags }) => (flags & pieceFlags.again) !== 0)).toBe(true);
+  });
+
+  test("is pushed from the folder of a worker of 0.6.0", async () => {
+    mkdirSync(join(dataDir, "logs", job), { recursive: true });
+    writeFileSync(
+      join(dataDir, "logs", job, "1.1.log"),
+      encodeLogRecord("stdout", Buffer.from("old\n")),
+    );
+    writeFileSync(join(dataDir, "logs-pushed"), "1000\n");
+    await shipper.start();
+    await shipper.close(5_000);
+    expect(has("m1", 1)).toEqual({ text: "old\n", ends: true });
+  });
+
+  test("comes in order when a short log grows long behind many others", async () => {
+    for (let task = 2; task < 5_000; task++) print(task, "x\n");
+    print(1, "begun");
+    await logs.flushed();
+    print(1, long);
+    logs.ended(job, 1, 1);
+    await logs.flushed();
+    await shipper.close(5_000);
+    const flags = taken.get("m1")?.flatMap((piece) => (piece.task === 1 ? piece.flags : []));
+    expect(flags).toEqual([0, pieceFlags.midStdout | pieceFlags.ends]);
+    expect(has("m1", 1).text).toBe(`begun${long}`);
   });
 
   test("last is pushed before a worker ends", async () => {

@@ -4,6 +4,8 @@
 //   and the process free for sessions and results.
 // - The same body is retried until a master stores it. The goal is two copies, preferably on the leader and
 //   one standby.
+// - Short logs go first, as they lie in their segments. A long log has its beginning there too, so the output
+//   in files goes only with a body that leaves nothing behind in the segments.
 // - Approximate progress is saved to disk, so a restarted worker pushes the rest.
 
 import { readFile } from "node:fs/promises";
@@ -16,6 +18,7 @@ import { limits } from "../../protocol/limits.ts";
 import { type PushBody, LogBacklog } from "./log-backlog.ts";
 import type { LogPush, Pushed } from "./log-push.ts";
 import type { AttemptLogs } from "./attempt-logs.ts";
+import type { SegmentPlace } from "./shared-segments.ts";
 
 export interface LogShipperOptions {
   readonly dataDir: string;
@@ -33,6 +36,13 @@ const retry = { firstMs: 200, maxMs: 5_000 };
 const noteMs = 5_000;
 /** Allows for a difference between file timestamps and this process's clock. */
 const slackMs = 2_000;
+/** The share of a body that long logs leave to the short ones. */
+const shortRoomBytes = limits.logPushBytesMax / 4;
+
+interface Body extends PushBody {
+  /** More output is waiting that did not fit. */
+  readonly isFull: boolean;
+}
 
 export class LogShipper {
   readonly #o: LogShipperOptions;
@@ -42,7 +52,14 @@ export class LogShipper {
   #timer: CancelTimer | undefined;
   #shipping = false;
   /** The current body, until a master has stored it. */
-  #body: PushBody | undefined;
+  #body: Body | undefined;
+  /** The segments are pushed up to here. */
+  #place: SegmentPlace = { segment: 0, offset: 0 };
+  /** How often the segments have grown, and how many of those writes are pushed. */
+  readonly #appends = { all: 0, pushed: 0 };
+  /** All that was written to files before this wall time is pushed. */
+  #before = 0;
+  #started: Promise<void> | undefined;
   #tries = 0;
   #waitMs: number = limits.logPushMs;
   #notedAt = Number.NEGATIVE_INFINITY;
@@ -58,20 +75,39 @@ export class LogShipper {
       folder: logs.folder,
       wall: () => clock.wall(),
       onWaiting: () => this.#wake(this.#waitMs),
-      isOpen: ({ job, task, attempt }) => logs.isOpen(job, task, attempt),
+      isOpen: (address) => logs.isOpen(address),
     });
     logs.tell(this.#backlog);
+    logs.segments.onAppended = () => this.#foundShort();
   }
 
   /** Queues the output that a predecessor in this data directory did not push. */
-  async start(): Promise<void> {
+  start(): Promise<void> {
+    return (this.#started = this.#resume());
+  }
+
+  async #resume(): Promise<void> {
     const text = await readFile(this.#file, "utf8").catch(() => "");
-    await this.#backlog.scanSince(Number(text) || 0);
+    const [before = 0, segment = 0, offset = 0] = text.split(" ").map((word) => Number(word) || 0);
+    this.#before = before;
+    this.#place = { segment, offset };
+    this.#foundShort();
+    await this.#backlog.scanSince(before);
+  }
+
+  #foundShort(): void {
+    this.#appends.all++;
+    this.#wake(this.#waitMs);
+  }
+
+  get #isDone(): boolean {
+    return this.#backlog.empty && this.#appends.pushed === this.#appends.all && !this.#body;
   }
 
   /** Keeps pushing for up to `ms`, then stops. */
   async close(ms: number): Promise<void> {
-    if (!this.#backlog.empty && this.#o.masters().length > 0) {
+    await this.#started;
+    if (!this.#isDone && this.#o.masters().length > 0) {
       this.#timer?.();
       this.#timer = undefined;
       await new Promise<void>((resolve) => {
@@ -103,14 +139,13 @@ export class LogShipper {
       this.#o.log.warn("output could not be pushed to the masters; trying again", { error });
     }
     this.#shipping = false;
-    if (this.#backlog.empty && !this.#body)
-      for (const resolve of this.#onEmpty.splice(0)) resolve();
+    if (this.#isDone) for (const resolve of this.#onEmpty.splice(0)) resolve();
     else this.#wake(this.#onEmpty.length > 0 ? Math.min(waitMs, retry.firstMs) : waitMs);
   }
 
   /** Returns the delay before the next push. */
   async #shipOne(): Promise<number> {
-    this.#body ??= await this.#backlog.next();
+    this.#body ??= await this.#nextBody();
     const body = this.#body;
     if (!body) return this.#waitMs;
     const { stored, afterMs, refused } = await this.#send(body.bytes);
@@ -125,9 +160,27 @@ export class LogShipper {
     const { length } = body.bytes;
     const rateMs = (length * 1_000) / limits.logPushSecondBytes;
     // After a full body, continue at the rate limit. Otherwise wait for more output to collect.
-    const isFull = length > limits.logPushBytesMax / 2;
     this.#waitMs = Math.max(limits.logPushMs, afterMs);
-    return isFull ? Math.max(rateMs, afterMs) : this.#waitMs;
+    return body.isFull ? Math.max(rateMs, afterMs) : this.#waitMs;
+  }
+
+  async #nextBody(): Promise<Body | undefined> {
+    await this.#started;
+    const { segments } = this.#o.logs;
+    // The files are cut first. So the segments, which are read afterward, have the beginning of each.
+    const cut = await this.#backlog.next(limits.logPushBytesMax - shortRoomBytes);
+    const room = limits.logPushBytesMax - (cut?.bytes.length ?? 0);
+    const appends = this.#appends.all;
+    const short = await segments.piecesFrom(this.#place, room);
+    const long = short.isAll ? cut : undefined;
+    const done = () => {
+      this.#place = short.next;
+      if (short.isAll) this.#appends.pushed = appends;
+      long?.done();
+    };
+    const bytes = long ? Buffer.concat([short.bytes, long.bytes]) : short.bytes;
+    if (bytes.length === 0) return void done();
+    return { bytes, done, isFull: !short.isAll || bytes.length > limits.logPushBytesMax / 2 };
   }
 
   async #send(bytes: Uint8Array) {
@@ -155,10 +208,13 @@ export class LogShipper {
   async #note(): Promise<void> {
     this.#notedAt = this.#o.clock.now();
     const before = this.#body ? 0 : this.#backlog.pushedBefore - slackMs;
-    if (before <= 0) return;
-    await writeWhole(this.#file, `${before}\n`).catch((error: unknown) => {
-      this.#o.log.debug("could not save the log push position", { error });
-    });
+    if (before > 0) this.#before = before;
+    const { segment, offset } = this.#place;
+    await writeWhole(this.#file, `${this.#before} ${segment} ${offset}\n`).catch(
+      (error: unknown) => {
+        this.#o.log.debug("could not save the log push position", { error });
+      },
+    );
   }
 }
 

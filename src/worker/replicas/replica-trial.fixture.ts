@@ -16,6 +16,7 @@ import {
   type Serves,
   type TaskError,
 } from "../../protocol/model.ts";
+import { logFile } from "../logs/log-address.ts";
 import { partsFolder } from "../logs/log-parts.ts";
 import type { Serving, Slot, SlotAttempt } from "../slots/executor.ts";
 import { createExecutor, type ExecutorOptions } from "../slots/parent/process-executor.ts";
@@ -134,7 +135,9 @@ export class ReplicaTrial {
   /** What the log holds so far. */
   get output(): string {
     try {
-      const folder = partsFolder(this.tasks.logs.file(this.job.id, 2, 1) ?? "");
+      const folder = partsFolder(
+        logFile(this.tasks.logs.folder, { job: this.job.id, task: 2, attempt: 1 }),
+      );
       return withoutHeads(readFileSync(join(folder, "0")));
     } catch {
       return ""; // Nothing has been printed.

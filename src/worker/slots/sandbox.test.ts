@@ -88,7 +88,7 @@ describe.skipIf(!maySandbox)("in a sandbox (needs bubblewrap)", () => {
     const script = "trap 'echo tidied; exit 1' TERM; echo set; while :; do sleep 0.02; done";
     await using trial = boxed(shell(script));
     trial.give(1);
-    await trial.until(() => trial.executor.logs.openJobs().size > 0);
+    await trial.until(() => trial.executor.logs.isOpen({ job: trial.job.id, task: 0, attempt: 1 }));
     trial.cancel(0, endReasons.cancelled.code, 200_000);
     await trial.until(() => trial.ends.length === 1);
     expect([trial.ends[0]?.reason, await trial.output(0)]).toEqual(["cancelled", "set\ntidied\n"]);

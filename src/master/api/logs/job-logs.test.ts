@@ -154,7 +154,14 @@ test("a line that two masters have in pieces cut otherwise is there once", async
 
 describe("a piece in which a bit has changed", () => {
   const rotten = (master: ApiWorld) =>
-    master.logs.segments.all.at(-1)?.add([{ ...piece("b\n", { from: 7 }), crc: 1 }], 1, 1);
+    master.logs.segments.all
+      .at(-1)
+      ?.add(
+        [{ ...piece("b\n", { from: 7 }), crc: 1 }],
+        { pieces: [], bytes: new Uint8Array(0) },
+        1,
+        1,
+      );
 
   test("is read from another master", async () => {
     await push("a\n");

@@ -85,7 +85,7 @@ export function ranOf(
   return { worker: outcome.worker, runMs: runMsOf(outcome) };
 }
 
-/** The path of an attempt's log, relative to the worker's log folder. */
+/** The path of an attempt's log in the worker's log folder. A short log has no file, so this is only its name. */
 export function logFile(job: string, task: number, attempt: number): string {
   return `${job}/${task}.${attempt}.log`;
 }

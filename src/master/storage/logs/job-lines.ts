@@ -68,9 +68,10 @@ export function givenLines(
 ): readonly string[] {
   /** Caches each segment's last piece, because consecutive lines often end in the same one. */
   const lasts = new Map<LogSegment, { readonly of: string; readonly ends: ReadonlySet<number> }>();
+  const withJob = segments.of(job);
   return lines.filter((id) => {
     const [task = 0, attempt = 0, behind = 0] = id.split(".").map(Number);
-    return segments.all.some((segment) => {
+    return withJob.some((segment) => {
       const start = segment.endingStart({ job, task, attempt }, behind, came);
       if (start === undefined) return false;
       const of = `${task} ${attempt} ${start}`;
@@ -95,8 +96,9 @@ function* inOrder(
   query: PiecesQuery,
   from: LinePlace,
 ): Generator<CheckedPiece> {
-  const heads = segments.all
-    .filter((segment) => segment.newest > query.came.after && segment.has(query.job))
+  const heads = segments
+    .of(query.job)
+    .filter((segment) => segment.newest > query.came.after)
     .map((segment) => new SegmentCursor(segment, query, from));
   let last: LinePlace | undefined;
   for (;;) {

@@ -11,8 +11,8 @@ import { crc32 } from "node:zlib";
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { sqliteCode, sqliteCodes } from "../../../lib/files/sqlite-code.ts";
 import type { LogPiece } from "../../../protocol/log-push.ts";
-import { pieceFlags } from "../../../protocol/log-push.ts";
-import { LogRecordReader } from "../../../protocol/log-record.ts";
+import { cutRecords, logStart, pieceFlags } from "../../../protocol/log-push.ts";
+import { type Bundle, bundlesSchema, LogBundles, type NumberedPiece } from "./log-bundles.ts";
 import type { LinePlace, LinesQuery, LogAddress } from "./log-calls.ts";
 
 export interface StoredPiece {
@@ -40,6 +40,7 @@ export interface PieceSpan {
 }
 
 const applicationId = 0x534b4c47; // "SKLG"
+/** Older versions read and remove a segment with bundles too, so the number has not changed for those. */
 const layout = 1;
 
 const schema = `
@@ -55,6 +56,7 @@ const schema = `
   CREATE INDEX times ON pieces (job, at, task, attempt, start, last);
   CREATE TABLE meta (key TEXT PRIMARY KEY, value INTEGER NOT NULL) STRICT, WITHOUT ROWID;
   INSERT INTO meta (key, value) VALUES ('came', 0);
+  ${bundlesSchema}
   PRAGMA application_id = ${applicationId};
   PRAGMA user_version = ${layout};
 `;
@@ -70,6 +72,8 @@ const insertSql = `
   WHERE length = 0 AND excluded.length > 0`;
 
 const fewPieces = 500;
+const knownJobsMax = 1_000;
+const cacheKiB = { written: 2_048, sealed: 256 };
 const columns = "task, attempt, start, at, flags, crc, bytes";
 const ofAttempt = "job = ? AND task = ? AND attempt = ?";
 
@@ -79,6 +83,7 @@ export class LogSegment {
   readonly #db: DatabaseSyncInstance;
   readonly #jobs = new Map<string, number>();
   readonly #sql: ReturnType<typeof prepare>;
+  readonly #bundles: LogBundles | undefined;
   #bytes = 0;
   /** When the last piece arrived, by this master's wall clock. */
   came: number;
@@ -94,7 +99,9 @@ export class LogSegment {
       this.#sql = prepare(this.#db);
       const came = this.#sql.came.get() as { value: number } | undefined;
       this.came = came?.value ?? 0;
-      this.newest = (this.#sql.newest.get() as { id: number | null }).id ?? 0;
+      this.#bundles = LogBundles.of(this.#db);
+      this.newest = this.#newestStored();
+      this.#cache(this.takesMore ? cacheKiB.written : cacheKiB.sealed);
     } catch (error) {
       this.#db.close();
       throw error;
@@ -106,21 +113,67 @@ export class LogSegment {
     return this.#bytes;
   }
 
-  /** Adds the pieces atomically, with ids starting at `first`. */
-  add(pieces: readonly LogPiece[], wall: number, first: number): void {
+  get takesMore(): boolean {
+    return this.#bundles?.isSealed === false;
+  }
+
+  /** Adds the pieces and the bundle atomically, with ids starting at `first`. */
+  add(pieces: readonly LogPiece[], bundle: Bundle, wall: number, first: number): void {
+    const last = first + pieces.length + bundle.pieces.length - 1;
+    this.#inTransaction(() => {
+      for (const [i, piece] of pieces.entries()) this.#insert(first + i, piece);
+      if (bundle.pieces.length > 0) this.#bundles?.add(bundle, last);
+      this.#sql.setCame.run(Math.trunc(wall));
+    });
+    this.came = wall;
+    this.newest = last;
+    this.#bytes = fileBytes(this.file);
+  }
+
+  /** Gives up the memory and the room that only writing needs. */
+  seal(): void {
+    if (!this.takesMore) return;
+    this.#inTransaction(() => this.#bundles?.seal());
+    this.#db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    this.#cache(cacheKiB.sealed);
+    this.#bytes = fileBytes(this.file);
+  }
+
+  /** The other methods do not see these pieces. */
+  bundled(job: string): readonly NumberedPiece[] {
+    return this.#bundles?.piecesOf(job) ?? [];
+  }
+
+  /** Replaces all that a segment in memory holds. */
+  fill(pieces: readonly NumberedPiece[]): void {
+    this.#jobs.clear();
+    this.#inTransaction(() => {
+      this.#db.exec("DELETE FROM pieces; DELETE FROM jobs");
+      for (const piece of pieces) this.#insert(piece.id, piece);
+    });
+    this.newest = this.#newestStored();
+  }
+
+  #inTransaction(change: () => void): void {
     this.#db.exec("BEGIN IMMEDIATE");
     try {
-      for (const [i, piece] of pieces.entries()) this.#insert(first + i, piece);
-      this.#sql.setCame.run(Math.trunc(wall));
+      change();
       this.#db.exec("COMMIT");
     } catch (error) {
       this.#jobs.clear();
       if (this.#db.isTransaction) this.#db.exec("ROLLBACK");
+      this.#bundles?.reload();
       throw error;
     }
-    this.came = wall;
-    this.newest = first + pieces.length - 1;
-    this.#bytes = fileBytes(this.file);
+  }
+
+  #cache(kiB: number): void {
+    this.#db.exec(`PRAGMA cache_size = -${kiB}`);
+  }
+
+  #newestStored(): number {
+    const { id } = this.#sql.newest.get() as { id: number | null };
+    return Math.max(id ?? 0, this.#bundles?.newest ?? 0);
   }
 
   #insert(id: number, { job, task, attempt, from, at, flags, crc, bytes }: LogPiece): void {
@@ -133,20 +186,20 @@ export class LogSegment {
   }
 
   #newJob(job: string): number {
-    const number = Number(this.#sql.newJob.run(job).lastInsertRowid);
-    this.#jobs.set(job, number);
-    return number;
+    return this.#know(job, Number(this.#sql.newJob.run(job).lastInsertRowid));
   }
 
   #jobNumber(job: string): number | undefined {
     const known = this.#jobs.get(job);
     if (known !== undefined) return known;
     const row = this.#sql.job.get(job) as { number: number } | undefined;
-    if (row) {
-      if (this.#jobs.size > 10_000) this.#jobs.clear();
-      this.#jobs.set(job, row.number);
-    }
-    return row?.number;
+    return row && this.#know(job, row.number);
+  }
+
+  #know(job: string, number: number): number {
+    if (this.#jobs.size >= knownJobsMax) this.#jobs.clear();
+    this.#jobs.set(job, number);
+    return number;
   }
 
   /** Removes the pieces of a log that end before `position`. Returns whether there were any. */
@@ -166,7 +219,7 @@ export class LogSegment {
   }
 
   get isEmpty(): boolean {
-    return (this.#sql.newest.get() as { id: number | null }).id === null;
+    return this.#newestStored() === 0;
   }
 
   has(job: string): boolean {
@@ -317,7 +370,6 @@ function configure(db: DatabaseSyncInstance): void {
   db.exec("PRAGMA synchronous = NORMAL");
   db.exec("PRAGMA wal_autocheckpoint = 500");
   db.exec("PRAGMA journal_size_limit = 16777216");
-  db.exec("PRAGMA cache_size = -2048");
   const version = db.prepare("PRAGMA user_version").get() as { user_version: number };
   if (version.user_version === layout) return;
   if (version.user_version !== 0) throw new Error(`its layout is ${version.user_version}`);
@@ -332,7 +384,7 @@ export function isDamage(error: unknown): boolean {
 
 /** The wall time of the last record. */
 function lastTime(bytes: Uint8Array, first: number): number {
-  return new LogRecordReader().push(bytes).findLast(({ at }) => at !== undefined)?.at ?? first;
+  return cutRecords(bytes, bytes.length, { ...logStart, at: first }).after.at;
 }
 
 function fileBytes(file: string): number {

@@ -4,7 +4,12 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { encodePiece, pieceFlags } from "../../../protocol/log-push.ts";
+import {
+  encodePiece,
+  encodePieces,
+  pieceFlags,
+  uncheckedPieces,
+} from "../../../protocol/log-push.ts";
 import { encodeLogRecord, encodeLogTime } from "../../../protocol/log-record.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { jobLines } from "./job-lines.ts";
@@ -62,6 +67,15 @@ function rot(start: number): void {
       bytes[bytes.length - 2] = (bytes.at(-2) ?? 0) ^ 1;
       db.prepare("UPDATE pieces SET bytes = ? WHERE id = ?").run(bytes, id);
       changed++;
+    }
+    const bundles = db.prepare("SELECT number, bytes FROM bundles").all();
+    for (const { number, bytes } of bundles as unknown as { number: number; bytes: Uint8Array }[]) {
+      for (const found of uncheckedPieces(bytes)) {
+        if (found.from !== start) continue;
+        found.bytes[found.bytes.length - 2] = (found.bytes.at(-2) ?? 0) ^ 1;
+        db.prepare("UPDATE bundles SET bytes = ? WHERE number = ?").run(bytes, number);
+        changed++;
+      }
     }
     db.close();
   }
@@ -177,6 +191,73 @@ describe("segments", () => {
   });
 });
 
+describe("the logs of many small jobs", () => {
+  const idOf = (n: number) => n.toString(16).padStart(16, "0");
+  const linesOf = (n: number, after = 0) =>
+    jobLines(segments, { ...everything, job: idOf(n), came: { after, upTo: null } }).lines.map(
+      ({ text }) => text,
+    );
+
+  function push(first: number, count: number): void {
+    const pieces = Array.from({ length: count }, (_, i) => {
+      const bytes = stdout(`line of ${first + i}\n`);
+      return {
+        job: idOf(first + i),
+        task: 0,
+        attempt: 1,
+        from: 0,
+        at: 1,
+        flags: pieceFlags.ends,
+        bytes,
+      };
+    });
+    segments.add(encodePieces(pieces, crc32), 1);
+  }
+
+  test("are found in full segments and in the last, also after a restart", () => {
+    for (let first = 0; first < 4_000; first += 500) push(first, 500);
+    expect(segments.all.length).toBeGreaterThan(1);
+    const some = [0, 777, 2_500, 3_999];
+    const wanted = [...some.map((n) => [`line of ${n}`]), []];
+    expect([...some, 4_000].map((n) => linesOf(n))).toEqual(wanted);
+    const { newest } = segments;
+    segments.close();
+    segments = new LogSegments(dir, 1 << 18);
+    expect([...some, 4_000].map((n) => linesOf(n))).toEqual(wanted);
+    expect(segments.newest).toBe(newest);
+    segments.prune({ before: 0, bytesMax: 0 });
+    expect([linesOf(0), linesOf(3_999)]).toEqual([[], ["line of 3999"]]);
+  });
+
+  test("reach a follower once, although they are pushed twice", () => {
+    expect(linesOf(5)).toEqual([]);
+    push(0, 10);
+    const seen = segments.newest;
+    expect(linesOf(5)).toEqual(["line of 5"]);
+    push(0, 20);
+    expect([linesOf(5), linesOf(5, seen), linesOf(15, seen)]).toEqual([
+      ["line of 5"],
+      [],
+      ["line of 15"],
+    ]);
+  });
+
+  test("go into a new segment after one of 0.6.0, which is still read", () => {
+    segments.add(piece(stdout("old\n"), { task: 1 }), 1);
+    segments.close();
+    const db = new DatabaseSync(join(dir, "00000001.db"));
+    db.exec("DROP TABLE bundles; DROP TABLE buckets");
+    db.close();
+    segments = new LogSegments(dir, 1 << 18);
+    push(0, 1);
+    expect([pages(everything), linesOf(0), segments.all.length]).toEqual([
+      ["old"],
+      ["line of 0"],
+      2,
+    ]);
+  });
+});
+
 describe("lines of a job", () => {
   const mark = (at: number) => Buffer.from(encodeLogTime(at));
 
@@ -241,8 +322,11 @@ describe("lines of a job", () => {
     segments.add(Buffer.concat(pieces), 1);
     rot(30 * length);
     expect(pages(everything)).toHaveLength(599);
+    rot(500 * length); // This one is not in a bundle.
     const { damaged } = jobLines(segments, everything);
-    expect(damaged).toEqual([{ task: 0, attempt: 1, from: 30 * length, length }]);
+    expect(damaged).toEqual(
+      [30, 500].map((n) => ({ task: 0, attempt: 1, from: n * length, length })),
+    );
   });
 
   test("are those since a time", () => {

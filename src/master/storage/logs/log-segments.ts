@@ -5,7 +5,14 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { asError } from "../../../lib/as-error.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { decodePieces, pieceFlags, rollSteps, type LogPiece } from "../../../protocol/log-push.ts";
+import {
+  decodePieces,
+  encodePieces,
+  pieceFlags,
+  rollSteps,
+  type LogPiece,
+} from "../../../protocol/log-push.ts";
+import { isBundled } from "./log-bundles.ts";
 import type { LogAddress, LogBytes, LogExtent, LogRead, PruneAsk } from "./log-calls.ts";
 import { isDamage, LogSegment, type PieceSpan, type StoredPiece } from "./log-segment.ts";
 import { newParts } from "./new-parts.ts";
@@ -25,6 +32,9 @@ export class LogSegments {
   #lastNumber = 0;
   /** The id of the most recent piece. */
   #newest = 0;
+  /** A segment in memory with the bundled pieces of one job, so that they are read like all others. */
+  #unpacked: LogSegment | undefined;
+  #unpackedJob: string | undefined;
 
   constructor(dir: string, segmentBytes: number) {
     this.#dir = dir;
@@ -38,6 +48,17 @@ export class LogSegments {
 
   get all(): readonly LogSegment[] {
     return this.#all;
+  }
+
+  /** The segments that have pieces of a job. The list is good until the next call for another job. */
+  of(job: string): readonly LogSegment[] {
+    const unpacked = (this.#unpacked ??= new LogSegment(":memory:", 0));
+    if (this.#unpackedJob !== job) {
+      this.#unpackedJob = undefined;
+      unpacked.fill(this.#all.flatMap((segment) => segment.bundled(job)));
+      this.#unpackedJob = job;
+    }
+    return [unpacked, ...this.#all].filter((segment) => segment.has(job));
   }
 
   get newest(): number {
@@ -68,7 +89,12 @@ export class LogSegments {
     if (pieces.length === 0) return 0;
     // Ids are based on time so that they keep rising for followers even after all segments are deleted.
     const first = Math.max(this.#newest, Math.trunc(wall) * idsPerMs) + 1;
-    this.#current(wall).add(pieces, wall, first);
+    const small = pieces.filter(isBundled);
+    const isAsSent = small.length === sent.length && small.every((piece, i) => piece === sent[i]);
+    const bundle = { pieces: small, bytes: isAsSent ? body : encodePieces(small, crc32) };
+    const others = pieces.filter((piece) => !isBundled(piece));
+    this.#unpackedJob = undefined;
+    this.#current(wall).add(others, bundle, wall, first);
     this.#newest = first + pieces.length - 1;
     for (const piece of sent) if ((piece.flags & pieceFlags.rolls) !== 0) this.#roll(piece);
     return pieces.length;
@@ -90,7 +116,8 @@ export class LogSegments {
   #current(wall: number): LogSegment {
     const last = this.#all.at(-1);
     const isOld = last !== undefined && last.came > 0 && dayOf(last.came) < dayOf(wall);
-    if (last && !isOld && last.bytes < this.#segmentBytes) return last;
+    if (last?.takesMore && !isOld && last.bytes < this.#segmentBytes) return last;
+    for (const segment of this.#all) segment.seal();
     const number = ++this.#lastNumber;
     const file = join(this.#dir, `${String(number).padStart(8, "0")}.db`);
     const fresh = new LogSegment(file, number);
@@ -107,7 +134,7 @@ export class LogSegments {
   }
 
   #spans(address: LogAddress): readonly PieceSpan[] {
-    const spans = this.#all.flatMap((segment) => segment.spans(address));
+    const spans = this.of(address.job).flatMap((segment) => segment.spans(address));
     return spans.toSorted((a, b) => a.start - b.start);
   }
 
@@ -121,7 +148,7 @@ export class LogSegments {
   }
 
   #end(address: LogAddress): number | null {
-    const [last] = this.#all
+    const [last] = this.of(address.job)
       .flatMap((segment) => segment.lastSpan(address) ?? [])
       .toSorted((a, b) => b.start - a.start || b.length - a.length);
     return last && (last.flags & pieceFlags.ends) !== 0 ? last.start + last.length : null;
@@ -130,7 +157,7 @@ export class LogSegments {
   /** Returns the piece before position `start`, cut off at that position. */
   before(address: LogAddress, start: number): StoredPiece | undefined {
     if (start === 0) return undefined;
-    for (const segment of this.#all) {
+    for (const segment of this.of(address.job)) {
       const piece = segment.at(address, start - 1);
       if (!piece || piece.start >= start) continue;
       return { ...piece, bytes: piece.bytes.subarray(0, start - piece.start) };
@@ -140,7 +167,7 @@ export class LogSegments {
 
   /** Returns null if there are no bytes from that position on and the log's end is unknown. */
   read({ from, ...address }: LogRead): LogBytes | null {
-    const withJob = this.#all.filter((segment) => segment.has(address.job));
+    const withJob = this.of(address.job);
     const end = this.#end(address);
     const chunks: Uint8Array[] = [];
     let offset = from;
@@ -174,6 +201,7 @@ export class LogSegments {
   }
 
   prune({ before, bytesMax }: PruneAsk): { segments: number; bytes: number } {
+    this.#unpackedJob = undefined;
     const was = this.bytes;
     let segments = 0;
     let bytes = was;
@@ -198,6 +226,8 @@ export class LogSegments {
 
   close(): void {
     for (const segment of this.#all) segment.close();
+    this.#unpacked?.close();
+    this.#unpacked = this.#unpackedJob = undefined;
     this.#all = [];
   }
 }

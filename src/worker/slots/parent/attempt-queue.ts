@@ -4,6 +4,7 @@
 
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
+import type { AttemptLog } from "../../logs/attempt-log.ts";
 import type { SlotAttempt } from "../executor.ts";
 
 /** Enough work to keep a slot busy until the worker's next turn. */
@@ -49,6 +50,8 @@ export interface SentAttempt {
   readonly job: JobDescriptor;
   done: boolean;
   logBytes: number;
+  /** Set at the first output. The process may go on printing long after the attempt has ended. */
+  log?: AttemptLog;
   verdict: Verdict | undefined;
   /** The attempt's processes got a termination signal from outside the worker. */
   interrupted: boolean;

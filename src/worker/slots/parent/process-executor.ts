@@ -11,7 +11,7 @@ import type { StdinPiece } from "../../../protocol/model.ts";
 import type { Executor, Slot, SlotHandlers } from "../executor.ts";
 import { AttemptLogs } from "../../logs/attempt-logs.ts";
 import { readLog, type LogFilePart, type LogQuery } from "../../logs/log-reader.ts";
-import { removeOldLogs } from "../../logs/log-retention.ts";
+import { LogRetention } from "../../logs/log-retention.ts";
 import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import { LocalInputs } from "./local-inputs.ts";
 import { MemoryWatch } from "./memory-watch.ts";
@@ -27,7 +27,6 @@ import type { SlotCode } from "../shared/wire.ts";
 const recycleAfterDefault = 100_000;
 /** Very short tasks reach that count every second, and starting slots would take much of the CPU. */
 const recycleAgeMsDefault = 600_000;
-const retentionMs = 3_600_000;
 const closeMs = 10_000;
 const noPipes = "could not create pipes, so tasks cannot open /dev/stdout; is `mkfifo` installed?";
 const noPasses = "could not open a port on loopback, so commands get no SKEIN_URL";
@@ -92,7 +91,7 @@ class ProcessExecutor implements SlotExecutor {
   readonly #support: SlotSupport;
   readonly #slots = new Set<ProcessSlot>();
   readonly #files = new Map<PayloadHash, Promise<string>>();
-  readonly #retention: NodeJS.Timeout;
+  readonly #retention: LogRetention;
   #onEmpty: (() => void) | undefined;
   #yields = false;
 
@@ -128,9 +127,8 @@ class ProcessExecutor implements SlotExecutor {
       isLeaving: options.isLeaving ?? (() => false),
       codeOf: (job, folder) => this.#codeOf(job, folder),
     };
-    this.#retention = setInterval(() => void this.#removeOldLogs(), retentionMs);
-    this.#retention.unref();
-    void this.#removeOldLogs();
+    const { retentionClock } = options;
+    this.#retention = new LogRetention({ logs: this.logs, clock, retentionClock, log });
   }
 
   get logs(): AttemptLogs {
@@ -196,7 +194,7 @@ class ProcessExecutor implements SlotExecutor {
   }
 
   async close(): Promise<void> {
-    clearInterval(this.#retention);
+    this.#retention.stop();
     const empty = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
       setTimeout(resolve, closeMs).unref();
@@ -205,7 +203,7 @@ class ProcessExecutor implements SlotExecutor {
     if (this.#slots.size > 0) await empty;
     this.#support.pipes.close();
     await this.#support.inputs.close();
-    await this.#support.logs.flushed();
+    await this.#support.logs.close();
   }
 
   async #codeOf({ code }: JobDescriptor, folder: string): Promise<SlotCode> {
@@ -248,23 +246,6 @@ class ProcessExecutor implements SlotExecutor {
       await rename(draft, module);
     }
     return module;
-  }
-
-  async #removeOldLogs(): Promise<void> {
-    const { logs, clock } = this.#support;
-    const now = clock.wall();
-    const believed = this.#options.retentionClock?.wall() ?? 0;
-    try {
-      const removed = await removeOldLogs({
-        folder: logs.folder,
-        now,
-        believed,
-        spare: logs.openJobs(),
-      });
-      if (removed.length > 0) this.#options.log.info("removed old logs", { jobs: removed.length });
-    } catch (error) {
-      this.#options.log.warn("old logs could not be removed; trying again in an hour", { error });
-    }
   }
 }
 

@@ -306,7 +306,8 @@ export class ProcessSlot implements Slot {
     if (bytes.length === 0) return;
     const { job, given } = entry;
     const logs = this.#support.logs;
-    entry.logBytes += logs.append(job.id, given.task, given.attempt, { stream, bytes });
+    entry.log ??= logs.of({ job: job.id, task: given.task, attempt: given.attempt });
+    entry.logBytes += logs.print(entry.log, { stream, bytes });
     if (entry.done) logs.ended(job.id, given.task, given.attempt);
     if (!logs.behind) return;
     this.#child.pause();

@@ -1,0 +1,89 @@
+// One attempt's log in the worker's memory. It turns output into records (protocol/log-record.ts), and holds
+// them until attempt-logs.ts has written them.
+
+import { type LogPlace, logStart, recordBytesMax } from "../../protocol/log-push.ts";
+import { encodeLogRecord, encodeLogTime, type LogRecord } from "../../protocol/log-record.ts";
+import type { AttemptAddress } from "./log-address.ts";
+import type { OwnFile } from "./own-file.ts";
+
+/** The resolution of timestamps in a log. */
+const markMs = 50;
+
+export class AttemptLog {
+  readonly address: AttemptAddress;
+  readonly key: string;
+  /**
+   * All that is written of the log, until it is in a file of its own. It is a Latin-1 string, because a small
+   * buffer costs more, and keeps the larger one alive that it was cut from.
+   */
+  short: string | undefined;
+  /** The context at the end of `short`. */
+  place: LogPlace = logStart;
+  /** Set once the log is no longer short. */
+  file: OwnFile | undefined;
+  /** The position up to which the log is on the disk. */
+  written = 0;
+  pendingBytes = 0;
+  /** The time mark that is in force where the pending records begin. */
+  pendingAt = 0;
+  isOpen = false;
+  isWriting = false;
+  isCut = false;
+  /** The last write failed: its output is lost, and the log does not say so yet. */
+  hasLost = false;
+  hasEnded = false;
+  /** The final retry after the attempt ended has been made. */
+  hasRetried = false;
+  #pending: Uint8Array[] = [];
+  #markedAt = 0;
+  #printedBytes = 0;
+
+  constructor(address: AttemptAddress, key: string) {
+    this.address = address;
+    this.key = key;
+    this.short = address.rolls ? undefined : "";
+  }
+
+  /** Returns how many bytes were kept. At the size limit, a final record says that the log was cut. */
+  add({ stream, bytes }: LogRecord, wall: number, bytesMax: number): number {
+    const room = this.address.rolls ? Infinity : bytesMax - this.#printedBytes;
+    const kept = bytes.length > room ? bytes.subarray(0, room) : bytes;
+    this.#printedBytes += kept.length;
+    if (kept.length > 0 && Math.abs(wall - this.#markedAt) >= markMs) {
+      this.#markedAt = wall;
+      this.#push(encodeLogTime(wall));
+    }
+    for (let from = 0; from < kept.length; from += recordBytesMax) {
+      const part = kept.length > recordBytesMax ? kept.subarray(from, from + recordBytesMax) : kept;
+      this.#push(encodeLogRecord(stream, part));
+    }
+    if (kept.length < bytes.length) {
+      this.isCut = true;
+      this.#push(note(`the output was cut here: an attempt's log holds ${bytesMax} bytes`));
+    }
+    return kept.length;
+  }
+
+  #push(record: Uint8Array): void {
+    this.#pending.push(record);
+    this.pendingBytes += record.length;
+  }
+
+  /** Returns the records for the next write. */
+  take(): Buffer {
+    const records = this.#pending;
+    if (this.hasLost) {
+      // The note repeats the last timestamp, which may have been lost too.
+      const words = "output is missing here: it could not be written to the worker's disk";
+      records.unshift(encodeLogTime(this.pendingAt), note(words));
+    }
+    this.#pending = [];
+    this.pendingBytes = 0;
+    this.pendingAt = this.#markedAt;
+    return Buffer.concat(records);
+  }
+}
+
+function note(words: string): Uint8Array {
+  return encodeLogRecord("stderr", Buffer.from(`\n[skein] ${words}\n`));
+}
