@@ -42,6 +42,8 @@ export const inputOf = (n: number): Input => ({
 });
 export const keyOf = (n: number): string => `order-${n}`;
 export const labelsOf = (n: number) => ({ order: String(n), customer: `c${n % 1_000}` });
+/** The peers have no labels, so their jobs carry them in their data. */
+export const dataOf = (n: number) => ({ ...inputOf(n), labels: labelsOf(n) });
 export const lineOf = ({ n, to }: Input): string => `sent message ${n} to ${to}`;
 
 export function childrenOf(parent: number): number[] {
@@ -55,6 +57,10 @@ export function total(numbers: readonly number[]): number {
 export function checkResult(work: Work, n: number, result: unknown): void {
   const right = isFlow(work) ? total(childrenOf(n)) : n;
   if (result !== right) throw new Error(`job ${n} gave ${String(result)}, not ${right}`);
+}
+
+export function checkLog(n: number, log: string): void {
+  if (log.trim() !== lineOf(inputOf(n))) throw new Error(`job ${n} logged "${log}"`);
 }
 
 let arrived = 0;

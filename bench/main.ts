@@ -1,11 +1,11 @@
 /**
  * `npm run bench`: Skein's goals, beside its peers (goals.ts).
- * `npm run bench -- jobs …`: one job for each call, beside BullMQ (jobs/main.ts).
+ * `npm run bench -- jobs …`: many small jobs and flows, beside BullMQ and graphile-worker (jobs/main.ts).
  * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
  * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
  * `npm run bench -- data …`: large files between workers, against the limit of their links (data/main.ts).
  * `npm run bench -- calls …`: calls to services, beside nginx and during faults (calls/main.ts).
- * `npm run bench -- work …`: flows beside BullMQ, schedules and gangs (work/main.ts).
+ * `npm run bench -- work …`: children, schedules and gangs (work/main.ts).
  * `npm run bench -- replay …`: what-if against real second runs (replay/main.ts).
  * `npm run bench -- past …`: answers about the past, and what they cost a working cluster (past/main.ts).
  * `npm run bench -- failover …`: recovery times after masters and workers die (failover/main.ts).

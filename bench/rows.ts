@@ -5,11 +5,18 @@ export interface Row {
   readonly what: string;
   readonly value: number;
   readonly unit: string;
-  readonly goal?: { readonly atMost: number } | { readonly atLeast: number };
+  /** With a `target`, `atLeast` is the floor that is owed. */
+  readonly goal?:
+    | { readonly atMost: number }
+    | { readonly atLeast: number; readonly target?: number };
   /** What a reader needs besides the figure, such as both sides of a ratio. */
   readonly note?: string;
   /** Skein's figure and that of what it is compared with, if the note has both. */
   readonly sides?: readonly [number, number];
+  /** What Skein, BullMQ and graphile-worker each reached, as the manual shows it. */
+  readonly cells?: readonly string[];
+  /** How long the shortest round lasted. */
+  readonly seconds?: number;
   /** Beside a median, if no other row has it. */
   readonly p99?: number;
   readonly samples: readonly number[];
@@ -43,8 +50,12 @@ function verdictOf({ value, goal }: Row): string {
   if (!goal) return "";
   const isMet = "atMost" in goal ? value <= goal.atMost : value >= goal.atLeast;
   const wanted = "atMost" in goal ? `≤ ${figure(goal.atMost)}` : `≥ ${figure(goal.atLeast)}`;
-  return `${wanted}, ${isMet ? "met" : "missed"}`;
+  const verdict = `${wanted}, ${wordOf(isMet)}`;
+  if ("atMost" in goal || goal.target === undefined) return verdict;
+  return `${verdict}; target ${figure(goal.target)}, ${wordOf(value >= goal.target)}`;
 }
+
+const wordOf = (isMet: boolean): string => (isMet ? "met" : "missed");
 
 /** Rounds to three significant digits. */
 export function figure(value: number): string {

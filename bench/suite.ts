@@ -11,20 +11,32 @@ import { formatRows, rowsAsMarkdown, type Row } from "./rows.ts";
 type Measures = Readonly<Record<string, () => Promise<Row | readonly Row[]>>>;
 
 const flag = { type: "boolean", default: false } as const;
-const options = { quick: flag, "no-peers": flag, save: flag, only: { type: "string" } } as const;
+export const suiteOptions = {
+  quick: flag,
+  "no-peers": flag,
+  save: flag,
+  only: { type: "string" },
+} as const;
 
 export async function runSuite(
   suite: string,
   args: readonly string[],
   measuresOf: (quick: boolean, withPeers: boolean) => Measures,
 ): Promise<void> {
-  const { values } = parseArgs({ args: [...args], options });
+  const { values } = parseArgs({ args: [...args], options: suiteOptions });
   const all = measuresOf(values.quick, !values["no-peers"]);
   const wanted = values.only?.split(",") ?? Object.keys(all);
-  const unknown = wanted.find((name) => !Object.hasOwn(all, name));
-  if (unknown !== undefined) {
-    throw new Error(`--only takes ${Object.keys(all).join(", ")}, not "${unknown}".`);
-  }
+  await runMeasures(suite, all, wanted, args.length === 0 || (values.save && !values.quick));
+}
+
+/** A measurement that cannot run here says why, and gives no rows. */
+export async function runMeasures(
+  suite: string,
+  all: Measures,
+  wanted: readonly string[],
+  isSaved: boolean,
+): Promise<void> {
+  checkOnly(wanted, Object.keys(all));
   const rows: Row[] = [];
   for (const [name, measure] of Object.entries(all)) {
     if (!wanted.includes(name)) continue;
@@ -32,12 +44,16 @@ export async function runSuite(
     const measured = [await measure()].flat();
     console.error(formatRows(measured));
     rows.push(...measured);
-    if (args.length === 0 || (values.save && !values.quick))
-      save(suite, Object.keys(all), name, measured);
+    if (isSaved && measured.length > 0) save(suite, Object.keys(all), name, measured);
   }
   console.log(
     `\n${formatRows(rows)}\n\nMachine: ${describeMachine()}. Compare timings only within one run.`,
   );
+}
+
+export function checkOnly(wanted: readonly string[], names: readonly string[]): void {
+  const unknown = wanted.find((name) => !names.includes(name));
+  if (unknown !== undefined) throw new Error(`--only takes ${names.join(", ")}, not "${unknown}".`);
 }
 
 /** The file of a suite in bench/results, which has each measurement under its name. */

@@ -1,7 +1,8 @@
-/** Fills the tables of docs/performance.md from bench/results, so that no figure is copied by hand. */
+/** Fills the tables of docs/performance.md and README.md from bench/results, so that no figure is copied by hand. */
 import { readFileSync } from "node:fs";
 import { withSection } from "./document.ts";
 import type { Report } from "./failover/report.ts";
+import { mainShapes, shapes } from "./jobs/shapes.ts";
 import { figure, type Row } from "./rows.ts";
 import type { Saved } from "./suite.ts";
 
@@ -15,12 +16,65 @@ type Line = readonly [what: string, own: Found, ...peers: (Found | undefined)[]]
 
 export function withFigures(page: string): string {
   const tables = {
+    jobs: jobsTable(),
     tasks: table(["BullMQ", "graphile-worker"], taskLines()),
     failover: table(["BullMQ"], failoverLines()),
     services: table(["nginx"], serviceLines()),
     size: table([], sizeLines()),
   };
   return Object.entries(tables).reduce((text, [name, one]) => withSection(text, name, one), page);
+}
+
+/** The README has the main rows of small jobs, and every other one that Skein loses. */
+export function withSpeed(readme: string): string {
+  const shown = jobRows().filter(({ name, row }) => mainShapes.includes(name) || isLost(row));
+  const ofJobs = shown.map(({ cells }) => [...cells.slice(0, 3), "`npm run bench -- jobs`"]);
+  const others = [...taskLines().slice(0, 2), ...failoverLines().slice(0, 1)];
+  const lines = [
+    ["on one machine with 2 cores", "Skein on SQLite", "BullMQ on Redis", "command"],
+    ["---", "---:", "---:", "---"],
+    ...ofJobs,
+    ...others.map(([what, own, peer]) => [what, own.text, peer?.text ?? "", "`npm run bench`"]),
+    ["time that a gateway adds to a call, p50", addedTime().text, "", "`npm run bench -- calls`"],
+    [
+      "512 MiB to 16 workers, as a multiple of one transfer",
+      toMany().text,
+      "",
+      "`npm run bench -- data`",
+    ],
+  ];
+  return withSection(readme, "speed", markdownOf(lines));
+}
+
+function isLost({ sides, value, goal }: Row): boolean {
+  return sides !== undefined && (goal && "atMost" in goal ? value > 1 : value < 1);
+}
+
+function jobsTable(): string {
+  const rows = jobRows();
+  const whens = [...new Set(rows.map(({ when }) => when))].join("; ");
+  const lines = [
+    ["what", "Skein", "BullMQ", "graphile-worker", "Skein ÷ BullMQ"],
+    ["---", "---:", "---:", "---:", "---:"],
+    ...rows.map(({ row, cells }) => [...cells, row.sides ? figure(row.value) : ""]),
+  ];
+  return `${markdownOf(lines)}\n\nMeasured: ${whens}.`;
+}
+
+/** Every row that was measured, the shapes first. Its cells are its title and the figures of the three systems. */
+function jobRows() {
+  const saved = read("jobs") as Saved; // as suite.ts wrote it
+  const names = new Set([...Object.keys(shapes), ...Object.keys(saved)]);
+  return [...names].flatMap((name) => {
+    const { date = "", version, rows = [] } = saved[name] ?? {};
+    return rows.map((row) => {
+      const rates = row.sides?.map((rate) => `${figure(rate)} /s`);
+      const [own = `${figure(row.value)} ${row.unit}`, bullmq = "", graphile = ""] =
+        row.cells ?? rates ?? [];
+      const cells = [row.what.replace(" ÷ BullMQ", ""), own, bullmq, graphile];
+      return { name, row, cells, when: whenOf(date, version) };
+    });
+  });
 }
 
 function taskLines(): Line[] {
@@ -48,11 +102,6 @@ function taskLines(): Line[] {
       p99(/always: one task/),
       p99(/tuned preset: one task/),
     ],
-    ["one job for each call", ...sides("jobs", /go on/)],
-    ["one job for each call, waiting for its result", ...sides("jobs", /wait for each/)],
-    ["flows by `ctx.skein.map`", ...sides("work", /by `ctx.skein.map`/)],
-    ["flows by ten `ctx.skein.run`", ...sides("work", /by ten/)],
-    ["flows by `after`", ...sides("work", /by `after`/)],
   ];
 }
 
@@ -71,15 +120,18 @@ function failoverLines(): Line[] {
   ];
 }
 
+const addedTime = () => find("calls", /^time added at the median,/);
+const toMany = () => find("data", /to 16 workers/);
+
 function serviceLines(): Line[] {
   return [
-    ["time that a gateway adds to a call, p50", find("calls", /^time added at the median,/)],
+    ["time that a gateway adds to a call, p50", addedTime()],
     ["calls through one gateway", ...sides("calls", /^calls a second/)],
     ["CPU time for a call, as a multiple of nginx's", find("calls", /for a call ÷ nginx/)],
     ["failed calls while a version is deployed", find("calls", /is deployed/)],
     ["512 MiB from worker to worker", find("data", /one core each/), find("data", /HTTP, and SHA/)],
     ["the same by TLS", find("data", /^the same by TLS/), find("data", /TLS, and SHA/)],
-    ["512 MiB to 16 workers, as a multiple of one transfer", find("data", /to 16 workers/)],
+    ["512 MiB to 16 workers, as a multiple of one transfer", toMany()],
   ];
 }
 
@@ -101,7 +153,11 @@ function table(peers: readonly string[], lines: readonly Line[]): string {
     const whens = new Set([own, ...others].flatMap((one) => one?.when ?? []));
     return [what, own.text, ...peers.map((_, at) => others[at]?.text ?? ""), [...whens].join("; ")];
   });
-  return [head, rule, ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+  return markdownOf([head, rule, ...rows]);
+}
+
+function markdownOf(lines: readonly (readonly string[])[]): string {
+  return lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }
 
 function find(suite: string, what: RegExp): Found & { readonly row: Row } {

@@ -9,10 +9,17 @@ let caller: Caller;
 let isSampled = false;
 const samples: [n: number, id: string][] = [];
 
+/** A program loads only the library that it calls. */
+const openers = {
+  Skein: async () => (await import("./skein.ts")).openSkeinCaller,
+  BullMQ: async () => (await import("./bullmq.ts")).openBullmqCaller,
+  "graphile-worker": async () => (await import("./graphile.ts")).openGraphileCaller,
+};
+
 const methods = {
-  async open(_system: SystemName, address: unknown, setup: Setup): Promise<void> {
+  async open(system: SystemName, address: unknown, setup: Setup): Promise<void> {
     // The address is the one that this system's servers gave.
-    caller = await (await import("./skein.ts")).openSkeinCaller(address as never, setup);
+    caller = await (await openers[system]())(address as never, setup);
     isSampled = setup.work !== "answer" && setup.work !== "delayed";
   },
 
@@ -30,7 +37,7 @@ const methods = {
   },
 
   async check(): Promise<void> {
-    await Promise.all(samples.splice(0).map(([n, id]) => caller.check(n, id)));
+    await Promise.all(samples.splice(0).map(async ([n, id]) => caller.check?.(n, id)));
   },
 };
 export type CallerProgram = typeof methods;

@@ -2,14 +2,16 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Closer } from "../../src/lib/closer.ts";
-import { statFields } from "../../src/lib/proc.ts";
 import { descendantsOf } from "../../test/processes/tools.ts";
 import { total } from "../application.ts";
 import { makeTemporaryDirectory } from "../peers/cleanup.ts";
 import { profiled, profileHook } from "../profiled.ts";
 import { figure } from "../rows.ts";
-import { Side, type Load } from "./side.ts";
+import type { Shape } from "./shapes.ts";
+import { Side } from "./side.ts";
 import { startSkein } from "./skein.ts";
+import { withDisk } from "./slow-disk.ts";
+import { ticksOf, ticksOfEndedChildren } from "./usage.ts";
 
 export interface CpuOptions {
   readonly seconds: number;
@@ -19,7 +21,9 @@ export interface CpuOptions {
 }
 
 /** Returns the lines to print. */
-export async function measureCpu(name: string, load: Load, options: CpuOptions): Promise<string> {
+export async function measureCpu(name: string, shape: Shape, options: CpuOptions): Promise<string> {
+  const load = withDisk(shape);
+  if ("absent" in load) return `${name} is skipped: ${load.absent}`;
   await using open = new Closer();
   const threads = join(makeTemporaryDirectory("threads"), "threads");
   if (options.profile !== undefined) mkdirSync(options.profile, { recursive: true });
@@ -33,7 +37,11 @@ export async function measureCpu(name: string, load: Load, options: CpuOptions):
   const side = await Side.open(open, { system: "Skein", servers, load, env });
   await side.runFor(options.warmSeconds);
   const [before, run, after] = await profiled(profile, async () => {
-    return [ticksOf(side, threads), await side.runFor(options.seconds), ticksOf(side, threads)];
+    return [
+      ticksByPart(side, threads),
+      await side.runFor(options.seconds),
+      ticksByPart(side, threads),
+    ];
   });
   await side.check();
   const lines = [...after].flatMap(([part, ticks]) => {
@@ -46,21 +54,18 @@ export async function measureCpu(name: string, load: Load, options: CpuOptions):
 }
 
 /** The CPU time of each part so far, in hundredths of a second. */
-function ticksOf(side: Side, threadsFile: string): Map<string, number> {
+function ticksByPart(side: Side, threadsFile: string): Map<string, number> {
   const [master = 0, worker = 0] = side.servers.pids();
-  const ticks = new Map([["master's loop", own(`${master}/task/${master}`)]]);
+  const ticks = new Map([["master's loop", ticksOf(`${master}/task/${master}`)]]);
   const threads = readFileSync(threadsFile, "utf8").trim().split("\n");
   for (const [id, name] of threads.map((line) => line.split(" "))) {
     const part = `master's ${name}`;
-    ticks.set(part, (ticks.get(part) ?? 0) + own(`${master}/task/${id}`));
+    ticks.set(part, (ticks.get(part) ?? 0) + ticksOf(`${master}/task/${id}`));
   }
-  ticks.set("master's other threads (V8)", own(master) - total([...ticks.values()]));
-  ticks.set("worker", own(worker));
+  ticks.set("master's other threads (V8)", ticksOf(master) - total([...ticks.values()]));
+  ticks.set("worker", ticksOf(worker));
   const family = descendantsOf(worker);
-  ticks.set("slots", total(family.slice(1).map(own)) + total(family.map(ofEndedChildren)));
+  ticks.set("slots", total(family.slice(1).map(ticksOf)) + total(family.map(ticksOfEndedChildren)));
   ticks.set("all servers", total([...ticks.values()]));
-  return ticks.set("client", total(side.programs.map(({ pid }) => own(pid))));
+  return ticks.set("client", total(side.programs.map(({ pid }) => ticksOf(pid))));
 }
-
-const own = (path: number | string) => total((statFields(path) ?? []).slice(11, 13).map(Number));
-const ofEndedChildren = (pid: number) => total((statFields(pid) ?? []).slice(13, 15).map(Number));

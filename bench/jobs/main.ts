@@ -1,26 +1,76 @@
-/** `npm run bench -- jobs --cpu [--only stream] [--seconds 3] [--warm 2] [--profile DIR]` */
+/**
+ * `npm run bench -- jobs [--main | --only NAMES] [--seconds 20] [--warm 5] [--rounds 5] [--no-peers] [--save]`
+ *
+ * Many small jobs as a web application sends them, beside BullMQ and graphile-worker. All sync every commit to disk.
+ * A peer is left out if its server is not installed.
+ *
+ * - `--main --seconds 6` measures the six rows that lead the README in about 15 minutes.
+ * - `--only archive` first fills an archive with ten million jobs, so it runs only when it is named.
+ * - `--quick` only shows that it all runs.
+ *
+ * `npm run bench -- jobs --cpu [--only stream] [--seconds 3] [--warm 2] [--profile DIR]`
+ *
+ * Runs only Skein, and prints the CPU time that each process and thread needs for one job.
+ */
 import { parseArgs } from "node:util";
+import { describeStorage } from "../peers/servers.ts";
+import { checkOnly, runMeasures, suiteOptions } from "../suite.ts";
+import { compare, type Plan } from "./compare.ts";
 import { measureCpu } from "./cpu.ts";
-import { shapes, type Shape } from "./shapes.ts";
+import { mainShapes, shapes } from "./shapes.ts";
+import { crowd, fullArchive, manyDelayed } from "./sizes.ts";
+
+const [flag, text] = [{ type: "boolean" }, { type: "string" }] as const;
+const options = {
+  ...suiteOptions,
+  main: flag,
+  cpu: flag,
+  seconds: text,
+  warm: text,
+  rounds: text,
+  profile: text,
+};
+
+const defaults = {
+  whole: { rounds: 5, seconds: 20, warm: 5 },
+  quick: { rounds: 1, seconds: 0.2, warm: 0.1 },
+  cpu: { rounds: 1, seconds: 3, warm: 2 },
+};
 
 export async function runJobs(args: readonly string[]): Promise<void> {
-  const text = (value: string) => ({ type: "string", default: value }) as const;
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      cpu: { type: "boolean" },
-      only: text("stream"),
-      seconds: text("3"),
-      warm: text("2"),
-      profile: { type: "string" },
-    },
-  });
-  const all = new Map<string, Shape>(Object.entries(shapes));
-  all.set("delayed", { what: "", work: "delayed", callers: 64 });
-  for (const name of values.only.split(",")) {
-    const shape = all.get(name);
-    if (!shape) throw new Error(`--only takes ${[...all.keys()].join(", ")}, not "${name}".`);
-    const times = { seconds: Number(values.seconds), warmSeconds: Number(values.warm) };
-    console.log(await measureCpu(name, shape, { ...times, profile: values.profile }));
+  const { values } = parseArgs({ args: [...args], options });
+  const { quick, cpu, profile } = values;
+  if (profile !== undefined && !cpu) throw new Error("--profile needs --cpu.");
+  const numberOf = (name: keyof typeof defaults.whole) => {
+    const value = Number(values[name] ?? defaults[quick ? "quick" : cpu ? "cpu" : "whole"][name]);
+    if (value > 0 && Number.isFinite(value)) return value;
+    throw new Error(`--${name} takes a number above 0, not "${values[name]}".`);
+  };
+  const plan: Plan = {
+    rounds: numberOf("rounds"),
+    seconds: numberOf("seconds"),
+    warmSeconds: numberOf("warm"),
+    scale: quick ? 0.01 : 1,
+    withPeers: !values["no-peers"],
+  };
+  const named = values.only?.split(",") ?? (values.main ? mainShapes : undefined);
+  if (cpu) return printCpu(named ?? ["stream"], plan, profile);
+  if (describeStorage() !== "") console.error(`All sides sync every commit${describeStorage()}.`);
+  const all = {
+    ...Object.fromEntries(
+      Object.entries(shapes).map(([name, shape]) => [name, () => compare(shape, plan)]),
+    ),
+    crowd: () => crowd(plan),
+    million: () => manyDelayed(plan),
+    archive: () => fullArchive(plan),
+  };
+  const wanted = named ?? Object.keys(all).filter((name) => quick || name !== "archive");
+  await runMeasures("jobs", all, wanted, args.length === 0 || (values.save && !quick));
+}
+
+async function printCpu(wanted: readonly string[], plan: Plan, profile: string | undefined) {
+  checkOnly(wanted, Object.keys(shapes));
+  for (const [name, shape] of Object.entries(shapes)) {
+    if (wanted.includes(name)) console.log(await measureCpu(name, shape, { ...plan, profile }));
   }
 }

@@ -7,6 +7,8 @@ export interface Shape extends Load {
   readonly goal?: { readonly atLeast: number; readonly target: number };
   /** Every fsync of every server takes this much longer. */
   readonly syncMs?: number;
+  /** A round is this many jobs on new servers, instead of a time. */
+  readonly jobs?: number;
 }
 
 const goal = (atLeast: number, target: number) => ({ goal: { atLeast, target } });
@@ -28,6 +30,13 @@ export const shapes = {
     what: `jobs that wait ${waitMs} ms, 200 at once`,
     work: "waiting",
     atOnce: 200,
+    ...goal(1, 1.5),
+  },
+  delayed: {
+    ...stream,
+    what: "submitting 50,000 delayed jobs",
+    work: "delayed",
+    jobs: 50_000,
     ...goal(1, 1.5),
   },
   after: { ...stream, what: `${flows} by \`after\``, work: "after", ...goal(1.5, 3) },
@@ -64,3 +73,13 @@ export const shapes = {
     work: "answer",
   },
 } as const satisfies Record<string, Shape>;
+
+/** The rows that the README always shows. */
+export const mainShapes: readonly string[] = [
+  "stream",
+  "slow-disk",
+  "answer",
+  "waiting",
+  "delayed",
+  "after",
+] satisfies (keyof typeof shapes)[];

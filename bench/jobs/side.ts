@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Closer } from "../../src/lib/closer.ts";
+import { limits } from "../../src/protocol/limits.ts";
 import { startProgram, type Program } from "../program.ts";
 import type { CallerProgram } from "./caller-program.ts";
 import type { Servers, Setup, SystemName } from "./system.ts";
@@ -51,17 +52,23 @@ export class Side {
     return new Side(servers, programs, load);
   }
 
+  /** How many more jobs or flows a cluster of Skein has keys for. The peers get no more than that either. */
+  get room(): number {
+    return limits.userKeysMax / (this.#load.work === "after" ? 2 : 1) - this.sent;
+  }
+
   /**
-   * Runs for at least that long. Callers that do not wait could submit far more in that time than the servers can
-   * run, so the last rate decides how many jobs they send.
+   * Runs for at least that long, unless the keys run out. Callers that do not wait could submit far more in that
+   * time than the servers can run, so the last rate decides how many jobs they send.
    */
   async runFor(wantedSeconds: number): Promise<Run> {
     const least = Math.max(this.#load.callers * this.programs.length, this.#load.atOnce ?? 0);
     let [jobs, seconds] = [0, 0];
-    while (seconds < wantedSeconds) {
+    while (seconds < wantedSeconds && this.room > 0) {
       // A short batch would mostly measure its own start and end.
       const nextSeconds = Math.max(1.1 * (wantedSeconds - seconds), wantedSeconds / 4);
-      const batch = await this.run(Math.max(least, Math.ceil(this.rate * nextSeconds)));
+      const wanted = Math.max(least, Math.ceil(this.rate * nextSeconds));
+      const batch = await this.run(Math.min(wanted, this.room));
       jobs += batch.jobs;
       seconds += batch.seconds;
     }

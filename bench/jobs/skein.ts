@@ -1,5 +1,5 @@
 /** Skein's side: one master on SQLite and one worker, with their default settings. */
-import { connect, type Skein, type Task } from "skein";
+import { connect, type Skein, type SubmitOptions, type Task } from "skein";
 import type { Closer } from "../../src/lib/closer.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import * as app from "../application.ts";
@@ -20,20 +20,24 @@ const jobsEach: Partial<Record<app.Work, number>> = {
   running: 1 + app.childrenEach,
 };
 
-export async function startSkein(open: Closer, setup: Setup): Promise<SkeinServers> {
+/** `dir` is a data directory to go on with. It is deleted with the cluster. */
+export async function startSkein(open: Closer, setup: Setup, dir?: string): Promise<SkeinServers> {
   const { work, atOnce, env = {} } = setup;
   // With one cpu there is one shared slot, so that as many jobs wait at once as in a peer's worker.
   const cpus = atOnce === undefined ? 2 : 1;
-  const cluster = open.use(await ProcessCluster.start({ workers: 1, cpus, env: () => env }));
+  const cluster = open.use(
+    await ProcessCluster.start({ workers: 1, cpus, env: () => env, ...(dir && { dir }) }),
+  );
   const { client } = open.use(await cluster.connect());
   const filter = `queue:default state:${work === "delayed" ? "unfinished" : "succeeded"}`;
-  const each = jobsEach[work] ?? 1;
+  // The archive answers, so a master cannot gain by writing to it later.
+  const count = async () => (await client.jobs({ filter, limit: 1 })).total ?? 0;
+  const before = await count();
   return {
     cluster,
     address: { url: cluster.url, token: cluster.token },
     pids: () => [cluster.master.pid ?? 0, cluster.worker("w1").pid ?? 0],
-    // The archive answers, so a master cannot gain by writing to it later.
-    missing: async (sent) => sent - ((await client.jobs({ filter, limit: 1 })).total ?? 0) / each,
+    missing: async (sent) => sent - ((await count()) - before) / (jobsEach[work] ?? 1),
   };
 }
 
@@ -48,16 +52,19 @@ export async function openSkeinCaller(address: Address, setup: Setup): Promise<C
       if (work !== "printing") return;
       let log = "";
       for await (const { bytes } of job.logs(0)) log += Buffer.from(bytes).toString();
-      if (log.trim() !== app.lineOf(app.inputOf(n))) throw new Error(`job ${n} logged "${log}"`);
+      app.checkLog(n, log);
     },
   };
 }
 
-function senderOf(skein: Skein, { work, atOnce = 0 }: Setup): Caller["send"] {
-  const own = (n: number) => ({ key: app.keyOf(n), labels: app.labelsOf(n) });
-  const submits = (twenty: readonly Task<app.Input, number>[], delay?: number) => {
+function senderOf(skein: Skein, { work, atOnce, withoutKeys }: Setup): Caller["send"] {
+  const own = (n: number) => ({
+    key: withoutKeys ? undefined : app.keyOf(n),
+    labels: app.labelsOf(n),
+  });
+  const submits = (twenty: readonly Task<app.Input, number>[], more?: SubmitOptions) => {
     return async (n: number) =>
-      (await skein.submit(app.pick(twenty, n), app.inputOf(n), { ...own(n), delay })).id;
+      (await skein.submit(app.pick(twenty, n), app.inputOf(n), { ...own(n), ...more })).id;
   };
   switch (work) {
     case "answer":
@@ -74,9 +81,9 @@ function senderOf(skein: Skein, { work, atOnce = 0 }: Setup): Caller["send"] {
         return (await skein.submit(tasks.sum, children.outputs, own(n))).id;
       };
     case "delayed":
-      return submits(tasks.plain, app.delayMs);
+      return submits(tasks.plain, { delay: app.delayMs });
     case "waiting":
-      return submits(tasks.waiting.get(atOnce) ?? []);
+      return submits(tasks.waiting, { perSlot: atOnce });
     case "plain":
     case "printing":
     case "crowd":

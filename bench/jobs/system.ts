@@ -1,12 +1,15 @@
 /** What the benchmark needs of Skein and of each peer: servers, and a caller that another process can open. */
 import type { Work } from "../application.ts";
 
-export type SystemName = "Skein" | "BullMQ" | "graphile-worker";
+export const systemNames = ["Skein", "BullMQ", "graphile-worker"] as const;
+export type SystemName = (typeof systemNames)[number];
 
 export interface Setup {
   readonly work: Work;
   /** How many jobs run at once in one process, for work that waits. */
   readonly atOnce?: number;
+  /** Leaves out the keys, of which a cluster of Skein remembers only so many. */
+  readonly withoutKeys?: boolean;
   /** Added to the environment of all servers. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -14,7 +17,7 @@ export interface Setup {
 export interface Servers<Address = unknown> {
   /** Plain data, with which a caller finds the servers. */
   readonly address: Address;
-  /** The processes that were started. They may have children. */
+  /** The process that stores the jobs, and the worker. Both may have children. */
   pids(): number[];
   /**
    * How many of the `sent` jobs or flows have not reached their end: stored for delayed jobs, and succeeded for
@@ -25,9 +28,14 @@ export interface Servers<Address = unknown> {
   check?(sent: number): Promise<void>;
 }
 
+/** Why a side cannot run. */
+export interface Absent {
+  readonly absent: string;
+}
+
 export interface Caller {
   /** Submits job or flow `n`, and returns its id. If the work is `answer`, it waits for the result and checks it. */
   send(n: number): Promise<string>;
-  /** Throws unless the job has the right result, and the right log. */
-  check(n: number, id: string): Promise<void>;
+  /** Throws unless the job has the right result, and the right log. It is absent if the system keeps neither. */
+  check?(n: number, id: string): Promise<void>;
 }

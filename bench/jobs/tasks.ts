@@ -1,11 +1,11 @@
 /** Skein's tasks for the jobs of application.ts. Each sort of work has twenty names. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { defineTask, type Task, type TaskContext } from "skein";
+import { defineTask, type Task, type TaskContext, type TaskPolicy } from "skein";
 import * as app from "../application.ts";
 
 type Run = (input: app.Input, ctx: Required<TaskContext>) => number | Promise<number>;
 
-function twenty(sort: string, run: Run, policy: object = {}): Task<app.Input, number>[] {
+function twenty(sort: string, run: Run, policy: TaskPolicy = {}): Task<app.Input, number>[] {
   return app.names.map((name) => defineTask({ ...policy, name: `${sort}${name}`, run }));
 }
 
@@ -16,12 +16,7 @@ export const printing = twenty("printing-", (input) => {
   return input.n;
 });
 
-const wait: Run = ({ n }) => sleep(app.waitMs, n);
-
-/** By the number of attempts that share a slot. */
-export const waiting = new Map(
-  [200, 2_000].map((perSlot) => [perSlot, twenty(`waiting-${perSlot}-`, wait, { perSlot })]),
-);
+export const waiting = twenty("waiting-", ({ n }) => sleep(app.waitMs, n), { perSlot: 200 });
 
 export const crowd = twenty("crowd-", ({ n }) => app.joinCrowd().then(() => n), {
   perSlot: app.crowdSize,

@@ -13,14 +13,29 @@ export interface BullmqConnection {
   readonly maxRetriesPerRequest: null;
 }
 
-export interface BullmqJob {
-  readonly data: { readonly index: number };
+interface Indexed {
+  readonly index: number;
+}
+
+export interface BullmqJob<Data = Indexed> {
+  readonly name: string;
+  readonly data: Data;
+  readonly returnvalue: unknown;
+  log(line: string): Promise<unknown>;
+  getChildrenValues(): Promise<Readonly<Record<string, number>>>;
   waitUntilFinished(events: BullmqEvents, ttlMs: number): Promise<unknown>;
 }
 
-export interface BullmqQueue {
-  add(name: string, data: BullmqJob["data"]): Promise<BullmqJob>;
-  addBulk(jobs: readonly { name: string; data: BullmqJob["data"] }[]): Promise<unknown>;
+interface BullmqJobOptions {
+  readonly jobId: string;
+  readonly delay?: number;
+}
+
+export interface BullmqQueue<Data = Indexed> {
+  add(name: string, data: Data, options?: BullmqJobOptions): Promise<BullmqJob<Data>>;
+  addBulk(jobs: readonly { name: string; data: Data }[]): Promise<unknown>;
+  getJob(id: string): Promise<BullmqJob<Data> | undefined>;
+  getJobLogs(id: string): Promise<{ readonly logs: readonly string[] }>;
   setMaxListeners(most: number): this;
   getJobCounts(...states: string[]): Promise<Readonly<Record<string, number>>>;
   waitUntilReady(): Promise<unknown>;
@@ -43,24 +58,24 @@ interface BullmqWorker {
 interface BullmqFlow {
   readonly name: string;
   readonly queueName: string;
-  readonly data: BullmqJob["data"];
+  readonly data: object;
+  readonly opts: BullmqJobOptions;
   readonly children?: readonly BullmqFlow[];
 }
 
 interface BullmqFlowProducer {
-  addBulk(flows: readonly BullmqFlow[]): Promise<unknown>;
-  close(): Promise<void>;
+  add(flow: BullmqFlow): Promise<unknown>;
 }
 
 type WithConnection = { readonly connection: BullmqConnection };
 
 interface Bullmq {
   readonly FlowProducer: new (options: WithConnection) => BullmqFlowProducer;
-  readonly Queue: new (name: string, options: WithConnection) => BullmqQueue;
+  readonly Queue: new <Data = Indexed>(name: string, options: WithConnection) => BullmqQueue<Data>;
   readonly QueueEvents: new (name: string, options: WithConnection) => BullmqEvents;
-  readonly Worker: new (
+  readonly Worker: new <Data>(
     name: string,
-    run: (job: BullmqJob) => Promise<number>,
+    run: (job: BullmqJob<Data>) => Promise<number>,
     options: WithConnection & { readonly concurrency: number },
   ) => BullmqWorker;
 }

@@ -4,6 +4,7 @@
  */
 import { EventEmitter } from "node:events";
 import { loadPeer } from "./install.ts";
+import type { PrivateServer } from "./launch.ts";
 
 /** `GraphileConfig.WorkerOptions`, as far as a benchmark sets it. */
 export interface GraphilePreset {
@@ -26,8 +27,10 @@ interface Options {
   readonly noHandleSignals: true;
   readonly parsedCronItems: readonly never[];
   readonly events?: EventEmitter;
-  readonly taskList?: Readonly<Record<string, (payload: unknown) => Promise<void>>>;
+  readonly taskList?: TaskList;
 }
+
+type TaskList = Readonly<Record<string, (payload: never) => Promise<void>>>;
 
 interface JobSpec {
   readonly identifier: string;
@@ -35,7 +38,11 @@ interface JobSpec {
 }
 
 export interface GraphileUtils {
-  addJob(identifier: string, payload: JobSpec["payload"]): Promise<{ readonly id: string }>;
+  addJob(
+    identifier: string,
+    payload: object,
+    options?: { readonly jobKey: string; readonly runAt?: Date },
+  ): Promise<{ readonly id: string }>;
   addJobs(jobs: readonly JobSpec[]): Promise<unknown>;
   migrate(): Promise<void>;
   release(): Promise<void>;
@@ -64,6 +71,10 @@ export interface GraphileWorkerSettings {
   readonly connectionString: string;
   readonly schema: string;
   readonly preset: GraphilePreset;
+}
+
+export function connectionString({ user, password, host, port }: PrivateServer): string {
+  return `postgres://${user}:${password}@${host}:${port}/postgres`;
 }
 
 async function loadGraphile(): Promise<Graphile> {
@@ -96,6 +107,7 @@ export async function openGraphileUtils(settings: GraphileWorkerSettings): Promi
 export async function startGraphileWorker(
   settings: GraphileWorkerSettings,
   onDone: (index: number) => void,
+  taskList: TaskList = { noop: () => Promise.resolve() },
 ): Promise<AsyncDisposable> {
   const graphile = await loadGraphile();
   const events = new EventEmitter();
@@ -105,7 +117,6 @@ export async function startGraphileWorker(
   events.on("job:error", ({ error }: { error: unknown }) =>
     console.error("graphile-worker: a job failed", error),
   );
-  const taskList = { noop: () => Promise.resolve() };
   const runner = await graphile.run({ ...optionsOf(graphile, settings), events, taskList });
   return { [Symbol.asyncDispose]: () => runner.stop() };
 }

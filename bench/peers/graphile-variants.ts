@@ -13,6 +13,14 @@ export interface Variant {
 const COMMITS = "fsync on, synchronous_commit on: every commit is on disk";
 const AT_ONCE = { concurrentJobs: 24, maxPoolSize: 25 };
 
+/** https://worker.graphile.org/docs/performance */
+export const TUNED = {
+  ...AT_ONCE,
+  localQueue: { size: 500 },
+  completeJobBatchDelay: 0,
+  failJobBatchDelay: 0,
+} as const satisfies GraphilePreset;
+
 export const VARIANTS: readonly Variant[] = [
   {
     label: "default preset",
@@ -30,13 +38,7 @@ export const VARIANTS: readonly Variant[] = [
   },
   {
     label: "tuned preset",
-    // https://worker.graphile.org/docs/performance
-    preset: {
-      ...AT_ONCE,
-      localQueue: { size: 500 },
-      completeJobBatchDelay: 0,
-      failJobBatchDelay: 0,
-    },
+    preset: TUNED,
     note: `${COMMITS}; a crashed worker keeps ≤ 500 jobs locked for 4 h`,
     tasksMax: Number.POSITIVE_INFINITY,
     measuresTrips: true,

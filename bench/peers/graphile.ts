@@ -7,7 +7,12 @@
  * the deletion is committed: both in the peer's favour.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { openGraphileUtils, openSql, startGraphileWorker } from "./graphile-api.ts";
+import {
+  connectionString,
+  openGraphileUtils,
+  openSql,
+  startGraphileWorker,
+} from "./graphile-api.ts";
 import type { GraphileUtils, GraphileWorkerSettings } from "./graphile-api.ts";
 import type { SqlClient } from "./graphile-api.ts";
 import { peerVersion } from "./install.ts";
@@ -53,10 +58,6 @@ export async function benchGraphile(options: PeerOptions): Promise<readonly Peer
     await sql.end();
   }
   return rows;
-}
-
-function connectionString({ user, password, host, port }: PrivateServer): string {
-  return `postgres://${user}:${password}@${host}:${port}/postgres`;
 }
 
 /** Throws when the running server does not have the durability that the rows claim. */

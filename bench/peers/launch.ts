@@ -33,6 +33,8 @@ export interface Launch {
   readonly password: string;
   /** The account that runs the server and owns its directory. Defaults to the current user. */
   readonly account?: Account;
+  /** Added to the server's environment. */
+  readonly env: Readonly<Record<string, string>>;
   readonly stop: NodeJS.Signals;
   /** The signal for an immediate shutdown. */
   readonly kill: NodeJS.Signals;
@@ -48,7 +50,7 @@ export async function launch(options: Launch): Promise<PrivateServer> {
   if (command === undefined) throw new Error(`${label}: no command`);
   const child = spawn(command, flags, {
     cwd: directory,
-    env: serverEnvironment(),
+    env: { ...serverEnvironment(), ...options.env },
     stdio: ["ignore", "pipe", "pipe"],
     ...account,
   });

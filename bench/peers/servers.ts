@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Account } from "./cleanup.ts";
 import { findAccount, findBinaries, launch, serverEnvironment } from "./launch.ts";
-import type { PrivateServer } from "./launch.ts";
+import type { Launch, PrivateServer } from "./launch.ts";
 
 export type RedisFsync = "everysec" | "always";
 
@@ -15,7 +15,7 @@ export type Started =
   | { readonly kind: "missing"; readonly reason: string };
 
 /** Redis that appends every write to a file and keeps no other copy. */
-export async function startRedis(fsync: RedisFsync): Promise<Started> {
+export async function startRedis(fsync: RedisFsync, env: Launch["env"] = {}): Promise<Started> {
   const binaries = findBinaries(["redis-server"]);
   if (binaries === undefined)
     return missing("redis-server is not installed (Debian: redis-server)");
@@ -25,6 +25,7 @@ export async function startRedis(fsync: RedisFsync): Promise<Started> {
     ready: "Ready to accept connections",
     user: "default",
     password,
+    env,
     stop: "SIGTERM",
     kill: "SIGKILL",
     prepare: (directory, port) => {
@@ -47,7 +48,7 @@ export async function startRedis(fsync: RedisFsync): Promise<Started> {
 }
 
 /** Starts PostgreSQL with its defaults, and sets the two durability settings explicitly. */
-export async function startPostgres(): Promise<Started> {
+export async function startPostgres(env: Launch["env"] = {}): Promise<Started> {
   const binaries = findBinaries(["postgres", "initdb"]);
   if (binaries === undefined) return missing("PostgreSQL is not installed (Debian: postgresql)");
   const account = findAccount();
@@ -62,6 +63,7 @@ export async function startPostgres(): Promise<Started> {
     user: "postgres",
     password,
     ...(account === "self" ? {} : { account }),
+    env,
     stop: "SIGINT",
     kill: "SIGQUIT",
     prepare: (directory, port) => {

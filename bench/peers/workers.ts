@@ -6,18 +6,14 @@
  */
 import { fork, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { createRequire } from "node:module";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
+import { tsx } from "../program.ts";
 import { keepChild, stopChild } from "./cleanup.ts";
 import { startPeerWorker, type WorkerSettings } from "./peer-worker.ts";
 import { Tally } from "./tally.ts";
 
 /** How long a peer may make no progress at all before that is an error. */
 const STALL_MS_MAX = 30_000;
-
-/** The root's tsx, whatever the current directory is. */
-const TSX = pathToFileURL(createRequire(import.meta.url).resolve("tsx")).href;
 
 export interface WorkerGroup extends AsyncDisposable {
   /** Resolves when that many tasks are done since the start of the group. */
@@ -77,7 +73,7 @@ export async function startInChildren(
 
 function forkWorker(slot: number, progress: Progress): ChildProcess {
   const child = fork(join(import.meta.dirname, "worker-process.ts"), {
-    execArgv: ["--import", TSX],
+    execArgv: ["--import", tsx],
     serialization: "advanced",
     stdio: ["ignore", "inherit", "inherit", "ipc"],
   });

@@ -1,33 +1,8 @@
-/** The parents and children of the flow rows. */
+/** A parent that times its children. */
 import { defineTask, type Skein } from "skein";
 import { percentile } from "../statistics.ts";
 
 export const noop = defineTask({ name: "noop", run: (n: number) => n });
-
-export const sum = defineTask({ name: "sum", run: total });
-
-export const childrenEach = 10;
-
-/** The inputs of one parent's children. */
-export function childInputs(parent: number): number[] {
-  return Array.from({ length: childrenEach }, (_, i) => parent * childrenEach + i);
-}
-
-export function total(numbers: number[]): number {
-  return numbers.reduce((a, b) => a + b, 0);
-}
-
-export const mapsChildren = defineTask({
-  name: "maps-children",
-  run: async (n: number, { skein }) =>
-    total(await (await skein.map(noop, childInputs(n))).results()),
-});
-
-export const runsChildren = defineTask({
-  name: "runs-children",
-  run: async (n: number, { skein }) =>
-    total(await Promise.all(childInputs(n).map((input) => skein.run(noop, input)))),
-});
 
 /** Returns the p50 of `run` in milliseconds. A program and a parent both call this. */
 export async function timeRuns(skein: Skein, count: number): Promise<number> {

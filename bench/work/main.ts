@@ -1,20 +1,18 @@
 /**
- * `npm run bench -- work [--quick] [--no-peers] [--only child,flows,schedules,plain,starts,restarts,messages,weather]`
+ * `npm run bench -- work [--quick] [--only child,schedules,plain,starts,restarts,messages,weather]`
  *
- * Measures flows, schedules and gangs on real processes. The comparison with BullMQ needs redis-server.
- * `--quick` only shows that it all runs.
+ * Measures children, schedules and gangs on real processes. `--quick` only shows that it all runs.
  */
 import { runSuite } from "../suite.ts";
-import { childTrips, manyFlows, plainJobs } from "./flows.ts";
+import { childTrips, plainJobs } from "./flows.ts";
 import { gangMessages, gangRestarts, gangStarts, weatherSpeedUp } from "./gangs.ts";
 import { manySchedules } from "./schedules.ts";
 
 export function runWork(args: readonly string[]): Promise<void> {
-  return runSuite("work", args, (quick, withPeers) => {
+  return runSuite("work", args, (quick) => {
     const rounds = quick ? 1 : 5;
     return {
       child: () => childTrips(rounds, quick ? 20 : 500),
-      flows: () => manyFlows(rounds, quick ? 20 : 1_000, withPeers),
       schedules: () => manySchedules(rounds, quick ? 100 : 10_000, quick ? 3_000 : 20_000),
       plain: () => plainJobs(rounds, quick ? 0.01 : 1),
       starts: () => gangStarts(quick ? 3 : 200),

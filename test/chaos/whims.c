@@ -3,6 +3,7 @@
 // At startup, a process creates and maps the file $TEST_WHIMS/<pid>. It holds two 64-bit numbers that a test sets
 // while the process runs: the delay added to each fsync, and the offset of the wall clock, both in milliseconds.
 // The monotonic clock is unaffected, as it is when a real clock is set.
+// Without that folder, $TEST_SYNC_MS sets a delay that never changes.
 
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -29,6 +30,8 @@ __attribute__((constructor)) static void begin(void) {
   char path[4096];
   const char *folder = getenv("TEST_WHIMS");
   *(void **)&real_clock_gettime = dlsym(RTLD_NEXT, "clock_gettime");
+  const char *sync_ms = getenv("TEST_SYNC_MS");
+  if (sync_ms != NULL) none.sync_ms = atoi(sync_ms);
   if (folder == NULL) return;
   snprintf(path, sizeof path, "%s/%d", folder, (int)getpid());
   int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);

@@ -1,0 +1,66 @@
+/** BullMQ's side: a Redis that syncs before every answer, and one worker. It keeps finished jobs, as Skein does. */
+import type { Closer } from "../../src/lib/closer.ts";
+import * as app from "../application.ts";
+import { connectionTo, loadBullmq, type BullmqConnection } from "../peers/bullmq-api.ts";
+import { startRedis } from "../peers/servers.ts";
+import { startWorkerProgram } from "./peer-worker.ts";
+import type { Absent, Caller, Servers, Setup } from "./system.ts";
+
+const queueName = "jobs";
+
+export async function startBullmq(open: Closer, setup: Setup): Promise<Servers | Absent> {
+  const { work, atOnce: concurrency = 200, env } = setup;
+  const started = await startRedis("always", env);
+  if (started.kind === "missing") return { absent: started.reason };
+  const connection = connectionTo(open.use(started.server));
+  const worker = startWorkerProgram(open, setup);
+  await worker.call("bullmq", { kind: "bullmq", connection, queue: queueName, concurrency }, work);
+  const queue = new (await loadBullmq()).Queue(queueName, { connection });
+  open.defer(() => queue.close());
+  const state = work === "delayed" ? "delayed" : "completed";
+  const jobsEach = app.isFlow(work) ? 1 + app.childrenEach : 1;
+  return {
+    address: connection,
+    pids: () => [started.server.pid, worker.pid],
+    missing: async (sent) => sent - ((await queue.getJobCounts(state))[state] ?? 0) / jobsEach,
+  };
+}
+
+export async function openBullmqCaller(
+  connection: BullmqConnection,
+  setup: Setup,
+): Promise<Caller> {
+  const { work } = setup;
+  const { FlowProducer, Queue, QueueEvents } = await loadBullmq();
+  const queue = new Queue<app.Input>(queueName, { connection }).setMaxListeners(0);
+  await queue.waitUntilReady();
+  // Listening costs time, so only the callers that need it pay for it.
+  const events = work === "answer" && new QueueEvents(queueName, { connection }).setMaxListeners(0);
+  if (events) await events.waitUntilReady();
+  const flows = app.isFlow(work) && new FlowProducer({ connection });
+  const later = work === "delayed" && { delay: app.delayMs };
+  return {
+    async send(n) {
+      const jobId = app.keyOf(n);
+      if (flows) return flows.add(flowOf(n)).then(() => jobId);
+      const job = await queue.add(app.pick(app.names, n), app.dataOf(n), { jobId, ...later });
+      if (events) app.checkResult(work, n, await job.waitUntilFinished(events, 60_000));
+      return jobId;
+    },
+    async check(n, id) {
+      app.checkResult(work, n, (await queue.getJob(id))?.returnvalue);
+      if (work === "printing") app.checkLog(n, (await queue.getJobLogs(id)).logs.join("\n"));
+    },
+  };
+}
+
+/** This is BullMQ's fastest way to a flow, so all of Skein's ways are compared with it. */
+function flowOf(n: number) {
+  const children = app.childrenOf(n).map((child) => ({
+    name: app.pick(app.names, child),
+    queueName,
+    data: app.inputOf(child),
+    opts: { jobId: `child-${child}` },
+  }));
+  return { name: "sum", queueName, data: app.dataOf(n), opts: { jobId: app.keyOf(n) }, children };
+}

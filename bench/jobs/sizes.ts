@@ -1,0 +1,153 @@
+/** What large numbers cost: 10,000 jobs at once in one slot, a million delayed jobs, and a full archive. */
+import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { Closer } from "../../src/lib/closer.ts";
+import { endProcess, until } from "../../test/processes/tools.ts";
+import { crowdSize } from "../application.ts";
+import { skeinVersion } from "../machine.ts";
+import { makeTemporaryDirectory } from "../peers/cleanup.ts";
+import { figure, medianOf, type Row } from "../rows.ts";
+import { median } from "../statistics.ts";
+import { durationOf, entrantOf, inTurns, ratesOf, ratioOf } from "./compare.ts";
+import type { Entrant, Plan } from "./compare.ts";
+import { shapes } from "./shapes.ts";
+import { Side } from "./side.ts";
+import { startSkein } from "./skein.ts";
+import type { SystemName } from "./system.ts";
+import { mibOf, quiet } from "./usage.ts";
+
+export async function crowd({ rounds, withPeers }: Plan): Promise<Row> {
+  const own: number[] = [];
+  const peer: number[] = [];
+  for (let round = 0; round < rounds; round++) {
+    own.push(...(await crowdedMib("Skein")));
+    if (withPeers) peer.push(...(await crowdedMib("BullMQ")));
+  }
+  const what = `memory of the process in which ${figure(crowdSize)} jobs wait at once`;
+  if (peer.length === 0) return { what, unit: "MiB", ...medianOf(own) };
+  const sides = [median(own), median(peer)] as const;
+  const cells = sides.map((mib) => `${figure(mib)} MiB`);
+  const note = `Skein's slot ${cells[0]}; BullMQ's worker ${cells[1]}`;
+  const goal = { atMost: 1 };
+  return { what: `${what} ÷ BullMQ`, ...ratioOf(own, peer), goal, sides, cells, note };
+}
+
+/** Returns nothing if the system is not installed. */
+async function crowdedMib(system: SystemName): Promise<number[]> {
+  await using open = new Closer();
+  const file = join(makeTemporaryDirectory("crowd"), "pid");
+  const crowded = { work: "crowd", atOnce: crowdSize, env: { BENCH_CROWD: file } } as const;
+  const side = await entrantOf(system, { ...shapes.stream, ...crowded })(open);
+  if ("absent" in side) return [];
+  const measure = async () => {
+    await until(() => existsSync(file));
+    await quiet(side.servers.pids());
+    const mib = mibOf(Number(readFileSync(file, "utf8")), "Rss");
+    rmSync(file);
+    return mib;
+  };
+  const [mib] = await Promise.all([measure(), side.run(crowdSize)]);
+  await side.check();
+  return [mib];
+}
+
+/** A master collects its garbage only once it is idle. */
+const restMs = 11_000;
+
+export async function manyDelayed({ rounds, scale, withPeers }: Plan): Promise<Row[]> {
+  const jobs = 1_000_000 * scale;
+  const load = { ...shapes.delayed, callers: 1_024 };
+  const mibAtRest = async (side: Side) => {
+    await side.run(jobs);
+    await quiet(side.servers.pids(), 60_000);
+    await sleep(restMs * scale);
+    return mibOf(side.servers.pids()[0] ?? 0, "Rss");
+  };
+  const sizes: number[] = [];
+  const starts: number[] = [];
+  {
+    await using open = new Closer();
+    const servers = await startSkein(open, load);
+    sizes.push(await mibAtRest(await Side.open(open, { system: "Skein", servers, load })));
+    while (starts.length < rounds) {
+      await servers.cluster.killMaster();
+      starts.push((await servers.cluster.startMaster()) / 1_000);
+      const missing = await servers.missing(jobs);
+      if (missing !== 0) throw new Error(`${missing} delayed jobs are missing after a start`);
+    }
+  }
+  await using open = new Closer();
+  const peer = withPeers && (await entrantOf("BullMQ", load)(open));
+  if (peer instanceof Side) sizes.push(await mibAtRest(peer));
+  const [value = Number.NaN, ofRedis] = sizes;
+  const delayed = `${figure(jobs)} delayed jobs`;
+  return [
+    {
+      what: `memory of the master, or of Redis, at rest with ${delayed}`,
+      value,
+      unit: "MiB",
+      goal: { atMost: 1_280 },
+      ...(ofRedis && { note: `Redis ${figure(ofRedis)} MiB` }),
+      cells: sizes.map((mib) => `${figure(mib)} MiB`),
+      samples: [value],
+    },
+    {
+      what: `a master's start with ${delayed}`,
+      unit: "s",
+      goal: { atMost: 15 },
+      ...medianOf(starts),
+    },
+  ];
+}
+
+export async function fullArchive(plan: Plan): Promise<Row> {
+  const jobs = 10_000_000 * plan.scale ** 2;
+  const kept = await filledFolder(jobs);
+  const load = shapes.stream;
+  const full: Entrant = async (open) => {
+    const dir = makeTemporaryDirectory("archive");
+    cpSync(kept, dir, { recursive: true });
+    const servers = await startSkein(open, load, dir);
+    return Side.open(open, { system: "Skein", servers, load });
+  };
+  const results = await inTurns([full, entrantOf("Skein", load)], load, plan);
+  const [own = [], empty = []] = results.map(ratesOf);
+  const { seconds, words } = durationOf(results);
+  return {
+    what: `64 callers go on, with ${figure(jobs)} jobs in the archive ÷ with none`,
+    ...ratioOf(own, empty),
+    goal: { atLeast: 0.9 },
+    seconds,
+    note: `${figure(median(own))} and ${figure(median(empty))} a second; ${words}`,
+  };
+}
+
+/**
+ * Fills a data directory with real jobs at the highest rate, and keeps it for later runs. Writing the rows
+ * directly would save little, because SQLite's inserts take a good part of that time, and it would have to forge
+ * a journal that fits them.
+ */
+async function filledFolder(jobs: number): Promise<string> {
+  const name = `../../.cache/bench/archive-${skeinVersion()}-${jobs}`;
+  const kept = fileURLToPath(new URL(name, import.meta.url));
+  if (existsSync(kept)) return kept;
+  await using open = new Closer();
+  const load = { ...shapes["stream-1024"], withoutKeys: true };
+  const servers = await startSkein(open, load);
+  const side = await Side.open(open, { system: "Skein", servers, load });
+  while (side.sent < jobs) {
+    await side.run(Math.min(250_000, jobs - side.sent));
+    console.error(`${figure(side.sent)} of ${figure(jobs)} jobs, ${figure(side.rate)} a second`);
+  }
+  const { cluster } = servers;
+  await endProcess(cluster.worker("w1"), "SIGTERM");
+  await cluster.stopMaster();
+  const draft = `${kept}.draft`;
+  rmSync(draft, { recursive: true, force: true });
+  const filter = (path: string) => path !== join(cluster.dir, "workers");
+  cpSync(cluster.dir, draft, { recursive: true, filter });
+  renameSync(draft, kept);
+  return kept;
+}

@@ -1,0 +1,44 @@
+/**
+ * A peer's worker for the jobs of application.ts, in a process of its own. It is bundled before it starts, because
+ * the thread of tsx would count toward its memory.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import * as app from "../application.ts";
+import { serveParent } from "../program.ts";
+import { loadBullmq, type BullmqJob, type BullmqWorkerSettings } from "./bullmq-api.ts";
+import { startGraphileWorker, type GraphileWorkerSettings } from "./graphile-api.ts";
+
+/** graphile-worker keeps nothing of a finished job, so its worker counts. */
+const tally = { runs: 0, sum: 0 };
+
+const methods = {
+  async bullmq(settings: BullmqWorkerSettings, work: app.Work): Promise<void> {
+    const { Worker } = await loadBullmq();
+    const run = async (job: BullmqJob<app.Input>) => {
+      if (job.name === "sum") return app.total(Object.values(await job.getChildrenValues()));
+      if (work === "printing") await job.log(app.lineOf(job.data));
+      if (work === "waiting") await sleep(app.waitMs);
+      if (work === "crowd") await app.joinCrowd();
+      return job.data.n;
+    };
+    const { queue, connection, concurrency } = settings;
+    const worker = new Worker(queue, run, { connection, concurrency });
+    worker.on("error", (error) => console.error("bullmq:", error));
+    await worker.waitUntilReady();
+  },
+
+  async graphile(settings: GraphileWorkerSettings, work: app.Work): Promise<void> {
+    const run = async ({ n }: app.Input) => {
+      if (work === "waiting") await sleep(app.waitMs);
+      tally.runs += 1;
+      tally.sum += n;
+    };
+    const tasks = Object.fromEntries(app.names.map((name) => [name, run]));
+    await startGraphileWorker(settings, () => {}, tasks);
+  },
+
+  tally: () => tally,
+};
+export type ApplicationWorker = typeof methods;
+
+serveParent(methods);
