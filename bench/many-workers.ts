@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { endProcess, ProcessCluster, until } from "../test/processes/process-cluster.ts";
 import { startCrowd } from "./dashboard/world.ts";
-import { cpuTicks } from "./machine.ts";
+import { ticksOf } from "./usage.ts";
 import { noopRate } from "./noop-rate.ts";
 import { figure, type Row } from "./rows.ts";
 import { median } from "./statistics.ts";
@@ -45,11 +45,15 @@ async function measure(workers: number, rounds: number): Promise<Measured> {
       return (await skein.client.status()).workers.active === workers;
     }, 180_000);
     await noopRate(skein, tasks);
-    const allTicks = () => cpuTicks(crowd) + cpuTicks(cluster.master) + cpuTicks(process);
-    const before = { crowd: cpuTicks(crowd), all: allTicks() };
+    const allTicks = () =>
+      ticksOf(crowd.pid ?? 0) + ticksOf(cluster.master.pid ?? 0) + ticksOf(process.pid);
+    const before = { crowd: ticksOf(crowd.pid ?? 0), all: allTicks() };
     const rates: number[] = [];
     for (let i = 0; i < rounds; i++) rates.push(await noopRate(skein, tasks));
-    return { rates, crowdShare: (cpuTicks(crowd) - before.crowd) / (allTicks() - before.all) };
+    return {
+      rates,
+      crowdShare: (ticksOf(crowd.pid ?? 0) - before.crowd) / (allTicks() - before.all),
+    };
   } finally {
     await endProcess(crowd, "SIGKILL");
   }

@@ -10,7 +10,7 @@ import { Side, type Run } from "./side.ts";
 import { startSkein } from "./skein.ts";
 import { checkDisk, withDisk } from "./slow-disk.ts";
 import { systemNames, type Absent, type SystemName } from "./system.ts";
-import { quiet, usageOf } from "./usage.ts";
+import { quiet, usageOf } from "../usage.ts";
 
 export interface Plan {
   readonly rounds: number;

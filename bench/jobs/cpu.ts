@@ -11,7 +11,7 @@ import type { Shape } from "./shapes.ts";
 import { Side } from "./side.ts";
 import { startSkein } from "./skein.ts";
 import { withDisk } from "./slow-disk.ts";
-import { ticksOf, ticksOfEndedChildren } from "./usage.ts";
+import { ticksOf, ticksOfEndedChildren } from "../usage.ts";
 
 export interface CpuOptions {
   readonly seconds: number;

@@ -16,7 +16,7 @@ import { shapes } from "./shapes.ts";
 import { Side } from "./side.ts";
 import { startSkein } from "./skein.ts";
 import type { SystemName } from "./system.ts";
-import { mibOf, quiet } from "./usage.ts";
+import { mibOf, quiet } from "../usage.ts";
 
 export async function crowd({ rounds, withPeers }: Plan): Promise<Row> {
   const own: number[] = [];

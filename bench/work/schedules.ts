@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Skein } from "skein";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
-import { cpuTicks } from "../machine.ts";
+import { ticksOf } from "../usage.ts";
 import { medianOf, type Row } from "../rows.ts";
 import { percentile } from "../statistics.ts";
 import { lateness } from "./schedule-tasks.ts";
@@ -67,9 +67,9 @@ async function setAll(skein: Skein, count: number, cronOf: (i: number) => string
 }
 
 async function busyPercent(cluster: ProcessCluster, ms: number): Promise<number> {
-  const before = cpuTicks(cluster.master);
+  const before = ticksOf(cluster.master.pid ?? 0);
   await sleep(ms);
-  const busyMs = 10 * (cpuTicks(cluster.master) - before);
+  const busyMs = 10 * (ticksOf(cluster.master.pid ?? 0) - before);
   return (100 * busyMs) / ms;
 }
 

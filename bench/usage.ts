@@ -1,9 +1,9 @@
 /** Reads what processes use from /proc. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { statFields } from "../../src/lib/proc.ts";
-import { readProc } from "../../src/worker/slots/shared/process-tree.ts";
-import { descendantsOf } from "../../test/processes/tools.ts";
-import { total } from "../application.ts";
+import { statFields } from "../src/lib/proc.ts";
+import { readProc } from "../src/worker/slots/shared/process-tree.ts";
+import { descendantsOf } from "../test/processes/tools.ts";
+import { total } from "./application.ts";
 
 /** `Pss` divides a shared page among its users, so it can be added up. `Rss` suits a single process. */
 export function mibOf(pid: number, measure: "Pss" | "Rss"): number {

@@ -1,0 +1,186 @@
+/**
+ * `npm run soak:jobs -- [--minutes 20] [--seed 1] [--rate N]` finds how many small jobs a cluster can run, and then
+ * sends half as many while it kills leaders, workers and shared slots at random. It fails if an outcome is lost,
+ * doubled or wrong, or if memory, handles, files or disk still grow once retention has begun.
+ */
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import type { Client } from "skein/client";
+import { inputOf } from "../../../bench/application.ts";
+import { makeTemporaryDirectory } from "../../../bench/peers/cleanup.ts";
+import { Random } from "../../simulator/random.ts";
+import { readLedger } from "../ledger.ts";
+import { descendantsOf, ProcessCluster, until } from "../process-cluster.ts";
+import { tryKill } from "../tools.ts";
+import { growthOf, samplesLeast, type Sample } from "./growth.ts";
+import { JobLoad, optionsOf } from "./job-load.ts";
+import { describeSample, ofFolder, sampleOf } from "./sample.ts";
+import { every, taskOf } from "./soak-tasks.ts";
+
+const workers = ["w1", "w2", "w3"];
+const ledger = join(makeTemporaryDirectory("soak"), "ledger");
+/** The least that `--history` takes. */
+const historyMiB = 64;
+/** A shorter run has no time to fill its stores, so it only proves the outcomes. */
+const judgedMinutes = 5;
+
+interface Soak {
+  readonly cluster: ProcessCluster;
+  readonly client: Client;
+  readonly load: JobLoad;
+  readonly random: Random;
+}
+
+// The master m1 and the worker w1 are never killed, because a restart would hide a leak. m1 still leads at times.
+const faults: Readonly<Record<string, (soak: Soak) => Promise<void>>> = {
+  async "leader killed"({ cluster, client, random }) {
+    if ((await cluster.leader()).id === "m1") {
+      await client.stepDown({ to: random.pick(["m2", "m3"]) });
+    }
+    const leader = await cluster.leader();
+    if (leader.id !== "m1") await leader.restart();
+  },
+  async "worker killed"({ cluster, random }) {
+    const id = random.pick(workers.slice(1));
+    await cluster.killWorker(id);
+    cluster.startWorker(id);
+    await cluster.workersActive(workers.length);
+  },
+  async "shared slot killed"({ cluster, load }) {
+    const slots = () =>
+      workers.flatMap((id) => descendantsOf(cluster.worker(id).pid ?? 0).slice(1));
+    await until(() => slots().includes(load.sharedSlot));
+    tryKill(load.sharedSlot);
+  },
+};
+
+/** The archive and the logs have room for about `keptJobs`. */
+async function startCluster(keptJobs: number): Promise<ProcessCluster> {
+  const logBytes = Math.ceil((keptJobs / every.printing) * 64);
+  const limits = {
+    archiveBytesMax: Math.ceil(keptJobs * 400),
+    timelineKeptRows: 1_000,
+    logsBytesMax: logBytes,
+    logSegmentBytes: Math.ceil(logBytes / 8),
+  };
+  const env = () => ({
+    NODE_OPTIONS: `--import=${new URL("./small-limits.mjs", import.meta.url).href}`,
+    TEST_LIMITS: JSON.stringify(limits),
+    TEST_LEDGER: ledger,
+    SKEIN_SNAPSHOT_BATCHES: "2000",
+    SKEIN_LOST_AFTER_MS: "4000",
+  });
+  const masterArgs = ["--history", `${historyMiB}MiB`];
+  return ProcessCluster.start({ masters: 3, workers: workers.length, cpus: 2, masterArgs, env });
+}
+
+/** The rate at which the soak's jobs from 64 callers have all ended, without faults and without the audit. */
+async function fullRate(seconds: number): Promise<number> {
+  await using cluster = await startCluster(10_000_000);
+  await using skein = await cluster.connect();
+  let [sent, rate] = [0, 200];
+  // The first two batches warm the cluster up, and tell how large the next one must be.
+  for (const share of [0.25, 0.5, 1]) {
+    const [began, from, to] = [performance.now(), sent, sent + rate * seconds * share];
+    const caller = async () => {
+      while (sent < to) {
+        const n = ++sent;
+        await skein.submit(taskOf(n), inputOf(n), optionsOf(n));
+      }
+    };
+    await Promise.all(Array.from({ length: 64 }, caller));
+    await until(async () => {
+      const { waiting, assigned } = await skein.client.queue("default");
+      return waiting + assigned === 0;
+    });
+    rate = ((sent - from) * 1_000) / (performance.now() - began);
+  }
+  return rate;
+}
+
+async function soak(minutes: number, rate: number, random: Random): Promise<string[]> {
+  const keptJobs = rate * Math.max(20, (minutes * 60) / 8);
+  await using cluster = await startCluster(keptJobs);
+  await using sender = await cluster.connect();
+  await using auditor = await cluster.connect();
+  const load = new JobLoad(sender, auditor, { rate, behindMax: keptJobs / 3 });
+  const began = performance.now();
+  const watched = await strikeAndWatch(
+    { cluster, client: auditor.client, load, random },
+    minutes,
+  ).catch((error: unknown) => [String(error), cluster.stderr.slice(-2_000)]);
+  const reached = Math.round((load.sent * 1_000) / (performance.now() - began));
+  await load.stop();
+  const jobs = `${load.audited} of ${load.sent} jobs were audited`;
+  console.log(`${jobs}, at ${reached} a second. ${load.keysSentAgain} keys were sent three times.`);
+  const slow = reached < 0.8 * rate ? [`only ${reached} jobs a second could be sent`] : [];
+  const runs = readLedger(ledger);
+  const twice = runs.length - new Set(runs.map(({ task, attempt }) => `${task} ${attempt}`)).size;
+  const doubled = twice > 0 ? [`${twice} attempts started more than once`] : [];
+  return [...load.wrong, ...doubled, ...cluster.errors, ...watched, ...slow];
+}
+
+/** Returns what is wrong with the use of memory and disk. */
+async function strikeAndWatch(soak: Soak, minutes: number): Promise<string[]> {
+  const { cluster, client, load, random } = soak;
+  const began = performance.now();
+  const passed = () => (performance.now() - began) / 60_000;
+  const counts = new Map<string, number>();
+  const samples: Sample[] = [];
+  let left: string[] = [];
+  for (let printed = 0; passed() < minutes && load.wrong.length === 0;) {
+    // Every fault has its turn before any is repeated.
+    const name = random.pick(left.length > 0 ? left : (left = Object.keys(faults)));
+    left = left.filter((other) => other !== name);
+    await sleep(random.between(500, 5_000));
+    const sample = await sampleOf(cluster, workers);
+    const [oldest] = (await client.jobs({ sort: "created", limit: 1 })).items;
+    if (oldest && oldest.number > 1) samples.push(sample);
+    if (passed() >= printed) {
+      printed++;
+      const jobs = `${load.audited} jobs, and the archive begins at job ${oldest?.number ?? 1}`;
+      console.log(`${passed().toFixed(1)} min: ${jobs}\n${describeSample(sample)}`);
+    }
+    await faults[name]?.(soak);
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+    // A task that loses three workers fails as poison (W9). Wait, so that no task meets a second fault.
+    await load.passed();
+  }
+  console.log(`faults: ${[...counts].map(([name, count]) => `${count} × ${name}`).join(", ")}`);
+  if (minutes < judgedMinutes)
+    console.log(`Growth is judged only from ${judgedMinutes} minutes on.`);
+  if (minutes < judgedMinutes || load.wrong.length > 0) return [];
+  if (samples.length < samplesLeast) return ["retention began too late to judge the growth"];
+  return [...growthOf(samples), ...(await overfullHistories(cluster))];
+}
+
+/** At a low rate the history may still be filling at the end. So it need not be flat, but must keep its limit. */
+async function overfullHistories({ masters }: ProcessCluster): Promise<string[]> {
+  const wrong: string[] = [];
+  for (const { id, own } of masters) {
+    const { files, "MiB on disk": mib } = await ofFolder(join(own, "history"));
+    const what = `the history of ${id} has ${Math.round(mib)} MiB in ${files} files`;
+    console.log(what);
+    if (mib > 1.5 * historyMiB) wrong.push(`${what}, and its limit is ${historyMiB} MiB`);
+  }
+  return wrong;
+}
+
+const options = {
+  minutes: { type: "string", default: "20" },
+  seed: { type: "string", default: "1" },
+  rate: { type: "string" },
+} as const;
+const { values } = parseArgs({ options });
+const minutes = Number(values.minutes);
+if (!(minutes > 0) || !(Number(values.rate ?? 1) >= 1)) {
+  throw new Error("--minutes takes a number above 0, and --rate one from 1 on.");
+}
+const rate = Math.ceil(Number(values.rate ?? (await fullRate(Math.min(20, 4 * minutes))) / 2));
+console.log(`sending ${rate} jobs a second${values.rate ? "" : ", which is half the full rate"}`);
+const wrong = await soak(minutes, rate, new Random(values.seed));
+for (const sentence of wrong) console.log(`✖ ${sentence}`);
+console.log(wrong.length === 0 ? "✔ nothing lost, nothing twice" : `✖ ${wrong.length} wrong`);
+// After a failure, calls of the load may still be waiting.
+process.exit(wrong.length === 0 ? 0 : 1);
