@@ -66,7 +66,9 @@ function jobRows() {
   const saved = read("jobs") as Saved; // as suite.ts wrote it
   const names = new Set([...Object.keys(shapes), ...Object.keys(saved)]);
   return [...names].flatMap((name) => {
-    const { date = "", version, rows = [] } = saved[name] ?? {};
+    const measured = saved[name];
+    if (!measured) return [];
+    const { date, version, rows } = measured;
     return rows.map((row) => {
       const rates = row.sides?.map((rate) => `${figure(rate)} /s`);
       const [own = `${figure(row.value)} ${row.unit}`, bullmq = "", graphile = ""] =

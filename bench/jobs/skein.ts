@@ -85,10 +85,14 @@ function senderOf(skein: Skein, { work, atOnce, withoutKeys }: Setup): Caller["s
     case "waiting":
       return submits(tasks.waiting, { perSlot: atOnce });
     case "plain":
+      return submits(tasks.plain);
     case "printing":
+      return submits(tasks.printing);
     case "crowd":
+      return submits(tasks.crowd);
     case "mapping":
+      return submits(tasks.mapping);
     case "running":
-      return submits(tasks[work]);
+      return submits(tasks.running);
   }
 }

@@ -63,6 +63,8 @@ async function startCluster(keptJobs: number): Promise<ProcessCluster> {
     timelineKeptRows: 1_000,
     logsBytesMax: logBytes,
     logSegmentBytes: Math.ceil(logBytes / 8),
+    logsWorkerBytesMax: 3 * 2 ** 20,
+    logWorkerSegmentBytes: 2 ** 20,
   };
   const env = () => ({
     NODE_OPTIONS: `--import=${new URL("./small-limits.mjs", import.meta.url).href}`,
