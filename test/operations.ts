@@ -51,6 +51,8 @@ function callsOf(
     openapi: () => client.openapi(),
     submit: () => client.submit({ spec: { task: "t", code: { kind: "command", argv: ["x"] } } }),
     submitJobs: () => client.submitJobs({ submits: [] }),
+    submitGroup: () => first(client.submitGroup({ specs: [], members: [] })),
+    waitJobs: () => first(client.waitJobs({ jobs: [] })),
     part: () => client.part("4f2a", 0, "1\n"),
     close: () => client.close("4f2a"),
     jobs: () => client.jobs({ filter: "state:failed" }),

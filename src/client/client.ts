@@ -10,6 +10,7 @@ import { Caller, type CallerOptions } from "./calls.ts";
 import { clusterCalls, type ClusterClient } from "./cluster-calls.ts";
 import { dataCalls, payloadCalls, type DataClient, type PayloadClient } from "./data-calls.ts";
 import type { FirstCall } from "./first-calls.ts";
+import { groupCalls, type GroupClient } from "./group-calls.ts";
 import { jobCalls, streamCalls, submitCalls, type JobClient } from "./job-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
 import type { MomentReads, PastReads } from "./past-types.ts";
@@ -52,6 +53,7 @@ export type PastClient = PastReads<PresentClient> & Omit<PresentClient, MomentRo
 export interface PresentClient
   extends
     JobClient,
+    GroupClient,
     ClusterClient,
     PayloadClient,
     DataClient,
@@ -85,6 +87,7 @@ export function createClient(options: ClientOptions): Client | PastClient {
     ...submitCalls(ask, keys, options.SubmitGroups && new options.SubmitGroups(ask)),
     ...jobCalls(ask, keys),
     ...streamCalls(caller),
+    ...groupCalls(caller),
     ...clusterCalls(ask, caller),
     ...tokenCalls(ask),
     ...payloadCalls(ask, caller),

@@ -13,6 +13,7 @@ export type { Client, ClientOptions, PastClient, WholeClient } from "./client.ts
 export type { Page, UncountedPage } from "./ask.ts";
 export type { LoginCode, SteppedDown, VersionView } from "./cluster-calls.ts";
 export type { LinesSubmit, SubmittedView } from "./job-calls.ts";
+export type { JobLine } from "../protocol/job-lines.ts";
 export type { CallOptions } from "./calls.ts";
 export type {
   At,

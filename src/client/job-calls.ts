@@ -38,7 +38,7 @@ export interface JobClient {
   submit(submit: SubmitInput | LinesSubmit, options?: SubmitOptions): Promise<SubmittedView>;
   /** Submits several small jobs in one request. Give each a key, because the call may be repeated. */
   submitJobs(
-    body: RouteBody<"submitJobs">,
+    body: { submits: NonNullable<RouteBody<"submitJobs">["submits"]> },
     options?: CallOptions,
   ): Promise<SubmittedGroup<SubmittedView>>;
   /** Adds part n of an open job's inputs: NDJSON, at most 256 KiB. */

@@ -15,8 +15,10 @@ const lanesMax = 64;
 interface Lane {
   readonly id: string;
   next: number;
-  /** Numbers in flight, lowest first. */
+  /** The numbers in flight. */
   readonly pending: Set<number>;
+  /** The lowest of them, or `next` if there is none. */
+  lowest: number;
 }
 
 export class IdempotencyKeys {
@@ -48,8 +50,9 @@ export class IdempotencyKeys {
       return await send(clientKeyText({ client: lane.id, n }));
     } finally {
       lane.pending.delete(n);
+      while (lane.lowest < lane.next && !lane.pending.has(lane.lowest)) lane.lowest++;
       this.#inFlight--;
-      this.#wakeNext();
+      if (this.#waiting.size > 0) this.#wakeNext();
     }
   }
 
@@ -61,14 +64,11 @@ export class IdempotencyKeys {
 
   #room(): Lane | undefined {
     if (this.#inFlight >= limits.clientWindow) return undefined;
-    const open = this.#lanes.find((lane) => {
-      const [lowest] = lane.pending;
-      return lowest === undefined || lane.next - lowest < limits.clientWindow;
-    });
+    const open = this.#lanes.find(({ next, lowest }) => next - lowest < limits.clientWindow);
     if (open || this.#lanes.length >= lanesMax) return open;
     const count = this.#lanes.length;
     const id = count === 0 ? this.#clientId : `${this.#clientId}.${count}`;
-    const lane = { id, next: 1, pending: new Set<number>() };
+    const lane = { id, next: 1, lowest: 1, pending: new Set<number>() };
     this.#lanes.push(lane);
     return lane;
   }

@@ -18,6 +18,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   status: ["GET", "/v1/status"],
   submit: ["POST", "/v1/jobs"],
   submitJobs: ["POST", "/v1/jobs:submit"],
+  waitJobs: ["POST", "/v1/jobs:wait"],
   part: ["PUT", "/v1/jobs/:job/parts/:part"],
   close: ["POST", "/v1/jobs/:job/close"],
   jobs: ["GET", "/v1/jobs"],

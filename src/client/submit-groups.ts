@@ -1,4 +1,5 @@
 // Lets the small submits of a busy client share requests. A few submits at a time go out alone and at once.
+// These groups answer with whole views, and 0.6.0 understands them. The SDK's own are in sdk/sharing.
 //
 // A group is tried only once. Whatever it does not confirm is sent again alone, with the same key and the same
 // bytes, so it creates no second job (K8). Retries, redirects and errors thus stay those of a single submit.
@@ -16,7 +17,7 @@ const bodyBytesMax = 1_536;
 const gatherMs = 1;
 
 type Job = Answer<"submit">;
-type Grouped = RouteBody<"submitJobs">["submits"][number];
+type Grouped = NonNullable<RouteBody<"submitJobs">["submits"]>[number];
 
 export interface SubmittedGroup<View> {
   /** One item for each submit, in their order. */

@@ -162,6 +162,31 @@ export const limits = {
    */
   clientWindow: 1_024,
   /**
+   * The submits that share one request.
+   * @reached `invalid`. The SDK sends another request.
+   */
+  groupMembersMax: 256,
+  /**
+   * The jobs that one request to wait may name.
+   * @reached `invalid`. The SDK sends another request, which takes over the first.
+   */
+  waitJobsMax: 1_000,
+  /**
+   * The body of a request that many submits or waits share.
+   * @reached `too_large`. The SDK sends large submits alone.
+   */
+  groupBytesMax: 1 * mib,
+  /**
+   * The JSON of a spec that the members of a group share. A master copies it for each of them.
+   * @reached `too_large`. The SDK sends such a submit alone.
+   */
+  groupSpecCharsMax: 8 * kib,
+  /**
+   * The tasks of a job whose outcomes come with the line for its end.
+   * @reached The client reads the job's outcomes with a request of their own.
+   */
+  smallJobTasksMax: 100,
+  /**
    * How long a client may be inactive, in cluster time.
    * @reached The client's keys are forgotten.
    */
@@ -1387,9 +1412,9 @@ export const limits = {
    */
   asleepMax: 32,
   /**
-   * The connections of one slot's `ctx.skein`. Half of them may wait for children. A parent may wait for
-   * thousands of children, and many parents sleep on one worker.
-   * @reached Beyond 16 waits at once, a task asks for its children in turns. It may see an end later.
+   * The connections of one slot's `ctx.skein`. Half of them may follow the progress of children. A parent may
+   * wait for thousands of children, and many parents sleep on one worker.
+   * @reached Beyond 16 streams at once, another one begins when one of them is over or its job has ended.
    */
   slotConnectionsMax: 32,
   /**

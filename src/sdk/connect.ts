@@ -12,6 +12,7 @@ import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "./locate.ts
 import { checkTokenIsWhole, parseMasters, type Environment, type Located } from "./locate.ts";
 import { openNodeTransport } from "./node-transport.ts";
 import { noticeOwnCluster } from "./own-cluster-notice.ts";
+import { SharedRequests } from "./sharing/shared-requests.ts";
 import { Skein } from "./skein.ts";
 
 /** The options of `connect`. */
@@ -92,6 +93,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     // Learn the other masters now, in case the named one dies. Ignore failure.
     const known = laptop ? undefined : await client.masters({ signal, retryMs: 0 }).catch(() => {});
     if (known) cluster.remember?.(known.items.map(({ address }) => address));
+    new SharedRequests().add({ client });
     return new Skein(client, closeAll, { isOwnCluster: laptop !== undefined, onLater });
   } catch (error) {
     await closeAll();

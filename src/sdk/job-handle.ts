@@ -15,17 +15,20 @@ import type {
 import { onAbort } from "../client/wait.ts";
 import type { Given } from "../client/past-types.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
 import { isEndState } from "../protocol/model.ts";
 import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
 import { collectResults } from "./results/collect.ts";
 import {
   DecodedBlock,
   isBystander,
+  recordsIn,
   sourceOf,
   taskFailed,
   type Outcome,
 } from "./results/outcomes.ts";
 import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
+import { sharingOf } from "./sharing/sharing.ts";
 import { parseDuration, type Duration } from "./units.ts";
 
 export interface WaitOptions {
@@ -80,6 +83,8 @@ export interface Submitted {
   readonly isNew: boolean;
   /** Called whenever the job is seen to have ended. */
   readonly onEnd?: (() => void) | undefined;
+  /** The number of its tasks, if that is final. */
+  readonly tasks?: number | undefined;
 }
 
 /** The longest time one request waits for a job's end. */
@@ -101,10 +106,12 @@ export class JobHandle<out Output> {
   readonly isNew: boolean;
   readonly #client: Client;
   readonly #onEnd: () => void;
+  readonly #tasks: number;
 
   constructor(client: Client, id: string, submitted?: Submitted) {
     this.#client = client;
     this.#onEnd = submitted?.onEnd ?? (() => {});
+    this.#tasks = submitted?.tasks ?? Infinity;
     this.isNew = submitted?.isNew ?? false;
     this.id = id;
     this.outputs = allOutputs(id);
@@ -118,7 +125,7 @@ export class JobHandle<out Output> {
       const outcomesOf = (id: string) => (id === this.id ? this : this.#other(id)).outcomes(rest);
       return yield* wholeOutcomes(lineage, outcomesOf);
     }
-    for await (const event of this.#events(options)) {
+    for await (const event of this.#events(options, this.#tasks <= 1)) {
       if (event.kind === "end") continue;
       const block = new DecodedBlock(event.block, sourceOf(this.#client, options));
       const { stored } = block;
@@ -141,8 +148,8 @@ export class JobHandle<out Output> {
   async results(options: ResultsOptions = {}): Promise<Output[]> {
     if (options.whole) return resultsFrom(this.id, this.outcomes(options));
     const source = sourceOf(this.#client, options);
-    const results = await collectResults(this.id, this.#events(options), source);
-    return results as Output[];
+    const events = this.#events(options, this.#tasks <= limits.smallJobTasksMax);
+    return (await collectResults(this.id, events, source)) as Output[];
   }
 
   /** Yields results in input order, each as soon as it and all earlier ones are available. */
@@ -169,7 +176,10 @@ export class JobHandle<out Output> {
    */
   async wait(options: WaitOptions & { readonly timeout?: Duration } = {}): Promise<JobView> {
     const { timeout, signal } = options;
-    if (timeout === undefined) return this.#untilEnded(Infinity, { signal });
+    if (timeout === undefined) {
+      await sharingOf(this.#client)?.ended(this.id, signal);
+      return this.#untilEnded(Infinity, { signal });
+    }
     const ms = parseDuration(timeout);
     const over = new AbortController();
     const late = `No master reported the state of job ${this.id} within ${timeout}.`;
@@ -278,7 +288,16 @@ export class JobHandle<out Output> {
     return job;
   }
 
-  async *#events({ signal }: WaitOptions): AsyncGenerator<OutcomeEvent, void, undefined> {
+  /** With `atEnd`, no outcome is needed before the job's end, so the wait needs no connection of its own. */
+  async *#events(
+    { signal }: WaitOptions,
+    atEnd: boolean,
+  ): AsyncGenerator<OutcomeEvent, void, undefined> {
+    const ended = atEnd ? await sharingOf(this.#client)?.ended(this.id, signal) : undefined;
+    if (ended?.outcome !== undefined) {
+      this.#onEnd();
+      return yield* recordsIn(ended.outcome);
+    }
     for await (const event of this.#client.outcomes(this.id, { follow: true, signal })) {
       if (event.kind === "end") this.#onEnd();
       yield event;

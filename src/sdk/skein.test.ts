@@ -39,8 +39,12 @@ describe("map", () => {
     const { master, skein } = await connected();
     const handle = await skein.map(echo, numbers(5), { queue: "film", priority: 3 });
     expect(await handle.results()).toEqual(numbers(5));
-    expect(master.paths()[0]).toBe("POST /v1/jobs");
-    expect(master.seen).toHaveLength(2);
+    // This master is too old for a shared wait.
+    expect(master.paths()).toEqual([
+      "POST /v1/jobs",
+      "POST /v1/jobs:wait?wait=25000",
+      `GET /v1/jobs/${handle.id}/outcomes?follow=1`,
+    ]);
     expect(job(master)?.head.spec).toMatchObject({ task: "echo", queue: "film", priority: 3 });
   });
 

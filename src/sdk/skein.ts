@@ -5,7 +5,6 @@ import type {
   CallOptions,
   Client,
   JobSpecInput,
-  SubmittedView,
   ScheduleChangedView,
   WholeClient,
 } from "../client/index.ts";
@@ -13,7 +12,6 @@ import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { StoredPayload } from "../protocol/model.ts";
-import { RecordReader } from "../protocol/outcome-stream.ts";
 import { isDetached } from "./aliases.ts";
 import { bundleTask } from "./bundling/bundle.ts";
 import { filesOf } from "./data/files.ts";
@@ -24,12 +22,13 @@ import type { Task } from "./task.ts";
 import { submitsChildren, type Parent } from "./submit/parent.ts";
 import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
 import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
-import { DecodedBlock, fileMaker, sourceOf, taskFailed } from "./results/outcomes.ts";
+import { DecodedBlock, fileMaker, recordsIn, sourceOf, taskFailed } from "./results/outcomes.ts";
 import type { ScheduleOptions, ScheduleTiming } from "./schedule.ts";
 import type { FunctionCallOptions } from "./services/call.ts";
 import type { Calling } from "./services/calling.ts";
 import type { FetchInit } from "./services/fetch.ts";
 import type { Servable, Served, ServeOptions } from "./services/serve.ts";
+import type { Receipt } from "./sharing/sharing.ts";
 import { checkNames, toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
 import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
@@ -68,7 +67,7 @@ interface Setting {
   readonly parent?: Parent;
 }
 
-/** How long `run` waits on its submit before it follows the job's outcomes instead. */
+/** How long `run` waits on its submit before it waits as `result` does. */
 const runWaitMs = 10_000;
 
 /** A connection to a cluster. Made by `connect`; `await using` closes it. A task has one in `ctx.skein`. */
@@ -124,9 +123,13 @@ export class Skein implements AsyncDisposable {
     const { signal } = options;
     const job = await this.#one(task, input, options, runWaitMs);
     try {
-      const outcome = await this.#outcomeOf(job.outcome, { signal });
-      if (outcome === undefined)
-        return await new TaskHandle<Output>(this.client, job.id).result({ signal });
+      const ended = job.ending ? await job.ending : job;
+      // A job that was skipped to may have any number of tasks.
+      const outcome = job.tasks === 1 && (await this.#outcomeOf(ended?.outcome, { signal }));
+      if (!outcome) {
+        const submitted = { isNew: false, tasks: job.tasks };
+        return await new TaskHandle<Output>(this.client, job.id, submitted).result({ signal });
+      }
       if (outcome.state !== "succeeded") throw taskFailed(job.id, outcome);
       // Types do not cross the wire, so trust the task's definition.
       return outcome.value as Output;
@@ -188,7 +191,7 @@ export class Skein implements AsyncDisposable {
         over: this.#parent?.over,
         keyed: options.key !== undefined || plan.mayBeClaimed === true,
       });
-      let job: SubmittedView;
+      let job: Receipt;
       if (writer.begun) {
         if (!builder.empty) await writer.write(builder.take(), builder.jobs);
         job = await writer.finish();
@@ -399,13 +402,14 @@ export class Skein implements AsyncDisposable {
   }
 
   /** A job that was skipped to belongs to an earlier submit, so this one's signal does not cancel it. */
-  #submitted(job: SubmittedView, options: SubmitOptions<Cores>): Submitted {
+  #submitted(job: Receipt, options: SubmitOptions<Cores>): Submitted {
     const onEnd = job.skipped ? undefined : this.#cancels.add(options.signal, job.id);
-    return { isNew: this.#isNew(job, options), onEnd };
+    const tasks = job.skipped ? undefined : job.tasks;
+    return { isNew: this.#isNew(job, options), onEnd, tasks };
   }
 
   /** An existing job that no key and no claim explains is our own: the response to the first try was lost. */
-  #isNew(job: SubmittedView, options: SubmitOptions<Cores>): boolean {
+  #isNew(job: Receipt, options: SubmitOptions<Cores>): boolean {
     const mayExist = options.key !== undefined || this.#mayBeClaimed(options);
     return !job.skipped && (job.isNew !== false || !mayExist);
   }
@@ -438,9 +442,9 @@ export class Skein implements AsyncDisposable {
   }
 
   /** Decodes the outcome in the response to a waiting submit. */
-  async #outcomeOf(encoded: unknown, options: CallOptions) {
+  #outcomeOf(encoded: unknown, options: CallOptions) {
     if (typeof encoded !== "string") return undefined;
-    for (const record of new RecordReader().push(Buffer.from(encoded, "base64"))) {
+    for (const record of recordsIn(encoded)) {
       if (record.kind !== "block") continue;
       return new DecodedBlock(record.block, sourceOf(this.client, options)).outcome(0);
     }

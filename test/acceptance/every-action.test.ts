@@ -23,6 +23,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   putSmallPayloads: "the same",
   smallPayloads: "`skein data get` asks for it by itself",
   submitJobs: "a command submits one job",
+  waitJobs: "a command follows one job",
   findTasks: "`skein task list` and `skein worker get` ask for tasks of one job, or of one worker",
   jobAttempts: "`skein task get` tells the attempts of each task",
   graph: "`skein job get` names the jobs that a job waits for",
@@ -43,6 +44,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
 const withoutPage: Readonly<Record<string, string>> = {
   submit: "work comes from where its code is; the page shows the command",
   submitJobs: "the same",
+  waitJobs: "it changes nothing, and the page follows events",
   part: "the same",
   close: "the same",
   putPayload: "the same",

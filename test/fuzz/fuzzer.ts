@@ -201,9 +201,8 @@ export class Fuzzer {
     if (route.body) {
       // The schemas call these fields optional, but most requests are of no use without them.
       const drawn = this.#draws.of(route.body, ["inputs", "code", "cron", "name", "key"]) as Json;
-      if (name === "submitJobs") {
-        drawn["submits"] = [{ body: toJson(this.#draws.of(routes.submit.body)) }];
-      }
+      if (name === "submitJobs") return { body: toJson(this.#group()) };
+      if (name === "waitJobs") drawn["jobs"] = this.#jobs.slice(-3);
       if (name === "putSmallPayloads") drawn["payloads"] = [this.#bytes.toString("base64")];
       // The ids of tokens are their hashes, which must be new.
       if ("hash" in drawn) drawn["hash"] = this.#random.hex(64);
@@ -212,6 +211,15 @@ export class Fuzzer {
     const [type] = route.takes ?? [];
     if (type === undefined) return {};
     return { body: this.#bytes, type: type === "*/*" ? this.#random.pick(anyTypes) : type };
+  }
+
+  #group(): Json {
+    const { spec, inputs: _, ...head } = this.#draws.of(routes.submit.body) as Json;
+    if (this.#random.chance(0.5)) return { submits: [{ body: toJson({ spec, ...head }) }] };
+    return {
+      specs: [spec],
+      members: [{ base: 0, head, lines: `${toJson(this.#draws.text())}\n` }],
+    };
   }
 
   async #tokenFor(name: string, { may }: Route): Promise<string | undefined> {

@@ -85,6 +85,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     login,
     watch,
     bearers,
+    passes,
     journalEnd,
     requests: new TokenRequests(master, clock, passes),
     open: new OpenRequests(),

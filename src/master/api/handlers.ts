@@ -38,6 +38,7 @@ import { handleClose, handlePart } from "./jobs/parts.ts";
 import { handleResults } from "./jobs/results.ts";
 import { handleRetryJob } from "./jobs/retry.ts";
 import { handleSubmitJobs } from "./jobs/submit-group.ts";
+import { handleWaitJobs } from "./jobs/wait-jobs.ts";
 import { handleSubmit } from "./jobs/submit.ts";
 import { handleJobLogs } from "./logs/job-logs.ts";
 import { handlePushLogs } from "./logs/push-logs.ts";
@@ -180,6 +181,7 @@ export function createHandlers(
   return {
     ...handlers,
     events: (context, call) => handleEvents(context, call, streams),
+    waitJobs: handleWaitJobs(),
     overview: () => handleOverview(overview),
     openapi: handleOpenapi(version),
     reference: handleReference(version),

@@ -108,7 +108,6 @@ function workerId(state: State, number: number): string {
 /** Notifies followers. Call this after `feedArchive`, so that they find the batch in the archive. */
 export function notifyHub(state: State, batch: FedBatch, hub: Hub): void {
   hub.batch(batch.effects);
-  if (hub.size === 0) return;
   for (const [n, effect] of batch.effects.entries()) {
     if (effect.kind === "outcomes") hub.block(effect.job, { index: batch.index, n }, effect.block);
     else if (effect.kind === "jobEnded") {

@@ -1,8 +1,11 @@
-// Notifies listeners of a job's outcomes and its end, in order, once they are durable. The hub stores
-// nothing: a reader that falls behind continues from the archive (E1).
+// Notifies listeners of a job's outcomes and its end, in order, once they are durable. A reader that
+// falls behind continues from the archive (E1). The hub keeps only the latest small blocks, because most callers
+// ask for a result soon after its job has ended.
 
 import type { Effect } from "../../core/effect.ts";
 import type { JobNumber } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import { outcomeCount } from "../../protocol/outcome-block.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
 
 export interface HubListener {
@@ -18,9 +21,22 @@ export interface HubWatcher {
   readonly onMissed: () => void;
 }
 
+export interface RecentBlock extends Position {
+  readonly block: Uint8Array;
+}
+
+const recentBlockBytesMax = 2 * limits.inlineBytesMax;
+/** The hub keeps one to two times this much, which is at least half a second of small jobs. */
+const recentBytesMax = 2 * 1024 * 1024;
+const bytesPerBlock = 400;
+
 export class Hub {
   readonly #watchers = new Set<HubWatcher>();
   readonly #listeners = new Map<JobNumber, Set<HubListener>>();
+  /** Two generations. Dropping the older one at once is cheaper than dropping job by job. */
+  #recent = new Map<JobNumber, RecentBlock[]>();
+  #older = new Map<JobNumber, RecentBlock[]>();
+  #recentBytes = 0;
 
   /** Returns a function that unsubscribes. */
   listen(job: JobNumber, listener: HubListener): () => void {
@@ -47,15 +63,43 @@ export class Hub {
   }
 
   block(job: JobNumber, at: Position, block: Uint8Array): void {
-    for (const listener of this.#listeners.get(job) ?? []) listener.onBlock?.(at, block);
+    const isSmall = block.length <= recentBlockBytesMax;
+    if (isSmall && outcomeCount(block) <= limits.smallJobTasksMax) this.#keep(job, at, block);
+    const listeners = this.#listeners.get(job);
+    if (listeners) for (const listener of listeners) listener.onBlock?.(at, block);
+  }
+
+  #keep(job: JobNumber, { index, n }: Position, block: Uint8Array): void {
+    this.#recentBytes += block.length + bytesPerBlock;
+    if (this.#recentBytes > recentBytesMax) this.#age();
+    // The block may be a view into a whole report or batch, which must not stay alive.
+    const kept = { index, n, block: new Uint8Array(block) };
+    const before = this.#recent.get(job);
+    if (before) before.push(kept);
+    else this.#recent.set(job, [kept]);
+  }
+
+  #age(): void {
+    this.#older = this.#recent;
+    this.#recent = new Map();
+    this.#recentBytes = 0;
+  }
+
+  /** The blocks of a job that are still in memory, in their order. Any of its blocks may be missing. */
+  recent(job: JobNumber): readonly RecentBlock[] {
+    const [older, recent = []] = [this.#older.get(job), this.#recent.get(job)];
+    return older ? [...older, ...recent] : recent;
   }
 
   end(job: JobNumber, at: Position, state: "succeeded" | "failed" | "cancelled"): void {
-    for (const listener of [...(this.#listeners.get(job) ?? [])]) listener.onEnd?.(at, state);
+    const listeners = this.#listeners.get(job);
+    if (listeners) for (const listener of [...listeners]) listener.onEnd?.(at, state);
   }
 
   /** Called after a rebuild, whose batches notified nobody. */
   missed(): void {
+    this.#recent.clear();
+    this.#older.clear();
     for (const watcher of this.#watchers) watcher.onMissed();
     for (const listeners of [...this.#listeners.values()]) {
       for (const listener of [...listeners]) listener.onMissed?.();

@@ -1,8 +1,10 @@
-// The routes that create jobs.
+// The routes that create jobs, and the one that waits for many.
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
+import { jobIdPattern } from "../ids.ts";
 import { submitSchema } from "../job-spec.ts";
+import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
 import { jobSchema } from "../views.ts";
 import { waitQuery } from "./time-queries.ts";
@@ -24,6 +26,31 @@ const groupedSubmitSchema = z.strictObject({
   traceparent: z.string().optional(),
 });
 
+const pass = z
+  .string()
+  .optional()
+  .meta({
+    description: "The pass of the attempt that this is for. Defaults to the request's token.",
+  });
+
+/** What a member says about its job is validated later, so that a bad member fails by itself. */
+const memberSchema = groupedSubmitSchema.omit({ body: true }).extend({
+  base: z.int().min(0).meta({ description: "The place of its spec in `specs`." }),
+  head: z.unknown().meta({
+    description:
+      "The body of a single submit without `inputs`. The fields of its `spec` replace those of the base.",
+  }),
+  lines: z.string().meta({ description: "One line of JSON for each input." }),
+  waits: z
+    .boolean()
+    .optional()
+    .meta({ description: "With false, ?wait does not wait for this job." }),
+  pass,
+});
+
+const jobId = z.string().regex(jobIdPattern, "the whole id of a job");
+const linesType = "application/x-ndjson";
+
 export const submitRoutes = {
   submit: {
     method: "POST",
@@ -40,12 +67,36 @@ export const submitRoutes = {
     method: "POST",
     path: "/v1/jobs:submit",
     may: may.submit,
-    summary: "Submit several small jobs in one request; each gets its own job or its own problem",
-    body: z.strictObject({ submits: z.array(groupedSubmitSchema).max(100) }),
+    summary:
+      "Submit several small jobs in one request; each gets its own job or its own problem. With ?wait=MS the answer has a line for each, and another when its job ends.",
+    query: z.object({ wait: waitQuery.optional() }),
+    body: z
+      .strictObject({
+        submits: z.array(groupedSubmitSchema).max(limits.groupMembersMax).optional(),
+        specs: z.array(z.unknown()).max(limits.groupMembersMax).optional(),
+        members: z.array(memberSchema).max(limits.groupMembersMax).optional(),
+      })
+      .refine(({ submits, members }) => !submits !== !members, "give either submits or members"),
+    gives: [linesType],
     answer: z.object({
       items: z.array(
         z.object({ job: submittedSchema.optional(), problem: z.unknown().optional() }),
       ),
     }),
+  },
+  waitJobs: {
+    method: "POST",
+    path: "/v1/jobs:wait",
+    may: may.view,
+    summary: "Get a line for each of these jobs when it has ended, for up to ?wait=MS",
+    query: z.object({ wait: waitQuery.optional() }),
+    body: z.strictObject({
+      jobs: z.array(z.union([jobId, z.strictObject({ job: jobId, pass })])).max(limits.waitJobsMax),
+      takeOver: z.string().max(64).optional().meta({
+        description:
+          "The `stream` of an earlier response. That one ends, and this one also waits for its jobs, for the rest of its time.",
+      }),
+    }),
+    gives: [linesType],
   },
 } as const satisfies Record<string, Route>;

@@ -1,11 +1,16 @@
 // Opens the SDK for one attempt. A slot loads this file when a task first uses `ctx.skein`.
 //
 // - The connections and the idempotency keys belong to the slot. A warm slot thus dials nothing, and the
-//   masters remember one client for it, not one for each parent.
+//   masters remember one client for it, not one for each parent. Its attempts also share requests.
 // - All calls fail once the attempt is over, also those that would cancel a child. The core decides what
 //   becomes of children (F3), and a next attempt claims them (F2).
 
-import { createClient, type Client, type SubmittedView } from "../../client/index.ts";
+import {
+  createClient,
+  type Client,
+  type SubmittedView,
+  type WholeClient,
+} from "../../client/index.ts";
 import { IdempotencyKeys, newClientId } from "../../client/keys.ts";
 import { SubmitGroups } from "../../client/submit-groups.ts";
 import { abortReason, onAbort, onceWaiting } from "../../client/wait.ts";
@@ -14,10 +19,13 @@ import { parseToken } from "../../protocol/access/token.ts";
 import { limits } from "../../protocol/limits.ts";
 import { makeFilesWith } from "../data/files.ts";
 import { openNodeTransport, type NodeTransport } from "../node-transport.ts";
+import { SharedRequests } from "../sharing/shared-requests.ts";
+import { sharingOf } from "../sharing/sharing.ts";
+import { revoke } from "../sharing/submits.ts";
 import { Skein } from "../skein.ts";
 import { submitsChildren, type Parent } from "../submit/parent.ts";
 import { PutFiles } from "./put-files.ts";
-import { Seats } from "./seats.ts";
+import { Seats, takeSeat } from "./seats.ts";
 
 type Submit = Parameters<Client["submit"]>[0];
 type SubmitOptions = NonNullable<Parameters<Client["submit"]>[1]>;
@@ -25,6 +33,8 @@ type SubmitOptions = NonNullable<Parameters<Client["submit"]>[1]>;
 const keys = new IdempotencyKeys(newClientId());
 /** By pin. A cluster gets its pin when it first listens on a network, which a slot may live to see. */
 const transports = new Map<string | undefined, Promise<NodeTransport>>();
+/** A slot has one worker, and so one way to the leader. */
+const requests = new SharedRequests(keys);
 
 export async function openForAttempt(parent: Parent): Promise<Skein> {
   const { url, token, over } = parent;
@@ -43,7 +53,10 @@ export async function openForAttempt(parent: Parent): Promise<Skein> {
     },
     SubmitGroups,
   });
-  const client = submitsChildren(plain) ? forChildren(plain, parent) : plain;
+  const isParent = submitsChildren(plain);
+  const client = isParent ? forChildren(plain, parent) : plain;
+  const traceparent = isParent ? parent.traceparent : undefined;
+  requests.add({ client, pass: token, over, traceparent });
   makeFilesWith(client, parent.makeFile);
   over.throwIfAborted();
   const skein = new Skein(client, async () => {}, { parent });
@@ -60,22 +73,22 @@ function transportFor(token: string): Promise<NodeTransport> {
   return opened;
 }
 
-function forChildren(client: Client, parent: Parent): Client {
-  const seats = new Seats(client);
+function forChildren(client: WholeClient, parent: Parent): WholeClient {
+  const seats = new Seats(client, async (job, signal) => sharingOf(wrapped)?.ended(job, signal));
   const files = new PutFiles(client, parent);
   const send = async (submit: Submit, options: SubmitOptions) => {
-    const leave = options.waitMs ? seats.take() : undefined;
+    const leave = options.waitMs ? takeSeat() : undefined;
     if (!leave) return client.submit(submit, { ...options, waitMs: undefined });
     return submitAndWait(client, submit, options, parent.returned).finally(leave);
   };
-  return {
+  const wrapped: WholeClient = {
     ...client,
     submit: (submit, given = {}) => {
       const options = { ...given, traceparent: given.traceparent ?? parent.traceparent };
       const lines = "head" in submit ? submit.lines : "";
-      return keys.use(options.signal, (requestKey) =>
-        files.sendWith(lines, () => send(submit, { ...options, requestKey })),
-      );
+      const sendWith = (requestKey: string) =>
+        files.sendWith(lines, () => send(submit, { ...options, requestKey }));
+      return given.requestKey ? sendWith(given.requestKey) : keys.use(options.signal, sendWith);
     },
     part: (job, part, lines, options) =>
       files.sendWith(lines, () => client.part(job, part, lines, options)),
@@ -90,6 +103,7 @@ function forChildren(client: Client, parent: Parent): Client {
     logs: (job, task, options = {}) =>
       seats.stream(job, options, () => client.logs(job, task, options)),
   };
+  return wrapped;
 }
 
 /**
@@ -115,14 +129,7 @@ async function submitAndWait(
   } finally {
     for (const forget of unlink) forget?.();
   }
-  const atOnce = { ...options, waitMs: undefined };
-  if (!signal?.aborted) return client.submit(submit, atOnce);
-  // The caller gets the abort error whether or not the job could be cancelled.
-  if (options.cancelOnAbort) await revoke(client, submit, atOnce).catch(() => {});
+  if (!signal?.aborted) return client.submit(submit, { ...options, waitMs: undefined });
+  if (options.cancelOnAbort) await revoke(client, submit, options);
   throw abortReason(signal);
-}
-
-async function revoke(client: Client, submit: Submit, options: SubmitOptions): Promise<void> {
-  const job = await client.submit(submit, { ...options, signal: undefined });
-  if (!job.skipped) await client.cancelJob(job.id, { reason: "its parent aborted the submit" });
 }

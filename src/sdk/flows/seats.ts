@@ -1,45 +1,55 @@
-// Lets one attempt wait for any number of jobs on a few connections.
+// Lets the attempts of a slot follow any number of jobs on a few connections.
 //
-// A request that waits holds its connection. A parent of 10,000 children would use them all, and its next
-// submit would have to wait for a child to end. So only a few waits get a seat, and last as long as they like.
-// The others take turns with short polls, until their job has ended or a seat is free.
+// A request that follows a job holds its connection. A parent of 10,000 children, or hundreds of parents, would
+// use them all, and the next submit would have to wait for a child to end. So only a few get a seat, and last as
+// long as they like. The others wait together, until their job has ended or a seat is free. With older masters,
+// they take turns with short polls.
 
 import type { Client, JobView } from "../../client/index.ts";
+import { onAbort } from "../../client/wait.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isEndState } from "../../protocol/model.ts";
 import { Semaphore } from "../data/semaphore.ts";
-
-/** A quarter of the connections stays free for submits. */
-const seatsMax = limits.slotConnectionsMax / 2;
-const polls = new Semaphore(limits.slotConnectionsMax / 4);
-const pollMs = 250;
+import type { Sharing } from "../sharing/sharing.ts";
 
 type Leave = () => void;
 type JobOptions = NonNullable<Parameters<Client["job"]>[1]>;
 
+const polls = new Semaphore(limits.slotConnectionsMax / 4);
+const pollMs = 250;
+
+/** The seats belong to the slot, as the connections do. The other half is for submits and shared waits. */
+const slot = { free: limits.slotConnectionsMax / 2, queue: new Set<() => void>() };
+
+/** Returns undefined if all seats are taken. */
+export function takeSeat(): Leave | undefined {
+  if (slot.free === 0) return undefined;
+  slot.free--;
+  return () => {
+    slot.free++;
+    const [next] = slot.queue;
+    next?.();
+  };
+}
+
 export class Seats {
   readonly #client: Client;
-  #taken = 0;
+  readonly #ended: Sharing["ended"];
 
-  constructor(client: Client) {
+  constructor(client: Client, ended: Sharing["ended"]) {
     this.#client = client;
-  }
-
-  /** Returns undefined if all seats are taken. */
-  take(): Leave | undefined {
-    if (this.#taken >= seatsMax) return undefined;
-    this.#taken++;
-    return () => void this.#taken--;
+    this.#ended = ended;
   }
 
   /** Like `client.job`. Without a seat, it may return before `waitMs` is over. */
   async job(job: string, options: JobOptions = {}): Promise<JobView> {
     const { waitMs, signal } = options;
     if (!waitMs) return this.#client.job(job, options);
-    const leave = this.take();
-    if (leave) return this.#client.job(job, options).finally(leave);
-    const short = { ...options, waitMs: Math.min(waitMs, pollMs) };
-    return polls.run(this.#client, signal, () => this.#client.job(job, short));
+    const seat = takeSeat();
+    if (seat) return this.#client.job(job, options).finally(seat);
+    const hasWaited = await this.#seatOrEnd(job, signal, waitMs);
+    const short = { ...options, waitMs: hasWaited ? undefined : Math.min(waitMs, pollMs) };
+    return polls.run(slot, signal, () => this.#client.job(job, short));
   }
 
   /** Opens a stream about a job. One that follows the job opens when it has a seat or the job has ended. */
@@ -49,13 +59,41 @@ export class Seats {
     open: () => AsyncGenerator<Item, void, undefined>,
   ): AsyncGenerator<Item, void, undefined> {
     const { follow, signal } = options;
-    let leave = follow ? this.take() : needsNoSeat;
-    const tryAgain = async () => this.take() ?? this.#poll(job, signal);
-    while (!leave) leave = await polls.run(this.#client, signal, tryAgain);
+    let leave = follow ? (takeSeat() ?? (await this.#seatOrEnd(job, signal))) : needsNoSeat;
+    const tryAgain = async () => takeSeat() ?? this.#poll(job, signal);
+    while (!leave) leave = await polls.run(slot, signal, tryAgain);
     try {
       yield* open();
     } finally {
       leave();
+    }
+  }
+
+  /** Returns undefined if the wait cannot be shared. After `ms` it stops waiting, and needs no seat. */
+  async #seatOrEnd(job: string, signal?: AbortSignal, ms?: number): Promise<Leave | undefined> {
+    signal?.throwIfAborted();
+    const enough = new AbortController();
+    let leave: Leave | undefined;
+    const stop = (found: Leave | undefined) => {
+      slot.queue.delete(sit);
+      leave ??= found;
+      enough.abort(signal?.reason);
+    };
+    const sit = () => stop(takeSeat());
+    // A caller with a time of its own gains nothing from a seat, which would only begin that time again.
+    if (ms === undefined) slot.queue.add(sit);
+    const timer = ms === undefined ? undefined : setTimeout(stop, ms, needsNoSeat);
+    const forget = signal && onAbort(signal, () => stop(undefined));
+    try {
+      const line = await this.#ended(job, enough.signal);
+      return leave ?? (line && needsNoSeat);
+    } catch (error) {
+      if (leave) return leave;
+      throw error;
+    } finally {
+      slot.queue.delete(sit);
+      clearTimeout(timer);
+      forget?.();
     }
   }
 

@@ -1,6 +1,6 @@
 // Turns outcome blocks into outcomes. Each value is parsed on demand.
 
-import type { CallOptions, Client } from "../../client/index.ts";
+import type { CallOptions, Client, OutcomeEvent } from "../../client/index.ts";
 import type { Added } from "../../protocol/added.ts";
 import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
 import { mayHaveTags } from "../../protocol/data/values.ts";
@@ -8,6 +8,7 @@ import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import { decodeOutcomes, decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
+import { RecordReader } from "../../protocol/outcome-stream.ts";
 import { filesOf } from "../data/files.ts";
 
 interface Ended extends Added<Logged> {
@@ -45,6 +46,12 @@ export function sourceOf(client: Client, { signal }: CallOptions): ValueSource {
 /** Like `filesOf`, but it prepares nothing until a value has a file. */
 export function fileMaker(client: Client): MakeFile {
   return (file) => filesOf(client)(file);
+}
+
+/** Decodes the `outcome` that came with a job's end. */
+export function recordsIn(base64: string): OutcomeEvent[] {
+  const records = new RecordReader().push(Buffer.from(base64, "base64"));
+  return records.filter((record) => record.kind !== "pulse");
 }
 
 /** A decoded block whose values are parsed individually. */

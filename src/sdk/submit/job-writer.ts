@@ -20,6 +20,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { Dependency } from "../../protocol/model.ts";
 import { isDetached } from "../aliases.ts";
 import { packedBefore } from "../bundling/same-code.ts";
+import { sharingOf, type Receipt } from "../sharing/sharing.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
 import type { InputPart } from "./inputs.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
@@ -32,7 +33,7 @@ export interface JobPlan {
   readonly bundle: Payloads;
   /** The dependencies known in advance. Jobs that the inputs reference are added to them. */
   readonly dependencies: readonly Dependency[];
-  readonly onJob?: ((job: SubmittedView) => void) | undefined;
+  readonly onJob?: ((job: Receipt) => void) | undefined;
   /** The W3C trace context to propagate. */
   readonly traceparent: string | undefined;
   /** The job may be a child of an earlier attempt. */
@@ -148,12 +149,13 @@ export class JobWriter {
     const { signal } = options;
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
     const payloads = part.payloads.size === 0 ? bundle : new Map([...bundle, ...part.payloads]);
-    const job = await this.#submitted(() =>
-      this.#uploads.sendWith(
+    const submitter = sharingOf(this.#client) ?? this.#client;
+    const job = await this.#submitted<Receipt>(() =>
+      this.#uploads.sendWith<Receipt>(
         payloads,
         signal,
         () =>
-          this.#client.submit(
+          submitter.submit(
             { head: this.#head(jobs, { payloads: [...part.payloads.keys()] }), lines: part.body },
             { signal, cancelOnAbort: true, traceparent, waitMs },
           ),
@@ -201,7 +203,7 @@ export class JobWriter {
   }
 
   /** If the key's job has the same code in another bundle or archive, resubmits with that one. */
-  async #submitted(send: () => Promise<SubmittedView>): Promise<SubmittedView> {
+  async #submitted<Job>(send: () => Promise<Job>): Promise<Job> {
     try {
       return await send();
     } catch (error) {
@@ -279,7 +281,7 @@ export class JobWriter {
   }
 
   /** Without a user key, an existing job is our own: the response to the first try was lost. */
-  #wasThere(job: SubmittedView): boolean {
+  #wasThere(job: Receipt): boolean {
     return this.#plan.options.key !== undefined && job.isNew === false;
   }
 
@@ -287,7 +289,7 @@ export class JobWriter {
     return this.#plan.mayBeClaimed === true && job.isNew === false;
   }
 
-  #cancelled({ id }: JobView): SkeinError {
+  #cancelled({ id }: Receipt): SkeinError {
     const { key } = this.#plan.options;
     const which = key === undefined ? "" : `, which the key ${JSON.stringify(key)} stands for,`;
     return new SkeinError("conflict", `Job ${id}${which} was cancelled.`, {

@@ -56,6 +56,8 @@ export function bindRoutes(
   });
   const bytesMax: Partial<Record<RouteName, number>> = {
     submit: submitBytesMax,
+    submitJobs: limits.groupBytesMax,
+    waitJobs: limits.groupBytesMax,
     part: limits.partBytesMax,
     putSmallPayloads: 2 * limits.smallPayloadsMax * limits.blobBytesAbove,
     setService: limits.deployBytesMax,

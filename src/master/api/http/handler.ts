@@ -7,6 +7,7 @@ import type { RouteName, routes } from "../../../protocol/routes.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Bearers } from "../../access/bearers.ts";
 import type { JournalEnd } from "../../access/journal-end.ts";
+import type { Passes } from "../../access/passes.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
@@ -19,6 +20,7 @@ export interface ApiContext {
   readonly clock: Clock;
   readonly login: Login;
   readonly bearers: Bearers;
+  readonly passes: Passes;
   readonly journalEnd: JournalEnd;
   readonly requests: TokenRequests;
   /** Tracks whether the clients of open jobs are alive (jobs/client-watch.ts). */

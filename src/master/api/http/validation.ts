@@ -87,6 +87,10 @@ function lacksProto(given: unknown, kept: unknown): boolean {
   return Object.entries(given).some(([key, one]) => lacksProto(one, Reflect.get(kept, key)));
 }
 
+export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
 /** Escapes a segment of a JSON pointer (RFC 6901). */
 function escaped(step: string): string {
   return step.replaceAll("~", "~0").replaceAll("/", "~1");

@@ -12,31 +12,58 @@ export interface ResolvedAfter {
   readonly archived: ReadonlyMap<string, string>;
 }
 
-/** @throws SkeinError `unknown_dependency`, unless `gone` is "leave out" */
-export async function resolveAfter(
+interface Upstream {
+  readonly id: string;
+  readonly ended: string;
+}
+
+/**
+ * Returns a promise only if a job is not in the state under its whole id. The usual submit thus waits for no
+ * batch but its own.
+ *
+ * @throws SkeinError `unknown_dependency`, unless `gone` is "leave out"
+ */
+export function resolveAfter(
   context: ApiContext,
   dependencies: readonly Dependency[],
   gone: "refuse" | "leave out" = "refuse",
-): Promise<ResolvedAfter> {
+): ResolvedAfter | Promise<ResolvedAfter> {
+  const near = dependencies.map(({ job }) => inState(context, job));
+  if (!near.includes(undefined)) return resolved(dependencies, near, gone);
+  const all = dependencies.map(async ({ job }, i) => near[i] ?? upstream(context, job));
+  return Promise.all(all).then((found) => resolved(dependencies, found, gone));
+}
+
+/** An end that is not durable yet does no harm, because the decision prefers the state that it finds. */
+function inState({ master: { loop }, watch }: ApiContext, id: string): Upstream | undefined {
+  if (loop.rebuilding) return undefined;
+  const job = loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(id) ?? 0));
+  if (!job || job.spec.serves) return undefined;
+  watch.touch(job.number);
+  return { id, ended: job.ended };
+}
+
+function resolved(
+  dependencies: readonly Dependency[],
+  upstreams: readonly (Upstream | undefined)[],
+  gone: "refuse" | "leave out",
+): ResolvedAfter {
   const archived = new Map<string, string>();
   const after: Dependency[] = [];
-  for (const { job: ref, mode, on } of dependencies) {
-    const found = await upstream(context, ref);
+  for (const [i, { job: ref, mode, on }] of dependencies.entries()) {
+    const found = upstreams[i];
     if (!found && gone === "leave out") continue;
     if (!found) {
       throw new SkeinError("unknown_dependency", `The job it waits for, ${ref}, does not exist.`);
     }
     const { id, ended } = found;
-    after.push({ job: id, mode, ...(on && { on }) });
+    after.push(on ? { job: id, mode, on } : { job: id, mode });
     if (ended !== "") archived.set(id, ended);
   }
   return { after, archived };
 }
 
-async function upstream(
-  context: ApiContext,
-  ref: string,
-): Promise<{ readonly id: string; readonly ended: string } | undefined> {
+async function upstream(context: ApiContext, ref: string): Promise<Upstream | undefined> {
   try {
     const number = await findJob(context, ref);
     return await seeJob(

@@ -5,7 +5,7 @@ import type { FastifyRequest } from "fastify";
 import type { RequestKey } from "../../../core/entry.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { clientKeyPrefix, parseClientKey } from "../../../protocol/headers/own-headers.ts";
-import { bearerOf } from "../../access/bearer.ts";
+import { bearerOf, type Bearer } from "../../access/bearer.ts";
 
 const keyCharsMax = 255;
 const reserved = `An Idempotency-Key of your own may not begin with "${clientKeyPrefix}".`;
@@ -20,12 +20,21 @@ export interface KeySource {
   readonly content: Uint8Array;
 }
 
-export function requestKey({ request, own, scope, content }: KeySource): RequestKey | null {
-  const header = headerKey(request);
+export function requestKey(source: KeySource): RequestKey | null {
+  const { raw, headers } = source.request;
+  return keyOf(bearerOf(raw), headers["idempotency-key"], source);
+}
+
+/** `sent` is the value of the header Idempotency-Key, or of the same field in a member of a group. */
+export function keyOf(
+  { party, name }: Bearer,
+  sent: unknown,
+  { own, scope, content }: Omit<KeySource, "request">,
+): RequestKey | null {
+  const header = headerKey(sent);
   if (own === undefined && header === undefined) return null;
   const fingerprint = hash("sha256", content);
   // Each name has its own keys (D8). Those of the cluster's own token keep the form that older journals have.
-  const { party, name } = bearerOf(request.raw);
   const owner = party === "master" ? "" : `${name}>`;
   if (own === undefined && header?.startsWith(clientKeyPrefix)) {
     const key = parseClientKey(header);
@@ -35,8 +44,7 @@ export function requestKey({ request, own, scope, content }: KeySource): Request
   return { kind: "user", key: `${owner}${scope}/${own ?? header}`, fingerprint };
 }
 
-function headerKey(request: KeySource["request"]): string | undefined {
-  const header = request.headers["idempotency-key"];
+function headerKey(header: unknown): string | undefined {
   if (typeof header !== "string" || header === "") return undefined;
   if (header.length > keyCharsMax) {
     throw new SkeinError(

@@ -1,7 +1,6 @@
 // Long polling: holds a request until its job ends.
 
 import type { ServerResponse } from "node:http";
-import type { HubListener } from "../../deciding/hub.ts";
 import type { ApiContext } from "../http/handler.ts";
 
 /** How a wait finished: the job "ended", the wait is "over" without that, or the client is "gone". */
@@ -11,7 +10,6 @@ export interface JobWait {
   readonly job: number;
   readonly ms: number;
   readonly response: ServerResponse;
-  readonly onBlock?: HubListener["onBlock"];
 }
 
 /**
@@ -23,7 +21,7 @@ export function awaitEnd(
   wait: JobWait,
   done: (how: WaitEnd) => void,
 ): () => void {
-  const { response, onBlock = () => {} } = wait;
+  const { response } = wait;
   const stop = () => {
     clearTimeout(timer);
     unlisten();
@@ -37,7 +35,6 @@ export function awaitEnd(
   const gone = () => finish("gone");
   const timer = setTimeout(() => finish("over"), wait.ms);
   const unlisten = context.master.hub.listen(wait.job, {
-    onBlock,
     onEnd: () => finish("ended"),
     // The job may have ended in the missed batches. The next read finds out.
     onMissed: () => finish("over"),

@@ -1,10 +1,12 @@
 // Parses the body of a submit into a head (the job's spec and options) and input lines, which stay bytes
 // (K2).
 
+import { z } from "zod";
 import type { Parent } from "../../../core/flows/flow.ts";
 import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { submitSchema } from "../../../protocol/job-spec.ts";
+import { jobSpecSchema, submitSchema } from "../../../protocol/job-spec.ts";
+import { limits } from "../../../protocol/limits.ts";
 import {
   commandsLabel,
   filesLabel,
@@ -13,7 +15,8 @@ import {
   type JobSpec,
 } from "../../../protocol/model.ts";
 import { sharedNeeds } from "../../../protocol/sharing.ts";
-import { parseBody, parseJson } from "../http/validation.ts";
+import { splitSpec, type ownFieldNames } from "../../../protocol/own-fields.ts";
+import { isObject, parseBody, parseJson } from "../http/validation.ts";
 
 export interface SubmitHead {
   /** `spec.after` may still contain id prefixes. */
@@ -34,17 +37,33 @@ export interface SubmitBody {
 
 const newline = 10;
 const headSchema = submitSchema.omit({ inputs: true });
-const headsMax = 256;
-const headCharsMax = 16 * 1024;
+const { labels, delayMs, after, concurrency, unique } = jobSpecSchema.shape;
+/** A head whose spec has only own fields. They get no defaults, because the common part has those. */
+const ownHeadSchema = headSchema.extend({
+  spec: z.object({
+    labels: labels.unwrap().optional(),
+    delayMs: delayMs.unwrap().optional(),
+    after: after.unwrap().optional(),
+    concurrency: concurrency.unwrap().optional(),
+    unique,
+  } satisfies Record<(typeof ownFieldNames)[number], z.ZodType>),
+});
+const commonsMax = 1_024;
 
 /**
- * A cache of parsed heads, by submitter and text. All submits of one task definition have the same head, so
- * they share one JobSpec, which must not be modified.
+ * Validated specs, by submitter and the JSON of their common part. All submits of one task definition thus share
+ * the objects inside their specs, which must not be modified.
  */
-const heads = new Map<string, SubmitHead>();
+const commons = new Map<string, Pick<SubmitHead, "spec" | "inherits">>();
 
 export function readSubmit(bytes: Uint8Array, isLines: boolean, by: string): SubmitBody {
-  const body = isLines ? fromLines(bytes, by) : fromJson(bytes, by);
+  const { head, lines } = isLines ? fromLines(bytes) : fromJson(bytes);
+  return toSubmitBody(head, lines, by);
+}
+
+/** `head` is parsed JSON that is not validated yet. */
+export function toSubmitBody(head: unknown, lines: Uint8Array, by: string): SubmitBody {
+  const body = { head: headOf(head, by), lines };
   // The first part keeps a command's files from being freed, so there must be one.
   if (body.head.open && body.lines.length === 0 && piecesOf(body.head.spec.code).length > 0) {
     throw new SkeinError(
@@ -55,32 +74,25 @@ export function readSubmit(bytes: Uint8Array, isLines: boolean, by: string): Sub
   return body;
 }
 
-function fromLines(bytes: Uint8Array, by: string): SubmitBody {
+function fromLines(bytes: Uint8Array) {
   const end = bytes.indexOf(newline);
   const line = end < 0 ? bytes : bytes.subarray(0, end);
   const lines = end < 0 ? new Uint8Array(0) : bytes.subarray(end + 1);
-  // Latin-1 decodes quickly and keeps every byte, which is all that a cache key needs.
-  const name = cacheKey(
-    by,
-    Buffer.from(line.buffer, line.byteOffset, line.length).toString("latin1"),
-  );
-  return { head: heads.get(name) ?? remember(name, parseHead(parseJson(line), by)), lines };
+  return { head: parseJson(line), lines };
 }
 
 /** Converts an array of inputs to lines, so that later code handles only one format. */
-function fromJson(bytes: Uint8Array, by: string): SubmitBody {
+function fromJson(bytes: Uint8Array) {
   const body = parseJson(bytes);
-  if (typeof body !== "object" || body === null || Array.isArray(body)) {
+  if (!isObject(body)) {
     throw new SkeinError("invalid", "The body must be a JSON object with a spec.");
   }
-  const { inputs = [], ...rest } = body as { inputs?: unknown };
+  const { inputs = [], ...rest } = body;
   if (!Array.isArray(inputs)) {
     const fields = [{ pointer: "/inputs", detail: "an array of inputs" }];
     throw new SkeinError("invalid", "The body: inputs must be an array.", { fields });
   }
-  const name = cacheKey(by, JSON.stringify(rest));
-  const head = heads.get(name) ?? remember(name, parseHead(rest, by));
-  return { head, lines: Buffer.from(inputLines(inputs, bytes)) };
+  return { head: rest, lines: Buffer.from(inputLines(inputs, bytes)) };
 }
 
 /** Writes the `inputs` of a body as lines. They are read again from its bytes if parsing may have rounded them. */
@@ -93,9 +105,18 @@ export function inputLines(inputs: readonly unknown[], body: Uint8Array): string
   return exact.inputs.map((input) => `${stringifyExact(input)}\n`).join("");
 }
 
-/** A head never contains a newline, so no head can pose as that of another name. */
-function cacheKey(by: string, head: string): string {
-  return by === ownTokenName ? head : `${by}\n${head}`;
+function headOf(value: unknown, by: string): SubmitHead {
+  if (!isObject(value) || !isObject(value["spec"])) return parseHead(value, by);
+  const { common, own } = splitSpec(value["spec"]);
+  const text = JSON.stringify(common);
+  // JSON never contains a newline, so no spec can pose as that of another name.
+  const name = by === ownTokenName ? text : `${by}\n${text}`;
+  const known = commons.get(name);
+  if (!known) return remember(name, parseHead(value, by));
+  const parsed = parseBody(ownHeadSchema, { ...value, spec: own });
+  const { key, open, payloads, outlive = false } = parsed;
+  const spec = Object.assign({ ...known.spec }, parsed.spec);
+  return { spec, key, open, payloads, inherits: known.inherits, outlive };
 }
 
 function parseHead(value: unknown, by: string): SubmitHead {
@@ -143,13 +164,11 @@ function needsOf(spec: Pick<JobSpec, "code" | "needs" | "gang" | "perSlot">): Jo
   return { ...needs, required: { ...needs.required, [name]: value } };
 }
 
+/** A later spec with the same name has the same own fields, so it replaces all that this one had. */
 function remember(name: string, head: SubmitHead): SubmitHead {
-  // A head that is long, or has its own key or payloads, is unlikely to repeat.
-  if (head.key !== undefined || head.payloads.length > 0 || name.length > headCharsMax) return head;
-  if (heads.size >= headsMax) {
-    const [oldest = ""] = heads.keys();
-    heads.delete(oldest);
-  }
-  heads.set(name, head);
+  const { spec, inherits } = head;
+  if (name.length > limits.groupSpecCharsMax || piecesOf(spec.code).length > 0) return head;
+  if (commons.size >= commonsMax) commons.clear();
+  commons.set(name, { spec, inherits });
   return head;
 }

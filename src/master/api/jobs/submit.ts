@@ -2,62 +2,88 @@
 // body that repeats is parsed only once (submit-body.ts). A waiting request subscribes inside the callback of
 // its own batch, so it cannot miss the outcome.
 
-import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import { hash, randomBytes } from "node:crypto";
-import type { ServerResponse } from "node:http";
 import type { SubmitRequest } from "../../../core/jobs/create.ts";
+import { wholeSpec } from "../../../core/jobs/kinds.ts";
+import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { Request } from "../../../core/machine.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
-import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
-import { encodeRecord, type Position } from "../../../protocol/outcome-stream.ts";
 import { age, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { toError } from "../../deciding/loop/propose.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import { toError, type Accepted } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
-import { requestKey, type KeySource } from "./idempotency-key.ts";
+import { keyOf } from "./idempotency-key.ts";
 import { toParts, withFiles } from "./input-lines.ts";
-import { awaitEnd } from "./long-poll.ts";
+import { awaitEnd, type JobWait } from "./long-poll.ts";
 import { seeJob } from "./lookup.ts";
 import { securePayloads } from "./named-payloads.ts";
-import { readSubmit } from "./submit-body.ts";
-import { traceSubmit } from "./submit-trace.ts";
+import { smallOutcomes } from "./small-outcomes.ts";
+import { readSubmit, type SubmitBody } from "./submit-body.ts";
+import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 
 /** A submit that came alone or in a group. */
-type SubmitCall = Pick<Call<"submit">, "bearer" | "bytes" | "query" | "reply"> &
-  Pick<KeySource, "request">;
+export interface Submission extends SubmitBody {
+  readonly bearer: Bearer;
+  /** The body that it has when it comes alone. */
+  readonly bytes: Uint8Array;
+  readonly idempotencyKey: unknown;
+  readonly traceparent: TraceHeader;
+  /** Its caller waits for the job's end. */
+  readonly waits: boolean;
+}
 
-export async function handleSubmit(context: ApiContext, call: SubmitCall): Promise<JsonText> {
+export type AcceptedJob = Accepted<Submitted>;
+
+export async function handleSubmit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
+  const { bearer, bytes, request, query, reply } = call;
+  const { "content-type": type, "idempotency-key": idempotencyKey, traceparent } = request.headers;
+  const { head, lines } = readSubmit(bytes, type?.includes("ndjson") ?? false, bearer.name);
+  const ms = query.wait ?? 0;
+  const submission = { head, lines, bearer, bytes, idempotencyKey, traceparent, waits: ms > 0 };
+  return submit(context, submission, (accepted) =>
+    answerOf(context, accepted, ms > 0 ? { ms, response: reply.raw } : undefined),
+  );
+}
+
+/** Has a submit decided. Only inside `onAccepted` is the state durable, with no later change applied. */
+export async function submit<Answer>(
+  context: ApiContext,
+  submission: Submission,
+  onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,
+): Promise<Answer> {
   const { master } = context;
-  const { bearer, bytes, request, query } = call;
+  const { head, lines, bearer, bytes, waits } = submission;
   checkCapacity(master);
   context.poisoned.check(bytes);
-  const isLines = request.headers["content-type"]?.includes("ndjson") ?? false;
-  const { head, lines } = readSubmit(bytes, isLines, bearer.name);
   const { spec } = head;
   const { code } = spec;
   const listed = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
   const named = withFiles(listed, lines);
-  // Skip the await if the payloads are already known to be replicated.
+  // The usual submit awaits nothing, so the members of a group are decided in their order.
   if (!master.copies.areSecure(named)) await securePayloads(master, named, { lines, code });
-  const { after, archived } =
-    spec.after.length === 0 ? nothingAfter : await resolveAfter(context, spec.after);
-  const scope = spec.namespace;
+  const resolving = spec.after.length === 0 ? nothingAfter : resolveAfter(context, spec.after);
+  const { after, archived } = resolving instanceof Promise ? await resolving : resolving;
   const id = newJobId();
-  const { spec: traced, span } = traceSubmit(request.headers["traceparent"], spec, id);
-  const key = requestKey({ request, own: head.key, scope, content: bytes });
-  const waitMs = query.wait ?? 0;
-  const parent = bearer.pass && {
-    ...bearer.pass,
+  const source = { own: head.key, scope: spec.namespace, content: bytes };
+  const key = keyOf(bearer, submission.idempotencyKey, source);
+  const parts = toParts(lines, head.payloads);
+  const { spec: traced, span } = traceSubmit(submission.traceparent, spec, id);
+  const { pass } = bearer;
+  const parent = pass && {
+    job: pass.job,
+    task: pass.task,
+    attempt: pass.attempt,
     body: key?.fingerprint ?? hash("sha256", bytes),
     inherits: head.inherits,
     outlive: head.outlive,
-    waits: waitMs > 0,
+    waits,
   };
   const decision: SubmitRequest & Request = {
     kind: "submit",
@@ -66,20 +92,22 @@ export async function handleSubmit(context: ApiContext, call: SubmitCall): Promi
     spec: after.length === 0 ? traced : { ...traced, after },
     open: head.open,
     key,
-    parts: toParts(lines, head.payloads),
+    parts,
     archived,
     strictQueues: master.settings.strictQueues,
-    ...(parent && { parent }),
+    parent,
   };
-  const submitted = { decision, bytes: bytes.length + 512, waitMs };
-  try {
-    return await decided(context, submitted, call.reply.raw);
-  } catch (error) {
-    context.poisoned.note(bytes, error);
-    throw error;
-  } finally {
-    span?.end();
-  }
+  return new Promise((resolve, reject) => {
+    master.loop.request(decision, bytes.length + 512, (answer) => {
+      span?.end();
+      if (!answer.ok) {
+        context.poisoned.note(bytes, toError(answer));
+        return void submitError(context, decision, answer).then(reject);
+      }
+      if (decision.open && !answer.skipped) context.watch.opened(answer.job);
+      resolve(onAccepted(answer));
+    });
+  });
 }
 
 const nothingAfter = { after: [], archived: new Map<string, string>() };
@@ -112,35 +140,20 @@ const idsAtOnce = 256;
 let ids = Buffer.alloc(0);
 let idsLeft = 0;
 
-interface Submitted {
-  readonly decision: SubmitRequest;
-  readonly bytes: number;
-  readonly waitMs: number;
-}
-
-function decided(
+/** The job's view, after its end if the caller waits. Call it inside `onAccepted`. */
+export function answerOf(
   context: ApiContext,
-  { decision, bytes, waitMs }: Submitted,
-  response: ServerResponse,
+  { job, isNew, skipped }: AcceptedJob,
+  wait?: Pick<JobWait, "ms" | "response">,
 ): Promise<JsonText> {
-  const { loop } = context.master;
-  return new Promise((settle, reject) => {
-    // Only inside this callback is the state durable, with no later change applied.
-    loop.request(decision, bytes, (answer) => {
-      if (!answer.ok) return void submitError(context, decision, answer).then(reject);
-      const { job, isNew, skipped } = answer;
-      const resolve = (text: JsonText | Promise<JsonText>) =>
-        settle(isNew ? text : Promise.resolve(text).then((known) => asKnown(known, skipped)));
-      if (decision.open && !skipped) context.watch.opened(job);
-      if (waitMs > 0 && loop.peek(({ jobs }) => jobs.get(job)?.ended === "")) {
-        return waitForOutcome(context, { job, ms: waitMs, response }, resolve, reject);
-      }
-      const view = peekJob(context.master, job);
-      resolve(
-        view && waitMs > 0 ? withOutcome(context, job, view) : answerLater(context, job, view),
-      );
-    });
-  });
+  let answer: Promise<JsonText>;
+  if (wait && context.master.loop.peek(({ jobs }) => jobs.get(job)?.ended === "")) {
+    answer = waitForOutcome(context, { job, ms: wait.ms, response: wait.response });
+  } else {
+    const view = peekJob(context.master, job);
+    answer = view && wait ? withOutcome(context, job, view) : answerLater(context, job, view);
+  }
+  return isNew ? answer : answer.then((known) => asKnown(known, skipped));
 }
 
 /** Marks a job that existed already. A client that gives up may cancel only a job it created. */
@@ -163,42 +176,25 @@ async function answerLater(context: ApiContext, job: number, known?: JobView): P
   return new JsonText(JSON.stringify(view));
 }
 
-function waitForOutcome(
-  context: ApiContext,
-  wait: { readonly job: number; readonly ms: number; readonly response: ServerResponse },
-  resolve: (answer: JsonText | Promise<JsonText>) => void,
-  reject: (error: Error) => void,
-): void {
-  let last: { readonly at: Position; readonly block: Uint8Array } | undefined;
-  const onBlock = (at: Position, block: Uint8Array) => {
-    last = { at, block };
-  };
-  awaitEnd(context, { onBlock, ...wait }, (how) => {
-    if (how === "gone")
-      return reject(new SkeinError("unreachable", "The client has disconnected."));
-    // The state is known to be durable here only if the job's end triggered this callback.
-    const view = how === "ended" ? peekJob(context.master, wait.job) : undefined;
-    const isWhole = view !== undefined && view.ended !== null && view.tasks === 1;
-    if (isWhole && last) resolve(joined(view, last.at, last.block));
-    else resolve(answerLater(context, wait.job, view));
+function waitForOutcome(context: ApiContext, wait: JobWait): Promise<JsonText> {
+  const { master } = context;
+  return new Promise((resolve, reject) => {
+    awaitEnd(context, wait, (how) => {
+      if (how === "gone")
+        return reject(new SkeinError("unreachable", "The client has disconnected."));
+      // The state is known to be durable here only if the job's end triggered this callback.
+      const view = how === "ended" ? peekJob(master, wait.job) : undefined;
+      resolve(view ? withOutcome(context, wait.job, view) : answerLater(context, wait.job));
+    });
   });
 }
 
-/** Responds for a job that has already ended, because its key was used before or it had no tasks. */
-async function withOutcome(context: ApiContext, job: number, view: JobView): Promise<JsonText> {
-  const { outcome } =
-    view.tasks === 1 ? await context.master.archive.task(job, 0) : { outcome: undefined };
-  if (!outcome) return new JsonText(JSON.stringify(view));
-  return joined(view, outcome, encodeOutcomes([outcome]));
-}
-
-/** Adds the outcome of a single-task job to its view, encoded as one stream record. */
-function joined(view: JobView, at: Position, block: Uint8Array): JsonText {
-  const record = encodeRecord({ kind: "block", at, block });
-  const outcome = Buffer.from(record.buffer, record.byteOffset, record.byteLength);
-  return new JsonText(
-    `${JSON.stringify(view).slice(0, -1)},"outcome":"${outcome.toString("base64")}"}`,
-  );
+/** Responds for a job that has ended. The view of a single task gets its outcome. */
+async function withOutcome({ master }: ApiContext, job: number, view: JobView): Promise<JsonText> {
+  const text = JSON.stringify(view);
+  const found = view.tasks === 1 ? smallOutcomes(master, job, 1) : undefined;
+  const outcome = found instanceof Promise ? await found : found;
+  return new JsonText(outcome ? `${text.slice(0, -1)},"outcome":"${outcome}"}` : text);
 }
 
 /**

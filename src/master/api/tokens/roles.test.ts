@@ -62,6 +62,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/worker-logs": "CWw",
   "POST /v1/jobs": "SsOAC",
   "POST /v1/jobs:submit": "SsOAC",
+  "POST /v1/jobs:wait": people,
   "PUT /v1/jobs/:job/parts/:part": "SOAC",
   "POST /v1/jobs/:job/close": "SOAC",
   "POST /v1/jobs/:job/tasks/:task/cancel": "SOAC",
@@ -245,6 +246,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/jobs:submit": json({
       submits: [{ body: `${JSON.stringify({ spec: commandSpec })}\n1\n` }],
     }),
+    "POST /v1/jobs:wait": json({ jobs: [] }),
     "POST /v1/jobs:cancel": json({ filter: "by:sam" }),
     "POST /v1/jobs:retry": json({ filter: "by:sam" }),
     "PATCH /v1/queues/:queue": json({ weight: 7 }),

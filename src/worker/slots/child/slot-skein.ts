@@ -156,7 +156,15 @@ export class SlotSkein {
         client: standIn<Skein["client"]>(
           // The keys of submits belong to the slot, so this client has no id of its own.
           { clientId: "", hasPass: true },
-          { outcomes: true, results: true, logs: true, events: true, payloadStream: true },
+          {
+            outcomes: true,
+            results: true,
+            logs: true,
+            events: true,
+            payloadStream: true,
+            submitGroup: true,
+            waitJobs: true,
+          },
           (act) => this.#use(({ client }) => act(client)),
         ),
         job: (id) => this.#handle(id),

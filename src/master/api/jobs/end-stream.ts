@@ -1,0 +1,158 @@
+// Writes a line for each of many jobs when it ends, so that a slow job delays no other (E3).
+//
+// - The lines of one batch leave in one write.
+// - The stream outlives its response if a later request takes it over. A client thus adds jobs to its wait, and
+//   needs no further connection.
+// - It may end before its jobs do, because the client asks again. So it simply ends when the master stops, or
+//   has rebuilt its state.
+
+import type { FastifyReply } from "fastify";
+import { asError } from "../../../lib/as-error.ts";
+import { SkeinError, toProblem } from "../../../protocol/errors.ts";
+import type { JobLine } from "../../../protocol/job-lines.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { EndState } from "../../../protocol/model.ts";
+import type { BodyStream } from "../http/body-stream.ts";
+import type { answered, ApiContext } from "../http/handler.ts";
+import { streamResponse } from "../http/stream-response.ts";
+import { smallOutcomes } from "./small-outcomes.ts";
+import { viewOfRow } from "./view.ts";
+
+interface Reader {
+  readonly body: BodyStream;
+  /** Ends its response. */
+  readonly done: () => void;
+}
+
+interface EndedJob {
+  readonly id: string;
+  readonly number: number;
+  readonly state: EndState;
+  readonly tasks: number;
+}
+
+/** A full stream is not taken over, so the client opens another one. */
+const jobsMax = 100 * limits.waitJobsMax;
+const headers = { "cache-control": "no-store", "x-accel-buffering": "no" };
+
+export class EndStream {
+  readonly #context: ApiContext;
+  /** The jobs that have not ended, each with the function that stops listening. */
+  readonly #listening = new Map<number, () => void>();
+  /** The reads of the archive that are under way. */
+  #reads = 0;
+  #text = "";
+  #reader: Reader | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #isOver = false;
+
+  constructor(context: ApiContext) {
+    this.#context = context;
+  }
+
+  get hasRoom(): boolean {
+    return !this.#isOver && this.#listening.size < jobsMax;
+  }
+
+  say(line: JobLine): void {
+    if (this.#text === "") queueMicrotask(this.#flush);
+    this.#text += `${JSON.stringify(line)}\n`;
+  }
+
+  /** Call it only while the state is durable, or for a job that is retired. */
+  follow(id: string): void {
+    const { master, watch } = this.#context;
+    const job = master.loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(id) ?? 0));
+    if (!job) return this.#read(id, this.#findRetired(id));
+    const { number, ended } = job;
+    if (ended !== "") return this.#tell({ id, number, state: ended, tasks: job.tasks.count });
+    if (this.#isOver || this.#listening.has(number)) return;
+    const release = job.open ? watch.hold(number) : undefined;
+    const stop = () => {
+      this.#listening.delete(number);
+      unlisten();
+      release?.();
+    };
+    const unlisten = master.hub.listen(number, {
+      onEnd: (_at, state) => {
+        stop();
+        this.#tell({ id, number, state, tasks: job.tasks.count });
+      },
+      onMissed: this.stop,
+    });
+    this.#listening.set(number, stop);
+  }
+
+  /** Writes to this response from now on, and ends the one before. The first call sets how long jobs may take. */
+  answer(reply: FastifyReply, ms: number, first?: JobLine): Promise<typeof answered> {
+    const options = { reply, type: "application/x-ndjson", headers, whenStopped: "end" } as const;
+    const answering = streamResponse(this.#context, options, (body) => {
+      if (first) this.#text = `${JSON.stringify(first)}\n${this.#text}`;
+      return new Promise((done) => this.#turnTo({ body, done }));
+    });
+    // There is no reader if the request has timed out.
+    if (ms === 0 || !this.#reader) this.stop();
+    else if (!this.#isOver) this.#timer ??= setTimeout(this.stop, ms);
+    this.#flush();
+    return answering;
+  }
+
+  /** Waits for no more ends. */
+  readonly stop = (): void => {
+    this.#isOver = true;
+    clearTimeout(this.#timer);
+    if (this.#listening.size === 0) return;
+    for (const stop of this.#listening.values()) stop();
+    queueMicrotask(this.#flush);
+  };
+
+  #turnTo(reader: Reader): void {
+    this.#reader?.done();
+    this.#reader = reader;
+    reader.body.onStop(() => {
+      reader.done();
+      if (this.#reader === reader) this.stop();
+    });
+  }
+
+  readonly #flush = (): void => {
+    if (!this.#reader) return;
+    const { body, done } = this.#reader;
+    if (this.#text !== "" && !body.over) body.push(Buffer.from(this.#text));
+    this.#text = "";
+    if (this.#listening.size > 0 || this.#reads > 0) return;
+    this.stop();
+    done();
+  };
+
+  async #findRetired(id: string): Promise<void> {
+    const [row] = await this.#context.master.archive.job(id);
+    if (!row?.state) throw new SkeinError("not_found", `There is no job ${id}.`);
+    this.#tell({ id, number: row.number, state: row.state, tasks: viewOfRow(row).tasks });
+  }
+
+  #tell({ id, number, state, tasks }: EndedJob): void {
+    const say = (outcome: string | undefined) => {
+      // A reader that has fallen behind fetches the outcomes at its own pace (E1).
+      const waiting = this.#text.length + (this.#reader?.body.waiting ?? 0);
+      const fits = outcome !== undefined && waiting < limits.readerBytesMax;
+      this.say(fits ? { kind: "ended", id, state, outcome } : { kind: "ended", id, state });
+    };
+    const found = smallOutcomes(this.#context.master, number, tasks);
+    if (found instanceof Promise) this.#read(id, found.then(say));
+    else say(found);
+  }
+
+  #read(id: string, reading: Promise<void>): void {
+    this.#reads++;
+    void reading
+      .catch((error: unknown) => {
+        const known =
+          error instanceof SkeinError ? error : new SkeinError("internal", asError(error).message);
+        this.say({ kind: "dropped", id, problem: toProblem(known) });
+      })
+      .finally(() => {
+        if (--this.#reads === 0) this.#flush();
+      });
+  }
+}

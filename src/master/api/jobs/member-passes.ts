@@ -1,0 +1,31 @@
+// Finds in whose name a member of a shared request acts. The attempts of one slot share requests, and each
+// member then brings the pass of its own attempt. It can do no more than it could do alone (D12).
+
+import { parseToken } from "../../../protocol/access/token.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import type { ApiContext } from "../http/handler.ts";
+
+/** The returned function checks each pass once. It throws `unauthorized`. */
+export function memberBearers(
+  { passes }: ApiContext,
+  ofRequest: Bearer,
+): (pass: string | undefined) => Bearer {
+  const known = new Map<string, Bearer>();
+  return (text) => {
+    if (text === undefined) return ofRequest;
+    const bearer = known.get(text) ?? check(text);
+    known.set(text, bearer);
+    return bearer;
+  };
+
+  function check(text: string): Bearer {
+    const token = parseToken(text);
+    const bearer = token?.pass && passes.known(token.secret, token.pass);
+    if (bearer) return bearer;
+    // A final refusal needs the journal's end, which the other members must not wait for.
+    throw new SkeinError("unauthorized", "This master does not know the pass of this member.", {
+      hint: "Send it as the token of a request of its own, whose answer says why.",
+    });
+  }
+}

@@ -1,0 +1,63 @@
+// POST /v1/jobs:wait: waits for many jobs on one connection. Any master answers, unless an attempt waits: it
+// lends its cpu and memory meanwhile (F5), which only the leader can decide.
+
+import { randomUUID } from "node:crypto";
+import { SkeinError, toProblem } from "../../../protocol/errors.ts";
+import type { DroppedLine } from "../../../protocol/job-lines.ts";
+import { propose } from "../../deciding/loop/propose.ts";
+import type { answered, ApiContext, Call, Handler } from "../http/handler.ts";
+import { EndStream } from "./end-stream.ts";
+import { memberBearers } from "./member-passes.ts";
+import { isOfCluster } from "./submit-group.ts";
+
+export function handleWaitJobs(): Handler<"waitJobs"> {
+  /** By the name of their newest response. Only its reader knows that name. */
+  const streams = new Map<string, EndStream>();
+  return async (context, call) => {
+    const { body, query, reply } = call;
+    const jobs = await admitted(context, call);
+    const name = randomUUID();
+    const open = () => {
+      const earlier = streams.get(body.takeOver ?? "");
+      streams.delete(body.takeOver ?? "");
+      const stream = earlier?.hasRoom ? earlier : new EndStream(context);
+      streams.set(name, stream);
+      for (const job of jobs) {
+        if (typeof job === "string") stream.follow(job);
+        else stream.say(job);
+      }
+      const first = { kind: "opened", stream: name, tookOver: stream === earlier } as const;
+      return stream.answer(reply, query.wait ?? 0, first);
+    };
+    // The state is durable inside the second callback.
+    return new Promise<typeof answered>((resolve) =>
+      context.master.loop.read(
+        () => {},
+        () => resolve(open()),
+      ),
+    ).finally(() => streams.delete(name));
+  };
+}
+
+/** Returns the id of each job, or the reason that its caller may not wait for it. */
+async function admitted(
+  context: ApiContext,
+  { bearer, body }: Call<"waitJobs">,
+): Promise<readonly (string | DroppedLine)[]> {
+  if (!bearer.pass && body.jobs.every((job) => typeof job === "string")) return body.jobs;
+  const { master } = context;
+  const bearerFor = memberBearers(context, bearer);
+  const all = body.jobs.map(async (one): Promise<string | DroppedLine> => {
+    const { job: id, pass: given } = typeof one === "string" ? { job: one, pass: undefined } : one;
+    try {
+      const { pass } = bearerFor(given);
+      const child = master.loop.peek(({ jobNumbers }) => jobNumbers.get(id) ?? 0);
+      if (pass) await propose(master, { kind: "wait", ...pass, child });
+      return id;
+    } catch (error) {
+      if (!(error instanceof SkeinError) || isOfCluster(error)) throw error;
+      return { kind: "dropped", id, problem: toProblem(error) };
+    }
+  });
+  return Promise.all(all);
+}

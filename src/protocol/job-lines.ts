@@ -1,0 +1,47 @@
+// The lines of JSON with which POST /v1/jobs:submit?wait and POST /v1/jobs:wait answer. A response ends when
+// all its jobs have ended or its time is over. The client then asks again for the jobs that remain (E3).
+
+import type { Problem } from "./errors.ts";
+import type { EndState, JobState } from "./model.ts";
+
+/** One line of a response that many submits or waits share. Later versions may add kinds. */
+export type JobLine = AcceptedLine | RefusedLine | OpenedLine | EndedLine | DroppedLine;
+
+/** The job of a member is stored. `member` counts from 0. */
+export interface AcceptedLine {
+  readonly kind: "accepted";
+  readonly member: number;
+  readonly id: string;
+  readonly state: JobState;
+  readonly tasks: number;
+  readonly isNew?: false;
+  readonly skipped?: true;
+}
+
+export interface RefusedLine {
+  readonly kind: "refused";
+  readonly member: number;
+  readonly problem: Problem;
+}
+
+/** The first line of a wait. The next request may name `stream` as its `takeOver`. */
+export interface OpenedLine {
+  readonly kind: "opened";
+  readonly stream: string;
+  readonly tookOver: boolean;
+}
+
+export interface EndedLine {
+  readonly kind: "ended";
+  readonly id: string;
+  readonly state: EndState;
+  /** All outcomes of a small job, as a base64 outcome stream. */
+  readonly outcome?: string;
+}
+
+/** The master does not wait for this job. */
+export interface DroppedLine {
+  readonly kind: "dropped";
+  readonly id: string;
+  readonly problem: Problem;
+}

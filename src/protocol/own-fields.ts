@@ -1,0 +1,26 @@
+// Splits a submitted spec into what many submits have in common, and the fields that usually differ. A client
+// sends the common part once for a group, and a master validates it once.
+
+export const ownFieldNames = ["labels", "delayMs", "after", "concurrency", "unique"] as const;
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export interface SplitSpec {
+  /**
+   * Has null in the place of each own field. So `{ ...common, ...own }` has the JSON of the whole spec, whose
+   * hash an idempotency key remembers (K8).
+   */
+  readonly common: Fields;
+  readonly own: Fields;
+}
+
+export function splitSpec(spec: Fields): SplitSpec {
+  const common: Record<string, unknown> = { ...spec };
+  const own: Record<string, unknown> = {};
+  for (const name of ownFieldNames) {
+    if (spec[name] === undefined) continue;
+    own[name] = spec[name];
+    common[name] = null;
+  }
+  return { common, own };
+}
