@@ -9,6 +9,7 @@ import { keyText } from "./checker.ts";
 import { drawPlan, partBytes, type JobPlan } from "./plans.ts";
 import { SimReader } from "./readers.ts";
 import type { SimInput } from "./executor.ts";
+import { drawSmallPlan, gapMs } from "./stream.ts";
 import type { World } from "./world.ts";
 
 /** A job that was acknowledged. */
@@ -58,7 +59,7 @@ export class SimClient {
   #next(): void {
     const { timeline, random, knobs } = this.#world;
     if (this.#left === 0) return;
-    const gap = (knobs.faultsMs / knobs.jobsPerClient) * random.clients.float() * 1.5;
+    const gap = gapMs(knobs, this.#left, random.clients);
     timeline.after(gap, `${this.name} submits`, () => {
       this.#left--;
       this.#busy++;
@@ -76,7 +77,9 @@ export class SimClient {
   #submit(): void {
     const { random, knobs } = this.#world;
     const known = this.#world.clients.flatMap((client) => client.acked.map(({ id }) => id));
-    const plain = drawPlan(random.clients, knobs, known.slice(-6));
+    const plain = knobs.burst
+      ? drawSmallPlan(random.clients)
+      : drawPlan(random.clients, knobs, known.slice(-6));
     const plan =
       this.#world.data?.withBlobs(plain) ?? this.#world.work?.withOptions(plain) ?? plain;
     const key = this.#key(plan);
@@ -124,6 +127,9 @@ export class SimClient {
       const parts = plan.open ? 0 : plan.parts.length;
       this.acked.push({ number, id, plan, parts, isLost: false });
     }
+    const { knobs, random, operator } = this.#world;
+    // The operator's own cancels would nearly always come too late for a small job.
+    if (knobs.burst && random.clients.chance(0.1)) operator.cancelJob(number);
     const job = this.acked.find((one) => one.number === number);
     if (plan.open && !again && job) this.#sendPart(job, 0);
     else this.#busy--;

@@ -65,6 +65,8 @@ export interface Knobs {
   readonly workers: number;
   readonly clients: number;
   readonly jobsPerClient: number;
+  /** Set if clients submit small jobs, this many at once. */
+  readonly burst?: number;
   readonly tasksMax: number;
   readonly faultsMs: number;
   readonly latencyMs: number;

@@ -169,6 +169,20 @@ export const mutants: readonly Mutant[] = [
     7,
   ),
   one(
+    "a lane takes the attempts of jobs that its slot cannot serve",
+    "src/worker/agent/orders.ts",
+    "      if (job.slotKey !== slotKey) break;\n",
+    "",
+    500_001,
+  ),
+  one(
+    "a cancel hits the attempts of another job on the lane",
+    "src/worker/agent/lane.ts",
+    "job.number !== range.job || ",
+    "",
+    500_001,
+  ),
+  one(
     "a worker forgets one report too many",
     "src/worker/reports/reports.ts",
     "if (kept.report.n > n) break;",

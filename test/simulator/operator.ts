@@ -100,6 +100,10 @@ export class Operator {
   #cancelJob(): void {
     const job = this.#someJob();
     if (job === undefined) return;
+    this.cancelJob(job);
+  }
+
+  cancelJob(job: number): void {
     this.#world.timeline.trace(`operator: cancels job ${job}`);
     this.#busy++;
     this.#api.insist(

@@ -27,6 +27,7 @@ import { Replicas } from "./replicas.ts";
 import { drawServiceKnobs, firstServiceSeed, withCards, withServices } from "./services/knobs.ts";
 import { SimServices } from "./services/services.ts";
 import { SimStore } from "./store.ts";
+import { withStream } from "./stream.ts";
 import { Timeline } from "./timeline.ts";
 import { Tokens } from "./tokens.ts";
 import { Watchdog } from "./watchdog.ts";
@@ -104,7 +105,7 @@ export class World {
     const root = new Random(`seed ${seed}`);
     const forks = streams.map((stream) => [stream, root.fork(stream)] as const);
     this.random = Object.fromEntries(forks) as World["random"];
-    const knobs = drawKnobs(this.random.knobs);
+    const knobs = withStream(drawKnobs(this.random.knobs), seed, this.random.knobs);
     const { data, services, work } = this.random;
     this.troubles = seed < firstTroubleSeed ? undefined : new TroubleChecker();
     const working = seed < firstWorkSeed || this.troubles ? undefined : drawWorkKnobs(work);

@@ -138,7 +138,8 @@ export class SlotLanes {
       const lane = idle ?? this.#pool.startLane(job);
       if (lane) {
         const share = Math.ceil(orders.size / room.copies(job.needs, this.#o.slotsMax));
-        this.#assign(lane, orders.take(reference || !idle ? 1 : share), reference);
+        const count = reference || !idle ? 1 : Math.max(share, job.profile.shareMin);
+        this.#assign(lane, orders.take(count), reference);
         return true;
       }
     }

@@ -9,6 +9,8 @@ const busyMicros = 10_000;
 export const laneFull = 2 ** 24;
 /** The slot's own cost per attempt, for parsing the input and writing the outcome. */
 const overheadMicros = 4;
+/** Waking a second slot, and reporting for it, costs a good part of this. So less work is not split. */
+const splitMicros = 1_000;
 /** Bounds the cost of taking attempts back from a slot. */
 const depthMax = 2_048;
 
@@ -22,6 +24,11 @@ export class Profile {
     if (this.#meanMicros === undefined) return laneFull;
     const fitting = Math.floor(busyMicros / (this.#meanMicros + overheadMicros));
     return Math.floor(laneFull / Math.max(1, Math.min(this.#ceiling, fitting)));
+  }
+
+  /** The fewest attempts that are worth waking a slot for. */
+  get shareMin(): number {
+    return Math.floor(splitMicros / ((this.#meanMicros ?? Infinity) + overheadMicros));
   }
 
   /** Takes the mean run time of the attempts that have ended together. */

@@ -26,7 +26,7 @@ import { giveMessage, jobMessage } from "./give-message.ts";
 import { removeResult, rowItem, unstartedItem, verdictItem } from "./outcome-items.ts";
 import { ResultUploads } from "./result-uploads.ts";
 import { sandboxCommand } from "./sandbox.ts";
-import { openRowsFile, takeSavedRows } from "./saved-rows.ts";
+import { takeSavedRows, withRowsFile } from "./saved-rows.ts";
 import { type ChildExit, SlotChild } from "./slot-child.ts";
 import { makeSlotFolder, recordGroup, removeFiles } from "./slot-folder.ts";
 import { SlotKiller } from "./slot-killer.ts";
@@ -87,7 +87,6 @@ export class ProcessSlot implements Slot {
     });
     this.#started = new StartedNotices(support.clock, ({ given }) => handlers.onStarted(given));
     this.#folder = makeSlotFolder(support.dataDir, id, this.#cookie);
-    this.#rowsFd = openRowsFile(this.#folder);
     this.#files = new FileAnswers(this.#folder, support, {
       send: (answer) => this.#child.send(answer),
       abort: (entry, verdict) => this.#killer.abort(entry, verdict),
@@ -105,21 +104,7 @@ export class ProcessSlot implements Slot {
     });
     const memoryMiB = memoryLimitMiB(job);
     this.#heapMiB = job.code.kind === "function" ? memoryMiB : undefined;
-    this.#child = new SlotChild(
-      {
-        folder: this.#folder,
-        cookie: this.#cookie,
-        heapMiB: this.#heapMiB,
-        pipes: support.pipes,
-        rowsFd: this.#rowsFd,
-        sandbox: support.sandbox && sandboxCommand(support.sandbox, support.dataDir, this.#folder),
-      },
-      {
-        onMessages: (messages) => this.#onMessages(messages),
-        onRaw: (stream, bytes) => this.#onRaw(stream, bytes),
-        onExit: (exit) => void this.#onExit(exit),
-      },
-    );
+    [this.#child, this.#rowsFd] = withRowsFile(this.#folder, (fd) => this.#spawn(fd));
     this.#killer = new SlotKiller(this.#child, this.#queue, job, support);
     if (this.pid === undefined) return;
     this.#record(this.pid);
@@ -127,6 +112,25 @@ export class ProcessSlot implements Slot {
       this.#killer.watchMemory(memoryMiB, (reason) => (this.#leaving ??= reason));
     }
     void this.#prepare(job);
+  }
+
+  #spawn(rowsFd: number): SlotChild {
+    const { pipes, sandbox, dataDir } = this.#support;
+    return new SlotChild(
+      {
+        folder: this.#folder,
+        cookie: this.#cookie,
+        heapMiB: this.#heapMiB,
+        pipes,
+        rowsFd,
+        sandbox: sandbox && sandboxCommand(sandbox, dataDir, this.#folder),
+      },
+      {
+        onMessages: (messages) => this.#onMessages(messages),
+        onRaw: (stream, bytes) => this.#onRaw(stream, bytes),
+        onExit: (exit) => void this.#onExit(exit),
+      },
+    );
   }
 
   get pid(): number | undefined {

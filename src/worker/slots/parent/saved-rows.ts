@@ -5,12 +5,17 @@ import { closeSync, fstatSync, openSync, readSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { rowsFile } from "../shared/rows.ts";
 
-/** Call this before the slot's process starts. */
-export function openRowsFile(folder: string): number {
+/** Creates the file and passes it to `start`, which starts the slot's process. */
+export function withRowsFile<Child>(folder: string, start: (fd: number) => Child): [Child, number] {
   const path = join(folder, "rows");
   const fd = openSync(path, "wx+", 0o600);
-  unlinkSync(path);
-  return fd;
+  try {
+    unlinkSync(path);
+    return [start(fd), fd];
+  } catch (error) {
+    closeSync(fd);
+    throw error;
+  }
 }
 
 /** Reads the file and closes it. */
