@@ -24,7 +24,9 @@ import {
 } from "./jobs/report.ts";
 import { applyReplicaChanged, applyServiceSet } from "./services/service-record.ts";
 import { applyDelayEnded, applyJobStopping, applySwept, applyWoken } from "./jobs/stop.ts";
-import { applyJobClosed, applyJobCreated, applyPartAdded } from "./jobs/create.ts";
+import { applyJobClosed, applyPartAdded } from "./jobs/create.ts";
+import { applyKindAdded } from "./jobs/kind-table.ts";
+import { applyJobAdded, applyJobCreated } from "./jobs/new-job.ts";
 import { applyTokenEnded, applyTokenMade } from "./tokens/token-table.ts";
 import { applyWorkerChanged } from "./workers/worker.ts";
 import { applyWorkerHolds } from "./data/holders.ts";
@@ -41,6 +43,10 @@ import { unreachable } from "./invariants.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
+    case "kindAdded":
+      return applyKindAdded(state, entry);
+    case "jobAdded":
+      return applyJobAdded(state, entry, effects);
     case "jobCreated":
       return applyJobCreated(state, entry, effects);
     case "partAdded":

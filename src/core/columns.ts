@@ -3,14 +3,20 @@
 
 import { taskState } from "../protocol/model.ts";
 import { allocate } from "./arrays.ts";
-import type { Columns, Job, KeptValue, Part, RunColumns } from "./state.ts";
+import type { Columns, Job, KeptValue, Kind, Part, RunColumns } from "./state.ts";
 
 /** Bytes per task, as counted against the memory limit of the state. */
 export const stateBytesPerTask = 1;
 export const runBytesPerTask = 4 + 4 + 8 + 8 + 2 + 1;
 export const offsetBytesPerTask = 4;
-/** The memory a job takes apart from its tasks (measured, then rounded up). */
+/** The memory of a job that was stored with its whole spec. The digest includes it, so it never changes. */
 export const bytesPerJob = 2_048;
+/** The memory of any other job apart from its tasks and labels, and what rare fields add (measured). */
+export const bytesPerLeanJob = 720;
+export const bytesPerRareFields = 600;
+/** The arrays of such a job's columns, once it has had an attempt. */
+export const bytesPerRun = 1_800;
+const bytesPerKind = 1_024;
 /** The measured overhead of a part, and of the buffers that hold its input lines until they are dropped. */
 export const bytesPerPart = 96;
 export const bytesPerInput = 400;
@@ -31,12 +37,37 @@ export function bytesOfName(kept: Pick<KeptValue, "name" | "value" | "payloads">
   return bytesPerName + 2 * (name.length + value.length) + payloads.length * bytesPerUse;
 }
 
+/** Whether the job was stored with the number of its kind (A8). */
+export function isLean({ kind }: Pick<Job, "kind">): boolean {
+  return kind.number !== 0;
+}
+
+/** The memory of a job, apart from its tasks, parts and payloads. */
+export function bytesOfJob(job: Job): number {
+  if (!isLean(job)) return bytesPerJob;
+  const rare = bytesPerRareFields + 100 * job.spec.after.length;
+  return bytesPerLeanJob + job.labels.length + (job.spec === job.kind.spec ? 0 : rare);
+}
+
+/** The memory of a job's columns. */
+export function bytesOfColumns(job: Job): number {
+  const { count, run } = job.tasks;
+  if (run === null) return count * stateBytesPerTask;
+  return count * (stateBytesPerTask + runBytesPerTask) + (isLean(job) ? bytesPerRun : 0);
+}
+
+/** The key, and the settings that were parsed from it. */
+export function bytesOfKind({ key }: Kind): number {
+  return bytesPerKind + 3 * key.length;
+}
+
 export function bytesOfPart({ bytes, count }: Part): number {
   if (bytes === null) return bytesPerPart;
+  if (typeof bytes === "string") return bytesPerPart + 24 + bytes.length;
   return bytesPerPart + bytesPerInput + bytes.length + count * offsetBytesPerTask;
 }
 
-export function createColumns(): Columns {
+export function createColumns(shared = false): Columns {
   return {
     count: 0,
     state: new Uint8Array(0),
@@ -44,7 +75,50 @@ export function createColumns(): Columns {
     readyFrom: 0,
     counts: new Int32Array(7),
     held: 0,
+    shared,
   };
+}
+
+// A small job that only waits needs no columns of its own. It has one of these three.
+const noTasks = createColumns(true);
+const oneWaiting = sharedColumns(taskState.waiting);
+const oneReady = sharedColumns(taskState.ready);
+
+function sharedColumns(state: number): Columns {
+  const columns = createColumns(true);
+  growColumns(columns, 1);
+  columns.state[0] = state;
+  columns.counts[state] = 1;
+  return columns;
+}
+
+export function createJobColumns(kind: Kind): Columns {
+  return isLean({ kind }) && !kind.spec.gang ? noTasks : createColumns();
+}
+
+export function oneTask(isReady: boolean): Columns {
+  return isReady ? oneReady : oneWaiting;
+}
+
+/** The job's columns, for writing. */
+export function ownColumns(job: Job): Columns {
+  const { count, state, counts, shared } = job.tasks;
+  if (!shared) return job.tasks;
+  const [own, ownCounts] = [new Uint8Array(count), new Int32Array(7)];
+  if (count > 0) {
+    own[0] = state[0] ?? 0;
+    ownCounts[own[0]] = counts[own[0]] ?? 0;
+  }
+  job.tasks = {
+    count,
+    state: own,
+    run: null,
+    readyFrom: 0,
+    counts: ownCounts,
+    held: 0,
+    shared: false,
+  };
+  return job.tasks;
 }
 
 /** Adds `count` waiting tasks. The first part is allocated exactly; after that, capacity doubles. */

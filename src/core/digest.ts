@@ -1,15 +1,18 @@
 // Computes the digest of the state (L10). At a given index, it is the same on every master and after every
 // replay. It is a sum of per-object hashes, so only objects that changed since the last call are rehashed.
 
+import { endStates } from "../protocol/model.ts";
 import { byText } from "./classes.ts";
+import { isLean } from "./columns.ts";
+import { safetyLevel } from "./masters/feature-level.ts";
 import { storedPaces } from "./rates/rates.ts";
 import type { Job, KeptValue, State, Token, Worker } from "./state.ts";
 import { describeGang } from "./gangs/gang.ts";
 import type { Schedule } from "./schedules/schedule.ts";
+import { sumKey } from "./sums.ts";
 
-/** The last hash of each object, kept so that it can be subtracted when the object changes. */
+/** The last hash of each object, kept so that it can be subtracted when the object changes. A job keeps its own. */
 export interface DigestMemory {
-  readonly jobs: Map<number, readonly [a: number, b: number]>;
   readonly workers: Map<number, readonly [a: number, b: number]>;
   readonly tokens: Map<string, readonly [a: number, b: number]>;
   readonly names: Map<string, readonly [a: number, b: number]>;
@@ -20,7 +23,6 @@ export interface DigestMemory {
 
 export function createDigestMemory(): DigestMemory {
   return {
-    jobs: new Map(),
     workers: new Map(),
     tokens: new Map(),
     names: new Map(),
@@ -48,18 +50,22 @@ export function touchAll(state: State): void {
 /** Computes a state's digest from scratch, without disturbing its owner's incremental one. */
 export function digestOf(state: State): string {
   const touched = {
-    jobs: new Set(state.jobs.keys()),
+    jobs: new Set<number>(),
     workers: new Set(state.workers.keys()),
     names: new Set(state.names.keys()),
     tokens: new Set(state.tokens.keys()),
     schedules: new Set(state.schedules.keys()),
   };
-  return digest({ ...state, touched }, createDigestMemory());
+  const sums = { jobsA: 0, jobsB: 0, keysA: 0, keysB: 0 };
+  const fresh = { ...state, touched, sums };
+  for (const job of state.jobs.values()) addHash(sums, hashJob(job), 1);
+  for (const [key, use] of state.concurrency) sumKey(fresh, key, use, 1);
+  return digest(fresh, createDigestMemory());
 }
 
 /** Returns 16 hex digits. `memory` must be used with this state only. */
 export function digest(state: State, memory: DigestMemory): string {
-  for (const number of state.touched.jobs) renewJob(state, memory, number);
+  for (const number of state.touched.jobs) renewJob(state, number);
   for (const number of state.touched.workers) {
     const worker = state.workers.get(number);
     replace(memory, memory.workers, number, worker && hashOf(describeWorker(worker)));
@@ -82,27 +88,65 @@ export function digest(state: State, memory: DigestMemory): string {
   state.touched.jobs.clear();
   state.touched.workers.clear();
   const [a, b] = hashOf(describeRest(state));
-  return hex((memory.a + a) | 0) + hex((memory.b + b) | 0);
+  const { jobsA, jobsB } = state.sums;
+  return hex((memory.a + jobsA + a) | 0) + hex((memory.b + jobsB + b) | 0);
 }
 
-/** The most jobs left for `digest` itself to hash, which takes about 10 ms. */
+/** The most jobs left for `digest` itself to hash, which takes up to 10 ms. Most small jobs retire before that. */
 const jobsLeftMax = 2_000;
 const jobsPerTurn = 200;
 
 /** Called once per turn to work off a large backlog of changed jobs. A job that changes again is rehashed. */
-export function digestAhead(state: State, memory: DigestMemory): void {
+export function digestAhead(state: State): void {
   const { jobs } = state.touched;
   let most = Math.min(jobs.size - jobsLeftMax, jobsPerTurn);
   for (const number of jobs) {
     if (most-- <= 0) return;
-    renewJob(state, memory, number);
+    renewJob(state, number);
     jobs.delete(number);
   }
 }
 
-function renewJob(state: State, memory: DigestMemory, number: number): void {
+function renewJob(state: State, number: number): void {
   const job = state.jobs.get(number);
-  replace(memory, memory.jobs, number, job && hashOf(describeJob(job)));
+  if (!job) return;
+  addHash(state.sums, [job.hashA, job.hashB], -1);
+  const hash = hashJob(job);
+  [job.hashA, job.hashB] = hash;
+  addHash(state.sums, hash, 1);
+}
+
+/** Called when a job leaves the state. */
+export function forgetHash({ sums, touched }: State, job: Job): void {
+  addHash(sums, [job.hashA, job.hashB], -1);
+  touched.jobs.delete(job.number);
+}
+
+function addHash(sums: State["sums"], hash: readonly [number, number], sign: 1 | -1): void {
+  sums.jobsA = (sums.jobsA + sign * hash[0]) | 0;
+  sums.jobsB = (sums.jobsB + sign * hash[1]) | 0;
+}
+
+/** A small job has the same facts as in `describeJob`, but mixing its numbers is ten times faster than a text. */
+function hashJob(job: Job): readonly [number, number] {
+  const { tasks } = job;
+  const isRare = job.stopping ?? job.gang ?? job.saves ?? job.data ?? job.flow;
+  const lists = job.waitsFor.size + job.pairedWith.length + job.deaths.size;
+  if (!isLean(job) || isRare || lists > 0) return hashOf(describeJob(job));
+  let [a, b] = hashOf(job.id);
+  // prettier-ignore
+  const numbers = [
+    job.number, job.kind.number, job.createdTime, job.startedWall, job.endedTime, Number(job.open),
+    endStates.findIndex((one) => one === job.ended), job.dependents.size, tasks.count, tasks.held,
+    job.sumA, job.sumB, job.parts.length, job.payloads.size, job.otherA, job.otherB, job.attempts,
+    job.attemptsLost, job.runMicros, job.runCount,
+  ];
+  for (const count of tasks.counts) numbers.push(count);
+  for (const number of numbers) {
+    a = Math.imul(a ^ (a >>> 15) ^ number, 0x2c1b3c6d);
+    b = Math.imul(b ^ (b >>> 13) ^ a, 0x85ebca6b);
+  }
+  return [a, b];
 }
 
 function replace<Key>(
@@ -223,7 +267,9 @@ function describeRest(state: State): string {
     state.finished.size,
     state.finishedTasks,
     queues.toSorted(([x], [y]) => byText(String(x), String(y))),
-    [...state.concurrency].toSorted(([x], [y]) => byText(x, y)),
+    state.featureLevel >= safetyLevel
+      ? [state.sums.keysA, state.sums.keysB, state.kinds.next, state.kinds.unused.size]
+      : [...state.concurrency].toSorted(([x], [y]) => byText(x, y)),
     state.clients.size,
     state.userKeys.size,
     state.payloads.size,

@@ -14,6 +14,7 @@ import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/ser
 import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
 import type { FlowEntry } from "./flows/entries.ts";
 import type { GangEntry } from "./gangs/gang.ts";
+import type { RareFields } from "./jobs/rare-fields.ts";
 import type { RequestKey } from "./jobs/request-key.ts";
 import type { StepSaved } from "./saves/entry.ts";
 import type { TroubleSet } from "./troubles/trouble.ts";
@@ -82,9 +83,32 @@ export interface DigestTaken {
 
 // ── jobs ─────────────────────────────────────────────────────────────────────────────────
 
+/** Stores what many jobs have in common (feature level 7). */
+export interface KindAdded {
+  readonly kind: "kindAdded";
+  /** It follows from the fields that the spec has: see `specVersion`. */
+  readonly v: number;
+  readonly number: number;
+  readonly spec: Omit<JobSpec, "labels" | "delayMs">;
+}
+/** An open job of a stored kind, with its own fields. */
+export interface JobAdded extends Pick<
+  JobCreated,
+  "job" | "id" | "waitsFor" | "pairedWith" | "key"
+> {
+  readonly kind: "jobAdded";
+  readonly v: 1;
+  /** The number of its kind. */
+  readonly of: number;
+  /** JSON. */
+  readonly labels: string;
+  readonly delayMs: number;
+  readonly rare: RareFields | null;
+}
+/** A job with its whole spec: a version of a service, or any job below feature level 7. */
 export interface JobCreated {
   readonly kind: "jobCreated";
-  /** It follows from the fields that the spec has: see `jobVersion`. */
+  /** It follows from the fields that the spec has: see `specVersion`. */
   readonly v: number;
   readonly job: JobNumber;
   readonly id: string;
@@ -454,6 +478,8 @@ export type Entry =
   | MasterLeft
   | FeatureLevel
   | DigestTaken
+  | KindAdded
+  | JobAdded
   | JobCreated
   | PartAdded
   | JobClosed

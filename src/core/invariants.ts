@@ -18,6 +18,14 @@ export function present<T>(value: T | undefined | null, what: string): T {
   return value;
 }
 
+/** The job that an entry names. This builds no message unless it fails, because every entry calls it. */
+export function jobNumbered<Job>(
+  state: { readonly jobs: ReadonlyMap<number, Job> },
+  job: number,
+): Job {
+  return state.jobs.get(job) ?? broken(`job ${job} is missing`);
+}
+
 export function unreachable(value: never): never {
   throw new InvariantBroken(`unexpected ${JSON.stringify(value)}`);
 }

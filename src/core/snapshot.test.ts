@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { assertState, digestOf } from "../../test/simulator/check-state.ts";
 import { Cluster, lines } from "./cluster.fixture.ts";
 import { createDigestMemory, digest, digestAhead, renewDigestMemory } from "./digest.ts";
+import { inputsOf } from "./parts.ts";
 import { decodeState, encodeState, type Plain } from "./snapshot.ts";
 
 function busy(): Cluster {
@@ -52,9 +53,9 @@ describe("a snapshot", () => {
     const job = cluster.submit({ open: true });
     const input = { bytes: view, count: 1, sum: 1, payloads: [] };
     cluster.ask({ kind: "part", job: job.number, part: 0, input });
-    expect(job.parts[0]?.bytes?.buffer.byteLength).toBe(2);
+    expect(inputsOf(job, 0)?.buffer.byteLength).toBe(2);
     const loaded = decodeState(decode(encode(encodeState(cluster.state))) as Plain);
-    expect(loaded.jobs.get(job.number)?.parts[0]?.bytes?.buffer.byteLength).toBe(2);
+    expect(inputsOf(new Cluster(loaded).job(job.number), 0)?.buffer.byteLength).toBe(2);
   });
 
   it("shares nothing with the state", () => {
@@ -99,7 +100,7 @@ describe("the digest", () => {
     const { jobs } = cluster.state.touched;
     const left: number[] = [];
     for (let i = 0; i < 4; i++) {
-      digestAhead(cluster.state, memory);
+      digestAhead(cluster.state);
       left.push(jobs.size);
     }
     expect(left).toEqual([2_300, 2_100, 2_000, 2_000]);

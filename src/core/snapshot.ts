@@ -1,25 +1,28 @@
 // Converts the state to plain data and back, for snapshots. Derived data, such as classes, timers, and
 // unsettled jobs, is omitted and rebuilt on load. The master serializes the plain data to bytes.
 
-import { servicesQueue, taskState, type JobSpec } from "../protocol/model.ts";
+import { servicesQueue, taskState } from "../protocol/model.ts";
 import { awakeOn, countAhead, useSlots } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
-import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
-import { noteKindRuns, takeSpec, wholeSpec } from "./jobs/kinds.ts";
+import { decodeJob, encodeJob } from "./jobs/job-snapshot.ts";
+import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
+import { noteKindRuns } from "./jobs/kinds.ts";
+import { pairUp } from "./jobs/new-job.ts";
 import { featureLevels } from "./masters/feature-level.ts";
 import { levelOf, specLevel } from "./masters/level-table.ts";
+import { pairs, plain, type Loose, type Plain } from "./plain.ts";
 import { slotsMaxOf } from "./workers/register.ts";
 import { armNames } from "./data/names.ts";
 import { isAway } from "./workers/worker.ts";
 import { touchAll } from "./digest.ts";
-import { decodeFlow, deriveFlow, encodeFlow } from "./flows/snapshot.ts";
+import { deriveFlow } from "./flows/snapshot.ts";
 import { restorePaces, storedPaces } from "./rates/rates.ts";
 import { deriveGang } from "./gangs/life.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { restoreSchedules } from "./schedules/records.ts";
-import { sumAnew } from "./sums.ts";
+import { sumAnew, sumKey } from "./sums.ts";
 import { createState, idleWorker } from "./state.ts";
 import type { Election, Job, State, Worker } from "./state.ts";
 import { isWallDoubted } from "./wall-waits.ts";
@@ -29,7 +32,7 @@ import type { Schedule } from "./schedules/schedule.ts";
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
  * services. Version 5 adds flows, schedules, rates, gangs and saves. Version 6 adds troubles.
- * Version 7 adds the workers that hold data, and the wall-clock times of waits.
+ * Version 7 adds the workers that hold data, the wall-clock times of waits, and kinds.
  * A state is written in the lowest version that can hold it (L11).
  */
 const snapshotVersion = featureLevels[1];
@@ -71,20 +74,13 @@ type AlwaysStored =
   | "payloads"
   | "kept";
 
-/** Maps become arrays of pairs, and typed arrays become bytes. */
-export type Plain =
-  | null
-  | boolean
-  | number
-  | string
-  | Uint8Array
-  | readonly Plain[]
-  | { readonly [name: string]: Plain };
+export type { Plain };
 
 /** The result shares the memory of columns and inputs. Serialize or clone it before the state changes. */
 export function encodeState(state: State): Plain {
   const {
-    kinds: _kinds,
+    kinds,
+    sums: _sums,
     timers: _timers,
     wallTimers: _wallTimers,
     wallDoubtedUntil,
@@ -113,7 +109,6 @@ export function encodeState(state: State): Plain {
     troubles,
     ...rest
   } = state;
-  const jobs = [...state.jobs.values()].map(encodeJob);
   const workers = [...state.workers].map(([number, worker]) => {
     const derived = { slotsMax: 0, ...idleWorker() };
     const kept = Object.entries(worker).filter(([name]) => !(name in derived));
@@ -126,7 +121,7 @@ export function encodeState(state: State): Plain {
   const services = [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
   const version = versionFor(state);
   const paces = storedPaces(state);
-  return plain({
+  const stored = plain({
     // A new field of `State` fails here. Take it out of `rest`. Unless it is derived, write it below while it
     // is set, and add it to `versionFor`, `decodeState` and the digest.
     ...(rest satisfies Record<Exclude<keyof typeof rest, AlwaysStored>, never>),
@@ -138,12 +133,15 @@ export function encodeState(state: State): Plain {
     ...(troubles.size > 0 && { troubles }),
     ...(isWallDoubted(state) && { wallDoubtedUntil }),
     ...(paces.length > 0 && { paces }),
-    jobs,
+    ...(kinds.next > 1 && { kinds: encodeKinds(kinds) }),
+    jobs: [],
     jobNumbers: [],
     workers,
     queues,
     classes,
   });
+  // The jobs are plain already, and a second copy of millions would take seconds.
+  return Object.assign(stored as object, { jobs: Array.from(state.jobs.values(), encodeJob) });
 }
 
 /** The version is the highest feature level that a part of the state needs: that of the entry which makes it. */
@@ -158,13 +156,17 @@ function versionFor(state: State): number {
   if (state.queues.has(servicesQueue)) needs(levelOf("serviceSet"));
   if (storedPaces(state).length > 0) needs(levelOf("queueSet", 2));
   for (const { facts } of state.troubles.values()) needs(levelOf("troubleSet", facts ? 2 : 1));
+  if (state.kinds.next > 1) needs(levelOf("kindAdded"));
   if (isWallDoubted(state)) needs(levelOf("delayEnded"));
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
   for (const { settings } of state.schedules.values()) {
     needs(Math.max(levelOf("scheduleChanged"), specLevel(settings.spec)));
   }
+  for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {
+    for (const { spec } of kinds.values()) needs(specLevel(spec));
+  }
   for (const job of state.jobs.values()) {
-    needs(specLevel(job.spec));
+    if (job.spec !== job.kind.spec) needs(specLevel(job.spec));
     if (job.data !== null) needs(levelOf("partAdded", 2));
     if (job.flow !== null) needs(levelOf("childAdded"));
     if (job.saves) needs(levelOf("stepSaved"));
@@ -173,65 +175,12 @@ function versionFor(state: State): number {
   return version;
 }
 
-function encodeJob(job: Job): unknown {
-  const {
-    tasks,
-    data,
-    flow,
-    kind: _kind,
-    labels: _labels,
-    delayMs: _delayMs,
-    shareKey: _shareKey,
-    paired: _paired,
-    apartKey: _apart,
-    otherA: _a,
-    otherB: _b,
-    ...rest
-  } = job;
-  const { count, run } = tasks;
-  return {
-    ...rest,
-    spec: wholeSpec(job),
-    ...(data && { data }),
-    ...(flow && { flow: encodeFlow(flow) }),
-    tasks: {
-      count,
-      state: tasks.state.subarray(0, count),
-      counts: [...tasks.counts],
-      held: tasks.held,
-      readyFrom: tasks.readyFrom,
-      run: run && {
-        attempt: run.attempt.subarray(0, count),
-        worker: run.worker.subarray(0, count),
-        fence: run.fence.subarray(0, count),
-        since: run.since.subarray(0, count),
-        failures: run.failures.subarray(0, count),
-        reason: run.reason.subarray(0, count),
-      },
-    },
-  };
-}
-
-function plain(value: unknown): Plain {
-  if (value === null || typeof value !== "object") return scalar(value);
-  if (ArrayBuffer.isView(value)) return bytesOf(value);
-  if (value instanceof Map) return [...value].map(([key, item]) => [plain(key), plain(item)]);
-  if (value instanceof Set) return [...value].map(plain);
-  if (Array.isArray(value)) return value.map(plain);
-  const result: Record<string, Plain> = {};
-  for (const [name, item] of Object.entries(value)) result[name] = plain(item);
-  return result;
-}
-
-function scalar(value: unknown): null | boolean | number | string {
-  if (typeof value === "number" || typeof value === "string" || typeof value === "boolean")
-    return value;
-  return null;
+function encodeKinds({ byNumber, next, unused }: State["kinds"]) {
+  const keys = [...byNumber].map(([number, { key }]) => [number, key]);
+  return { next, keys, unused: [...unused].map(({ number }) => number) };
 }
 
 // ── and back ─────────────────────────────────────────────────────────────────────────────
-
-type Loose = Record<string, unknown>;
 
 /** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
 export function decodeState(data: Plain): State {
@@ -257,6 +206,7 @@ export function decodeState(data: Plain): State {
     used: new Map(pairs(queue["used"])),
   }));
   fill(state.concurrency, loose["concurrency"]);
+  for (const [key, use] of state.concurrency) sumKey(state, key, use, 1);
   restorePaces(state, (loose["paces"] ?? []) as StoredPace[]);
   fill(state.clients, loose["clients"], (client) => ({
     ...client,
@@ -274,23 +224,10 @@ export function decodeState(data: Plain): State {
   for (const number of loose["finished"] as number[]) state.finished.add(number);
   for (const worker of state.workers.values())
     state.workerNumbers.set(worker.info.id, worker.number);
-  for (const item of loose["jobs"] as Loose[]) {
-    const job = decodeJob(state, item);
-    noteKindRuns(job.kind, job.runMicros, job.runCount);
-    state.jobs.set(job.number, job);
-    state.jobNumbers.set(job.id, job.number);
-    sumAnew(job);
-    derive(state, job);
-    deriveTasksOn(state, job);
-    if (job.gang) deriveGang(state, job);
-    deriveFlow(state, job);
-    if (job.flow?.hasSlept) job.kind.sleeps = true;
-  }
+  if (loose["kinds"]) decodeKinds(state, loose["kinds"] as Loose);
+  for (const item of loose["jobs"] as Plain[]) restoreJob(state, decodeJob(state, item));
   for (const number of state.finished) noteRetirable(state, state.jobs.get(number));
-  for (const job of state.jobs.values()) {
-    if (job.ended !== "") continue;
-    for (const upstream of job.pairedWith) state.jobs.get(upstream)?.paired.add(job.number);
-  }
+  for (const job of state.jobs.values()) if (job.ended === "") pairUp(state, job);
   for (const worker of state.workers.values()) deriveSlots(state, worker);
   restoreClasses(state, loose["classes"] as StoredClass[]);
   const away = [...state.workers.values()].filter(isAway);
@@ -299,6 +236,19 @@ export function decodeState(data: Plain): State {
   armNames(state);
   touchAll(state);
   return state;
+}
+
+function restoreJob(state: State, job: Job): void {
+  state.jobs.set(job.number, job);
+  state.jobNumbers.set(job.id, job.number);
+  holdKind(state, job.kind);
+  noteKindRuns(job.kind, job.runMicros, job.runCount);
+  sumAnew(job);
+  derive(state, job);
+  deriveTasksOn(state, job);
+  if (job.gang) deriveGang(state, job);
+  deriveFlow(state, job);
+  if (job.flow?.hasSlept) job.kind.sleeps = true;
 }
 
 function deriveSlots(state: State, worker: Worker): void {
@@ -326,10 +276,6 @@ function restoreClasses(state: State, classes: readonly StoredClass[]): void {
   }
 }
 
-function pairs<K, V>(value: unknown): [K, V][] {
-  return value as [K, V][];
-}
-
 function fill<K, V>(map: Map<K, V>, value: unknown, build?: (item: Loose) => unknown): void {
   for (const [key, item] of pairs<K, Loose>(value)) map.set(key, (build ? build(item) : item) as V);
 }
@@ -351,51 +297,10 @@ function decodeWorker(item: Loose): unknown {
   } as unknown as Worker;
 }
 
-function decodeJob(state: State, item: Loose): Job {
-  const tasks = item["tasks"] as Loose;
-  const run = tasks["run"] as Record<string, Uint8Array> | null;
-  const data = item["data"] as Loose | undefined;
-  const saves = item["saves"] as Loose | undefined;
-  const bytes = (name: string) => asBytes(run?.[name]);
-  return {
-    ...item,
-    ...takeSpec(state, item["spec"] as JobSpec),
-    waitsFor: new Set(item["waitsFor"] as number[]),
-    dependents: new Set(item["dependents"] as number[]),
-    paired: new Set(),
-    apartKey: null,
-    otherA: 0,
-    otherB: 0,
-    payloads: new Map(pairs(item["payloads"])),
-    data: data ? { ...data, lacks: new Map(pairs(data["lacks"])) } : null,
-    flow: item["flow"] ? decodeFlow(item["flow"]) : null,
-    ...(saves && { saves: { ...saves, byTask: new Map(pairs(saves["byTask"])) } }),
-    ...("suspects" in item && { suspects: new Map(pairs(item["suspects"])) }),
-    ...("backoffWalls" in item && { backoffWalls: new Map(pairs(item["backoffWalls"])) }),
-    deaths: new Map(pairs(item["deaths"])),
-    parts: (item["parts"] as Loose[]).map((part) => ({
-      ...part,
-      bytes: part["bytes"] === null ? null : copyAs(Uint8Array, asBytes(part["bytes"])),
-      offsets: part["offsets"] === null ? null : copyAs(Uint32Array, asBytes(part["offsets"])),
-    })),
-    tasks: {
-      ...tasks,
-      state: copyAs(Uint8Array, asBytes(tasks["state"])),
-      counts: Int32Array.from(tasks["counts"] as number[]),
-      run: run && {
-        attempt: copyAs(Uint32Array, bytes("attempt")),
-        worker: copyAs(Uint32Array, bytes("worker")),
-        fence: copyAs(Float64Array, bytes("fence")),
-        since: copyAs(Float64Array, bytes("since")),
-        failures: copyAs(Uint16Array, bytes("failures")),
-        reason: copyAs(Uint8Array, bytes("reason")),
-      },
-    },
-  } as unknown as Job;
-}
-
-function asBytes(value: unknown): Uint8Array {
-  return value instanceof Uint8Array ? value : new Uint8Array(0);
+function decodeKinds(state: State, { next, keys, unused }: Loose): void {
+  state.kinds.next = next as number;
+  for (const [number, key] of pairs<number, string>(keys)) addKind(state, number, key);
+  for (const number of unused as number[]) state.kinds.unused.add(kindNumbered(state, number));
 }
 
 /** Rebuilds the job's share of the derived state: its class, and any pending sweep or settling. */
@@ -406,5 +311,11 @@ function derive(state: State, job: Job): void {
   if (ready > 0) readyChanged(state, job, ready, ready);
   if (job.ended !== "") return;
   if (job.stopping !== null) state.sweeping.add(job.number);
-  else if ((job.tasks.counts[taskState.waiting] ?? 0) > 0) state.unsettled.set(job.number, 0);
+  // A delayed job is looked at when its timer fires.
+  else if ((job.tasks.counts[taskState.waiting] ?? 0) > 0 && !onlyWaitsForTime(state, job))
+    state.unsettled.set(job.number, 0);
+}
+
+function onlyWaitsForTime(state: State, job: Job): boolean {
+  return job.wakeTime > state.time && job.waitsFor.size === 0 && !job.gang;
 }

@@ -35,6 +35,7 @@ export interface State {
   /** Where the journal has moved to, and the index of the batch that says so. */
   moved: { readonly cluster: string; readonly prefix: string; readonly index: number } | null;
 
+  readonly kinds: Kinds;
   readonly jobs: Map<JobNumber, Job>;
   readonly jobNumbers: Map<string, JobNumber>;
   nextJob: JobNumber;
@@ -69,8 +70,8 @@ export interface State {
   /** The estimated memory use of all jobs, payloads, and names. */
   bytes: number;
 
-  /** Derived: the kinds of the jobs, by their keys. */
-  readonly kinds: Map<string, Kind>;
+  /** Derived: the sums of the hashes of all jobs, and of all concurrency keys (see digest.ts). */
+  readonly sums: { jobsA: number; jobsB: number; keysA: number; keysB: number };
   /** Derived: the pending deadlines. Derived fields are never stored in a snapshot. */
   readonly timers: Timers;
   /** Derived: when delays and long backoffs end, in wall-clock time. */
@@ -158,12 +159,16 @@ export type JobSettings = Omit<JobSpec, "labels" | "delayMs">;
 
 /** What many jobs have in common (see jobs/kinds.ts). */
 export interface Kind {
+  /** 0 if the journal has the whole spec of each of its jobs. */
+  readonly number: number;
   /** The JSON of `spec`. */
   readonly key: string;
   readonly spec: JobSettings;
   readonly classKey: string;
   readonly shareKey: string;
   readonly amounts: readonly Amount[];
+  /** The payloads of a job that uses only its bundle. */
+  readonly payloads: ReadonlyMap<PayloadHash, number>;
   /** Derived: its jobs in the state. */
   jobs: number;
   /** Derived: the total run time of its latest `runCount` attempts. It is only a hint for placement. */
@@ -173,6 +178,17 @@ export interface Kind {
   sleeps: boolean;
 }
 
+export interface Kinds {
+  readonly byNumber: Map<number, Kind>;
+  next: number;
+  /** The numbered kinds that have no job, in the order they lost their last one. */
+  readonly unused: Set<Kind>;
+  /** Derived: the kinds with a number, and those without one, by their keys. */
+  readonly byKey: Map<string, Kind>;
+  readonly unnumbered: Map<string, Kind>;
+}
+
+/** Its read-only collections may be shared with other jobs. Change them through lean.ts. */
 export interface Job {
   readonly number: JobNumber;
   readonly id: string;
@@ -199,13 +215,13 @@ export interface Job {
   /** Once this is set, no more tasks are assigned, and a sweep ends the unfinished ones from `next` on. */
   stopping: null | (Stopped & { next: number });
   /** Jobs that must end before any task starts: those in mode `all`, and an earlier one of its unique name. */
-  readonly waitsFor: Set<JobNumber>;
+  waitsFor: ReadonlySet<JobNumber>;
   /** Jobs whose task with the same number must succeed before a task starts (mode `each`). */
-  readonly pairedWith: readonly JobNumber[];
+  pairedWith: readonly JobNumber[];
   /** Unfinished jobs that wait for this one. */
-  readonly dependents: Set<JobNumber>;
+  dependents: ReadonlySet<JobNumber>;
   /** Derived: the dependents that wait in mode `each`. */
-  readonly paired: Set<JobNumber>;
+  paired: ReadonlySet<JobNumber>;
   /** The cluster time at which its delay ends. */
   wakeTime: number;
   /** Its delay does not end by the wall clock (see wall-waits.ts). */
@@ -213,9 +229,9 @@ export interface Job {
   /** Task → the wall-clock time at which its long backoff ends. Absent without any. */
   backoffWalls?: Map<number, number>;
   tasks: Columns;
-  readonly parts: Part[];
+  parts: readonly Part[];
   /** Reference counts of the stored payloads that this job uses: its bundle, inputs, and results. */
-  readonly payloads: Map<PayloadHash, number>;
+  payloads: ReadonlyMap<PayloadHash, number>;
   /** Null unless the job reads or returns blobs. */
   data: JobData | null;
   flow: JobFlow | null;
@@ -230,13 +246,16 @@ export interface Job {
   runMicros: number;
   runCount: number;
   /** Task → the workers that died while running it, one number per death. Almost always empty. */
-  readonly deaths: Map<number, WorkerNumber[]>;
+  deaths: ReadonlyMap<number, WorkerNumber[]>;
   /** The incremental digest of the columns. */
   sumA: number;
   sumB: number;
   /** Derived: the incremental digest of parts, payloads, and dependents (see sums.ts). */
   otherA: number;
   otherB: number;
+  /** Derived: what the job last added to the state's sums. */
+  hashA: number;
+  hashB: number;
 }
 
 export interface JobData {
@@ -270,7 +289,8 @@ export interface Part {
   readonly count: number;
   readonly createdTime: number;
   readonly sum: number;
-  bytes: Uint8Array | null;
+  /** A short single line is a string with one character for each byte. Read it with `inputsOf`. */
+  bytes: Uint8Array | string | null;
   offsets: Uint32Array | null;
   /** Tasks that have not ended. */
   left: number;
@@ -287,6 +307,8 @@ export interface Columns {
   readonly counts: Int32Array; // by taskState 0…6
   /** The number of ended tasks whose attempt still holds its amounts. */
   held: number;
+  /** Other jobs have the same object, so a write needs `ownColumns` first. */
+  readonly shared: boolean;
 }
 
 export interface RunColumns {
@@ -514,6 +536,13 @@ export function createState(journalId: string): State {
     tokens: new Map(),
     pin: null,
     moved: null,
+    kinds: {
+      byNumber: new Map(),
+      next: 1,
+      unused: new Set(),
+      byKey: new Map(),
+      unnumbered: new Map(),
+    },
     jobs: new Map(),
     jobNumbers: new Map(),
     nextJob: 1,
@@ -539,7 +568,7 @@ export function createState(journalId: string): State {
     trimIndex: 0,
     totals: { submitted: 0, attempts: 0, attemptsLost: 0, succeeded: 0, failed: 0, cancelled: 0 },
     bytes: 0,
-    kinds: new Map(),
+    sums: { jobsA: 0, jobsB: 0, keysA: 0, keysB: 0 },
     timers: createTimers(),
     wallTimers: createTimers(),
     nameTimers: createTimers(),

@@ -2,7 +2,7 @@
 // computing a digest never walks through 100,000 items.
 
 import type { PayloadHash } from "../protocol/ids.ts";
-import type { Job, Lack, Part, Suspect } from "./state.ts";
+import type { Job, KeyUse, State, Lack, Part, Suspect } from "./state.ts";
 import type { Save } from "./saves/entry.ts";
 
 type Sign = 1 | -1;
@@ -39,6 +39,16 @@ export function sumKin(job: Job, child: number, attempt: number, sign: Sign): vo
 /** Values are copied verbatim, so only their lengths count. */
 export function sumSave(job: Job, task: number, save: Save, sign: Sign): void {
   sumPayload(job, `${task} ${save.attempt} ${save.step}`, save.value.length, sign);
+}
+
+/** Adds a concurrency key to the state's sums. There may be a million, so no digest walks through them. */
+export function sumKey({ sums }: State, key: string, use: KeyUse, sign: Sign): void {
+  let a = Math.imul(use.limit, 0x9e3779b1) ^ Math.imul(use.active + 1, 0x85ebca6b);
+  a = Math.imul(a ^ (a >>> 15), 0x2c1b3c6d) ^ Math.imul(use.jobs + 1, 0xc2b2ae35);
+  for (let i = 0; i < key.length; i++) a = Math.imul(a ^ key.charCodeAt(i), 0x01000193);
+  a = Math.imul(a ^ (a >>> 16), 0x7feb352d);
+  sums.keysA = (sums.keysA + sign * (a ^ (a >>> 15))) | 0;
+  sums.keysB = (sums.keysB + sign * Math.imul(a ^ (a >>> 13), 0xcc9e2d51)) | 0;
 }
 
 /** Recomputes the sums from scratch. */

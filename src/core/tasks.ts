@@ -13,21 +13,24 @@ import {
   bytesOfPart,
   growColumns,
   isHeld,
-  runBytesPerTask,
   runColumns,
   stateOf,
   sumTask,
   workerOf,
+  bytesOfColumns,
+  oneTask,
+  ownColumns,
 } from "./columns.ts";
 import { assert, broken, present } from "./invariants.ts";
 import { isAsking } from "./flows/asks.ts";
 import { flowOf } from "./flows/families.ts";
+import { partOf } from "./parts.ts";
 import { setSaves } from "./saves/replace.ts";
 import { stopWaiting } from "./flows/sleep.ts";
 import { countStarts } from "./rates/rates.ts";
 import { addTasksOn } from "./on-worker.ts";
 import { keyChanged } from "./open-jobs.ts";
-import { sumPart } from "./sums.ts";
+import { sumPart, sumKey } from "./sums.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
 import { beginBackoff, endBackoff } from "./wall-waits.ts";
 
@@ -35,9 +38,12 @@ import { beginBackoff, endBackoff } from "./wall-waits.ts";
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
   const first = job.tasks.count;
   const to = areReady ? taskState.ready : taskState.waiting;
-  growColumns(job.tasks, added);
-  job.tasks.state.fill(to, first, first + added);
-  count(job, to, added);
+  if (job.tasks.shared && first + added === 1 && added === 1) job.tasks = oneTask(areReady);
+  else {
+    growColumns(ownColumns(job), added);
+    job.tasks.state.fill(to, first, first + added);
+    count(job, to, added);
+  }
   present(state.queues.get(job.spec.queue), "queue").waiting += added;
   if (areReady) becameReady(state, job, first, added);
   for (let task = first; task < first + added; task++) sumTask(job, task, 1);
@@ -228,7 +234,7 @@ export function endTask(
   if (before === taskState.assigned && end.attemptOver) useKey(state, job, -1);
   const run = end.reason === 0 ? job.tasks.run : runOf(state, job);
   sumTask(job, task, -1);
-  job.tasks.state[task] = held ? end.state | taskState.held : end.state;
+  ownColumns(job).state[task] = held ? end.state | taskState.held : end.state;
   if (run !== null) run.reason[task] = end.reason;
   sumTask(job, task, 1);
   count(job, before, -1);
@@ -302,8 +308,11 @@ export function touch(state: State, job: Job, worker: Worker): void {
 
 /** The job's run columns. They are allocated, and added to `state.bytes`, on first use. */
 function runOf(state: State, job: Job): RunColumns {
-  if (job.tasks.run === null) state.bytes += job.tasks.count * runBytesPerTask;
-  return runColumns(job.tasks);
+  if (job.tasks.run !== null) return job.tasks.run;
+  state.bytes -= bytesOfColumns(job);
+  const run = runColumns(ownColumns(job));
+  state.bytes += bytesOfColumns(job);
+  return run;
 }
 
 function becameReady(state: State, job: Job, first: number, added: number): void {
@@ -317,7 +326,7 @@ function becameReady(state: State, job: Job, first: number, added: number): void
 function move(job: Job, task: number, from: number, to: number): void {
   endBackoff(job, task);
   sumTask(job, task, -1);
-  job.tasks.state[task] = to;
+  ownColumns(job).state[task] = to;
   sumTask(job, task, 1);
   count(job, from, -1);
   count(job, to, 1);
@@ -330,7 +339,10 @@ function count(job: Job, taskStateByte: number, change: number): void {
 function useKey(state: State, job: Job, change: number): void {
   if (job.spec.concurrency === null) return;
   const { key } = job.spec.concurrency;
-  present(state.concurrency.get(key), "concurrency key").active += change;
+  const use = present(state.concurrency.get(key), "concurrency key");
+  sumKey(state, key, use, -1);
+  use.active += change;
+  sumKey(state, key, use, 1);
   keyChanged(state, key);
 }
 
@@ -345,16 +357,4 @@ function dropInput(state: State, job: Job, task: number): void {
   part.bytes = null;
   part.offsets = null;
   state.bytes += bytesOfPart(part);
-}
-
-export function partOf(job: Job, task: number): Job["parts"][number] | undefined {
-  let low = 0;
-  let high = job.parts.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    const part = job.parts[middle];
-    if (part !== undefined && part.first + part.count <= task) low = middle + 1;
-    else high = middle;
-  }
-  return job.parts[low];
 }

@@ -6,6 +6,7 @@ import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
 import { endUnanswered, giveUp } from "./flows/asking.ts";
 import { settle, sweepSlice } from "./jobs/stop.ts";
+import { partOf } from "./parts.ts";
 import { forgetWorkers } from "./workers/forget-worker.ts";
 import { finishDrains } from "./workers/worker.ts";
 import { expireNames } from "./data/names.ts";
@@ -18,7 +19,6 @@ import { fireRate } from "./rates/rates.ts";
 import { endRound } from "./gangs/verdict.ts";
 import { isRoundOver } from "./gangs/ends.ts";
 import type { Job, Part } from "./state.ts";
-import { partOf } from "./tasks.ts";
 import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "./timers.ts";
 import { emit, type Turn } from "./turn.ts";
 import { hasWallWaits } from "./wall-waits.ts";
@@ -209,7 +209,7 @@ function retireSome(turn: Turn): void {
     const crowded =
       state.finished.size > limits.finishedJobsMax || state.finishedTasks > limits.finishedTasksMax;
     const old = job !== undefined && turn.time - job.endedTime > limits.finishedMs;
-    if (!job || (!crowded && !old) || retired >= 256) return;
+    if (!job || (!crowded && !old) || retired >= 256 + fresh.size) return;
     if (fresh.has(number)) continue;
     emit(turn, { kind: "retired", v: 1, job: number });
     retired++;

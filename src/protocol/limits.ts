@@ -112,6 +112,17 @@ export const limits = {
    */
   stateBytesMax: 2_048 * mib,
   /**
+   * The share of that size from which delayed jobs are refused, so that they cannot shut out other work.
+   * @reached `overloaded`; retry in 60 s.
+   * @user
+   */
+  delayedShare: 0.8,
+  /**
+   * The specs that no job uses anymore, and that the state keeps for later jobs.
+   * @reached The oldest is stored again when a job needs it.
+   */
+  unusedKindsMax: 4_096,
+  /**
    * The requests that wait in memory for a turn of the loop.
    * @reached `overloaded`; retry in 1 s. Results are still accepted.
    * @user

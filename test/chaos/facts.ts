@@ -76,6 +76,7 @@ function factsOf(entry: Entry): readonly FactOnly[] {
     }
     case "resigned":
       return [{ kind: "resigned", to: entry.to }];
+    case "jobAdded":
     case "jobCreated":
       return [{ kind: "job", job: entry.job, id: entry.id, key: keyOf(entry.key) }];
     case "partAdded":

@@ -31,7 +31,10 @@ function like(value: unknown): fc.Arbitrary<unknown> {
   // An empty record, such as a job's labels, could hold anything.
   if (Object.keys(value).length === 0)
     return fc.tuple(anyText, anyText).map(([key, text]) => ({ [`${key}.`]: text }));
-  const fields = Object.entries(value).map(([key, item]) => [key, like(item)] as const);
+  const fields = Object.entries(value).map(([key, item]) => {
+    // These two decide how an entry is packed.
+    return [key, key === "kind" || key === "v" ? fc.constant(item) : like(item)] as const;
+  });
   return fc.record(Object.fromEntries(fields), { noNullPrototype: true });
 }
 

@@ -115,8 +115,8 @@ function memoryPerTask(): string {
         ["retired", "0", "nothing, because the archive has it"],
       ],
     ),
-    `- A job costs ${columns.bytesPerJob} bytes in addition to its tasks, including its spec.
-- A part of its inputs costs ${columns.bytesPerPart} bytes, plus ${columns.bytesPerInput} while its lines are in memory.
+    `- A job costs ${columns.bytesPerLeanJob} bytes and its labels, and ${columns.bytesPerRun} more from its first attempt on. Jobs share their spec. A concurrency key, a parent or \`after\` adds ${columns.bytesPerRareFields}.
+- A part of its inputs costs ${columns.bytesPerPart} bytes, plus ${columns.bytesPerInput} while its lines are in memory, unless it is one short line.
 - A stored payload costs ${columns.bytesPerPayload} bytes, plus ${columns.bytesPerUse} for each job that references it, until the archive forgets that job.
 - A result costs nothing, because it goes to the archive as soon as it is recorded.`,
     `The master compares the total with \`stateBytesMax\` before each submit and part. The columns of a job that arrives in parts grow by

@@ -3,6 +3,7 @@
 // waiting task must have a reason (P6).
 
 import type { Actor } from "../../src/core/audit.ts";
+import type { Entry } from "../../src/core/entry.ts";
 import { featureLevels } from "../../src/core/masters/feature-level.ts";
 import { encodeState, decodeState } from "../../src/core/snapshot.ts";
 import { createState, type Job, type State } from "../../src/core/state.ts";
@@ -11,7 +12,6 @@ import { zeroHash } from "../../src/journal/journal.ts";
 import { silentLog } from "../../src/lib/log.ts";
 import type { Durable } from "../../src/master/deciding/loop/loop-ports.ts";
 import { Loop } from "../../src/master/deciding/loop/loop.ts";
-import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
 import {
   createDigestCheck,
   foldBatch,
@@ -237,9 +237,12 @@ export class World {
 
   #batch(bytes: Uint8Array): void {
     const batch = decodeBatch(bytes);
-    foldBatch(this.#standby, batch, this.#check);
+    const entries: Entry[] = [];
+    // A story is about jobs, and not about how their specs are stored.
+    const note = (entry: Entry) => void (entry.kind !== "kindAdded" && entries.push(entry));
+    foldBatch(this.#standby, batch, this.#check, undefined, note);
     this.say(`batch ${batch.index} at ${showTime(batch.time)}`);
-    for (const entry of decodeEntries(batch.bytes, batch.format)) {
+    for (const entry of entries) {
       if (entry.kind === "jobCreated") this.#jobNames.set(entry.job, this.#nameOf(entry.id));
       if (entry.kind === "workerRegistered") {
         this.#workerNames.set(entry.worker, entry.info.id);

@@ -3,11 +3,18 @@
 
 import { keyOfClass } from "../../src/core/classes.ts";
 import { hasEnoughAsleep, parentKeyOf } from "../../src/core/flows/crowds.ts";
-import { stateOf, isHeld, sumTask, workerOf } from "../../src/core/columns.ts";
+import {
+  stateOf,
+  isHeld,
+  sumTask,
+  workerOf,
+  bytesOfColumns,
+  bytesOfJob,
+  bytesOfKind,
+} from "../../src/core/columns.ts";
 import { bytesOfSave } from "../../src/core/saves/entry.ts";
 import {
   bytesOfPart,
-  bytesPerJob,
   bytesOfName,
   bytesPerChild,
   bytesPerCopies,
@@ -15,8 +22,6 @@ import {
   bytesPerSuspect,
   bytesPerPayload,
   bytesPerUse,
-  runBytesPerTask,
-  stateBytesPerTask,
 } from "../../src/core/columns.ts";
 import { isAsking } from "../../src/core/flows/asks.ts";
 import { nextStartAt } from "../../src/core/rates/pace.ts";
@@ -180,12 +185,11 @@ function hasFamily(state: State, { flow, spec, number }: Job): boolean {
 }
 
 function countJob(job: Job, counts: readonly number[], held: number, counted: Counted): void {
-  const { spec, tasks } = job;
-  counted.bytes += bytesPerJob;
+  const { spec } = job;
+  counted.bytes += bytesOfJob(job) + bytesOfColumns(job);
   for (const { children } of job.flow?.families.values() ?? []) {
     counted.bytes += children.size * bytesPerChild;
   }
-  counted.bytes += tasks.count * (stateBytesPerTask + (tasks.run === null ? 0 : runBytesPerTask));
   const queue = counted.queues.get(spec.queue) ?? {
     jobs: 0,
     waiting: 0,
@@ -413,7 +417,7 @@ function checkKeys(state: State, counted: Counted): void {
 
 /** Retired jobs still use their payloads until the archive drops them. */
 function checkPayloads(state: State, counted: Counted): void {
-  counted.bytes += state.payloads.size * bytesPerPayload;
+  counted.bytes += state.payloads.size * bytesPerPayload + checkKinds(state);
   for (const job of state.jobs.values()) counted.bytes += job.payloads.size * bytesPerUse;
   for (const { uses } of state.kept.values()) counted.bytes += uses.length * bytesPerUse;
   for (const [hash, uses] of counted.payloads) {
@@ -421,6 +425,17 @@ function checkPayloads(state: State, counted: Counted): void {
     holds((known?.uses ?? 0) >= uses, `payload ${hash} is used ${uses} times, it says less`);
     same(known?.freeSince ?? 0, -1, `payload ${hash} freeSince`);
   }
+}
+
+/** Returns the bytes of the kinds. */
+function checkKinds({ kinds, jobs }: State): number {
+  let bytes = 0;
+  for (const kind of kinds.byNumber.values()) {
+    same(kind.jobs, [...jobs.values()].filter((job) => job.kind === kind).length, "jobs of a kind");
+    holds(kinds.unused.has(kind) === (kind.jobs === 0), `kind ${kind.number} in unused`);
+    bytes += bytesOfKind(kind);
+  }
+  return bytes;
 }
 
 /** Every use of a payload belongs to a job, a retired job, a name, or a schedule. */

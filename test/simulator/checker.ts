@@ -6,6 +6,7 @@
 
 import { apply } from "../../src/core/apply.ts";
 import { createDigestMemory, digest } from "../../src/core/digest.ts";
+import { spelledOut } from "../../src/core/jobs/new-job.ts";
 import { openBatch } from "../../src/core/turn.ts";
 import { isEnded, stateOf } from "../../src/core/columns.ts";
 import type { Effect } from "../../src/core/effect.ts";
@@ -111,7 +112,8 @@ export class Checker {
     this.#check(batch.term >= shadow.term, "term order: a batch of a lower term was stored");
     const most = this.#world.timeline.now * 1.02 + 1_000;
     this.#check(batch.time <= most, `T1: cluster time is ${batch.time} after ${most} ms`);
-    for (const entry of entries) {
+    for (const stored of entries) {
+      const entry = spelledOut(shadow, stored);
       if (entry.kind === "elected" || entry.kind === "digest" || entry.kind === "resigned") {
         const own = this.digest();
         const same = entry.digest === own || this.#world.corruption?.isBy(by) === true;
@@ -125,7 +127,7 @@ export class Checker {
       this.#world.work?.checker.before(entry, entries);
       const wrong = this.#world.troubles?.before(shadow, entry);
       if (wrong) this.#world.fail(wrong);
-      apply(shadow, entry, effects);
+      apply(shadow, stored, effects);
       this.#world.work?.checker.after(entry);
       this.#after(entry, batch);
       this.#world.data?.checker.applied(entry);

@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "a key is not remembered",
-    "src/core/jobs/create.ts",
+    "src/core/jobs/new-job.ts",
     "if (entry.key !== null) rememberKey(state, entry.key, job.number);",
     "",
     2,

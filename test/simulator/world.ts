@@ -335,6 +335,7 @@ export class World {
 
 function entryText(entry: Entry): string {
   const { kind, v: _, ...rest } = entry;
+  if (kind === "kindAdded") return `kindAdded ${entry.number}`;
   if (kind === "jobCreated") return `jobCreated ${JSON.stringify({ job: entry.job })}`;
   const text = JSON.stringify(rest, (_name, value: unknown) =>
     value instanceof Uint8Array ? `${value.length} bytes` : value,

@@ -5,6 +5,7 @@
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { bytesPerUse } from "../columns.ts";
+import { ownPayloads } from "../lean.ts";
 import { blobUsers, type PayloadUser } from "./users.ts";
 import type { Effect } from "../effect.ts";
 import type { ResultsFreed } from "../entry.ts";
@@ -166,7 +167,7 @@ export function applyResultsFreed(state: State, entry: ResultsFreed, effects: Ef
     for (const [hash, uses] of storedBy(state, number, entry.count)) {
       unuse(state, hash, uses, since);
       state.bytes -= bytesPerUse;
-      if (job?.payloads.delete(hash)) sumPayload(job, hash, uses, -1);
+      if (job && ownPayloads(job).delete(hash)) sumPayload(job, hash, uses, -1);
     }
     state.touched.jobs.add(number);
     if (entry.count !== undefined) {

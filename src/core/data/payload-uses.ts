@@ -2,17 +2,27 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { bytesPerCopies, bytesPerPayload, bytesPerUse } from "../columns.ts";
+import { ownPayloads } from "../lean.ts";
 import type { Job, PayloadUse, State } from "../state.ts";
 import { sumPayload } from "../sums.ts";
 import { addTimer } from "../timers.ts";
 
-export function useStored(state: State, job: Job, hash: string, bundle = false): void {
+/** Counts the bundle that a new job has among its payloads from the start. */
+export function useBundle(state: State, job: Job): void {
+  const { code } = job.spec;
+  if (code.kind !== "function") return;
+  state.bytes += bytesPerUse;
+  sumPayload(job, code.bundle, 1, 1);
+  usePayload(state, code.bundle, true);
+}
+
+export function useStored(state: State, job: Job, hash: string): void {
   const before = job.payloads.get(hash) ?? 0;
-  job.payloads.set(hash, before + 1);
+  ownPayloads(job).set(hash, before + 1);
   if (before > 0) sumPayload(job, hash, before, -1);
   else state.bytes += bytesPerUse;
   sumPayload(job, hash, before + 1, 1);
-  usePayload(state, hash, bundle);
+  usePayload(state, hash);
 }
 
 /** Takes back one `useStored`. */
@@ -20,10 +30,10 @@ export function unuseStored(state: State, job: Job, hash: string): void {
   const before = job.payloads.get(hash) ?? 0;
   sumPayload(job, hash, before, -1);
   if (before > 1) {
-    job.payloads.set(hash, before - 1);
+    ownPayloads(job).set(hash, before - 1);
     sumPayload(job, hash, before - 1, 1);
   } else {
-    job.payloads.delete(hash);
+    ownPayloads(job).delete(hash);
     state.bytes -= bytesPerUse;
   }
   unuse(state, hash, 1);

@@ -4,7 +4,7 @@ import type { JobNumber } from "../../protocol/ids.ts";
 import type { AttemptName } from "./flow.ts";
 import type { RequestKey } from "../jobs/request-key.ts";
 
-/** The attempt has submitted this child. It follows the child's `jobCreated`. */
+/** The attempt has submitted this child. It follows the child's own entries. */
 export interface ChildAdded extends AttemptName {
   readonly kind: "childAdded";
   readonly v: 1;

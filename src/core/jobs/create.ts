@@ -2,41 +2,34 @@
 // body return the same job, and the same key with a different body is refused.
 
 import { limits } from "../../protocol/limits.ts";
-import { splitLines } from "../../protocol/lines.ts";
 import { drillQueue, type JobSpec } from "../../protocol/model.ts";
-import { allocate, copyAs } from "../arrays.ts";
 import {
   bytesOfPart,
   bytesPerInput,
-  bytesPerJob,
   bytesPerPart,
-  createColumns,
   runBytesPerTask,
   stateBytesPerTask,
 } from "../columns.ts";
-import { dataOf, inheritData } from "../data/job-data.ts";
+import { dataOf } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
-import type { JobClosed, JobCreated, PartAdded, RequestKey } from "../entry.ts";
-import { present } from "../invariants.ts";
-import { addUnique } from "../flows/unique.ts";
-import { checkKeyRate, holdKeyRate } from "../rates/rates.ts";
+import type { JobClosed, PartAdded, RequestKey } from "../entry.ts";
+import { jobNumbered } from "../invariants.ts";
+import { keepLines } from "../parts.ts";
+import { checkKeyRate } from "../rates/rates.ts";
 import { asGang, checkGangSize } from "../gangs/size.ts";
-import { keyChanged } from "../open-jobs.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, JobSettings, Part, State } from "../state.ts";
-import { sumDependent, sumPart } from "../sums.ts";
+import { sumPart } from "../sums.ts";
 import { addTasks } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
-import { beginDelay } from "../wall-waits.ts";
 import type { AttemptName, Parent } from "../flows/flow.ts";
-import { createGang } from "../gangs/gang.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
-import { endJobIfDone, noteRetirable } from "./end-job.ts";
+import { endJobIfDone } from "./end-job.ts";
 import { checkSpecLevel } from "../masters/feature-level.ts";
-import { jobVersion } from "../masters/level-table.ts";
-import { rememberKey } from "./keys.ts";
-import { takeSpec } from "./kinds.ts";
+import { mayWrite, specVersion } from "../masters/level-table.ts";
+import { ensureKind } from "./kind-table.ts";
+import { labelsText, rareOf } from "./kinds.ts";
 import { ensureQueue } from "./queue.ts";
 import { refuseVersion, stopJob } from "./stop.ts";
 import { useStored } from "../data/payload-uses.ts";
@@ -84,24 +77,23 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   const { state } = turn;
   const spec = request.spec.gang ? asGang(request.spec) : request.spec;
   ensureQueue(turn, spec);
-  const number = state.nextJob;
+  const job = state.nextJob;
   const { waitsFor, pairedWith, failed } = dependencies(state, request);
   if (follows) waitsFor.push(follows.number);
-  emit(turn, {
-    kind: "jobCreated",
-    v: jobVersion(spec),
-    job: number,
-    id: request.id,
-    spec,
-    open: true,
-    waitsFor,
-    pairedWith,
-    key: request.key,
-  });
-  for (const [part, input] of request.parts.entries()) addPart(turn, number, part, input, request);
-  if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job: number });
-  if (failed) stopJob(turn, number, "upstream");
-  return number;
+  const { id, key } = request;
+  if (mayWrite(state, "jobAdded")) {
+    const of = ensureKind(turn, spec);
+    const [labels, rare, { delayMs }] = [labelsText(spec.labels), rareOf(spec), spec];
+    const kind = "jobAdded";
+    emit(turn, { kind, v: 1, job, id, of, labels, key, delayMs, rare, waitsFor, pairedWith });
+  } else {
+    const v = specVersion("jobCreated", spec);
+    emit(turn, { kind: "jobCreated", v, job, id, spec, open: true, waitsFor, pairedWith, key });
+  }
+  for (const [part, input] of request.parts.entries()) addPart(turn, job, part, input, request);
+  if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job });
+  if (failed) stopJob(turn, job, "upstream");
+  return job;
 }
 
 function checkGang({ spec, parts, open }: SubmitRequest): Refusal | undefined {
@@ -141,9 +133,18 @@ function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {
     const known = [...state.queues.keys()].join(", ") || "none";
     return refuse("unknown_queue", `There is no queue "${name}"; there are: ${known}.`);
   }
-  return (
-    checkKeyRate(state, request.spec) ?? roomFor(state, request.spec, request.parts, request.due)
-  );
+  const { spec, parts, due } = request;
+  return checkKeyRate(state, spec) ?? roomForDelay(state, spec) ?? roomFor(state, spec, parts, due);
+}
+
+/** Reminders may wait for months, so they must not take the room of work that could run now. */
+function roomForDelay({ bytes }: State, { delayMs, childOf }: JobSpec): Refusal | undefined {
+  if (delayMs === 0 || childOf || bytes <= limits.stateBytesMax * limits.delayedShare)
+    return undefined;
+  return refuse("overloaded", "The cluster's memory for delayed jobs is full.", {
+    retryAfter: 60,
+    hint: "Jobs without a delay are still accepted. Cancel delayed jobs, or submit them nearer to their time.",
+  });
 }
 
 /**
@@ -212,90 +213,6 @@ function dependencies(state: State, request: SubmitRequest) {
   return { waitsFor, pairedWith, failed };
 }
 
-export function applyJobCreated(state: State, entry: JobCreated, effects: Effect[]): void {
-  const { kind, spec, classKey, shareKey, labels, delayMs } = takeSpec(state, entry.spec);
-  const job: Job = {
-    number: entry.job,
-    id: entry.id,
-    kind,
-    spec,
-    labels,
-    delayMs,
-    classKey,
-    shareKey,
-    apartKey: null,
-    amounts: kind.amounts,
-    createdTime: state.time,
-    createdWall: state.wall,
-    startedWall: 0,
-    endedTime: 0,
-    endedWall: 0,
-    open: entry.open,
-    ended: "",
-    stopping: null,
-    waitsFor: new Set(entry.waitsFor),
-    pairedWith: entry.pairedWith,
-    dependents: new Set(),
-    paired: new Set(),
-    wakeTime: state.time + delayMs,
-    tasks: createColumns(),
-    parts: [],
-    payloads: new Map(),
-    data: null,
-    flow: null,
-    attempts: 0,
-    attemptsLost: 0,
-    runMicros: 0,
-    runCount: 0,
-    deaths: new Map(),
-    sumA: 0,
-    sumB: 0,
-    otherA: 0,
-    otherB: 0,
-  };
-  if (spec.gang) job.gang = createGang();
-  state.jobs.set(job.number, job);
-  state.jobNumbers.set(job.id, job.number);
-  state.nextJob = job.number + 1;
-  state.bytes += bytesPerJob;
-  if (!spec.serves) state.totals.submitted++;
-  present(state.queues.get(spec.queue), `queue ${spec.queue}`).jobs++;
-  if (spec.after.length > 0 || job.waitsFor.size > 0) followUpstream(state, job);
-  if (spec.unique !== undefined) addUnique(state, job);
-  if (spec.concurrency !== null) {
-    const use = state.concurrency.get(spec.concurrency.key);
-    if (use) {
-      use.jobs++;
-      use.limit = spec.concurrency.limit;
-      keyChanged(state, spec.concurrency.key);
-    } else {
-      state.concurrency.set(spec.concurrency.key, {
-        limit: spec.concurrency.limit,
-        active: 0,
-        jobs: 1,
-      });
-    }
-    if (spec.concurrency.rate) holdKeyRate(state, spec.concurrency.key, spec.concurrency.rate);
-  }
-  if (spec.code.kind === "function") useStored(state, job, spec.code.bundle, true);
-  if (entry.key !== null) rememberKey(state, entry.key, job.number);
-  if (job.wakeTime > state.time) beginDelay(state, job);
-  state.touched.jobs.add(job.number);
-  effects.push({ kind: "jobCreated", job: job.number });
-}
-
-function followUpstream(state: State, job: Job): void {
-  for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
-    const other = present(state.jobs.get(upstream), `job ${upstream}`);
-    if (!other.dependents.has(job.number)) sumDependent(other, job.number, 1);
-    other.dependents.add(job.number);
-    noteRetirable(state, other);
-    state.touched.jobs.add(upstream);
-  }
-  for (const upstream of job.pairedWith) state.jobs.get(upstream)?.paired.add(job.number);
-  inheritData(state, job);
-}
-
 // ── parts ────────────────────────────────────────────────────────────────────────────────
 
 export interface PartRequest extends NamesBlobs {
@@ -346,27 +263,31 @@ function addPart(
   input: PartInput,
   admitted: NamesBlobs,
 ): void {
-  const entry: PartAdded = { kind: "partAdded", v: 1, job, part: partNumber, ...input };
+  const { bytes, count, sum, payloads } = input;
+  const entry: PartAdded = {
+    kind: "partAdded",
+    v: 1,
+    job,
+    part: partNumber,
+    count,
+    bytes,
+    sum,
+    payloads,
+  };
   if (input.payloads.length === 0) return emit(turn, entry);
   const blobs = blobsAmong(turn.state, input.payloads, new Set(admitted.blobs));
   emit(turn, blobs.length === 0 ? entry : { ...entry, v: 2, blobs });
 }
 
 export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
-  // Copy the bytes: they may be a view into a whole batch or request, which the state must not keep alive.
-  const bytes = copyAs(Uint8Array, entry.bytes);
+  const job = jobNumbered(state, entry.job);
+  const { bytes, offsets } = keepLines(job, entry.bytes, entry.count);
   const first = job.tasks.count;
-  const made: Part = {
-    first,
-    count: entry.count,
-    createdTime: state.time,
-    sum: entry.sum,
-    bytes,
-    offsets: splitLines(entry.bytes, entry.count, allocate(Uint32Array, entry.count + 1)),
-    left: entry.count,
-  };
-  job.parts.push(made);
+  const { count, sum } = entry;
+  const made: Part = { first, count, createdTime: state.time, sum, bytes, offsets, left: count };
+  // An array that grows reserves room for 17 items, and most jobs have one part.
+  if (job.parts.length === 0) job.parts = [made];
+  else (job.parts as Part[]).push(made);
   sumPart(job, made, 1);
   if (entry.blobs) {
     markBlobs(state, entry.blobs, job.spec.scratch ? "scratchInput" : "lasting", effects);
@@ -381,7 +302,6 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
     state.unsettled.set(job.number, Math.min(first, state.unsettled.get(job.number) ?? first));
   if (job.spec.timeouts.queuedMs > 0) {
     const at = state.time + job.spec.timeouts.queuedMs;
-    const { count } = entry;
     addTimer(state.timers, { at, kind: "queued", job: job.number, first, count });
   }
   state.touched.jobs.add(job.number);
@@ -390,8 +310,8 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
     job: job.number,
     part: entry.part,
     first,
-    count: entry.count,
-    bytes,
+    count,
+    bytes: typeof bytes === "string" ? entry.bytes : bytes,
   });
 }
 
@@ -438,7 +358,7 @@ export function close(turn: Turn, request: CloseRequest): Answer {
 }
 
 export function applyJobClosed(state: State, entry: JobClosed, effects: Effect[]): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const job = jobNumbered(state, entry.job);
   job.open = false;
   state.touched.jobs.add(job.number);
   if (job.pairedWith.length > 0 || job.gang) state.unsettled.set(job.number, 0);

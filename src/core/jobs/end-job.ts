@@ -3,25 +3,26 @@
 import { taskState } from "../../protocol/model.ts";
 import {
   bytesOfPart,
-  bytesPerJob,
   bytesPerLack,
   bytesPerSuspect,
-  runBytesPerTask,
-  stateBytesPerTask,
   unended,
+  bytesOfColumns,
+  bytesOfJob,
 } from "../columns.ts";
+import { forgetHash } from "../digest.ts";
 import type { Effect } from "../effect.ts";
 import type { Retired } from "../entry.ts";
-import { assert, present } from "../invariants.ts";
+import { present, broken, jobNumbered } from "../invariants.ts";
 import { familyAbove } from "../flows/families.ts";
 import { childEnded } from "../flows/sleep.ts";
 import { dropUnique } from "../flows/unique.ts";
+import { removeJobFrom } from "../lean.ts";
 import { releaseKeyRate } from "../rates/rates.ts";
 import { gangEnded } from "../gangs/life.ts";
 import { noteRunEnded } from "../schedules/runs.ts";
 import type { Job, State } from "../state.ts";
-import { sumDependent } from "../sums.ts";
-import { releaseKind } from "./kinds.ts";
+import { sumDependent, sumKey } from "../sums.ts";
+import { releaseKind } from "./kind-table.ts";
 import { keepForArchive } from "../data/payloads.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
@@ -41,8 +42,8 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   for (const dependent of job.dependents) state.unsettled.set(dependent, 0);
   for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
     const other = state.jobs.get(upstream);
-    if (!other?.dependents.delete(job.number)) continue;
-    other.paired.delete(job.number);
+    if (!other || !removeJobFrom(other.dependents, job.number)) continue;
+    removeJobFrom(other.paired, job.number);
     sumDependent(other, job.number, -1);
     state.touched.jobs.add(upstream);
     noteRetirable(state, other);
@@ -59,9 +60,12 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
 
 function dropKey(state: State, job: Job): void {
   if (job.spec.concurrency === null) return;
-  const use = present(state.concurrency.get(job.spec.concurrency.key), "concurrency key");
+  const { key, rate } = job.spec.concurrency;
+  const use = present(state.concurrency.get(key), "concurrency key");
+  sumKey(state, key, use, -1);
   use.jobs--;
-  if (job.spec.concurrency.rate) releaseKeyRate(state, job.spec.concurrency.key);
+  sumKey(state, key, use, 1);
+  if (rate) releaseKeyRate(state, key);
   dropKeyIfUnused(state, job);
 }
 
@@ -77,7 +81,9 @@ function dropKeyIfUnused(state: State, job: Job): void {
   const key = job.spec.concurrency?.key;
   if (key === undefined) return;
   const use = state.concurrency.get(key);
-  if (use && use.jobs === 0 && use.active === 0) state.concurrency.delete(key);
+  if (!use || use.jobs > 0 || use.active > 0) return;
+  sumKey(state, key, use, -1);
+  state.concurrency.delete(key);
 }
 
 /** A finished job can be retired once it holds no amounts, no unfinished job depends on it, and it is in no family. */
@@ -94,20 +100,19 @@ export function noteRetirable(state: State, job: Job | undefined): void {
 }
 
 export function applyRetired(state: State, entry: Retired, effects: Effect[]): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
-  assert(isRetirable(state, job), `job ${job.id} cannot be retired`);
+  const job = jobNumbered(state, entry.job);
+  if (!isRetirable(state, job)) broken(`job ${job.id} cannot be retired`);
   effects.push({ kind: "retired", job: job.number });
   keepForArchive(state, job);
-  releaseKind(state, job);
+  releaseKind(state, job.kind);
   state.finished.delete(job.number);
   state.retirable.delete(job.number);
   state.finishedTasks -= job.tasks.count;
   state.jobs.delete(job.number);
   state.jobNumbers.delete(job.id);
-  const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
-  state.bytes -= bytesPerJob + job.tasks.count * perTask;
+  state.bytes -= bytesOfJob(job) + bytesOfColumns(job);
   state.bytes -= (job.data?.lacks.size ?? 0) * bytesPerLack;
   state.bytes -= (job.suspects?.size ?? 0) * bytesPerSuspect;
   for (const part of job.parts) state.bytes -= bytesOfPart(part);
-  state.touched.jobs.add(job.number);
+  forgetHash(state, job);
 }

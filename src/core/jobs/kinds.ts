@@ -1,18 +1,9 @@
-// A kind is what many jobs have in common: their spec without its own fields. The state holds each kind once,
-// and measures how long its tasks run. Users never meet the word.
+// A kind is what many jobs have in common: their spec without its own fields. The state holds each kind once
+// (kind-table.ts), and measures how long its tasks run. Users never meet the word.
 
 import type { JobSpec, Labels } from "../../protocol/model.ts";
-import { classKeyOf, sortedAmounts } from "../classes.ts";
-import { sharingOf } from "../sharing.ts";
-import type { Job, JobSettings, Kind, State } from "../state.ts";
-
-/** The own fields that most jobs lack. A job that has none uses its kind's settings as they are. */
-export interface RareFields extends Partial<Pick<JobSpec, RareName>> {
-  /** The name of the concurrency key. Its limit and rate belong to the kind. */
-  readonly key?: string;
-}
-
-type RareName = "traceparent" | "after" | "unique" | "childOf" | "scheduled" | "parent" | "retryOf";
+import type { Job, JobSettings, Kind } from "../state.ts";
+import type { RareFields } from "./rare-fields.ts";
 
 /** What a job adds to its kind. Fields at their default are absent. */
 export type OwnFields = RareFields & Partial<Pick<JobSpec, "labels" | "delayMs">>;
@@ -27,6 +18,7 @@ export function commonOf(spec: JobSpec): JobSettings {
     delayMs: _delayMs,
     traceparent: _traceparent,
     unique: _unique,
+    overlap: _overlap,
     childOf: _childOf,
     scheduled: _scheduled,
     ...common
@@ -38,11 +30,12 @@ export function commonOf(spec: JobSpec): JobSettings {
 export function rareOf(spec: JobSettings): RareFields | null {
   const { traceparent, after, unique, childOf, scheduled, parent, retryOf, concurrency } = spec;
   const some = traceparent ?? unique ?? childOf ?? scheduled ?? parent ?? retryOf ?? concurrency;
-  if (some === null && after.length === 0) return null;
+  if (some === null && after.length === 0 && spec.overlap === undefined) return null;
   return {
     ...(traceparent !== undefined && { traceparent }),
     ...(after.length > 0 && { after }),
     ...(unique !== undefined && { unique }),
+    ...(spec.overlap !== undefined && { overlap: spec.overlap }),
     ...(childOf && { childOf }),
     ...(scheduled && { scheduled }),
     ...(parent !== null && { parent }),
@@ -85,41 +78,6 @@ export function specFrom(common: JobSettings, own: OwnFields): JobSpec {
 /** The job's spec as it was submitted. */
 export function wholeSpec(job: Job): JobSpec {
   return { ...job.spec, labels: labelsOf(job), delayMs: job.delayMs };
-}
-
-// ── the table ────────────────────────────────────────────────────────────────────────────
-
-/** The fields that a job takes from its spec. The job counts as a user of its kind from now on. */
-export function takeSpec(state: State, whole: JobSpec) {
-  const common = commonOf(whole);
-  const key = JSON.stringify(common);
-  const kind = state.kinds.get(key) ?? createKind(key, common);
-  if (kind.jobs++ === 0) state.kinds.set(key, kind);
-  const spec = withRare(kind.spec, rareOf(whole));
-  const { classKey, shareKey } = spec.childOf ? keysOf(spec) : kind;
-  return {
-    kind,
-    spec,
-    classKey,
-    shareKey,
-    labels: labelsText(whole.labels),
-    delayMs: whole.delayMs,
-  };
-}
-
-function createKind(key: string, spec: JobSettings): Kind {
-  const amounts = sortedAmounts(spec.needs);
-  return { key, spec, ...keysOf(spec), amounts, jobs: 0, runMicros: 0, runCount: 0, sleeps: false };
-}
-
-function keysOf(spec: JobSettings): Pick<Job, "classKey" | "shareKey"> {
-  const sharing = spec.perSlot && [sortedAmounts(spec.needs), sharingOf(spec)];
-  return { classKey: classKeyOf(spec), shareKey: sharing ? JSON.stringify(sharing) : "" };
-}
-
-/** Called when a job leaves the state. */
-export function releaseKind(state: State, { kind }: Job): void {
-  if (--kind.jobs === 0) state.kinds.delete(kind.key);
 }
 
 // ── run times ────────────────────────────────────────────────────────────────────────────

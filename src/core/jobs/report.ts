@@ -24,7 +24,7 @@ import { checkData, delayAfter, type CheckedItem } from "../data/absent.ts";
 import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
-import { present } from "../invariants.ts";
+import { present, jobNumbered } from "../invariants.ts";
 import { mustStartOver } from "../flows/families.ts";
 import { isSuccess } from "../gangs/ends.ts";
 import { memberEnded, memberLeft } from "../gangs/reports.ts";
@@ -311,7 +311,7 @@ export function backoff(job: Job, task: number, attempt: number, failures: numbe
 }
 
 export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const job = jobNumbered(state, entry.job);
   const worker = state.workers.get(entry.worker);
   const columns = decodeOutcomes(entry.block);
   if (entry.blobs) {
@@ -361,7 +361,7 @@ function cancelTwin(job: Job, task: number, effects: Effect[]): void {
 }
 
 export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: Effect[]): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const job = jobNumbered(state, entry.job);
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   const started = assignedWall(job, entry.task);
   if (entry.charged) chargeFailure(state, job, entry.task);
@@ -382,7 +382,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
 }
 
 export function applyReleased(state: State, entry: Released): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const job = jobNumbered(state, entry.job);
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   for (const task of entry.tasks) release(state, job, task, worker);
   dropIfUnused(state, job);
@@ -432,7 +432,7 @@ function giveBack(turn: Turn, worker: Worker, range: ReportRequest["returned"][n
 }
 
 export function applyUnassigned(state: State, entry: Unassigned, effects: Effect[]): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const job = jobNumbered(state, entry.job);
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   for (let task = entry.first; task < entry.first + entry.count; task++) {
     effects.push({

@@ -10,7 +10,7 @@ import { attemptOf, isEnded, stateOf, workerOf } from "../columns.ts";
 import { inheritData } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import type { DelayEnded, JobStopping, Swept, Woken } from "../entry.ts";
-import { present } from "../invariants.ts";
+import { present, jobNumbered } from "../invariants.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { endTask, noteReady, wake } from "../tasks.ts";
@@ -78,7 +78,7 @@ export function stopJob(
 }
 
 export function applyJobStopping(state: State, entry: JobStopping, effects: Effect[]): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const job = jobNumbered(state, entry.job);
   const why = { reason: entry.reason, ...saying(entry.said) };
   job.stopping = { ...why, next: 0 };
   job.open = false;
@@ -141,7 +141,7 @@ export function settlePairedLater(state: State, job: Job, first: number): void {
 }
 
 export function applySwept(state: State, entry: Swept, effects: Effect[]): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const job = jobNumbered(state, entry.job);
   const reason = endReason(entry.reason);
   const end = reason.state === "failed" ? taskState.failed : taskState.cancelled;
   const ended: OutcomeItem[] = [];
@@ -251,13 +251,13 @@ function fateOf(state: State, job: Job, task: number): "starts" | "ends" | "wait
 }
 
 export function applyWoken(state: State, entry: Woken): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const job = jobNumbered(state, entry.job);
   inheritData(state, job);
   wake(state, job, entry.first, entry.count);
   if (job.spec.timeouts.queuedMs > 0) noteReady(state, job, entry.first, entry.count);
 }
 
 export function applyDelayEnded(state: State, entry: DelayEnded): void {
-  present(state.jobs.get(entry.job), `job ${entry.job}`).wakeTime = state.time;
+  jobNumbered(state, entry.job).wakeTime = state.time;
   state.unsettled.set(entry.job, 0);
 }

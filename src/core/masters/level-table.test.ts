@@ -6,7 +6,7 @@ import { openTurn } from "../machine.ts";
 import { encodeState } from "../snapshot.ts";
 import { emit } from "../turn.ts";
 import { featureLevels } from "./feature-level.ts";
-import { canRead, entryLevels } from "./level-table.ts";
+import { canRead, entryLevels, levelOf } from "./level-table.ts";
 
 function clusterAt(level: number): Cluster {
   const cluster = new Cluster();
@@ -35,7 +35,7 @@ test.each<[spec: Partial<JobSpec>, level: number, v: number]>([
   [{ scratch: true }, 3, 2],
   [{ scratch: true, gang: true }, 5, 4],
   [{ unique: "u" }, 5, 4],
-  [{ perSlot: 200 }, 7, 5],
+  [{ perSlot: 200 }, 7, 1],
   [{ onFailure: "ask" }, 5, 4],
   [{ concurrency: { key: "k", limit: 1 } }, 1, 1],
   [{ concurrency: { key: "k", limit: 1, rate: { count: 1, perMs: 1_000 } } }, 5, 4],
@@ -46,8 +46,12 @@ test.each<[spec: Partial<JobSpec>, level: number, v: number]>([
   for (let at = level; at <= featureLevels[1]; at++) {
     const cluster = clusterAt(at);
     cluster.submit({ spec, tasks: 2 });
-    expect(cluster.entries.find(({ kind }) => kind === "jobCreated")?.v).toBe(v);
-    expect(encodeState(cluster.state)).toMatchObject({ version: level });
+    const withSpec = cluster.entries.find((entry) => "spec" in entry);
+    const hasKinds = at >= levelOf("kindAdded");
+    expect(withSpec).toMatchObject(
+      hasKinds ? { kind: "kindAdded", v: 1 } : { kind: "jobCreated", v },
+    );
+    expect(encodeState(cluster.state)).toMatchObject({ version: hasKinds ? 7 : level });
   }
 });
 

@@ -26,8 +26,10 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   moved: { 1: 2 },
   troubleSet: { 1: 6, 2: 7 },
 
-  // Jobs. `jobCreated` has one version for each level in `specLevels`.
-  jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5, 5: 7 },
+  // Jobs. Each level in `specLevels` has a version of `jobCreated` or, from level 7 on, of `kindAdded`.
+  jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5 },
+  kindAdded: { 1: 7 },
+  jobAdded: { 1: 7 },
   partAdded: { 1: 1, 2: 3 },
   jobClosed: { 1: 1 },
   jobStopping: { 1: 1 },
@@ -150,7 +152,8 @@ export function canRead({ kind, v }: { readonly kind: string; readonly v: number
 /** The level that an entry needs, together with the spec that it carries. */
 export function entryLevel(entry: Entry): number {
   const own = levelOf(entry.kind, entry.v);
-  if (entry.kind === "jobCreated") return Math.max(own, specLevel(entry.spec));
+  if (entry.kind === "jobCreated" || entry.kind === "kindAdded")
+    return Math.max(own, specLevel(entry.spec));
   if (entry.kind !== "scheduleChanged" || entry.change.kind !== "set") return own;
   return Math.max(own, specLevel(entry.change.settings.spec));
 }
@@ -170,9 +173,9 @@ export function specLevel(spec: JobSettings): number {
   return needed;
 }
 
-const jobVersions = new Map(Object.entries(entryLevels.jobCreated).map(([v, at]) => [at, +v]));
-
-/** The version of `jobCreated` that can hold this spec. */
-export function jobVersion(spec: JobSpec): number {
-  return present(jobVersions.get(specLevel(spec)), "the version of jobCreated for a spec's level");
+/** The first version of the entry that can hold this spec. */
+export function specVersion(kind: "jobCreated" | "kindAdded", spec: JobSettings): number {
+  const needed = specLevel(spec);
+  const [version] = Object.entries(entryLevels[kind]).find(([, level]) => level >= needed) ?? [];
+  return Number(present(version, `the version of ${kind} for a spec's level`));
 }

@@ -7,10 +7,10 @@ import { keyOfClass } from "../classes.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import { needsWhatSleepersKeep } from "../flows/sleep.ts";
+import { partOf } from "../parts.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import { isShared, perSlotOf } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
-import { partOf } from "../tasks.ts";
 import { isEligible, queueRoom } from "./filters.ts";
 import { goesByKind, measureOf } from "./small-jobs.ts";
 

@@ -6,8 +6,8 @@ import { workerOf } from "../columns.ts";
 import type { BlobFacts } from "../data/blob-facts.ts";
 import { hashesIn } from "../data/hashes-in.ts";
 import { isBlob } from "../data/users.ts";
+import { inputsOf } from "../parts.ts";
 import type { Job, State, Worker } from "../state.ts";
-import { partOf } from "../tasks.ts";
 
 /** Worker → the bytes of a task's input that it has. */
 export type LocalBytes = ReadonlyMap<WorkerNumber, number>;
@@ -79,10 +79,8 @@ export class Nearness {
 
   /** The blobs in the task's line, and those that every attempt of its command gets. */
   #blobsOf(job: Job, task: number): string[] {
-    const part = partOf(job, task);
-    if (!job.data?.namesBlobs || !part?.bytes || !part.offsets) return [];
-    const n = task - part.first;
-    const line = part.bytes.subarray(part.offsets[n], part.offsets[n + 1]);
+    const line = job.data?.namesBlobs ? inputsOf(job, task) : undefined;
+    if (!line) return [];
     const hashes = hashesIn(line, hashesMax);
     const { code } = job.spec;
     for (const shared of code.kind === "command" ? [code.files, code.pieces] : []) {

@@ -15,7 +15,7 @@ import { keyOfClass, reserve } from "../classes.ts";
 import { attemptOf, firstReady, readyRun } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
-import { present } from "../invariants.ts";
+import { present, jobNumbered } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import { rateRoom } from "../rates/rates.ts";
 import type { Job, Queue, State, TaskClass } from "../state.ts";
@@ -234,7 +234,7 @@ function isStarved({ state, time }: Turn, own: TaskClass): boolean {
 }
 
 export function applyAssigned(state: State, entry: Assigned, effects: Effect[]): void {
-  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const job = jobNumbered(state, entry.job);
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   const own = state.classes.get(keyOfClass(job));
   if (own?.reserved === worker.number) reserve(state, own, 0);

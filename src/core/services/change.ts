@@ -5,7 +5,7 @@ import type { JobSpec, ServiceRoute } from "../../protocol/model.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { wholeSpec } from "../jobs/kinds.ts";
-import { jobVersion, levelOf } from "../masters/level-table.ts";
+import { specVersion, levelOf } from "../masters/level-table.ts";
 import { findKey } from "../jobs/keys.ts";
 import { ensureQueue } from "../jobs/queue.ts";
 import { noNext, promoteNext, setRecord, withoutNext } from "./service-record.ts";
@@ -216,7 +216,8 @@ function withNewVersion(
   const job = turn.state.nextJob;
   ensureQueue(turn, spec);
   const alone = { waitsFor: [], pairedWith: [], key: null };
-  emit(turn, { kind: "jobCreated", v: jobVersion(spec), job, id, spec, open: true, ...alone });
+  const v = specVersion("jobCreated", spec);
+  emit(turn, { kind: "jobCreated", v, job, id, spec, open: true, ...alone });
   const payloads = filesOf(spec.code);
   const blobs = blobsAmong(turn.state, payloads, new Set(admitted));
   const first = { job, part: 0, ...replicaInputs(1), payloads };

@@ -11,6 +11,7 @@ import type { WorkerLost } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { isAsleep } from "../flows/sleep.ts";
 import { loseMember } from "../gangs/ends.ts";
+import { ownDeaths } from "../lean.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import type { Note } from "../note.ts";
 import { clearTasksOn, tasksOn } from "../on-worker.ts";
@@ -137,7 +138,7 @@ export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect
     const job = state.jobs.get(number);
     if (!job || !isAssignedTo(job, task, worker)) continue;
     if (!runsAlone(job, task)) noteWorkerLoss(state, job, task);
-    else job.deaths.set(task, [...(job.deaths.get(task) ?? []), worker.number]);
+    else ownDeaths(job).set(task, [...(job.deaths.get(task) ?? []), worker.number]);
   }
   effects.push({ kind: "note", note: lossOf(worker, entry) });
   worker.cordoned = keepsOut(worker);

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { attemptOf, stateOf } from "../../core/columns.ts";
 import { featureLevels } from "../../core/masters/feature-level.ts";
+import { inputsOf } from "../../core/parts.ts";
 import { createState } from "../../core/state.ts";
 import { MemoryStore, openMemoryJournal, type MemoryJournal } from "../../journal/memory.ts";
 import { systemClock } from "../../lib/clock.ts";
@@ -306,9 +307,7 @@ export class ApiWorld {
         .filter((task) => stateOf(found.tasks, task) === taskState.assigned)
         .filter((task) => found.tasks.run?.worker[task] === worker)
         .map((task) => {
-          const part = found.parts.find((one) => task < one.first + one.count);
-          const at = task - (part?.first ?? 0);
-          const line = part?.bytes?.subarray(part.offsets?.[at], part.offsets?.[at + 1]);
+          const line = inputsOf(found, task);
           const input = Buffer.from(line ?? [])
             .toString()
             .trimEnd();

@@ -3,8 +3,8 @@
 
 import { attemptOf, isEnded, stateOf } from "../../core/columns.ts";
 import { endOfMember } from "../../core/gangs/ends.ts";
+import { partOf } from "../../core/parts.ts";
 import type { Job, State } from "../../core/state.ts";
-import { partOf } from "../../core/tasks.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { taskState } from "../../protocol/model.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";

@@ -2,7 +2,7 @@
 // side depends on what the other remembers.
 
 import { workLevel } from "../../core/masters/feature-level.ts";
-import { partOf } from "../../core/tasks.ts";
+import { inputsOf, partOf } from "../../core/parts.ts";
 import type { Job, Kind, State, Worker } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -181,10 +181,7 @@ function piecesOf(job: Job, start: AssignedRange) {
   while (first < over) {
     const part = present(partOf(job, first), "the part of an assigned task");
     const end = Math.min(over, part.first + part.count);
-    const offsets = present(part.offsets, "the inputs of an assigned task");
-    const from = offsets[first - part.first] ?? 0;
-    const to = offsets[end - part.first] ?? 0;
-    const inputs = present(part.bytes, "the inputs of an assigned task").subarray(from, to);
+    const inputs = present(inputsOf(job, first, end - first), "the inputs of an assigned task");
     pieces.push({ first, count: end - first, inputs });
     first = end;
   }

@@ -117,7 +117,9 @@ export class WorkChecker {
   #beforeStopping(entry: JobStopping, batch: readonly Entry[]): void {
     const { unique } = this.#job(entry.job).spec;
     if (entry.reason !== endReasons.replaced.code || unique === undefined) return;
-    const next = batch.slice(batch.indexOf(entry)).find((one) => one.kind === "jobCreated")?.spec;
+    const later = batch.slice(batch.indexOf(entry));
+    const made = later.find((one) => one.kind === "jobCreated" || one.kind === "jobAdded");
+    const next = made?.kind === "jobAdded" ? made.rare : made?.spec;
     const may =
       next?.unique === unique && (next.overlap === "replace" || !this.#begun.has(entry.job));
     this.#work.world.check(may, `F10: job ${entry.job} is replaced without a reason`);

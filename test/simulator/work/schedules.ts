@@ -140,7 +140,9 @@ export class SimSchedules {
     );
     const [other = wall] = known.walls;
     world.check((wall - other) % known.everyMs === 0, `C2: ${what}, which is not one of its times`);
-    const hasJob = batch.some((one) => one.kind === "jobCreated" && one.id === run);
+    const hasJob = batch.some(
+      (one) => (one.kind === "jobCreated" || one.kind === "jobAdded") && one.id === run,
+    );
     world.check(
       hasJob || (typeof run !== "string" && run.kind === "overlap"),
       `C1: ${what} without a job`,

@@ -1,8 +1,8 @@
 // Decides whose results a worker's token may read: only those that the tasks now assigned to it need (D7).
 
 import { tasksOn } from "../../../core/on-worker.ts";
+import { inputsOf } from "../../../core/parts.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { partOf } from "../../../core/tasks.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import { readState } from "../../deciding/loop/propose.ts";
@@ -35,11 +35,8 @@ function isNeeded(state: State, name: string, id: string): boolean {
 }
 
 function refersTo(job: Job, task: number, id: string): boolean {
-  const part = partOf(job, task);
-  if (!part?.bytes || !part.offsets) return false;
-  const at = task - part.first;
-  const line = part.bytes.subarray(part.offsets[at], part.offsets[at + 1]);
-  if (!isReferenceLine(line)) return false;
+  const line = inputsOf(job, task);
+  if (!line || !isReferenceLine(line)) return false;
   try {
     // The cast is unchecked, and any other shape ends in the catch.
     const { refs = [] } = JSON.parse(Buffer.from(line).toString("utf8", 1)) as {

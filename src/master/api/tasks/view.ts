@@ -3,8 +3,8 @@
 import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import { isAsking } from "../../../core/flows/asks.ts";
 import { isAsleep } from "../../../core/flows/sleep.ts";
+import { inputsOf } from "../../../core/parts.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { partOf } from "../../../core/tasks.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReason, isHiddenLabel, taskState, taskStates } from "../../../protocol/model.ts";
@@ -46,9 +46,7 @@ export function recordedTaskView(state: State, job: Job, task: number): TaskView
 
 /** The task's input with its newline. It is empty once the state has dropped the task's part. */
 export function inputLine(job: Job, task: number): Uint8Array {
-  const part = partOf(job, task);
-  const at = task - (part?.first ?? 0);
-  return part?.bytes?.subarray(part.offsets?.[at], part.offsets?.[at + 1]) ?? new Uint8Array(0);
+  return inputsOf(job, task) ?? new Uint8Array(0);
 }
 
 export function isRunning({ sessions }: Master, job: Job, task: number): boolean {

@@ -3,25 +3,39 @@
 // encoded, so a replay must decode exactly that entry (J9).
 
 import type { Entry } from "../../../core/entry.ts";
+import { mayWrite } from "../../../core/masters/level-table.ts";
+import type { State } from "../../../core/state.ts";
 import { ExactDecoder, ExactEncoder } from "../../../lib/msgpack.ts";
+import { pack, unpack } from "./packed-entries.ts";
 
-/** The version of this encoding, in every batch's header. */
-export const entriesFormat = 1;
+/** The newest version of this encoding, which is in every batch's header. Version 2 packs entries. */
+export const entriesFormat = 2;
+
+/**
+ * The format that every master can read. Elections and the raise of the level keep the first one, so that an
+ * older master can read them, and says that it is too old.
+ */
+export function formatFor(state: State, entries: readonly Entry[]): number {
+  const isAboutMasters = ({ kind }: Entry) => kind === "featureLevel" || kind === "elected";
+  return mayWrite(state, "jobAdded") && !entries.some(isAboutMasters) ? entriesFormat : 1;
+}
 
 // An undefined field would otherwise come back as null.
 const encoder = new ExactEncoder({ ignoreUndefined: true });
 
 /** The result is only valid until the next call. `encodeBatch` copies it. */
-export function encodeEntries(entries: readonly Entry[]): Uint8Array {
-  return encoder.encodeSharedRef(entries);
+export function encodeEntries(entries: readonly Entry[], format = entriesFormat): Uint8Array {
+  return encoder.encodeSharedRef(format === 1 ? entries : entries.map(pack));
 }
 
 /** Byte fields in the result are views of `bytes`. Throws on an unknown format. */
 export function decodeEntries(bytes: Uint8Array, format: number): readonly Entry[] {
-  if (format !== entriesFormat) {
+  if (format !== 1 && format !== entriesFormat) {
     throw new Error(
       `entries of format ${format} are unknown here (this master knows ${entriesFormat})`,
     );
   }
-  return new ExactDecoder().decode(bytes) as readonly Entry[];
+  // The batch's hash was verified, and `canRead` checks each entry before it is applied.
+  const items = new ExactDecoder().decode(bytes) as readonly unknown[];
+  return (format === 1 ? items : items.map(unpack)) as readonly Entry[];
 }

@@ -2,6 +2,7 @@
 // batch.
 
 import { apply } from "../../../core/apply.ts";
+import { spelledOut } from "../../../core/jobs/new-job.ts";
 import { openBatch } from "../../../core/turn.ts";
 import { createDigestMemory, digest, type DigestMemory } from "../../../core/digest.ts";
 import type { Effect } from "../../../core/effect.ts";
@@ -13,7 +14,10 @@ import type { StoredBatch } from "../../../journal/journal.ts";
 import { decodeEntries } from "./codec.ts";
 import { mayHaveChangedText } from "./fragile-texts.ts";
 
-/** Folds in one batch and passes its effects to `seen`. `before` gets each entry just before it is applied. */
+/**
+ * Folds in one batch and passes its effects to `seen`.
+ * `before` gets each entry just before it is applied, and a new job always with its whole spec.
+ */
 export function foldBatch(
   state: State,
   batch: StoredBatch,
@@ -36,7 +40,7 @@ export function foldBatch(
       check(state, batch.index, entry.digest);
     }
     if (state.index !== batch.index) openBatch(state, batch);
-    before?.(entry);
+    before?.(spelledOut(state, entry));
     apply(state, entry, effects);
   }
   if (state.index !== batch.index) openBatch(state, batch);

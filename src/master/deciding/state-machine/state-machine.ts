@@ -14,7 +14,7 @@ import type { EncodedBatch, StoredBatch } from "../../../journal/journal.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { encodeEntries, entriesFormat } from "./codec.ts";
+import { encodeEntries, formatFor } from "./codec.ts";
 import { createDigestCheck, foldBatch, type DigestCheck } from "./replay.ts";
 
 export interface MasterIdentity {
@@ -126,6 +126,7 @@ export class StateMachine {
   encode(at: BatchPosition, entries: readonly Entry[], batchId: string): EncodedBatch {
     const { index, term, time, wall } = at;
     const { journalId } = this.#state;
+    const format = formatFor(this.#state, entries);
     return encodeBatch({
       journalId,
       index,
@@ -134,8 +135,8 @@ export class StateMachine {
       previousHash: this.#hash,
       time,
       wall,
-      format: entriesFormat,
-      bytes: encodeEntries(entries),
+      format,
+      bytes: encodeEntries(entries, format),
     });
   }
 
@@ -179,7 +180,7 @@ export class StateMachine {
 
   /** Computes part of the next digest early, so that it does not stall the loop. */
   digestAhead(): void {
-    digestAhead(this.#state, this.#memory);
+    digestAhead(this.#state);
   }
 
   #checkDigests(): DigestCheck {

@@ -7,7 +7,7 @@
 // Only the leader counts tasks, waits and retries, so the sum over all masters is the cluster's total. If a
 // leader dies between an append and the count, that batch is not counted. Replicas have metrics of their own.
 
-import { partOf } from "../../../core/tasks.ts";
+import { partOf } from "../../../core/parts.ts";
 import type { Effect } from "../../../core/effect.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { AppendResult } from "../../../journal/journal.ts";

@@ -2,7 +2,7 @@
 // once the assignment is durable. Only first attempts are traced, because the state knows when their wait
 // began.
 
-import { partOf } from "../../../core/tasks.ts";
+import { partOf } from "../../../core/parts.ts";
 import type { State } from "../../../core/state.ts";
 import { remoteContext, startSpan, tracing } from "../../../lib/tracing.ts";
 import { parseTraceparent } from "../../../protocol/headers/traceparent.ts";

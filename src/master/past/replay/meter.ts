@@ -80,8 +80,8 @@ export class Meter {
 
   #entry(entry: Entry): void {
     const job = "job" in entry ? this.#state.jobs.get(entry.job) : undefined;
-    const watched =
-      job && (entry.kind === "jobCreated" ? this.#watch(job) : this.#jobs.get(job.number));
+    const isNew = entry.kind === "jobCreated" || entry.kind === "jobAdded";
+    const watched = job && (isNew ? this.#watch(job) : this.#jobs.get(job.number));
     if (!job || !watched) return;
     if (entry.kind === "attemptFailed" || entry.kind === "memberEnded") {
       if (entry.micros > 0) this.#ran(watched, entry.task, entry.micros);

@@ -5,6 +5,7 @@ import { bytesPerUse } from "../../../core/columns.ts";
 import { readersOfResults } from "../../../core/data/free-results.ts";
 import { unuse } from "../../../core/data/payload-uses.ts";
 import { isBlob } from "../../../core/data/users.ts";
+import { ownPayloads } from "../../../core/lean.ts";
 import type { State } from "../../../core/state.ts";
 import { sumPayload } from "../../../core/sums.ts";
 
@@ -87,7 +88,7 @@ export function freeLeftOut(state: State, isRestored: (hash: string) => boolean)
   };
   for (const job of state.jobs.values()) {
     for (const [hash, uses] of job.payloads) {
-      if (free(hash, uses) && job.payloads.delete(hash)) sumPayload(job, hash, uses, -1);
+      if (free(hash, uses) && ownPayloads(job).delete(hash)) sumPayload(job, hash, uses, -1);
     }
   }
   for (const [number, kept] of state.kept) {

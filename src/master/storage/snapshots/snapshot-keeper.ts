@@ -1,7 +1,7 @@
 // Decides when to take a snapshot and when to trim the journal (A4, A5). Every master takes its own
 // snapshots. Only the leader records them in the journal and requests trims.
 //
-// - A snapshot is due after the bytes or batches that limits.ts sets, and a trim is tried after each one.
+// - A snapshot is due after the bytes or batches that limits.ts sets, or later for a large state. A trim is tried after each one.
 // - A snapshot is recorded only after it has been written, reloaded and compared.
 // - A trim stops at the older of the two newest snapshots, so one damaged file is survivable. It never passes
 //   the archive's watermark.
@@ -57,6 +57,8 @@ export interface OtherMasters {
 
 const nobody: OtherMasters = { live: () => [], addresses: () => [] };
 
+/** The journal holds two spans between snapshots, and they must fit into the quota of etcd. */
+const stretchMax = 4;
 /** A postponed trim or a missing snapshot is retried after this many batches. */
 const reviewBatches = 64;
 /** About this many batches pass through the main thread at a time, because requests wait meanwhile. */
@@ -69,6 +71,7 @@ export class SnapshotKeeper implements AsyncDisposable {
   #others = nobody;
   #bytes = 0;
   #batches = 0;
+  #snapshotBytes = 0;
   #making: Promise<void> | undefined;
   /** The trim point that local snapshots allow, though standbys may not yet. 0 if no trim is pending. */
   #trimUpTo = 0;
@@ -100,6 +103,7 @@ export class SnapshotKeeper implements AsyncDisposable {
       log.warn("a snapshot cannot be used", { problem: problem.message });
     if (!found) return undefined;
     const state = decodeSnapshot(found.snapshot);
+    this.#snapshotBytes = found.snapshot.bytes.length;
     this.newest = Math.max(this.newest, state.index);
     return state;
   }
@@ -115,7 +119,9 @@ export class SnapshotKeeper implements AsyncDisposable {
     this.#batches++;
     const { everyBytes = limits.snapshotBytes, everyBatches = limits.snapshotBatches } =
       this.#options;
-    const due = this.#bytes >= everyBytes || this.#batches >= everyBatches;
+    // A large state is costly to write, so the journal may first grow by half of the last snapshot.
+    const times = Math.min(stretchMax, Math.max(1, this.#snapshotBytes / 2 / limits.snapshotBytes));
+    const due = this.#bytes >= everyBytes * times || this.#batches >= everyBatches * times;
     if (due || this.#lacksAny(durable.index)) this.#begin(durable.index);
   }
 
@@ -179,7 +185,8 @@ export class SnapshotKeeper implements AsyncDisposable {
       if (index < (await journal.trimmed())) index = await this.#giveMemory(thread, loop);
       await this.#fold(thread, index, upTo);
       if (this.#closed) return;
-      const made = await thread.call("finish", this.#dir);
+      const { size, ...made } = await thread.call("finish", this.#dir);
+      this.#snapshotBytes = size;
       await archive.flush();
       madeIndex = this.newest = made.index;
       log.info("snapshot taken", { index: made.index, digest: made.digest });

@@ -18,7 +18,7 @@ export interface SnapshotCalls {
   fold(batches: readonly StoredBatch[]): number;
   digest(): string;
   /** Writes the snapshot into `dir` and verifies it. This must be the last call. */
-  finish(dir: string): Promise<{ index: number; digest: string; file: string }>;
+  finish(dir: string): Promise<{ index: number; digest: string; file: string; size: number }>;
 }
 
 let state: State = createState("");
@@ -57,8 +57,9 @@ async function finish(dir: string) {
   const own = digestOfAll();
   const header = { journalId, index, term, time, wall, digest: own };
   const written = await writeSnapshot(dir, { ...header, bytes: takeBytes() });
-  decodeSnapshot(await readSnapshot(written.file));
-  return { index, digest: own, file: written.file };
+  const read = await readSnapshot(written.file);
+  decodeSnapshot(read);
+  return { index, digest: own, file: written.file, size: read.bytes.length };
 }
 
 /** Encodes the state and lets go of it, so that it can be collected before the file is loaded. */

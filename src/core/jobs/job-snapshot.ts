@@ -1,0 +1,172 @@
+// Converts a job to plain data and back. A state may hold millions of small jobs that only wait, so each of
+// those is one short row. Any other job is an object with all its fields.
+
+import { taskState, type JobSpec } from "../../protocol/model.ts";
+import { copyAs } from "../arrays.ts";
+import { oneTask, sumTask } from "../columns.ts";
+import { decodeFlow, encodeFlow } from "../flows/snapshot.ts";
+import { noDeaths, noJobs, noNumbers, setOf } from "../lean.ts";
+import { plain, pairs, type Loose, type Plain } from "../plain.ts";
+import type { Columns, Job, Part, State } from "../state.ts";
+import { kindNumbered, splitSpec } from "./kind-table.ts";
+import { rareOf, wholeSpec } from "./kinds.ts";
+import type { RareFields } from "./rare-fields.ts";
+import { newJob, type SplitSpec } from "./new-job.ts";
+
+type Row = readonly [
+  number: number,
+  id: string,
+  kind: number,
+  labels: string,
+  delayMs: number,
+  rare: RareFields | null,
+  createdTime: number,
+  createdWall: number,
+  isReady: boolean,
+  sum: number,
+  line: string,
+];
+
+/** The fields of a job that `newJob` makes, and that no snapshot has as they are. */
+const derived = new Set<string>([
+  "kind",
+  "labels",
+  "delayMs",
+  "shareKey",
+  "paired",
+  "apartKey",
+  "otherA",
+  "otherB",
+  "hashA",
+  "hashB",
+] satisfies (keyof Job)[]);
+
+export function encodeJob(job: Job): Plain {
+  const { kind, labels, delayMs, data, flow } = job;
+  const rare = job.spec === kind.spec ? null : rareOf(job.spec);
+  const [part] = job.parts;
+  if (part && typeof part.bytes === "string" && isUntouched(job, part)) {
+    const { number, id, createdTime: time, createdWall: wall } = job;
+    const own = [number, id, kind.number, labels, delayMs, plain(rare)];
+    return [...own, time, wall, job.tasks.state[0] === taskState.ready, part.sum, part.bytes];
+  }
+  const stored: Loose = { ...job, tasks: encodeColumns(job.tasks) };
+  for (const name of derived) delete stored[name];
+  if (!data) delete stored["data"];
+  if (flow) stored["flow"] = encodeFlow(flow);
+  else delete stored["flow"];
+  // Older masters read a whole spec, and never meet a kind that has a number.
+  stored["spec"] = kind.number === 0 ? wholeSpec(job) : [kind.number, labels, delayMs, rare];
+  return plain(stored);
+}
+
+/** Whether the job is still as its submit made it, so that a row says all about it. */
+function isUntouched(job: Job, part: Part): boolean {
+  if (!job.tasks.shared || job.open || job.stopping !== null || job.parts.length > 1) return false;
+  if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
+  if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
+  const isAtOnce = part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
+  return isAtOnce && job.wakeTime === job.createdTime + job.delayMs;
+}
+
+function encodeColumns({ count, state, counts, held, readyFrom, run }: Columns) {
+  return {
+    count,
+    state: state.subarray(0, count),
+    counts: [...counts],
+    held,
+    readyFrom,
+    run: run && {
+      attempt: run.attempt.subarray(0, count),
+      worker: run.worker.subarray(0, count),
+      fence: run.fence.subarray(0, count),
+      since: run.since.subarray(0, count),
+      failures: run.failures.subarray(0, count),
+      reason: run.reason.subarray(0, count),
+    },
+  };
+}
+
+// The casts below trust the snapshot, whose hash was verified before.
+
+export function decodeJob(state: State, item: Plain): Job {
+  return Array.isArray(item)
+    ? decodeRow(state, item as unknown as Row)
+    : decodeWhole(state, item as Loose);
+}
+
+function decodeRow(state: State, row: Row): Job {
+  const [number, id, of, labels, delayMs, rare, time, wall, isReady, sum, bytes] = row;
+  const kind = kindNumbered(state, of);
+  const job = newJob(number, id, { kind, labels, delayMs, rare }, { time, wall });
+  job.open = false;
+  job.parts = [{ first: 0, count: 1, createdTime: time, sum, bytes, offsets: null, left: 1 }];
+  job.tasks = oneTask(isReady);
+  sumTask(job, 0, 1);
+  return job;
+}
+
+function decodeWhole(state: State, item: Loose): Job {
+  const { spec, classKey: _classKey, amounts: _amounts, ...rest } = item;
+  const [of = 0, labels, delayMs, rare] = Array.isArray(spec) ? (spec as unknown[]) : [];
+  const split =
+    of === 0
+      ? splitSpec(state, spec as JobSpec)
+      : ({ kind: kindNumbered(state, of as number), labels, delayMs, rare } as SplitSpec);
+  const job = newJob(0, "", split, state);
+  const { data, saves, flow, pairedWith } = item as Record<string, Loose | undefined>;
+  const [payloads, deaths] = [pairs<string, number>(item["payloads"]), pairs(item["deaths"])];
+  const isUsual = ([hash, uses]: [string, number]) => job.payloads.get(hash) === uses;
+  const hasUsual = payloads.length === job.payloads.size && payloads.every(isUsual);
+  return Object.assign(job, rest, {
+    waitsFor: setOf(item["waitsFor"] as number[]),
+    pairedWith: pairs(pairedWith).length === 0 ? noNumbers : pairedWith,
+    dependents: setOf(item["dependents"] as number[]),
+    paired: noJobs,
+    payloads: hasUsual ? job.payloads : new Map(payloads),
+    data: data ? { ...data, lacks: new Map(pairs(data["lacks"])) } : null,
+    flow: flow ? decodeFlow(flow) : null,
+    ...(saves && { saves: { ...saves, byTask: new Map(pairs(saves["byTask"])) } }),
+    ...("backoffWalls" in item && { backoffWalls: new Map(pairs(item["backoffWalls"])) }),
+    ...("suspects" in item && { suspects: new Map(pairs(item["suspects"])) }),
+    deaths: deaths.length === 0 ? noDeaths : new Map(deaths),
+    parts: (item["parts"] as Loose[]).map(decodePart),
+    tasks: decodeColumns(item["tasks"] as Loose),
+  });
+}
+
+function decodePart({ first, count, createdTime, sum, bytes, offsets, left }: Loose): Part {
+  return {
+    first,
+    count,
+    createdTime,
+    sum,
+    bytes: bytes instanceof Uint8Array ? copyAs(Uint8Array, bytes) : bytes,
+    offsets: offsets === null ? null : copyAs(Uint32Array, asBytes(offsets)),
+    left,
+  } as Part;
+}
+
+function decodeColumns({ count, state, run, readyFrom, counts, held }: Loose): Columns {
+  const bytes = (name: string) => asBytes((run as Loose)[name]);
+  return {
+    count,
+    state: copyAs(Uint8Array, asBytes(state)),
+    run: run && {
+      attempt: copyAs(Uint32Array, bytes("attempt")),
+      worker: copyAs(Uint32Array, bytes("worker")),
+      fence: copyAs(Float64Array, bytes("fence")),
+      since: copyAs(Float64Array, bytes("since")),
+      failures: copyAs(Uint16Array, bytes("failures")),
+      reason: copyAs(Uint8Array, bytes("reason")),
+    },
+    readyFrom,
+    counts: Int32Array.from(counts as number[]),
+    held,
+    shared: false,
+  } as Columns;
+}
+
+function asBytes(value: unknown): Uint8Array {
+  return value instanceof Uint8Array ? value : new Uint8Array(0);
+}

@@ -1,0 +1,93 @@
+// The state's table of kinds. From feature level 7 on, the journal stores a kind once, under a number that is
+// never used again (J10). Jobs from older entries get a kind without a number, which exists only in memory.
+
+import { limits } from "../../protocol/limits.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { classKeyOf, sortedAmounts } from "../classes.ts";
+import { bytesOfKind } from "../columns.ts";
+import type { KindAdded } from "../entry.ts";
+import { broken } from "../invariants.ts";
+import { specVersion } from "../masters/level-table.ts";
+import { shareKeyOf } from "../sharing.ts";
+import type { JobSettings, Kind, State } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { commonOf, labelsText, rareOf } from "./kinds.ts";
+
+/** A larger kind, such as a long command line, is seldom used twice. It leaves with its last job. */
+const unusedCharsMax = 4_096;
+
+/** The number of the spec's kind. Emits `kindAdded` if the state does not have it. */
+export function ensureKind(turn: Turn, whole: JobSpec): number {
+  const spec = commonOf(whole);
+  const { byKey, next } = turn.state.kinds;
+  const known = byKey.get(JSON.stringify(spec));
+  if (known) return known.number;
+  emit(turn, { kind: "kindAdded", v: specVersion("kindAdded", spec), number: next, spec });
+  return next;
+}
+
+export function applyKindAdded(state: State, { number, spec }: KindAdded): void {
+  const kind = addKind(state, number, JSON.stringify(spec));
+  state.kinds.next = number + 1;
+  state.kinds.unused.add(kind);
+  state.bytes += bytesOfKind(kind);
+}
+
+export function addKind({ kinds }: State, number: number, key: string): Kind {
+  const kind = createKind(number, key);
+  kinds.byNumber.set(number, kind);
+  kinds.byKey.set(key, kind);
+  return kind;
+}
+
+export function kindNumbered({ kinds }: State, number: number): Kind {
+  return kinds.byNumber.get(number) ?? broken(`kind ${number} is missing`);
+}
+
+/** Splits a spec that was stored whole. */
+export function splitSpec({ kinds: { unnumbered } }: State, whole: JobSpec) {
+  const key = JSON.stringify(commonOf(whole));
+  const kind = unnumbered.get(key) ?? createKind(0, key);
+  unnumbered.set(key, kind);
+  return { kind, rare: rareOf(whole), labels: labelsText(whole.labels), delayMs: whole.delayMs };
+}
+
+/** The settings come from the key, so that they are the same after a replay and after a snapshot. */
+function createKind(number: number, key: string): Kind {
+  const spec = JSON.parse(key) as JobSettings; // it is the JSON of such settings
+  return {
+    number,
+    key,
+    spec,
+    classKey: classKeyOf(spec),
+    shareKey: shareKeyOf(spec),
+    amounts: sortedAmounts(spec.needs),
+    payloads: new Map(spec.code.kind === "function" ? [[spec.code.bundle, 1]] : []),
+    jobs: 0,
+    runMicros: 0,
+    runCount: 0,
+    sleeps: false,
+  };
+}
+
+export function holdKind({ kinds }: State, kind: Kind): void {
+  if (kind.jobs++ === 0) kinds.unused.delete(kind);
+}
+
+/** Called when a job leaves the state. The unused kinds that were used last are kept for later jobs. */
+export function releaseKind(state: State, kind: Kind): void {
+  const { unnumbered, unused } = state.kinds;
+  if (--kind.jobs > 0) return;
+  if (kind.number === 0) return void unnumbered.delete(kind.key);
+  if (kind.key.length > unusedCharsMax) return dropKind(state, kind);
+  const [oldest = kind] = unused.add(kind);
+  if (unused.size > limits.unusedKindsMax) dropKind(state, oldest);
+}
+
+function dropKind(state: State, kind: Kind): void {
+  const { byNumber, byKey, unused } = state.kinds;
+  byNumber.delete(kind.number);
+  byKey.delete(kind.key);
+  unused.delete(kind);
+  state.bytes -= bytesOfKind(kind);
+}

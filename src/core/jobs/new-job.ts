@@ -1,0 +1,155 @@
+// Adds a job to the state, from either of the two entries that begin one.
+
+import { createJobColumns, bytesOfJob } from "../columns.ts";
+import { classKeyOf } from "../classes.ts";
+import { inheritData } from "../data/job-data.ts";
+import { useBundle } from "../data/payload-uses.ts";
+import type { Effect } from "../effect.ts";
+import type { Entry, JobAdded, JobCreated } from "../entry.ts";
+import { addUnique } from "../flows/unique.ts";
+import { createGang } from "../gangs/gang.ts";
+import { broken, present } from "../invariants.ts";
+import { noDeaths, noJobs, noNumbers, setOf, withJob } from "../lean.ts";
+import { keyChanged } from "../open-jobs.ts";
+import { holdKeyRate } from "../rates/rates.ts";
+import { shareKeyOf } from "../sharing.ts";
+import type { Job, JobSettings, State } from "../state.ts";
+import { sumDependent, sumKey } from "../sums.ts";
+import { beginDelay } from "../wall-waits.ts";
+import { noteRetirable } from "./end-job.ts";
+import { rememberKey } from "./keys.ts";
+import { holdKind, kindNumbered, splitSpec } from "./kind-table.ts";
+import { labelsOf, withRare } from "./kinds.ts";
+import type { RareFields } from "./rare-fields.ts";
+
+/** A spec as the state holds it. */
+export interface SplitSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
+  readonly rare: RareFields | null;
+}
+
+export function applyJobAdded(state: State, entry: JobAdded, effects: Effect[]): void {
+  const { labels, delayMs, rare } = entry;
+  const kind = kindNumbered(state, entry.of);
+  addJob(state, entry, { kind, labels, delayMs, rare }, effects);
+}
+
+export function applyJobCreated(state: State, entry: JobCreated, effects: Effect[]): void {
+  addJob(state, entry, splitSpec(state, entry.spec), effects).open = entry.open;
+}
+
+/** For readers of the journal: turns `jobAdded` into the entry that has the whole spec. Its kind must be in the state. */
+export function spelledOut(state: State, entry: Entry): Entry {
+  if (entry.kind !== "jobAdded") return entry;
+  const { job, id, of, rare, delayMs, waitsFor, pairedWith, key } = entry;
+  const settings = withRare(kindNumbered(state, of).spec, rare);
+  const spec = { ...settings, labels: labelsOf(entry), delayMs };
+  return { kind: "jobCreated", v: 1, job, id, spec, open: true, waitsFor, pairedWith, key };
+}
+
+function addJob(state: State, entry: JobAdded | JobCreated, split: SplitSpec, effects: Effect[]) {
+  const job = newJob(entry.job, entry.id, split, state);
+  const { spec } = job;
+  job.waitsFor = setOf(entry.waitsFor);
+  if (entry.pairedWith.length > 0) job.pairedWith = entry.pairedWith;
+  if (spec.gang) job.gang = createGang();
+  holdKind(state, job.kind);
+  state.jobs.set(job.number, job);
+  state.jobNumbers.set(job.id, job.number);
+  state.nextJob = job.number + 1;
+  state.bytes += bytesOfJob(job);
+  if (!spec.serves) state.totals.submitted++;
+  (state.queues.get(spec.queue) ?? broken(`queue ${spec.queue} is missing`)).jobs++;
+  if (spec.after.length > 0 || job.waitsFor.size > 0) followUpstream(state, job);
+  if (spec.unique !== undefined) addUnique(state, job);
+  if (spec.concurrency !== null) holdKey(state, spec.concurrency);
+  useBundle(state, job);
+  if (entry.key !== null) rememberKey(state, entry.key, job.number);
+  if (job.wakeTime > state.time) beginDelay(state, job);
+  state.touched.jobs.add(job.number);
+  effects.push({ kind: "jobCreated", job: job.number });
+  return job;
+}
+
+/** An open job without tasks. All jobs are made here, so that V8 gives them one shape. */
+export function newJob(
+  number: number,
+  id: string,
+  { kind, labels, delayMs, rare }: SplitSpec,
+  { time, wall }: Pick<State, "time" | "wall">,
+): Job {
+  const spec = withRare(kind.spec, rare);
+  return {
+    number,
+    id,
+    kind,
+    spec,
+    labels,
+    delayMs,
+    classKey: spec.childOf ? classKeyOf(spec) : kind.classKey,
+    shareKey: spec.childOf ? shareKeyOf(spec) : kind.shareKey,
+    apartKey: null,
+    amounts: kind.amounts,
+    createdTime: time,
+    createdWall: wall,
+    startedWall: 0,
+    endedTime: 0,
+    endedWall: 0,
+    open: true,
+    ended: "",
+    stopping: null,
+    waitsFor: noJobs,
+    pairedWith: noNumbers,
+    dependents: noJobs,
+    paired: noJobs,
+    wakeTime: time + delayMs,
+    tasks: createJobColumns(kind),
+    parts: noParts,
+    payloads: kind.payloads,
+    data: null,
+    flow: null,
+    attempts: 0,
+    attemptsLost: 0,
+    runMicros: 0,
+    runCount: 0,
+    deaths: noDeaths,
+    sumA: 0,
+    sumB: 0,
+    otherA: 0,
+    otherB: 0,
+    hashA: 0,
+    hashB: 0,
+  };
+}
+
+const noParts: Job["parts"] = [];
+
+function followUpstream(state: State, job: Job): void {
+  for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
+    const other = present(state.jobs.get(upstream), `job ${upstream}`);
+    if (!other.dependents.has(job.number)) sumDependent(other, job.number, 1);
+    other.dependents = withJob(other.dependents, job.number);
+    noteRetirable(state, other);
+    state.touched.jobs.add(upstream);
+  }
+  pairUp(state, job);
+  inheritData(state, job);
+}
+
+export function pairUp(state: State, job: Job): void {
+  for (const upstream of job.pairedWith) {
+    const other = state.jobs.get(upstream);
+    if (other) other.paired = withJob(other.paired, job.number);
+  }
+}
+
+function holdKey(state: State, { key, limit, rate }: NonNullable<JobSettings["concurrency"]>) {
+  const known = state.concurrency.get(key);
+  const use = known ?? { limit, active: 0, jobs: 0 };
+  if (known) sumKey(state, key, use, -1);
+  else state.concurrency.set(key, use);
+  use.jobs++;
+  use.limit = limit;
+  sumKey(state, key, use, 1);
+  if (known) keyChanged(state, key);
+  if (rate) holdKeyRate(state, key, rate);
+}

@@ -1,0 +1,33 @@
+// Most jobs have no dependents, no deaths and no payload but their bundle. They share one collection of each
+// sort until their first write, because an empty set alone takes more memory than a small job's input (A8).
+
+import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
+import type { Job } from "./state.ts";
+
+export const noJobs: ReadonlySet<JobNumber> = new Set();
+export const noNumbers: readonly JobNumber[] = [];
+export const noDeaths: Job["deaths"] = new Map();
+
+export function setOf(jobs: readonly JobNumber[]): ReadonlySet<JobNumber> {
+  return jobs.length === 0 ? noJobs : new Set(jobs);
+}
+
+// The casts below are safe, because only the shared collections must not change.
+
+export function withJob(jobs: ReadonlySet<JobNumber>, job: JobNumber): ReadonlySet<JobNumber> {
+  return (jobs === noJobs ? new Set<JobNumber>() : (jobs as Set<JobNumber>)).add(job);
+}
+
+export function removeJobFrom(jobs: ReadonlySet<JobNumber>, job: JobNumber): boolean {
+  return (jobs as Set<JobNumber>).delete(job);
+}
+
+export function ownDeaths(job: Job): Map<number, WorkerNumber[]> {
+  if (job.deaths === noDeaths) job.deaths = new Map();
+  return job.deaths as Map<number, WorkerNumber[]>;
+}
+
+export function ownPayloads(job: Job): Map<PayloadHash, number> {
+  if (job.payloads === job.kind.payloads) job.payloads = new Map(job.payloads);
+  return job.payloads as Map<PayloadHash, number>;
+}
