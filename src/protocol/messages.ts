@@ -259,6 +259,9 @@ export interface JobKind {
   readonly finalErrors: readonly string[];
   /** One copy of each result is enough. */
   readonly scratch?: boolean;
+  /** Set if the attempts share slots. `depth` is then that of a child, because each depth has its own slots. */
+  readonly perSlot?: number;
+  readonly depth?: number;
   /** Set if the attempts are replicas. The values of its `env` are open. */
   readonly serves?: Serves;
   /** The first hosts of the service's routes, for its health checks. */
@@ -276,6 +279,8 @@ export interface StartRange extends AttemptRange {
   readonly inputs: Uint8Array;
   /** Set if the attempts are members of a gang. */
   readonly round?: Round;
+  /** Set if the tasks have died with a shared slot. They share only with other such tasks, this many in a slot. */
+  readonly suspectPerSlot?: number;
 }
 
 /** One common start of a gang. All members get the same. */

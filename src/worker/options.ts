@@ -6,7 +6,13 @@ import type { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
-import { commandsLabel, filesLabel, type Amounts, type Labels } from "../protocol/model.ts";
+import {
+  commandsLabel,
+  filesLabel,
+  sharingLabel,
+  type Amounts,
+  type Labels,
+} from "../protocol/model.ts";
 import type { DataOptions } from "./data/worker-data.ts";
 import { originOf } from "./sessions/sessions.ts";
 import { checkSandbox, sandboxLabel, type SandboxOptions } from "./slots/parent/sandbox.ts";
@@ -96,8 +102,9 @@ export function labelsOf({ labels, sandbox }: Offer): Labels {
   const boxed = sandbox && { [sandboxLabel.name]: sandboxLabel.value };
   const all = { ...labels, ...boxed, [commandsLabel.name]: commandsLabel.value };
   // A worker whose labels reach the limit must still be able to register.
-  if (Object.keys(all).length >= limits.labelsMax) return all;
-  return { ...all, [filesLabel.name]: filesLabel.value };
+  const room = Math.max(0, limits.labelsMax - Object.keys(all).length);
+  const more = [filesLabel, sharingLabel].slice(0, room);
+  return { ...all, ...Object.fromEntries(more.map(({ name, value }) => [name, value])) };
 }
 
 function checkName(what: string, name: string): void {

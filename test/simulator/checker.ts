@@ -129,6 +129,7 @@ export class Checker {
       if (wrong) this.#world.fail(wrong);
       apply(shadow, stored, effects);
       this.#world.work?.checker.after(entry);
+      this.#world.sharing?.checker.after(entry);
       this.#after(entry, batch);
       this.#world.data?.checker.applied(entry);
       for (const effect of effects.splice(0)) this.#effect(effect);

@@ -13,6 +13,7 @@ import type {
 import type { WorkerBlobs } from "./data/worker-blobs.ts";
 import type { Process } from "./process.ts";
 import { SimReplica } from "./services/replica.ts";
+import { SimSharedSlot } from "./sharing/slot.ts";
 import type { WorkerPlan } from "./worker-plan.ts";
 import type { World } from "./world.ts";
 
@@ -57,7 +58,15 @@ export class SimExecutor implements Executor {
   }
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
-    const { services, work } = this.world;
+    const { services, work, sharing } = this.world;
+    if (sharing && job.perSlot !== undefined) {
+      const startInner = (own: JobDescriptor, ownHandlers: SlotHandlers) => {
+        const inner = new SimSlot(this, own, id, ownHandlers);
+        this.slots.add(inner);
+        return inner;
+      };
+      return new SimSharedSlot(sharing, { id, process: this.process, handlers, startInner });
+    }
     if (work) this.checkAmounts(job);
     const slot =
       services && job.serves
@@ -78,9 +87,18 @@ export class SimExecutor implements Executor {
    */
   checkAmounts(starting?: JobDescriptor): void {
     const used = new Map(Object.entries(starting?.needs.amounts ?? {}));
+    const awake = new Map<string, number>();
     for (const slot of this.slots) {
       if (!slot.running) continue;
       const lends = slot instanceof SimSlot && (starting ? slot.isAsleep : slot.hasSlept);
+      const { perSlot } = slot.job;
+      if (perSlot !== undefined && !lends) {
+        const group = `${processOf(slot.job)} ${perSlot} ${slot.job.depth}`;
+        const before = awake.get(group) ?? 0;
+        awake.set(group, before + 1);
+        // Only the first attempt of each booked slot counts (H2).
+        if (before % perSlot > 0) continue;
+      }
       for (const [name, amount] of Object.entries(slot.job.needs.amounts)) {
         if (lends && (name === "cpu" || name === "memory")) continue;
         used.set(name, (used.get(name) ?? 0) + amount);
@@ -131,6 +149,9 @@ export class SimSlot implements Slot {
     this.job = job;
     this.id = id;
     this.#handlers = handlers;
+    // The attempts of a shared slot each run in a slot like this, whose process is there already.
+    this.#ready = job.perSlot !== undefined;
+    if (this.#ready) return;
     this.#soon(executor.world.random.slots.float() * 30, "ready", () => {
       if (this.#stopping) return;
       this.#ready = true;
@@ -210,6 +231,15 @@ export class SimSlot implements Slot {
   /** Ends the slot silently, because its worker is dead. */
   vanish(): void {
     this.#alive = false;
+  }
+
+  /** Ends the slot silently, as a part of a shared one. */
+  discard(): void {
+    const { job, running } = this;
+    const { checker } = this.#executor.world;
+    if (running) checker.ended(job.number, running.task, running.attempt, endReasons.slotDied.code);
+    this.vanish();
+    this.#executor.slots.delete(this);
   }
 
   get #isIdle(): boolean {

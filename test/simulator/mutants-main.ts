@@ -5,6 +5,7 @@ import { masterMutants } from "./master-mutants.ts";
 import { mutants } from "./mutants.ts";
 import { huntMutant } from "./mutate.ts";
 import { serviceMutants } from "./services/mutants.ts";
+import { sharingMutants } from "./sharing/mutants.ts";
 import { workMutants } from "./work/mutants.ts";
 
 const seeds = Number(process.argv[2] ?? 200);
@@ -16,6 +17,7 @@ const all = [
   ...placeMutants,
   ...serviceMutants,
   ...workMutants,
+  ...sharingMutants,
 ];
 for (const mutant of all) {
   if (!mutant.name.includes(part)) continue;

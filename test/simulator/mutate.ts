@@ -8,6 +8,7 @@ import { Worker } from "node:worker_threads";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
+import { firstSharingSeed } from "./sharing/sharing.ts";
 import { firstStreamSeed } from "./stream.ts";
 import { firstWorkSeed } from "./work/knobs.ts";
 import { workedMs } from "./worked.ts";
@@ -30,9 +31,14 @@ const lookMs = 500;
 export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number): Promise<Verdict> {
   const code = await bundle(mutant);
   const first =
-    [firstWorkSeed, firstServiceSeed, firstPlaceSeed, firstDataSeed, firstStreamSeed].find(
-      (one) => one <= (mutant.seed ?? 1),
-    ) ?? 1;
+    [
+      firstSharingSeed,
+      firstWorkSeed,
+      firstServiceSeed,
+      firstPlaceSeed,
+      firstDataSeed,
+      firstStreamSeed,
+    ].find((one) => one <= (mutant.seed ?? 1)) ?? 1;
   // The code is evaluated, because a data: URL would appear as the file name in every stack frame.
   const numbers = Array.from({ length: seeds }, (_, i) => first + i);
   if (mutant.seed !== undefined) numbers.unshift(mutant.seed);

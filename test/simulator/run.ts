@@ -29,6 +29,8 @@ export interface RunResult {
   readonly services: Readonly<Record<string, number>>;
   /** The same for flows, rates, gangs and schedules. */
   readonly work: Readonly<Record<string, number>>;
+  /** The same for shared slots. */
+  readonly sharing: Readonly<Record<string, number>>;
   /** How many troubles began, ended, and were ended by a later leader. */
   readonly troubles: Readonly<Record<string, number>>;
   readonly tail: readonly string[];
@@ -70,6 +72,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
     places: world.data?.places?.counts ?? {},
     services: world.services?.counts ?? {},
     work: world.work?.counts ?? {},
+    sharing: world.sharing?.counts ?? {},
     troubles: world.troubles?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),
   };

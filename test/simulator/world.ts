@@ -26,6 +26,7 @@ import { Random } from "./random.ts";
 import { Replicas } from "./replicas.ts";
 import { drawServiceKnobs, firstServiceSeed, withCards, withServices } from "./services/knobs.ts";
 import { SimServices } from "./services/services.ts";
+import { firstSharingSeed, SimSharing, withSharing } from "./sharing/sharing.ts";
 import { SimStore } from "./store.ts";
 import { withStream } from "./stream.ts";
 import { Timeline } from "./timeline.ts";
@@ -37,7 +38,7 @@ import { SimWork } from "./work/work.ts";
 import { drawWorkers } from "./worker-plan.ts";
 import { SimWorker } from "./worker.ts";
 
-export type { SimData, SimServices, SimWork };
+export type { SimData, SimServices, SimSharing, SimWork };
 
 /** Almost three times what a sound run takes: seed 390, with 32 workers. */
 const stepsMax = 500_000;
@@ -67,6 +68,7 @@ const streams = [
   "data",
   "services",
   "work",
+  "sharing",
 ] as const;
 
 export class World {
@@ -89,6 +91,8 @@ export class World {
   readonly services: SimServices | undefined;
   /** Set in the seeds that have flows, rates, gangs and schedules. */
   readonly work: SimWork | undefined;
+  /** Set in the seeds with work that also have shared slots. */
+  readonly sharing: SimSharing | undefined;
   /** Set in the seeds whose masters watch for troubles. */
   readonly troubles: TroubleChecker | undefined;
   /** The submitted inputs, keyed by "job id/task". */
@@ -107,7 +111,8 @@ export class World {
     this.random = Object.fromEntries(forks) as World["random"];
     const knobs = withStream(drawKnobs(this.random.knobs), seed, this.random.knobs);
     const { data, services, work } = this.random;
-    this.troubles = seed < firstTroubleSeed ? undefined : new TroubleChecker();
+    const shares = seed >= firstSharingSeed;
+    this.troubles = seed < firstTroubleSeed || shares ? undefined : new TroubleChecker();
     const working = seed < firstWorkSeed || this.troubles ? undefined : drawWorkKnobs(work);
     const serving =
       seed < firstServiceSeed || seed >= firstWorkSeed
@@ -119,6 +124,7 @@ export class World {
     else if (working) this.knobs = withWork(knobs, working, work);
     else if (hasPlaces) this.knobs = withPlaces(withData(knobs, data), data);
     else this.knobs = hasData ? withData(knobs, data) : knobs;
+    if (shares) this.knobs = withSharing(this.knobs, this.random.sharing);
     this.timeline = new Timeline(this.random.timeline);
     this.store = new SimStore(this);
     this.network = new Network(this);
@@ -136,6 +142,7 @@ export class World {
     this.data = hasData ? new SimData(this, hasPlaces) : undefined;
     this.services = serving && new SimServices(this, serving);
     this.work = working && new SimWork(this, working);
+    this.sharing = shares ? new SimSharing(this) : undefined;
   }
 
   /** Runs the seed to its end, and throws on a violation. */

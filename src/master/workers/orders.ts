@@ -1,6 +1,7 @@
 // Turns `start` effects into messages for a worker. Every message describes the jobs that it names, so neither
 // side depends on what the other remembers.
 
+import { suspectPerSlot } from "../../core/jobs/suspects.ts";
 import { workLevel } from "../../core/masters/feature-level.ts";
 import { inputsOf, partOf } from "../../core/parts.ts";
 import type { Job, Kind, State, Worker } from "../../core/state.ts";
@@ -38,8 +39,8 @@ const cannotOpen: Unseal = () => undefined;
 /** The size of a record without its labels and inputs. */
 const recordBytes = 128;
 
-/** The text of each kind whose jobs are all described alike. */
-const kindTexts = new WeakMap<Kind, string>();
+/** The text of each kind whose jobs are all described alike, by their depth as children. */
+const kindTexts = new WeakMap<Kind, string[]>();
 
 /** Builds the orders for one worker, in the form that its version reads. */
 export function orderMessages(
@@ -80,7 +81,7 @@ function runMessages(
     const job = state.jobs.get(start.job);
     if (!job) continue;
     const text = kindText(state, job, unseal);
-    const extras = extrasOf(job, start, clusterToken);
+    const common = extrasOf(job, start, clusterToken);
     const { number, id, labels } = job;
     for (const { first, count, inputs } of piecesOf(job, start)) {
       let kind = kinds.get(text);
@@ -89,6 +90,8 @@ function runMessages(
         bytes += text.length;
       }
       const { attempt, fence } = start;
+      const suspect = suspectPerSlot(job, first);
+      const extras = suspect === undefined ? common : { ...common, suspectPerSlot: suspect };
       const record = [
         kind,
         number,
@@ -119,11 +122,14 @@ export function bytesOf(record: RunRecord): number {
 function kindText(state: State, job: Job, unseal: Unseal): string {
   const passes = state.featureLevel >= workLevel;
   const isLasting = passes && !job.spec.scheduled && !job.spec.serves;
-  const known = isLasting ? kindTexts.get(job.kind) : undefined;
+  const texts = (isLasting && kindTexts.get(job.kind)) || [];
+  const depth = job.spec.childOf?.depth ?? 0;
+  const known = texts[depth];
   if (known !== undefined) return known;
   const kind = { ...describeKind(job, unseal), ...(passes && { passes }), ...hostsOf(state, job) };
   const text = JSON.stringify(kind);
-  if (isLasting) kindTexts.set(job.kind, text);
+  texts[depth] = text;
+  if (isLasting) kindTexts.set(job.kind, texts);
   return text;
 }
 
@@ -144,6 +150,7 @@ export function describeKind({ spec }: Job, unseal = cannotOpen): JobKind {
     attemptsMax: spec.retry.attempts,
     finalErrors: spec.retry.finalErrors,
     ...(spec.scratch && { scratch: true }),
+    ...(spec.perSlot && { perSlot: spec.perSlot, depth: spec.childOf?.depth ?? 0 }),
     ...(spec.serves && opened(spec.serves, unseal)),
   };
 }
@@ -173,17 +180,26 @@ function hostsOf({ services }: State, { spec }: Job): Pick<JobKind, "hosts"> {
   return hosts.length > 0 ? { hosts: hosts.slice(0, hostsMax) } : {};
 }
 
-/** Splits a start at part boundaries, and attaches the inputs to each piece. */
+/** Splits a start at part boundaries and around suspects, and attaches the inputs to each piece. */
 function piecesOf(job: Job, start: AssignedRange) {
   const pieces: { first: number; count: number; inputs: Uint8Array }[] = [];
   const over = start.first + start.count;
   let first = start.first;
   while (first < over) {
     const part = present(partOf(job, first), "the part of an assigned task");
-    const end = Math.min(over, part.first + part.count);
+    const end = endOfAlike(job, first, Math.min(over, part.first + part.count));
     const inputs = present(inputsOf(job, first, end - first), "the inputs of an assigned task");
     pieces.push({ first, count: end - first, inputs });
     first = end;
   }
   return pieces;
+}
+
+/** The first task before `over` that needs another size of slot than `first` does, or else `over`. */
+function endOfAlike(job: Job, first: number, over: number): number {
+  if (!job.suspects) return over;
+  const size = suspectPerSlot(job, first);
+  let end = first + 1;
+  while (end < over && suspectPerSlot(job, end) === size) end++;
+  return end;
 }

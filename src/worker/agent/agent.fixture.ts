@@ -106,6 +106,11 @@ export class FakeSlot implements Slot {
     this.#handlers.onProgress(this.running, percent);
   }
 
+  /** Says that a shared slot is blocked, or no longer is. */
+  takes(isTaking: boolean): void {
+    this.#handlers.onTaking?.(isTaking);
+  }
+
   /** Says that the replica of this slot is ready or sick, and what it uses. */
   serves(state: "ready" | "sick", cpu?: number): void {
     this.begin();

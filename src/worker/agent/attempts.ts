@@ -1,8 +1,8 @@
 // The life of an attempt on a worker, from the leader's order to the recorded outcome:
 //
 // 1. Accept: the attempt becomes known (jobs.ts) and joins the queue (orders.ts).
-// 2. Run: when resources are free, it goes to a slot (lanes.ts). Replicas take these two steps in replicas.ts.
-//    While it waits for a child, it sleeps (lending.ts).
+// 2. Run: when resources are free, it goes to a slot (lanes.ts). Replicas take these two steps in replicas.ts,
+//    and shared slots are in shared-lanes.ts. While it waits for a child, it sleeps (lending.ts).
 // 3. End: it finishes, is cancelled, or is returned unstarted.
 // 4. Report: it is packed into a numbered report and sent to the leader (../reports).
 // 5. Forget: the leader has recorded the report.
@@ -29,8 +29,12 @@ import { Lending } from "./lending.ts";
 import { OrderQueue } from "./orders.ts";
 import type { ProgressHints } from "./progress.ts";
 import { WorkerReplicas } from "./replicas.ts";
+import { SharedLanes } from "./shared-lanes.ts";
 
-export interface AttemptsOptions extends Omit<LanesOptions, "room" | "orders" | "events"> {
+export interface AttemptsOptions extends Omit<
+  LanesOptions,
+  "room" | "orders" | "events" | "placeShared"
+> {
   readonly amounts: Amounts;
   readonly reports: Reports;
   readonly outbox: ReportOutbox;
@@ -49,12 +53,13 @@ export class WorkerAttempts {
   readonly #orders = new OrderQueue();
   readonly #room: WorkerResources;
   readonly #lanes: SlotLanes;
+  readonly #shared: SharedLanes;
 
   constructor(options: AttemptsOptions) {
     const { amounts, hints, onChange } = options;
     this.#o = options;
     this.#room = new WorkerResources(amounts);
-    this.#lanes = new SlotLanes({
+    const common: Omit<LanesOptions, "placeShared"> = {
       ...options,
       room: this.#room,
       orders: this.#orders,
@@ -70,12 +75,15 @@ export class WorkerAttempts {
         returned: (attempt) => this.#return(attempt.job.number, attempt),
         changed: onChange,
       },
-    });
-    this.lending = new Lending({ pool: this.#lanes.pool, room: this.#room, orders: this.#orders });
+    };
+    this.#lanes = new SlotLanes({ ...common, placeShared: (job) => this.#shared.place(job) });
+    const { pool } = this.#lanes;
+    this.#shared = new SharedLanes({ ...common, pool });
+    this.lending = new Lending({ ...common, pool, shared: this.#shared });
     this.replicas = new WorkerReplicas({
       ...options,
       room: this.#room,
-      pool: this.#lanes.pool,
+      pool,
       onEnded: (job, item) => this.#ended(job.number, item),
     });
   }
@@ -98,7 +106,17 @@ export class WorkerAttempts {
     if (refusal !== undefined) return this.#decline(job, range, refusal);
     const known = this.#jobs.known(job.number);
     const line = job.descriptor.serves ? this.replicas : this.#orders;
-    line.push(job, range, (task) => known.add(range.attempt, task));
+    const isNew = (task: number) => known.add(range.attempt, task);
+    if (job.descriptor.perSlot !== undefined && this.#mayPass())
+      this.#shared.pass(job, range, isNew);
+    line.push(job, range, isNew);
+  }
+
+  /** Whether there is a queue to pass. What came before is started first, because it may open places. */
+  #mayPass(): boolean {
+    if (this.#orders.size === 0 || this.#o.outbox.full) return false;
+    if (this.replicas.dispatch()) this.#lanes.dispatch();
+    return this.#orders.size > 0;
   }
 
   /** Why this job's attempts cannot be accepted now, or undefined if they can. */
@@ -125,6 +143,7 @@ export class WorkerAttempts {
   dispatch(): void {
     if (this.#o.leaving.rests || this.#o.outbox.full) return;
     if (this.replicas.dispatch()) this.#lanes.dispatch();
+    this.#shared.fill();
     if (this.lending.clearQueue(this.#o.reports.returned)) this.#o.onChange();
   }
 
@@ -152,7 +171,8 @@ export class WorkerAttempts {
     this.#jobs.settle(range.job);
     if (job) {
       this.#orders.remove(job, range, (task) => unstarted.push({ task, attempt }));
-      this.#lanes.cancel(job, range, code);
+      if (job.descriptor.perSlot === undefined) this.#lanes.cancel(job, range, code);
+      else this.#shared.cancel(range, code);
       if (job.descriptor.serves) this.replicas.cancel(range, code);
     }
     for (const key of unstarted) this.#ended(range.job, endItem(key, code));
@@ -161,6 +181,7 @@ export class WorkerAttempts {
   /** Cancels the attempts in slots as drained. `now` skips the grace period. */
   cancelRunning(now: boolean): void {
     this.#lanes.cancelAll(endReasons.drained.code, now);
+    this.#shared.cancelAll(endReasons.drained.code, now);
     this.replicas.cancelAll(endReasons.drained.code, now);
   }
 
@@ -175,6 +196,7 @@ export class WorkerAttempts {
   /** Starts or stops returning every unstarted attempt to the leader. */
   giveBack(on: boolean): void {
     this.#lanes.givingBack = on;
+    this.#shared.giveBack(on);
     if (!on) return;
     this.#orders.takeAll(this.#o.reports.returned);
     this.replicas.takeWaiting(this.#o.reports.returned);
@@ -214,6 +236,7 @@ export class WorkerAttempts {
     const started = new RangeList();
     this.#orders.ranges(held);
     this.#lanes.ranges(held, started);
+    this.#shared.ranges(held, started);
     this.replicas.ranges(held, started);
     return { held, started };
   }
@@ -235,7 +258,7 @@ export class WorkerAttempts {
 
   /** The number of attempts here that have not ended. */
   get held(): number {
-    return this.#orders.size + this.#lanes.count + this.replicas.count;
+    return this.#orders.size + this.#lanes.count + this.#shared.count + this.replicas.count;
   }
 
   /** The number of attempts that are held, or have ended but are not recorded. */
@@ -253,13 +276,16 @@ export class WorkerAttempts {
   }
 
   get slots(): SlotLanes["slots"] {
-    return this.#lanes.slots;
+    const { slots, busy } = this.#lanes.slots;
+    const shared = this.#shared.slotsBusy;
+    return { slots: slots + shared, busy: busy + shared };
   }
 
   /** Spools the unrecorded reports and kills all slots. */
   stop(): void {
     this.#o.reports.spoolAll();
     this.#lanes.stop();
+    this.#shared.stop();
     this.replicas.stop();
   }
 }

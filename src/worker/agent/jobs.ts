@@ -124,15 +124,18 @@ export class Jobs {
 function runsAlike(a: JobDescriptor, b: JobDescriptor): boolean {
   if (a.code.kind !== "function" || b.code.kind !== "function") return false;
   if (a.code.bundle !== b.code.bundle || a.task !== b.task) return false;
+  if (a.perSlot !== b.perSlot || a.depth !== b.depth) return false;
   if (a.needs === b.needs) return true;
   const isSame = (name: string) => a.needs.amounts[name] === b.needs.amounts[name];
   return Object.keys(a.needs.amounts).every(isSame) && Object.keys(b.needs.amounts).every(isSame);
 }
 
 /** The key includes the amounts, because a slot's process limits are fixed when it starts. */
-function slotKeyOf({ id, code, needs }: JobDescriptor): string {
+function slotKeyOf({ id, code, needs, perSlot, depth = 0 }: JobDescriptor): string {
   const amounts = Object.entries(needs.amounts).toSorted(([a], [b]) => (a < b ? -1 : 1));
   // The job's stdin file is in the slot's folder, so such a slot cannot serve another job.
   const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
-  return `${code.kind === "function" ? code.bundle : command} ${JSON.stringify(amounts)}`;
+  const key = `${code.kind === "function" ? code.bundle : command} ${JSON.stringify(amounts)}`;
+  // Children never share with their parents, which may fill all places while they wait (H1).
+  return perSlot === undefined ? key : `${key} ${perSlot} at ${depth}`;
 }

@@ -35,6 +35,8 @@ const smallMiB = 64;
 const smallShare = 1 / 8;
 
 export class LanePool {
+  /** The slots that are booked for shared attempts. Their lanes are in the pool only while they are idle. */
+  sharedSlots = 0;
   readonly #o: LanePoolOptions;
   readonly #lanes = new Map<number, Lane>();
   /** Ready lanes without attempts, the longest idle first. */
@@ -59,7 +61,12 @@ export class LanePool {
   }
 
   get #awakeCount(): number {
-    return this.#lanes.size - this.#asleep.size;
+    return this.#lanes.size - this.#asleep.size + this.sharedSlots;
+  }
+
+  /** Lanes that have woken may exceed the limit. */
+  get hasFreeSlot(): boolean {
+    return this.#awakeCount - this.#idle.size < this.#o.slotsMax;
   }
 
   get slots(): { readonly slots: number; readonly busy: number } {
@@ -70,8 +77,7 @@ export class LanePool {
 
   /** The most recently used idle lane that can serve this job. */
   idleLane(job: WorkerJob): Lane | undefined {
-    // Lanes that have woken may exceed the limit.
-    if (this.#awakeCount - this.#idle.size >= this.#o.slotsMax) return undefined;
+    if (!this.hasFreeSlot) return undefined;
     let found: Lane | undefined;
     for (const lane of this.#idle) if (lane.job.slotKey === job.slotKey) found = lane;
     return found;
@@ -92,11 +98,8 @@ export class LanePool {
 
   /** Starts a slot, stopping idle ones to make room. Returns undefined if none can start now. */
   startLane(job: WorkerJob, { isMember = false } = {}): Lane | undefined {
-    const { clock, executor, slotsMax } = this.#o;
-    if (clock.now() < this.#startAfter) {
-      this.#tryLater();
-      return undefined;
-    }
+    const { executor, slotsMax } = this.#o;
+    if (!this.mayStart()) return undefined;
     this.makeRoom(job.needs);
     while (this.#idle.size > 0 && this.#awakeCount >= slotsMax) this.#stopLongestIdle();
     if (this.#awakeCount >= slotsMax && !isMember) return undefined;
@@ -104,6 +107,19 @@ export class LanePool {
     this.#lanes.set(lane.id, lane);
     lane.slot = executor.start(job.descriptor, lane.id, this.#o.handlersOf(lane));
     return this.#lanes.has(lane.id) ? lane : undefined;
+  }
+
+  /** False during the backoff, after which `onRetry` is called. */
+  mayStart(): boolean {
+    const isEarly = this.#o.clock.now() < this.#startAfter;
+    if (isEarly) this.#tryLater();
+    return !isEarly;
+  }
+
+  /** Stops idle slots for a shared slot, whose amounts are taken already. */
+  makeRoomForBooked(needs: NeedList): void {
+    this.makeRoom(needs.map(([name]) => [name, 0]));
+    while (this.#idle.size > 0 && this.#awakeCount > this.#o.slotsMax) this.#stopLongestIdle();
   }
 
   newSlotId(): number {
@@ -183,6 +199,12 @@ export class LanePool {
     this.#idle.add(lane);
     room.warm(lane.job.needs);
     this.#idleTimer ??= clock.after(idleStopMs, () => this.#stopIdle());
+  }
+
+  /** Takes in the idle lane of a shared slot, until it is removed. */
+  keepWarm(lane: Lane): void {
+    this.#lanes.set(lane.id, lane);
+    this.settle(lane);
   }
 
   #stopIdle(): void {

@@ -6,8 +6,9 @@
 
 import type { AttemptRange } from "../../protocol/messages.ts";
 import type { Round } from "../../protocol/messages.ts";
-import { endReason, type TaskError } from "../../protocol/model.ts";
+import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
+import type { ResolvedInput } from "../payloads/inputs.ts";
 import type { Slot, SlotAttempt, SlotOutcome } from "../slots/executor.ts";
 import type { NeedList } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
@@ -151,6 +152,7 @@ export interface AssignedAttempt extends SlotAttempt {
   readonly owner: WorkerJob;
   /** The part of `laneFull` that its expected run time takes. */
   readonly weight: number;
+  readonly suspectPerSlot: number | undefined;
   /** The slot reported that the attempt is running. */
   started: boolean;
   /** If the slot drops the attempt, it returns to the leader instead of the queue. */
@@ -160,7 +162,7 @@ export interface AssignedAttempt extends SlotAttempt {
 }
 
 export function assigned(
-  { job: owner, attempt, fence, round }: Assignment,
+  { job: owner, attempt, fence, round, suspectPerSlot }: Assignment,
   task: number,
   input: Uint8Array,
   weight: number,
@@ -174,6 +176,7 @@ export function assigned(
     round,
     owner,
     weight,
+    suspectPerSlot,
     started: false,
     recalled: false,
     cancelCode: undefined,
@@ -186,6 +189,7 @@ export interface Assignment {
   readonly attempt: number;
   readonly fence: number;
   readonly round?: Round | undefined;
+  readonly suspectPerSlot?: number | undefined;
 }
 
 export interface AttemptKey {
@@ -206,6 +210,21 @@ export function endOutcome(
   more?: Pick<TaskError, "hash">,
 ): SlotOutcome {
   return { ...endItem(given, code, message, more), given };
+}
+
+const unresolvedReasons = {
+  gone: endReasons.payloadGone,
+  away: endReasons.noInput,
+  "too large": endReasons.badInput,
+};
+
+/** The outcome of an attempt whose stored input could not be had. */
+export function unresolvedOutcome(
+  given: SlotAttempt,
+  resolved: Exclude<ResolvedInput, { kind: "input" }>,
+): SlotOutcome {
+  const blob = resolved.kind === "away" ? { hash: resolved.hash } : {};
+  return endOutcome(given, unresolvedReasons[resolved.kind].code, resolved.message, blob);
 }
 
 /** An outcome for an attempt that never reached a slot, or whose slot is gone. */

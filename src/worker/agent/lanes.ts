@@ -18,7 +18,7 @@ import type { RangeList } from "../reports/ranges.ts";
 import type { SlotAttempt, SlotOutcome } from "../slots/executor.ts";
 import type { WorkerJob } from "./jobs.ts";
 import { LanePool, type LanePoolOptions } from "./lane-pool.ts";
-import { type AssignedAttempt, endOutcome, isIn, type Lane } from "./lane.ts";
+import { type AssignedAttempt, endOutcome, isIn, type Lane, unresolvedOutcome } from "./lane.ts";
 import type { OrderQueue } from "./orders.ts";
 import { laneFull, RunTimes } from "./profile.ts";
 
@@ -37,6 +37,8 @@ export interface LanesOptions extends Omit<LanePoolOptions, "handlersOf" | "onRe
   readonly log: Log;
   readonly orders: OrderQueue;
   readonly events: LaneEvents;
+  /** Takes the next attempts, whose job has `perSlot`. Returns false if they do not fit. */
+  readonly placeShared: (job: WorkerJob) => boolean;
 }
 
 interface Cancel {
@@ -46,12 +48,6 @@ interface Cancel {
 
 /** Once an attempt has run this long, the attempts queued behind it are taken back. */
 const stuckMs = 50;
-
-const unresolvedReasons = {
-  gone: endReasons.payloadGone,
-  away: endReasons.noInput,
-  "too large": endReasons.badInput,
-};
 
 export class SlotLanes {
   readonly #o: LanesOptions;
@@ -84,8 +80,8 @@ export class SlotLanes {
     return this.#pool.slots;
   }
 
-  /** What replicas and lending share with lanes. */
-  get pool(): Pick<LanePool, "newSlotId" | "makeRoom" | "all" | "asleep" | "sleep" | "wake"> {
+  /** Replicas, lending and shared lanes use it too. */
+  get pool(): LanePool {
     return this.#pool;
   }
 
@@ -130,7 +126,8 @@ export class SlotLanes {
   }
 
   #place(job: WorkerJob): boolean {
-    const { orders, room, clock } = this.#o;
+    const { orders, room, clock, placeShared } = this.#o;
+    if (job.descriptor.perSlot !== undefined) return placeShared(job);
     const reference = isReferenceLine(orders.nextInput ?? new Uint8Array());
     if (orders.isMemberNext) return this.#placeMember(job, reference);
     if (room.fits(job.needs)) {
@@ -193,9 +190,7 @@ export class SlotLanes {
         return;
       }
       lane.waiting = [];
-      const { code } = unresolvedReasons[resolved.kind];
-      const blob = resolved.kind === "away" ? { hash: resolved.hash } : {};
-      this.#o.events.ended([endOutcome(attempt, code, resolved.message, blob)]);
+      this.#o.events.ended([unresolvedOutcome(attempt, resolved)]);
       this.#pool.settle(lane);
     };
     const cancel = this.#o.resolveInput(attempt.job, attempt.input, done);

@@ -15,11 +15,13 @@ import type { WorkerJob } from "./jobs.ts";
 import type { LanePool } from "./lane-pool.ts";
 import { type AssignedAttempt, isIn, type Lane } from "./lane.ts";
 import type { OrderQueue } from "./orders.ts";
+import type { SharedLanes } from "./shared-lanes.ts";
 
 export interface LendingOptions {
   readonly pool: Pick<LanePool, "all" | "asleep" | "sleep" | "wake">;
   readonly room: WorkerResources;
   readonly orders: OrderQueue;
+  readonly shared: Pick<SharedLanes, "lend" | "wakeOthers" | "slotsAsleep">;
 }
 
 /** Attempts of the same task definition share a profile, also across jobs. */
@@ -27,15 +29,16 @@ type Definition = WorkerJob["profile"];
 
 export class Lending {
   readonly #o: LendingOptions;
-  /** The definitions of the attempts that have fallen asleep since the last `clearQueue`. */
-  readonly #lately = new Set<Definition>();
+  /** The definitions of the attempts that have fallen asleep since the last `clearQueue`, each with a job. */
+  readonly #lately = new Map<Definition, WorkerJob>();
 
   constructor(options: LendingOptions) {
     this.#o = options;
   }
 
   lend(ranges: readonly AttemptRange[], on: boolean): void {
-    const { pool } = this.#o;
+    const { pool, shared } = this.#o;
+    for (const job of shared.lend(ranges, on)) if (on) this.#lately.set(job.profile, job);
     for (const lane of on ? pool.all : pool.asleep) {
       const named = lastNamed(lane, ranges);
       if (named && on) this.#sleep(lane, named);
@@ -45,7 +48,8 @@ export class Lending {
 
   /** Lets exactly these attempts sleep. */
   lendOnly(ranges: readonly AttemptRange[]): void {
-    const { pool } = this.#o;
+    const { pool, shared } = this.#o;
+    shared.wakeOthers(ranges);
     for (const lane of pool.asleep) if (lastNamed(lane, ranges) !== lane.sleeper) pool.wake(lane);
     if (ranges.length > 0) this.lend(ranges, true);
   }
@@ -58,7 +62,7 @@ export class Lending {
     if (sleeper && given.indexOf(sleeper) >= at) return;
     this.#o.pool.sleep(lane, attempt);
     job.profile.slept();
-    this.#lately.add(job.profile);
+    this.#lately.set(job.profile, job);
     if (at < given.length - 1) lane.drop();
   }
 
@@ -70,8 +74,8 @@ export class Lending {
     const { orders, pool, room } = this.#o;
     if (pool.asleep.size === 0 && this.#lately.size === 0) return false;
     const before = orders.size;
-    for (const definition of this.#lately) {
-      if (before === 0 || !this.#isCrowded(definition)) continue;
+    for (const [definition, sleeper] of this.#lately) {
+      if (before === 0 || !this.#isCrowded(sleeper)) continue;
       for (const job of orders.jobs()) {
         if (job.profile === definition) orders.takeBack(job, job.queued, returned);
       }
@@ -83,12 +87,12 @@ export class Lending {
   }
 
   /** The leader stops at the same point (F8), but it has sent these attempts before it knew. */
-  #isCrowded(definition: Definition): boolean {
-    const lanes = [...this.#o.pool.asleep].filter(
-      (one) => one.sleeper?.owner.profile === definition,
-    );
-    const memory = lanes.length * (lanes[0]?.job.descriptor.needs.amounts["memory"] ?? 0);
-    if (lanes.length >= limits.asleepMax) return true;
+  #isCrowded(job: WorkerJob): boolean {
+    const { pool, shared } = this.#o;
+    const lanes = [...pool.asleep].filter((one) => one.sleeper?.owner.profile === job.profile);
+    const slots = lanes.length + shared.slotsAsleep(job);
+    const memory = slots * (job.descriptor.needs.amounts["memory"] ?? 0);
+    if (slots >= limits.asleepMax) return true;
     return memory > 0 && memory * 4 >= this.#o.room.capacityOf("memory");
   }
 }

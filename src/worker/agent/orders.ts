@@ -43,8 +43,19 @@ export class OrderQueue {
     for (let i = 0; i <= range.count; i++) {
       if (i < range.count && isNew(range.first + i)) continue;
       if (i > from) {
-        const { attempt, fence, inputs, round, first: base } = range;
-        const order = { job, attempt, fence, round, inputs, offsets, base, next: from, end: i };
+        const { attempt, fence, inputs, round, suspectPerSlot, first: base } = range;
+        const order = {
+          job,
+          attempt,
+          fence,
+          round,
+          suspectPerSlot,
+          inputs,
+          offsets,
+          base,
+          next: from,
+          end: i,
+        };
         if (round) this.#putFirst(order);
         else this.#orders.push(order);
         added += i - from;

@@ -171,7 +171,8 @@ const round = fields({
   port: isCount,
   workers: maybe(listOf(isCount)),
 });
-const rangeExtras = { round: maybe(round) };
+const isPositive: Check = (value) => isCount(value) && value > 0;
+const rangeExtras = { round: maybe(round), suspectPerSlot: maybe(isPositive) };
 const startRange = fields({
   ...rangeChecks,
   fence: isCount,
@@ -199,6 +200,8 @@ const kindChecks: Readonly<Record<string, Check>> = {
   attemptsMax: isCount,
   finalErrors: listOf(isString),
   passes: maybe(isBoolean),
+  perSlot: maybe(isPositive),
+  depth: maybe(isCount),
 };
 const descriptor = fields({ ...kindChecks, number: isCount, id: jobId, labels }) as (
   value: unknown,

@@ -12,6 +12,7 @@
 // - No process outlives its slot. The process group is killed when the slot exits or the worker dies (W7).
 // - The slot of a replica (`JobDescriptor.serves`) is given one attempt, and runs it until it is cancelled or
 //   fails.
+// - A shared slot (`JobDescriptor.perSlot`) runs all its attempts at once. If it dies, each of them has an outcome.
 
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messages.ts";
@@ -44,6 +45,8 @@ export interface SlotHandlers {
   /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */
   readonly onStarted: (given: SlotAttempt) => void;
   readonly onProgress: (given: SlotAttempt, percent: number, message?: string) => void;
+  /** A shared slot retires or is blocked, and must get no attempts. A block may end. */
+  readonly onTaking?: (isTaking: boolean) => void;
   /** A replica has become ready, or its health has changed. */
   readonly onServing?: (serving: Serving) => void;
   /** The cores that a replica has used lately, in thousandths. */
@@ -69,7 +72,10 @@ export interface Slot {
   cancel(given: SlotAttempt, code: number, graceMs: number): void;
   /** Says that the running attempt waits for a child, or no longer does. It is not silent meanwhile. */
   sleep?(given: SlotAttempt, on: boolean): void;
-  /** Exits once idle, or immediately with `force`, which kills the running attempt. `onExit` follows. */
+  /**
+   * Exits once idle, or immediately with `force`, which kills the running attempt. A shared slot waits at most
+   * `limits.retireMs`. `onExit` follows.
+   */
   stop(force: boolean): void;
 }
 

@@ -1,7 +1,8 @@
 // The entry point of a slot's process. It runs the attempts that the worker sends over fd 3, so stdout and
 // stderr stay free for user code. Its working folder is removed when it exits.
 //
-// Arguments: the watchdog thread's file (slot-thread.ts), and optionally a function's memory limit in MiB.
+// Arguments: the watchdog thread's file (slot-thread.ts), optionally a function's memory limit in MiB, and `shared`
+// for a slot that runs many attempts at once.
 //
 // Do not move this file or slot-thread.ts. A running worker still starts slots from these paths after the
 // package is upgraded under it.
@@ -15,6 +16,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { killSlot } from "./child/kill-slot.ts";
 import { MemoryRoom } from "./child/memory-room.ts";
+import { skeinOf } from "./child/slot-attempt.ts";
 import { CommandPerformer } from "./child/slot-command.ts";
 import { slotEnd } from "./child/slot-context.ts";
 import { Unanswered } from "./child/slot-files.ts";
@@ -23,6 +25,7 @@ import { offerConnect } from "./child/slot-module.ts";
 import { SlotOutbox } from "./child/slot-outbox.ts";
 import { captureOutput, createPrint } from "./child/slot-print.ts";
 import { type AttemptPerformer, Runner } from "./child/slot-runner.ts";
+import { SharedRunner } from "./child/slot-sharing.ts";
 import { SlotFrameReader } from "./shared/frames.ts";
 import { cookieName, markProcess } from "./shared/process-tree.ts";
 import { RealPipes } from "./shared/real-pipes.ts";
@@ -31,8 +34,10 @@ import { errorJson, toTaskError } from "./shared/task-errors.ts";
 import type { SlotJob, ToSlot } from "./shared/wire.ts";
 
 const mib = 1_048_576;
+const isShared = process.argv.at(-1) === "shared";
+const [threadFile = "", limitMiB] = process.argv.slice(2, isShared ? -1 : undefined);
 const rows = new RowBuffer();
-const thread = new Worker(process.argv[2] ?? "", {
+const thread = new Worker(threadFile, {
   workerData: { shared: rows.shared, fd: 4 },
   execArgv: [],
   // Keep the thread small, because its memory counts toward the task's limit.
@@ -47,15 +52,14 @@ markProcess(process.env[cookieName] ?? "0");
 const exporting = startExport("skein-slot", silentLog);
 const socket = new Socket({ fd: 3, readable: true, writable: true });
 const outbox = new SlotOutbox(socket, rows);
-const runner = new Runner(outbox, rows, {
-  wake: () => thread.postMessage("look"),
-  performerOf,
-  between: replaceIfUnfit,
-});
+const wake = () => thread.postMessage("look");
+const runner = isShared
+  ? new SharedRunner(outbox, rows, { wake, isUsedUp: () => room.isUsedUp() })
+  : new Runner(outbox, rows, { wake, performerOf, between: replaceIfUnfit });
 // If the task sets no memory limit, use V8's heap limit for the whole process.
-const memoryMiB = Number(process.argv[3] ?? getHeapStatistics().heap_size_limit / mib);
+const memoryMiB = Number(limitMiB ?? getHeapStatistics().heap_size_limit / mib);
 const room = new MemoryRoom(memoryMiB * mib);
-const print = createPrint(runner);
+const print = runner instanceof Runner ? createPrint(runner) : runner.print;
 const prepared: PreparedTasks = new Map();
 const pipes = new RealPipes();
 const reader = new SlotFrameReader();
@@ -81,7 +85,9 @@ function take(message: ToSlot): void {
     case "give":
       return runner.give(message);
     case "drop":
-      return runner.drop(message.count);
+      return runner instanceof Runner ? runner.drop(message.count) : undefined;
+    case "ping":
+      return outbox.send({ kind: "pong" });
     case "abort":
       return runner.abort(message);
     case "answer":
@@ -105,13 +111,13 @@ function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
 
 function runningSkein(): unknown {
   const { running } = runner;
-  if (running && !runner.isInSetup) return runner.skeinOf(running).skein;
+  if (running && !runner.isInSetup) return skeinOf(runner, running).skein;
   throw new SkeinError("inside_task", "connect() was called outside the `run` of a task.", {
     hint: "A connection belongs to one attempt. Use ctx.skein in `run`.",
   });
 }
 
-/** An uncaught error fails the running attempt. The process can no longer be trusted, so it exits. */
+/** An uncaught error fails the running attempt. The process can no longer be trusted, so it exits or retires. */
 function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   // The attempt that asked has its outcome from the worker, and the next one is not to blame.
   if (error instanceof Unanswered && error.seq !== runner.running?.seq) return;
@@ -120,6 +126,7 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   const what = origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
   const problem = toTaskError(error);
   const message = `${what}: ${problem.message}`;
+  if (runner instanceof SharedRunner) return runner.broken({ ...problem, message });
   runner.close();
   const running = runner.running;
   if (running) {
@@ -130,16 +137,17 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   leave(message);
 }
 
-function replaceIfUnfit(): void {
-  if (runner.isSpoiled) leave("a task could not read a file, and its module may remember that");
+function replaceIfUnfit({ isSpoiled }: Runner): void {
+  if (isSpoiled) leave("a task could not read a file, and its module may remember that");
   else if (room.isUsedUp())
     leave("what earlier tasks left in its memory is too much for the next one");
 }
 
 /** The signal may also end the attempt or its children. The worker decides whether that is a failure. */
 function interrupted(): void {
-  const { running } = runner;
-  if (running) outbox.send({ kind: "interrupted", seq: running.seq });
+  // In a shared slot, the signal has hit all attempts.
+  const seq = isShared ? 0 : runner.running?.seq;
+  if (seq !== undefined) outbox.send({ kind: "interrupted", seq });
 }
 
 function leave(reason: string): void {

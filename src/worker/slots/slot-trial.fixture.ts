@@ -55,6 +55,8 @@ export class Trial {
   readonly ends: TrialEnd[] = [];
   readonly dropped: SlotAttempt[] = [];
   readonly started: number[] = [];
+  /** What a shared slot has said about taking attempts. */
+  readonly takes: boolean[] = [];
   readonly progress: { task: number; percent: number; message: string | undefined }[] = [];
   /** The recorded events, in order. */
   readonly events: string[] = [];
@@ -95,6 +97,7 @@ export class Trial {
 
   start(): ProcessSlot {
     this.exit = undefined;
+    this.ready = false;
     this.slot = this.executor.start(this.job, 1, {
       onReady: () => (this.ready = true),
       onOutcomes: (items) => {
@@ -106,6 +109,7 @@ export class Trial {
       },
       onStarted: ({ task }) => this.started.push(task),
       onProgress: ({ task }, percent, message) => this.progress.push({ task, percent, message }),
+      onTaking: (isTaking) => this.takes.push(isTaking),
       onExit: (reason) => {
         this.exit = reason;
         this.events.push("exit");

@@ -21,6 +21,7 @@ export class WorkChecker {
   readonly #askingSince = new Map<number, number>();
   readonly #begun = new Set<number>();
   #activeBefore = 0;
+  #slotsBefore = 0;
 
   constructor(work: SimWork) {
     this.#work = work;
@@ -59,6 +60,7 @@ export class WorkChecker {
     if (!this.#begun.has(job.number) && job.spec.after.some(({ on }) => on)) counts.hooks++;
     this.#begun.add(entry.job);
     this.#activeBefore = this.#shadow.workers.get(entry.worker)?.activeCount ?? 0;
+    this.#slotsBefore = this.#shadow.workers.get(entry.worker)?.slotsUsed ?? 0;
   }
 
   /** Only a task that wakes may overfill its worker. */
@@ -70,7 +72,9 @@ export class WorkChecker {
     const hasRate = this.#rates.ratesOf(entry.job).length > 0;
     const mayWait = !hasRate && !this.#job(entry.job).spec.gang;
     world.check(mayWait || started === entry.count, `S7, R1: job ${entry.job} is sent ahead`);
-    for (const [name] of started > 0 ? this.#job(entry.job).amounts : []) {
+    // An open place in a shared slot takes no amounts.
+    const hasJoined = this.#job(entry.job).spec.perSlot && worker?.slotsUsed === this.#slotsBefore;
+    for (const [name] of started > 0 && !hasJoined ? this.#job(entry.job).amounts : []) {
       const fits = (worker?.used.get(name) ?? 0) <= (worker?.total.get(name) ?? 0);
       world.check(fits, `capacity: job ${entry.job} starts without free ${name}`);
     }

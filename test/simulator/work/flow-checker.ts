@@ -121,7 +121,7 @@ export class FlowChecker {
       return isAlike && other.tasks.run?.worker[one.task] === worker;
     });
     const what = `F8: job ${job} goes to worker ${worker}, where ${alike.length} like it sleep`;
-    this.#work.world.check(alike.length < limits.asleepMax, what);
+    this.#work.world.check(alike.length < limits.asleepMax * (spec.perSlot ?? 1), what);
   }
 
   /** The attempts that wait for an unfinished child, by "job/task". */

@@ -69,6 +69,7 @@ export class ReplicaHost {
           (message.kind === "question" || message.kind === "read") && this.send(message),
       },
       running: { seq: 1, abort: undefined },
+      isRunning: () => true,
       isInSetup: true,
       spoil: () => {},
     });

@@ -7,7 +7,7 @@ import type { Labels } from "../../../protocol/model.ts";
 import { keptEnvironment, namesCluster } from "../shared/kept-environment.ts";
 import { cookieName } from "../shared/process-tree.ts";
 import { shortPathTo } from "../shared/short-folder.ts";
-import type { RunnerAttempt } from "./slot-runner.ts";
+import type { RunnerAttempt } from "./slot-attempt.ts";
 
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 

@@ -26,7 +26,8 @@ import { slotFolder } from "./own-folder.ts";
 import { sendProgress } from "./slot-context.ts";
 import type { Print } from "./slot-print.ts";
 import { endWithText } from "./slot-result.ts";
-import type { RunnerAttempt, AttemptPerformer, Runner } from "./slot-runner.ts";
+import type { RunnerAttempt } from "./slot-attempt.ts";
+import type { AttemptPerformer, Runner } from "./slot-runner.ts";
 import { traceAttempt } from "./slot-trace.ts";
 
 const tailBytes = 4 * 1_024;
@@ -169,7 +170,7 @@ class CommandRun {
     this.#attempt.onAbort = (abort) => this.#abort(pid, abort);
     const scanner = new ProgressScanner((line) => {
       this.#percent = line.percent ?? this.#percent;
-      sendProgress(this.#runner, this.#percent, line.message);
+      sendProgress(this.#runner, this.#attempt, this.#percent, line.message);
     });
     const { pass } = this.#attempt;
     // These listeners come first, so the others see the masked bytes.

@@ -6,7 +6,8 @@ import type { StoredFile } from "../../../files/stored-file.ts";
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { SlotGang } from "../gang/gang.ts";
-import { abortError, type RunnerAttempt, type Runner } from "./slot-runner.ts";
+import { abortError, type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
+import type { AttemptFiles } from "./slot-files.ts";
 import type { SlotJob } from "../shared/wire.ts";
 import type { TaskDefinition } from "./slot-module.ts";
 import { encodeSave } from "./slot-result.ts";
@@ -38,12 +39,17 @@ export class SlotTaskContext {
   /** The attempt's W3C trace context, or undefined if the submit had none. */
   readonly traceparent: string | undefined;
   readonly #attempt: RunnerAttempt;
-  readonly #runner: Runner;
+  readonly #runner: AttemptHost;
   readonly #definition: TaskDefinition;
   #controller: AbortController | undefined;
   #alone: SlotGang | undefined;
 
-  constructor(job: SlotJob, attempt: RunnerAttempt, runner: Runner, { setup, task }: Prepared) {
+  constructor(
+    job: SlotJob,
+    attempt: RunnerAttempt,
+    runner: AttemptHost,
+    { setup, task }: Prepared,
+  ) {
     this.job = job.job;
     this.task = attempt.task;
     this.attempt = attempt.attempt;
@@ -67,7 +73,9 @@ export class SlotTaskContext {
   }
 
   get log(): SlotTaskLog {
-    return taskLog;
+    const at = (level: LogLevel) => (message: string, fields?: LogFields) =>
+      this.#runner.within(this.#attempt, () => taskLog[level](message, fields));
+    return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
   }
 
   /** Outside a gang, this is a gang of one. */
@@ -76,28 +84,28 @@ export class SlotTaskContext {
   }
 
   get skein(): SlotSkein["skein"] {
-    return this.#runner.skeinOf(this.#attempt).skein;
+    return skeinOf(this.#runner, this.#attempt).skein;
   }
 
   /** Reports progress from 0 to 100 and resets the idle timeout. */
   progress(percent: number, message?: string): void {
-    if (this.#runner.running === this.#attempt) sendProgress(this.#runner, percent, message);
+    sendProgress(this.#runner, this.#attempt, percent, message);
   }
 
   // These are getters, so that a task can take them out of its context: `run: (input, { put }) => …`.
   get put(): (source: PutSource, options?: SourceOptions) => Promise<StoredFile> {
-    return (source, options) => this.#runner.files.put(source, options);
+    return (source, options) => this.#runner.filesOf(this.#attempt).put(source, options);
   }
 
   get save(): (step: number, value: unknown) => Promise<void> {
     return async (step, value) => {
       const json = encodeSave(this.#definition, step, value);
-      await this.#runner.skeinOf(this.#attempt).save(step, json);
+      await skeinOf(this.#runner, this.#attempt).save(step, json);
     };
   }
 
   get saved(): SlotSkein["saved"] {
-    return () => this.#runner.skeinOf(this.#attempt).saved();
+    return () => skeinOf(this.#runner, this.#attempt).saved();
   }
 
   get checkpoint(): SlotTaskContext["save"] {
@@ -109,7 +117,7 @@ export class SlotTaskContext {
   }
 
   get kept(): (name: string) => Promise<unknown> {
-    return (name) => this.#runner.files.kept(name);
+    return (name) => this.#runner.filesOf(this.#attempt).kept(name);
   }
 }
 
@@ -118,8 +126,8 @@ export class SlotSetupContext {
   readonly worker: string;
   readonly kept: (name: string) => Promise<unknown>;
 
-  constructor(job: SlotJob, runner: Runner) {
-    this.kept = (name) => runner.files.kept(name);
+  constructor(job: SlotJob, files: AttemptFiles) {
+    this.kept = (name) => files.kept(name);
     this.worker = job.worker;
   }
 
@@ -138,34 +146,39 @@ export const slotEnd = new AbortController();
 
 // ── progress: at most one message every 50 ms, and the last one always ─────────────────────
 
-let sentAt = 0;
-let sentSeq = 0;
-let later: { seq: number; percent: number; message: string | undefined } | undefined;
-
-export function sendProgress(runner: Runner, percent: number, message?: string): void {
-  const seq = runner.printing;
-  const now = performance.now();
-  if (seq !== sentSeq || now - sentAt >= progressMs) {
-    sentAt = now;
-    sentSeq = seq;
-    later = undefined;
-    return tell(runner, seq, percent, message);
-  }
-  if (!later) {
-    const timer = setTimeout(() => {
-      const last = later;
-      later = undefined;
-      if (last && last.seq === runner.running?.seq) {
-        sentAt = performance.now();
-        tell(runner, last.seq, last.percent, last.message);
-      }
-    }, progressMs);
-    timer.unref();
-  }
-  later = { seq, percent, message };
+interface Progress {
+  sentAt: number;
+  later: readonly [percent: number, message: string | undefined] | undefined;
 }
 
-function tell(runner: Runner, seq: number, percent: number, message?: string): void {
+const progresses = new WeakMap<RunnerAttempt, Progress>();
+
+export function sendProgress(
+  runner: AttemptHost,
+  attempt: RunnerAttempt,
+  percent: number,
+  message?: string,
+): void {
+  if (!runner.isRunning(attempt)) return;
+  const now = performance.now();
+  const last = progresses.get(attempt);
+  if (!last || now - last.sentAt >= progressMs) {
+    if (last) last.later = undefined;
+    progresses.set(attempt, { sentAt: now, later: undefined });
+    return tell(runner, attempt.seq, percent, message);
+  }
+  if (!last.later) {
+    const sendLater = () => {
+      if (!last.later) return;
+      last.sentAt = -Infinity;
+      sendProgress(runner, attempt, ...last.later);
+    };
+    setTimeout(sendLater, progressMs).unref();
+  }
+  last.later = [percent, message];
+}
+
+function tell(runner: AttemptHost, seq: number, percent: number, message?: string): void {
   const known = Number.isFinite(percent) ? Math.min(100, Math.max(0, percent)) : 0;
   const text = message === undefined ? {} : { message: String(message).slice(0, 1_000) };
   runner.outbox.send({ kind: "progress", seq, percent: known, ...text });

@@ -10,10 +10,20 @@ import type { Answers, Question, Refusal, SlotAnswer } from "../shared/file-ques
 import type { FromSlot, SlotAbort } from "../shared/wire.ts";
 import type { Asker } from "./file-io.ts";
 
+interface Asking {
+  readonly seq: number;
+  readonly abort: SlotAbort | undefined;
+}
+
+/** What one attempt does with stored files. */
+export type AttemptFiles = Pick<SlotFiles, "ask" | "put" | "kept" | "hasPut" | "makeFile">;
+
 /** What the slot's main loop provides. */
 export interface FilesHost {
   readonly outbox: { send(message: FromSlot): void };
-  readonly running: { readonly seq: number; readonly abort: SlotAbort | undefined } | undefined;
+  /** The attempt whose code is being executed. */
+  readonly running: Asking | undefined;
+  isRunning(attempt: Asking): boolean;
   readonly isInSetup: boolean;
   /** Called when a question has failed for a reason that later attempts do not share. */
   spoil(): void;
@@ -31,7 +41,7 @@ export class Unanswered extends Error {
 }
 
 interface Pending {
-  readonly seq: number;
+  readonly by: Asking;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: Error) => void;
 }
@@ -92,7 +102,7 @@ export class SlotFiles implements FileAccess, Asker {
       if (!this.isOffered) {
         throw new Error("This worker was started before Skein was updated: restart it");
       }
-      if (!by || by !== this.#host.running) {
+      if (!by || !this.#host.isRunning(by)) {
         const why = "stored files can be used only while a task runs. Await the call";
         throw this.#unanswered(by?.seq ?? 0, why);
       }
@@ -100,7 +110,7 @@ export class SlotFiles implements FileAccess, Asker {
       const id = ++this.#lastId;
       this.#host.outbox.send({ kind: "question", id, seq: by.seq, question });
       // The worker's answer has the type that belongs to the question.
-      this.#pending.set(id, { seq: by.seq, resolve: resolve as Pending["resolve"], reject });
+      this.#pending.set(id, { by, resolve: resolve as Pending["resolve"], reject });
     });
   }
 
@@ -113,14 +123,14 @@ export class SlotFiles implements FileAccess, Asker {
     if (!pending) return;
     this.#pending.delete(answer.id);
     if ("value" in answer) pending.resolve(answer.value);
-    else if (pending.seq === this.#host.running?.seq) pending.reject(errorOf(answer.refusal));
-    else pending.reject(this.#unanswered(pending.seq, answer.refusal.message));
+    else if (this.#host.isRunning(pending.by)) pending.reject(errorOf(answer.refusal));
+    else pending.reject(this.#unanswered(pending.by.seq, answer.refusal.message));
   }
 
   /** An attempt that is being ended does not wait for data. */
   aborted({ seq, reason }: SlotAbort): void {
     for (const [id, pending] of this.#pending) {
-      if (pending.seq !== seq) continue;
+      if (pending.by.seq !== seq) continue;
       this.#pending.delete(id);
       pending.reject(this.#unanswered(seq, reason));
     }

@@ -4,7 +4,7 @@
 import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
-import { endReasons } from "../../../protocol/model.ts";
+import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import { phase } from "../shared/rows.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {
@@ -17,19 +17,24 @@ import {
 } from "./slot-module.ts";
 import { traceAttempt } from "./slot-trace.ts";
 import { endTooLarge, endWithText, serialise } from "./slot-result.ts";
-import type { RunnerAttempt, AttemptPerformer, Runner } from "./slot-runner.ts";
+import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
+import { Unanswered } from "./slot-files.ts";
+import type { AttemptPerformer, Runner } from "./slot-runner.ts";
 import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
 import type { SlotJob } from "../shared/wire.ts";
 
+/** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
+export type PreparedTasks = Map<string, FunctionRunner>;
+
+/** Prepares a task in a slot that runs one attempt at a time. */
 export class FunctionPerformer implements AttemptPerformer {
   readonly #job: SlotJob;
   readonly #file: string;
   readonly #runner: Runner;
-  readonly #prepared: Map<string, Prepared>;
-  #ready: Prepared | undefined;
+  readonly #prepared: PreparedTasks;
+  #ready: FunctionRunner | undefined;
 
-  /** `prepared` outlives the job: setup runs once per slot and bundle, for each task of it. */
-  constructor(job: SlotJob, file: string, runner: Runner, prepared: Map<string, Prepared>) {
+  constructor(job: SlotJob, file: string, runner: Runner, prepared: PreparedTasks) {
     this.#job = job;
     this.#file = file;
     this.#runner = runner;
@@ -39,39 +44,52 @@ export class FunctionPerformer implements AttemptPerformer {
 
   perform(attempt: RunnerAttempt): void {
     attempt.trace = traceAttempt(this.#job, attempt);
-    if (this.#ready) this.#run(this.#ready, attempt);
+    if (this.#ready) this.#ready.run(attempt);
     else void this.#prepare(attempt);
   }
 
   /** Never rejects. Any failure ends the attempt. */
   async #prepare(attempt: RunnerAttempt): Promise<void> {
     const runner = this.#runner;
+    const fail = ({ code, error }: Failure) => runner.end(attempt, code, errorJson(error));
     let task: TaskDefinition;
     runner.enter(phase.load);
     runner.outbox.send({ kind: "loading", on: true });
     try {
       task = await loadTask(this.#file, this.#job.name);
     } catch (error) {
-      const inside = error instanceof ModuleProblem && error.insideTask;
-      const reason = inside ? endReasons.insideTask : endReasons.load;
-      return runner.end(attempt, reason.code, errorJson(toTaskError(error)));
+      return fail(loadFailureOf(error));
     } finally {
       runner.outbox.send({ kind: "loading", on: false });
     }
     runner.enter(phase.setup);
     try {
-      const setup = await task.setup?.(new SlotSetupContext(this.#job, runner));
-      this.#ready = { task, setup };
+      const setup = await task.setup?.(new SlotSetupContext(this.#job, runner.files));
+      this.#ready = new FunctionRunner(runner, { task, setup });
     } catch (error) {
-      return this.#fail(attempt, error);
+      return fail(failureOf(error, this.#job));
     }
     this.#prepared.set(this.#job.name, this.#ready);
     if (runner.endsUnstarted(attempt)) return;
     runner.begin(attempt);
-    this.#run(this.#ready, attempt);
+    this.#ready.run(attempt);
+  }
+}
+
+/** Runs the attempts of one task whose `setup` has returned. */
+export class FunctionRunner {
+  readonly #runner: AttemptHost;
+  readonly #ready: Prepared;
+  readonly #hasNeighbours: boolean;
+
+  constructor(runner: AttemptHost, ready: Prepared, { hasNeighbours = false } = {}) {
+    this.#runner = runner;
+    this.#ready = ready;
+    this.#hasNeighbours = hasNeighbours;
   }
 
-  #run(ready: Prepared, attempt: RunnerAttempt): void {
+  run(attempt: RunnerAttempt): void {
+    const ready = this.#ready;
     let input: unknown;
     try {
       const codec = ready.task[codecMark];
@@ -104,7 +122,7 @@ export class FunctionPerformer implements AttemptPerformer {
   }
 
   #call(ready: Prepared, attempt: RunnerAttempt, input: unknown): void {
-    const context = new SlotTaskContext(this.#job, attempt, this.#runner, ready);
+    const context = new SlotTaskContext(attempt.job, attempt, this.#runner, ready);
     let result: unknown;
     try {
       const { trace } = attempt;
@@ -125,7 +143,7 @@ export class FunctionPerformer implements AttemptPerformer {
     const runner = this.#runner;
     let text: string | undefined;
     try {
-      const codec = this.#ready?.task[codecMark];
+      const codec = this.#ready.task[codecMark];
       text = codec ? codec.encode(result ?? null) : serialise(result ?? null);
     } catch (error) {
       return this.#refuseResult(attempt, error);
@@ -139,15 +157,12 @@ export class FunctionPerformer implements AttemptPerformer {
     );
   }
 
-  #fail(attempt: RunnerAttempt, error: unknown): void {
-    const final = isFinalError(error, this.#job.finalErrors);
-    const reason = final ? endReasons.finalError : endReasons.error;
-    const hint = hintForTask(error);
-    this.#runner.end(
-      attempt,
-      reason.code,
-      errorJson({ ...(hint && { hint }), ...toTaskError(error) }),
-    );
+  #fail(attempt: RunnerAttempt, thrown: unknown): void {
+    const { code, error } = failureOf(thrown, attempt.job);
+    // It may have waited for the same read as a neighbour that was cancelled.
+    const isExcused =
+      this.#hasNeighbours && thrown instanceof Unanswered && ![0, attempt.seq].includes(thrown.seq);
+    this.#runner.end(attempt, isExcused ? endReasons.slotDied.code : code, errorJson(error));
   }
 
   #refuse(attempt: RunnerAttempt, message: string): void {
@@ -168,7 +183,22 @@ export class FunctionPerformer implements AttemptPerformer {
   }
 }
 
-export type PreparedTasks = Map<string, Prepared>;
+export interface Failure {
+  readonly code: number;
+  readonly error: TaskError;
+}
+
+export function failureOf(thrown: unknown, { finalErrors }: SlotJob): Failure {
+  const { code } = isFinalError(thrown, finalErrors) ? endReasons.finalError : endReasons.error;
+  const hint = hintForTask(thrown);
+  return { code, error: { ...(hint && { hint }), ...toTaskError(thrown) } };
+}
+
+export function loadFailureOf(thrown: unknown): Failure {
+  const isInside = thrown instanceof ModuleProblem && thrown.insideTask;
+  const { code } = isInside ? endReasons.insideTask : endReasons.load;
+  return { code, error: toTaskError(thrown) };
+}
 
 function isBadValue(error: unknown): error is Error {
   return error instanceof Error && error.name === "BadValue";

@@ -96,6 +96,11 @@ export function offerConnect(skein: () => unknown): void {
 
 export async function loadTask(file: string, name: string): Promise<TaskDefinition> {
   await loadModule(file);
+  return loadedTask(name);
+}
+
+/** Finds a task once the module is loaded. @throws ModuleProblem */
+export function loadedTask(name: string): TaskDefinition {
   const found = foundByName(name);
   return taskNamed(name, found.length > 0 ? found : exportedTasks);
 }

@@ -4,17 +4,24 @@
 // is running.
 
 import { limits } from "../../../protocol/limits.ts";
-import type { Runner } from "./slot-runner.ts";
+import type { SlotOutbox } from "./slot-outbox.ts";
 
 export type Print = (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
 
 type WriteDone = (error?: Error | null) => void;
 
+interface Printer {
+  readonly outbox: SlotOutbox;
+  /** The number of the attempt that the output belongs to. */
+  readonly printing: number;
+  readonly running: { readonly isAmongJobs: boolean } | undefined;
+}
+
 const aliveMs = 100;
 const nothing = new Uint8Array(0);
 
 /** Sends output up to the per-attempt limit. After that, occasional empty messages show activity. */
-export function createPrint(runner: Runner): Print {
+export function createPrint(runner: Printer): Print {
   let seq = -1;
   let left = 0;
   let saidAt = 0;

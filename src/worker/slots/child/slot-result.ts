@@ -12,7 +12,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import { mayPass, whenRoom } from "./disk-room.ts";
 import { slotFolder } from "./own-folder.ts";
 import type { TaskDefinition } from "./slot-module.ts";
-import type { RunnerAttempt, Runner } from "./slot-runner.ts";
+import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import { errorJson, toTaskError } from "../shared/task-errors.ts";
 import { pipeBytesMax, type SlotValue } from "../shared/wire.ts";
 
@@ -20,7 +20,7 @@ import { pipeBytesMax, type SlotValue } from "../shared/wire.ts";
 const fileTagChars = 100;
 
 /** Ends an attempt with a result that is JSON already. */
-export function endWithText(runner: Runner, attempt: RunnerAttempt, text: string): void {
+export function endWithText(runner: AttemptHost, attempt: RunnerAttempt, text: string): void {
   if (text.length >= fileTagChars && text.includes('$skein":"File"')) {
     return endWithFiles(runner, attempt, text);
   }
@@ -32,7 +32,7 @@ export function endWithText(runner: Runner, attempt: RunnerAttempt, text: string
 }
 
 /** The text is searched, because a task of an older program passes on files without knowing it. */
-function endWithFiles(runner: Runner, attempt: RunnerAttempt, text: string): void {
+function endWithFiles(runner: AttemptHost, attempt: RunnerAttempt, text: string): void {
   const names = filesIn(Buffer.from(text)).map(({ hash, size }) => ({ hash, size }));
   const { resultFilesMax } = limits;
   if (names.length <= resultFilesMax) return endWithValue(runner, attempt, text, { names });
@@ -41,7 +41,7 @@ function endWithFiles(runner: Runner, attempt: RunnerAttempt, text: string): voi
 }
 
 function endWithValue(
-  runner: Runner,
+  runner: AttemptHost,
   attempt: RunnerAttempt,
   text: string,
   files: Pick<SlotValue, "names">,
@@ -61,7 +61,10 @@ function endWithValue(
     writeFileSync(file, text);
   } catch (error) {
     if (!mayPass(error)) return fail(error);
-    return void whenRoom(runner.files, size, () => writeWhole(file, text)).then(succeed, fail);
+    return void whenRoom(runner.filesOf(attempt), size, () => writeWhole(file, text)).then(
+      succeed,
+      fail,
+    );
   }
   succeed();
 }
@@ -74,7 +77,7 @@ async function writeWhole(file: string, text: string): Promise<void> {
   });
 }
 
-export function endTooLarge(runner: Runner, attempt: RunnerAttempt, size: string): void {
+export function endTooLarge(runner: AttemptHost, attempt: RunnerAttempt, size: string): void {
   const most = Math.floor(limits.payloadBytesMax / 1_048_576);
   const message = `the result has ${size}, more than the ${most} MiB allowed: split the task`;
   runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));

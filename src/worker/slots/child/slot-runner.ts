@@ -9,14 +9,12 @@
 // The global `performance` is a getter, which would be called for every attempt.
 import { performance } from "node:perf_hooks";
 import { endReasons } from "../../../protocol/model.ts";
-import type { Member } from "../gang/member.ts";
+import { abortRunning, attemptsIn, unstartedJson } from "./slot-attempt.ts";
+import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import { SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
-import { SlotSkein } from "./slot-skein.ts";
-import type { AttemptPass } from "../shared/file-questions.ts";
 import { cell, claim, phase, type RowBuffer } from "../shared/rows.ts";
 import { errorJson } from "../shared/task-errors.ts";
-import type { AttemptTrace } from "./slot-trace.ts";
 import type {
   SlotAbort,
   SlotGive,
@@ -25,37 +23,10 @@ import type {
   SlotRound,
   SlotValue,
 } from "../shared/wire.ts";
-import { jobsOf } from "../shared/wire.ts";
 
 const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
 const betweenMs = 20;
-
-export interface RunnerAttempt {
-  readonly seq: number;
-  readonly job: SlotJob;
-  /** It came together with attempts of other jobs. */
-  readonly isAmongJobs: boolean;
-  readonly task: number;
-  readonly attempt: number;
-  readonly fence: number;
-  readonly input: string;
-  /** Only a command has its pass from the start. */
-  readonly pass?: AttemptPass | undefined;
-  /** When the task's own code began, by performance.now(). */
-  startedAt: number;
-  /** Set once the worker has asked to abort the attempt. */
-  abort: SlotAbort | undefined;
-  /** Called when that request arrives. */
-  onAbort: ((abort: SlotAbort) => void) | undefined;
-  /** The attempt's span, if the job is traced. */
-  trace: AttemptTrace | undefined;
-  /** Both are set for a member of a gang, the second before it is performed. */
-  readonly round: SlotRound | undefined;
-  member: Member | undefined;
-  /** Set once the task has asked for `ctx.skein`. */
-  skein: SlotSkein | undefined;
-}
 
 /** Runs one attempt and calls one of the runner's `end…` exactly once, now or later. */
 export interface AttemptPerformer {
@@ -67,16 +38,17 @@ export interface RunnerOptions {
   readonly wake: () => void;
   readonly performerOf: (job: SlotJob, runner: Runner) => AttemptPerformer;
   /** Called periodically between attempts. It may close the runner. */
-  readonly between: () => void;
+  readonly between: (runner: Runner) => void;
 }
 
-export class Runner {
+export class Runner implements AttemptHost {
   readonly outbox: SlotOutbox;
   readonly files: SlotFiles = new SlotFiles(this);
+  readonly #rows: RowBuffer;
   readonly #cells: Int32Array;
   readonly #wake: () => void;
   readonly #performerOf: (job: SlotJob, runner: Runner) => AttemptPerformer;
-  readonly #between: () => void;
+  readonly #between: (runner: Runner) => void;
   /** The last `job` message. */
   #told: SlotJob | undefined;
   /** The job of the attempt that started last, and what runs it. */
@@ -98,6 +70,7 @@ export class Runner {
 
   constructor(outbox: SlotOutbox, rows: RowBuffer, options: RunnerOptions) {
     this.outbox = outbox;
+    this.#rows = rows;
     this.#cells = rows.cells;
     this.#wake = options.wake;
     this.#performerOf = options.performerOf;
@@ -130,13 +103,16 @@ export class Runner {
     this.#betweenAt = 0;
   }
 
-  /** The attempt's way to the masters. `skeinOf(attempt).client()` is a client with its pass. */
-  skeinOf(attempt: RunnerAttempt): SlotSkein {
-    if (attempt.skein) return attempt.skein;
-    const traceparent = attempt.trace?.traceparent;
-    const skein = new SlotSkein({ name: attempt.job.name, traceparent, files: this.files });
-    if (attempt.abort || attempt !== this.#running) skein.end(attempt.abort?.reason);
-    return (attempt.skein = skein);
+  isRunning(attempt: object): boolean {
+    return attempt === this.#running;
+  }
+
+  within<T>(_attempt: RunnerAttempt, act: () => T): T {
+    return act();
+  }
+
+  filesOf(): SlotFiles {
+    return this.files;
   }
 
   serve(job: SlotJob): void {
@@ -146,34 +122,7 @@ export class Runner {
   }
 
   give(message: SlotGive): void {
-    const lines = Buffer.from(
-      message.inputs.buffer,
-      message.inputs.byteOffset,
-      message.inputs.length,
-    )
-      .toString("utf8")
-      .split("\n");
-    const jobs = this.#told ? jobsOf(message, this.#told) : [];
-    const isAmongJobs = jobs[0] !== jobs.at(-1);
-    jobs.forEach((job, i) => {
-      this.#queue.push({
-        seq: message.first + i,
-        job,
-        isAmongJobs,
-        task: message.tasks[i] ?? 0,
-        attempt: message.attempts[i] ?? 0,
-        fence: message.fences[i] ?? 0,
-        input: lines[i] ?? "",
-        pass: message.passes?.[i],
-        startedAt: 0,
-        abort: undefined,
-        onAbort: undefined,
-        trace: undefined,
-        round: message.round,
-        member: undefined,
-        skein: undefined,
-      });
-    });
+    for (const attempt of attemptsIn(message, this.#told)) this.#queue.push(attempt);
     this.#turn();
   }
 
@@ -185,16 +134,7 @@ export class Runner {
 
   abort(message: SlotAbort): void {
     const running = this.#running;
-    if (running?.seq === message.seq) {
-      if (running.abort) return;
-      running.abort = message;
-      // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
-      running.skein?.end(message.reason);
-      running.onAbort?.(message);
-      running.member?.abort?.(abortError(message));
-      this.files.aborted(message);
-      return;
-    }
+    if (running?.seq === message.seq) return abortRunning(running, message, this.files);
     const at = this.#queue.findIndex(
       (attempt, i) => i >= this.#head && attempt.seq === message.seq,
     );
@@ -204,7 +144,6 @@ export class Runner {
     this.#flushSoon();
   }
 
-  /** Ends an attempt that was aborted during loading, setup, or validation. Returns whether it was aborted. */
   endsUnstarted(attempt: RunnerAttempt): boolean {
     if (!attempt.abort) return false;
     if (this.#running !== attempt) return true;
@@ -214,9 +153,8 @@ export class Runner {
     return true;
   }
 
-  #sayUnstarted({ seq, code, reason }: SlotAbort, now: number): void {
-    const message = `${reason}; it had not started`;
-    this.outbox.row(seq, code, 0, errorJson({ name: "Cancelled", message }), now);
+  #sayUnstarted(abort: SlotAbort, now: number): void {
+    this.outbox.row(abort.seq, abort.code, 0, unstartedJson(abort), now);
   }
 
   /** Sets the running attempt's phase. */
@@ -307,7 +245,7 @@ export class Runner {
   #pause(): void {
     // Flush first so that the check does not delay any outcome.
     this.outbox.flush();
-    this.#between();
+    this.#between(this);
     this.#now = performance.now();
     this.#betweenAt = this.#now + betweenMs;
   }
@@ -323,11 +261,7 @@ export class Runner {
     attempt.startedAt = this.#now;
     // Reset the phase, in case the previous attempt ended during setup.
     this.enter(phase.run);
-    Atomics.store(this.#cells, cell.seq, attempt.seq);
-    if (Atomics.load(this.#cells, cell.awake) === 0) {
-      Atomics.store(this.#cells, cell.awake, 1);
-      this.#wake();
-    }
+    if (this.#rows.watch(attempt.seq)) this.#wake();
     if (attempt.round) void this.#startMember(attempt, attempt.round);
     else this.#performer?.perform(attempt);
   }
@@ -369,10 +303,4 @@ export class Runner {
       this.outbox.flush();
     });
   }
-}
-
-export function abortError({ reason }: SlotAbort): Error {
-  const error = new Error(reason);
-  error.name = "AbortError";
-  return error;
 }

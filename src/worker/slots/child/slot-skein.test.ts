@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { formatToken } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
-import type { SlotFiles } from "./slot-files.ts";
+import type { AttemptFiles } from "./slot-files.ts";
 import { SlotSkein } from "./slot-skein.ts";
 
 /** An attempt whose master refuses every request with this error. */
@@ -17,7 +17,7 @@ async function refusedWith(error: SkeinError): Promise<SlotSkein> {
   const url = `http://127.0.0.1:${(master.address() as AddressInfo).port}`;
   const pass = { job: 1, task: 0, attempt: 1 };
   const token = formatToken({ secret: new Uint8Array(32), pin: undefined, pass });
-  const files = { ask: async () => ({ url, token }) } as unknown as SlotFiles;
+  const files = { ask: async () => ({ url, token }) } as unknown as AttemptFiles;
   const attempt = new SlotSkein({ name: "film", traceparent: undefined, files });
   onTestFinished(() => {
     attempt.end();

@@ -11,7 +11,7 @@ import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
-import type { SlotFiles } from "./slot-files.ts";
+import type { AttemptFiles } from "./slot-files.ts";
 import { checkInBundle } from "./slot-module.ts";
 import { standIn } from "./stand-in.ts";
 
@@ -19,7 +19,7 @@ export interface SlotSkeinOptions {
   /** The name of the task or the service, for messages. */
   readonly name: string;
   readonly traceparent: string | undefined;
-  readonly files: SlotFiles;
+  readonly files: AttemptFiles;
   /** A replica has no result that could keep a file, so its `put` goes to the cluster. */
   readonly isReplica?: boolean;
 }

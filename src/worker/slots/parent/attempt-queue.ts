@@ -3,7 +3,7 @@
 // are sent to keep the process busy for a few milliseconds.
 
 import type { JobDescriptor } from "../../../protocol/messages.ts";
-import { endReason, endReasons } from "../../../protocol/model.ts";
+import { endReason, endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { AttemptLog } from "../../logs/attempt-log.ts";
 import type { SlotAttempt } from "../executor.ts";
 
@@ -21,6 +21,8 @@ export interface Verdict {
   readonly overSuccess: boolean;
   /** For `no_input`: the file that could not be had. */
   readonly hash?: string;
+  /** For an uncaught error in a shared slot: that error, with its stack. */
+  readonly error?: TaskError;
 }
 
 /** Stopping a systemd service signals all its processes. An attempt that fails then may run elsewhere. */

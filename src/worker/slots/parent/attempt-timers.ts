@@ -16,7 +16,7 @@ export interface TimersOptions {
   readonly onExpired: (entry: SentAttempt, verdict: Verdict) => void;
 }
 
-type Wait = "data" | "child";
+export type Wait = "data" | "child";
 
 export class AttemptTimers {
   readonly #options: TimersOptions;

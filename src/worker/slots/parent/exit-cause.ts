@@ -6,10 +6,15 @@ import { bystander, type SentAttempt } from "./attempt-queue.ts";
 import { errorItem, verdictItem } from "./outcome-items.ts";
 import type { ChildExit } from "./slot-child.ts";
 
-interface ExitCause {
+export interface ExitCause {
   readonly reason: EndReason;
   readonly message: string;
 }
+
+export const forcedCause: ExitCause = {
+  reason: endReasons.drained,
+  message: "its slot was stopped by force",
+};
 
 export interface ExitView {
   readonly exit: ChildExit;
@@ -30,15 +35,31 @@ export function exitItem(entry: SentAttempt, view: ExitView): SlotOutcome | unde
   if (entry.verdict) return verdictItem(entry, entry.verdict);
   // The attempt that used too much memory has finished, and the kill hit the next one.
   if (view.killedForMemory) return verdictItem(entry, bystander);
-  if (view.forced) {
-    const { code, name } = endReasons.drained;
-    return errorItem(entry, code, { name, message: "its slot was stopped by force" });
-  }
-  if (view.deliberate) return undefined;
-  const { reason, message } = exitCause(view);
-  const tail = view.stderr.slice(-2_000);
+  if (view.forced) return causeItem(entry, forcedCause, "");
+  return view.deliberate ? undefined : causeItem(entry, exitCause(view), view.stderr);
+}
+
+/** The outcome of an attempt that has died with a shared slot. */
+export function sharedExitItem(
+  entry: SentAttempt,
+  cause: ExitCause,
+  { isAlone, stderr, micros }: { isAlone: boolean; stderr: string; micros: number },
+): SlotOutcome {
+  if (entry.verdict) return verdictItem(entry, entry.verdict, micros);
+  if (isAlone || !cause.reason.charged)
+    return causeItem(entry, cause, isAlone ? stderr : "", micros);
+  return causeItem(entry, { ...cause, reason: endReasons.slotDied }, "", micros);
+}
+
+function causeItem(
+  entry: SentAttempt,
+  { reason, message }: ExitCause,
+  stderr: string,
+  micros = 0,
+): SlotOutcome {
+  const tail = stderr.slice(-2_000);
   const error = { name: reason.name, message, ...(tail === "" ? {} : { tail }) };
-  return errorItem(entry, reason.code, error);
+  return errorItem(entry, reason.code, error, micros);
 }
 
 export function exitCause(

@@ -56,10 +56,10 @@ export function unstartedItem(given: SlotAttempt, code: number): SlotOutcome {
 
 export function verdictItem(
   entry: SentAttempt,
-  { code, reason, hash }: Verdict,
+  { code, reason, hash, error: uncaught }: Verdict,
   micros = 0,
 ): SlotOutcome {
-  const error = {
+  const error = uncaught ?? {
     name: endReason(code).name,
     message: reason,
     ...(hash !== undefined && { hash }),
@@ -70,7 +70,8 @@ export function verdictItem(
 /** A verdict overrides the process's outcome, except that a success beats a late cancel. */
 export function rowItem(entry: SentAttempt, row: Row): SlotOutcome {
   const { verdict } = entry;
-  if (verdict?.hash !== undefined) return verdictItem(entry, verdict, row.micros);
+  if (verdict && (verdict.hash ?? verdict.error) !== undefined)
+    return verdictItem(entry, verdict, row.micros);
   if (!verdict || row.code === verdict.code || (row.code === 0 && !verdict.overSuccess)) {
     return outcomeItem(entry, row.code, row.micros, row.value);
   }

@@ -19,6 +19,7 @@ import { ProcessSlot } from "./process-slot.ts";
 import { lowerPriority } from "../shared/priority.ts";
 import { RealPipes } from "../shared/real-pipes.ts";
 import type { SandboxOptions } from "./sandbox.ts";
+import { SharedSlot } from "./shared-slot.ts";
 import { killLeftovers } from "./slot-folder.ts";
 import type { ForgetResults, IssuePass, OnUnstored } from "./slot-support.ts";
 import type { SlotSupport, StoreResult } from "./slot-support.ts";
@@ -89,7 +90,7 @@ export function createExecutor(options: ExecutorOptions): SlotExecutor {
 class ProcessExecutor implements SlotExecutor {
   readonly #options: ExecutorOptions;
   readonly #support: SlotSupport;
-  readonly #slots = new Set<ProcessSlot>();
+  readonly #slots = new Set<ProcessSlot | SharedSlot>();
   readonly #files = new Map<PayloadHash, Promise<string>>();
   readonly #retention: LogRetention;
   #onEmpty: (() => void) | undefined;
@@ -145,12 +146,12 @@ class ProcessExecutor implements SlotExecutor {
     for (const slot of this.#slots) this.#lower(slot);
   }
 
-  #lower(slot: ProcessSlot | undefined): void {
+  #lower(slot: ProcessSlot | SharedSlot | undefined): void {
     if (this.#yields && slot?.livePid !== undefined) lowerPriority(slot.livePid);
   }
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
-    let slot: ProcessSlot | undefined;
+    let slot: ProcessSlot | SharedSlot | undefined;
     // By now the slot has started all its threads, and it has not run a task yet.
     const onReady = () => {
       this.#lower(slot);
@@ -162,7 +163,8 @@ class ProcessExecutor implements SlotExecutor {
       if (this.#slots.size === 0) this.#onEmpty?.();
     };
     try {
-      slot = new ProcessSlot(job, id, { ...handlers, onReady, onExit }, this.#support);
+      const Kind = job.perSlot === undefined ? ProcessSlot : SharedSlot;
+      slot = new Kind(job, id, { ...handlers, onReady, onExit }, this.#support);
       this.#slots.add(slot);
       return slot;
     } catch (error) {

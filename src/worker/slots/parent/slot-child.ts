@@ -31,6 +31,7 @@ export interface SlotChildOptions {
   readonly cookie: string;
   /** MiB of heap; undefined means Node's own limit. */
   readonly heapMiB: number | undefined;
+  readonly isShared?: boolean;
   readonly pipes: RealPipes;
   /** The command that starts Node in a sandbox, if there is one. */
   readonly sandbox?: readonly string[] | undefined;
@@ -214,6 +215,7 @@ function startProcess(options: SlotChildOptions): Piped {
   const [heap, memory] =
     heapMiB === undefined ? [[], []] : [[`--max-old-space-size=${heapMiB}`], [String(heapMiB)]];
   const node = [process.execPath, "--enable-source-maps", ...heap, main, thread, ...memory];
+  if (options.isShared) node.push("shared");
   const [program = "", ...args] = [...sandbox, ...node];
   return pipes.spawn(program, args, {
     folder,

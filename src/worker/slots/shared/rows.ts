@@ -114,6 +114,14 @@ export class RowBuffer {
     this.count++;
   }
 
+  /** Tells the watchdog thread that an attempt runs. Returns true if the thread sleeps and must be woken. */
+  watch(seq: number): boolean {
+    Atomics.store(this.cells, cell.seq, seq);
+    if (Atomics.load(this.cells, cell.awake) === 1) return false;
+    Atomics.store(this.cells, cell.awake, 1);
+    return true;
+  }
+
   /** Lets the watchdog thread send the rows that were added so far. */
   share(): void {
     Atomics.store(this.cells, cell.pending, this.#length);

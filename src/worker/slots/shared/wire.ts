@@ -4,7 +4,7 @@
 
 import type { LayoutEntry } from "../../../protocol/data/layout.ts";
 import type { Round } from "../../../protocol/messages.ts";
-import type { Amounts, CommandCode, Labels } from "../../../protocol/model.ts";
+import type { Amounts, CommandCode, Labels, TaskError } from "../../../protocol/model.ts";
 import type { AttemptPass, SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
 
 // ── worker to slot ───────────────────────────────────────────────────────────────────────
@@ -117,7 +117,12 @@ export interface SlotStop {
   readonly kind: "stop";
 }
 
-export type ToSlot = SlotJob | SlotGive | SlotDrop | SlotAbort | SlotStop | SlotAnswer;
+/** Asks a shared slot for a `pong`, which shows that its event loop is not blocked. */
+export interface SlotPing {
+  readonly kind: "ping";
+}
+
+export type ToSlot = SlotPing | SlotJob | SlotGive | SlotDrop | SlotAbort | SlotStop | SlotAnswer;
 
 // ── slot to worker ───────────────────────────────────────────────────────────────────────
 
@@ -207,6 +212,17 @@ export interface SlotLeaving {
   readonly kind: "leaving";
   readonly reason: string;
 }
+
+/** What only a shared slot says. */
+export type SharedNews =
+  | { readonly kind: "pong" }
+  /** The module or the `setup` of the task with this name has begun to run, or has ended. */
+  | { readonly kind: "preparing"; readonly name: string; readonly phase: number }
+  | { readonly kind: "prepared"; readonly name: string; readonly isReady: boolean }
+  /** The slot should be recycled. */
+  | { readonly kind: "unfit"; readonly reason: string }
+  /** An uncaught error. `seq` is 0 if it belongs to no attempt. */
+  | { readonly kind: "broken"; readonly seq: number; readonly error: TaskError };
 
 export type FromSlot =
   | SlotReady

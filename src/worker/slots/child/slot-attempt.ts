@@ -1,0 +1,110 @@
+// An attempt inside a slot's process, and what its code needs from the main loop. There are two such loops:
+// slot-runner.ts runs one attempt at a time, and slot-sharing.ts runs many.
+
+import type { Member } from "../gang/member.ts";
+import type { AttemptPass } from "../shared/file-questions.ts";
+import { errorJson } from "../shared/task-errors.ts";
+import type { SlotAbort, SlotGive, SlotJob, SlotRound, SlotValue } from "../shared/wire.ts";
+import { jobsOf } from "../shared/wire.ts";
+import type { AttemptFiles, SlotFiles } from "./slot-files.ts";
+import type { SlotOutbox } from "./slot-outbox.ts";
+import { SlotSkein } from "./slot-skein.ts";
+import type { AttemptTrace } from "./slot-trace.ts";
+
+export interface RunnerAttempt {
+  readonly seq: number;
+  readonly job: SlotJob;
+  /** It came together with attempts of other jobs. */
+  readonly isAmongJobs: boolean;
+  readonly task: number;
+  readonly attempt: number;
+  readonly fence: number;
+  readonly input: string;
+  /** Only a command has its pass from the start. */
+  readonly pass?: AttemptPass | undefined;
+  /** When the task's own code began, by performance.now(). */
+  startedAt: number;
+  /** Set once the worker has asked to abort the attempt. */
+  abort: SlotAbort | undefined;
+  /** Called when that request arrives. */
+  onAbort: ((abort: SlotAbort) => void) | undefined;
+  /** The attempt's span, if the job is traced. */
+  trace: AttemptTrace | undefined;
+  /** Both are set for a member of a gang, the second before it is performed. */
+  readonly round: SlotRound | undefined;
+  member: Member | undefined;
+  /** Set once the task has asked for `ctx.skein`. */
+  skein: SlotSkein | undefined;
+}
+
+/** Only the first `end` or `endWithValue` of an attempt counts. */
+export interface AttemptHost {
+  readonly outbox: SlotOutbox;
+  readonly files: SlotFiles;
+  isRunning(attempt: RunnerAttempt): boolean;
+  /** Runs `act` so that what it prints belongs to the attempt. */
+  within<T>(attempt: RunnerAttempt, act: () => T): T;
+  filesOf(attempt: RunnerAttempt): AttemptFiles;
+  /** Ends an attempt that was aborted during loading, setup, or validation. Returns whether it was aborted. */
+  endsUnstarted(attempt: RunnerAttempt): boolean;
+  end(attempt: RunnerAttempt, code: number, value: string): void;
+  endWithValue(attempt: RunnerAttempt, result: Pick<SlotValue, "value" | "names">): void;
+}
+
+/** `told` is the last `job` message. */
+export function attemptsIn(message: SlotGive, told: SlotJob | undefined): RunnerAttempt[] {
+  const { buffer, byteOffset, length } = message.inputs;
+  const lines = Buffer.from(buffer, byteOffset, length).toString("utf8").split("\n");
+  const jobs = told ? jobsOf(message, told) : [];
+  const isAmongJobs = jobs[0] !== jobs.at(-1);
+  return jobs.map((job, i) => ({
+    seq: message.first + i,
+    job,
+    isAmongJobs,
+    task: message.tasks[i] ?? 0,
+    attempt: message.attempts[i] ?? 0,
+    fence: message.fences[i] ?? 0,
+    input: lines[i] ?? "",
+    pass: message.passes?.[i],
+    startedAt: 0,
+    abort: undefined,
+    onAbort: undefined,
+    trace: undefined,
+    round: message.round,
+    member: undefined,
+    skein: undefined,
+  }));
+}
+
+/** The attempt's way to the masters. `skeinOf(host, attempt).client()` is a client with its pass. */
+export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
+  if (attempt.skein) return attempt.skein;
+  const traceparent = attempt.trace?.traceparent;
+  const skein = new SlotSkein({
+    name: attempt.job.name,
+    traceparent,
+    files: host.filesOf(attempt),
+  });
+  if (attempt.abort || !host.isRunning(attempt)) skein.end(attempt.abort?.reason);
+  return (attempt.skein = skein);
+}
+
+export function abortRunning(attempt: RunnerAttempt, message: SlotAbort, files: SlotFiles): void {
+  if (attempt.abort) return;
+  attempt.abort = message;
+  // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
+  attempt.skein?.end(message.reason);
+  attempt.onAbort?.(message);
+  attempt.member?.abort?.(abortError(message));
+  files.aborted(message);
+}
+
+export function abortError({ reason }: SlotAbort): Error {
+  const error = new Error(reason);
+  error.name = "AbortError";
+  return error;
+}
+
+export function unstartedJson({ reason }: SlotAbort): string {
+  return errorJson({ name: "Cancelled", message: `${reason}; it had not started` });
+}
