@@ -5,6 +5,7 @@ import type { IncidentView, ReportView } from "../protocol/past/incident-routes.
 import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
 import type { OverviewView, SeriesView } from "../protocol/picture-views.ts";
 import type { PoolAnswer } from "../protocol/services/pool-routes.ts";
+import type { QueueActivityView } from "../protocol/summary-views.ts";
 import type { EventView, ListedAttemptView, MastersView, StatusView } from "../protocol/views.ts";
 import type { QueueDetailView, QueueView } from "../protocol/views.ts";
 import type { WorkerDetailView, WorkerView } from "../protocol/views.ts";
@@ -75,6 +76,11 @@ export interface ClusterClient {
   poolBeat(pool: string, beat: RouteBody<"poolBeat">, options?: CallOptions): Promise<PoolAnswer>;
   queues(query?: Partial<Query<"queues">>, options?: CallOptions): Promise<Page<QueueView>>;
   queue(queue: string, options?: CallOptions): Promise<QueueDetailView>;
+  /** The jobs that were submitted to queues and that ended there, and their backlog, over time. */
+  queueActivity(
+    query?: Partial<Query<"queueActivity">>,
+    options?: CallOptions,
+  ): Promise<QueueActivityView>;
   setQueue(queue: string, body: RouteBody<"setQueue">, options?: CallOptions): Promise<QueueView>;
 }
 
@@ -140,6 +146,7 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
     poolBeat: (pool, json, options) => ask("poolBeat", { params: { pool }, json }, options),
     queues: (query, options) => ask("queues", { query }, options),
     queue: (queue, options) => ask("queue", { params: { queue } }, options),
+    queueActivity: (query, options) => ask("queueActivity", { query }, options),
     setQueue: (queue, body, options) => ask("setQueue", { params: { queue }, json: body }, options),
   } satisfies ClusterClient;
 }

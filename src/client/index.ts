@@ -58,6 +58,12 @@ export type {
   SeriesView,
   StreamView,
 } from "../protocol/picture-views.ts";
+export type {
+  JobCountsView,
+  JobErrorsView,
+  JobFailure,
+  QueueActivityView,
+} from "../protocol/summary-views.ts";
 export type { IncidentView, ReportView } from "../protocol/past/incident-routes.ts";
 export type {
   ReplicaView,

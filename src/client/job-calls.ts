@@ -4,6 +4,7 @@ import type { SubmitInput } from "../protocol/job-spec.ts";
 import type { FoundRecord } from "../protocol/log-record.ts";
 import type { ErrorGroupsView, GridView, JobGraphView } from "../protocol/picture-views.ts";
 import type { StreamView } from "../protocol/picture-views.ts";
+import type { JobCountsView, JobErrorsView } from "../protocol/summary-views.ts";
 import type { BulkView, JobLogsView, JobView, ListedAttemptView } from "../protocol/views.ts";
 import type { TaskDetailView, TaskView, WhyView } from "../protocol/views.ts";
 import type { AskRequest, AskRoute, Page, Query, RouteBody, UncountedPage } from "./ask.ts";
@@ -50,6 +51,10 @@ export interface JobClient {
   ): Promise<{ readonly tasks: number }>;
   close(job: string, body?: RouteBody<"close">, options?: CallOptions): Promise<JobView>;
   jobs(query?: Partial<Query<"jobs">>, options?: CallOptions): Promise<Page<JobView>>;
+  /** Counts the jobs that match a filter, by state. */
+  jobCounts(query?: Query<"jobCounts">, options?: CallOptions): Promise<JobCountsView>;
+  /** Groups the failed jobs that match a filter by their errors. */
+  jobErrors(query?: Query<"jobErrors">, options?: CallOptions): Promise<JobErrorsView>;
   /** Gets one job. With `waitMs`, it first waits up to that long for the job to end. */
   job(
     job: string,
@@ -177,6 +182,8 @@ function submitBody(submit: SubmitInput | LinesSubmit): AskRequest<"submit"> {
 export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
   return {
     jobs: (query, options) => ask("jobs", { query }, options),
+    jobCounts: (query, options) => ask("jobCounts", { query }, options),
+    jobErrors: (query, options) => ask("jobErrors", { query }, options),
     job: (job, options = {}) => {
       const { waitMs } = options;
       return ask("job", { params: { job }, query: { wait: waitMs }, waitMs }, options);

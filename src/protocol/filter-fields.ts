@@ -3,6 +3,8 @@
 import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
 
 export const labelPrefix = "label.";
+/** Matches a value under any name. No label is called "*". */
+export const anyLabel = `${labelPrefix}*`;
 
 export type FieldKind =
   /** One of a fixed set of words. */
@@ -38,6 +40,8 @@ export const filterFields = {
     asks: flag,
     unique: text,
     schedule: text,
+    /** The group of a failed job's first failure, as `GET /v1/jobs:errors` names it. */
+    error: text,
   },
   tasks: { state: words(...shownTaskStates), worker: text, reason: text, asks: flag },
   attempts: { state: words(...attemptStates), worker: text, reason: text },

@@ -3,7 +3,7 @@
 //
 //   filter  = term { space term }                    all must match; an empty filter matches everything
 //   term    = [ "!" ] field ":" values               equal to any of the values
-//           | [ "!" ] "label." name "=" values
+//           | [ "!" ] "label." name "=" values          the name "*" stands for any label
 //           | [ "!" ] field ( ">" | "<" ) moment     later or earlier
 //   values  = value { "," value }
 //   value   = text without spaces, commas, or quotes, or a JSON string: "night shift, Berlin"
@@ -16,6 +16,7 @@
 import { exactTime, midnightOf, timeAgo } from "./data/time.ts";
 import { SkeinError } from "./errors.ts";
 import {
+  anyLabel,
   filterFields,
   isTerm,
   labelPrefix,
@@ -270,25 +271,24 @@ export function filterText(terms: readonly Term[]): string {
     .join(" ");
 }
 
-/** Whether all terms match. `valueOf` returns a field's value (times in ms), or null if it has none. */
-export function holds(
-  terms: readonly Term[],
-  valueOf: (field: string) => string | number | null | undefined,
-): boolean {
-  return terms.every((term) => termHolds(term, valueOf(term.field) ?? null) !== term.not);
+/** Times are in ms. Of several values, one must match. */
+export type FieldValue = string | number | readonly string[] | null | undefined;
+
+/** Whether all terms match. `valueOf` returns null or undefined for a field that has no value. */
+export function holds(terms: readonly Term[], valueOf: (field: string) => FieldValue): boolean {
+  return terms.every((term) => termHolds(term, valueOf(term.field)) !== term.not);
 }
 
-function termHolds(term: Term, value: string | number | null): boolean {
-  if (value === null) return false;
+function termHolds(term: Term, value: FieldValue): boolean {
+  if (value === null || value === undefined) return false;
+  if (typeof value === "object") return value.some((one) => termHolds(term, one));
   if (term.kind === "is") return term.values.includes(String(value));
   return term.kind === "after" ? Number(value) > term.at : Number(value) < term.at;
 }
 
 /** The value of the label that a field names. Inherited properties such as "constructor" do not count. */
-export function labelOf(
-  labels: Readonly<Record<string, string>>,
-  field: string,
-): string | undefined {
+export function labelOf(labels: Readonly<Record<string, string>>, field: string): FieldValue {
+  if (field === anyLabel) return Object.values(labels);
   const name = field.slice(labelPrefix.length);
   return Object.hasOwn(labels, name) ? labels[name] : undefined;
 }

@@ -239,7 +239,7 @@ export const limits = {
    */
   archiveMs: 30 * 24 * 3_600_000,
   /**
-   * The archive's size on disk.
+   * The archive's size on disk. `--archive` changes it.
    * @reached The oldest jobs are forgotten.
    * @user
    */

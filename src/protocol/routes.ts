@@ -19,6 +19,7 @@ import type { Route } from "./route.ts";
 import { scheduleRoutes } from "./schedules/schedule-routes.ts";
 import { poolRoutes } from "./services/pool-routes.ts";
 import { serviceRoutes } from "./services/service-routes.ts";
+import { summaryRoutes } from "./routes/summary-routes.ts";
 import { submitRoutes } from "./routes/submit-routes.ts";
 import {
   eventSchema,
@@ -133,7 +134,12 @@ export const routes = {
     path: "/v1/jobs",
     may: may.view,
     summary: "Jobs, newest first unless sort=created",
-    query: listQuery({ ...pageQuery, sort: z.enum(["-created", "created"]).default("-created") }),
+    query: listQuery({
+      ...pageQuery,
+      sort: z.enum(["-created", "created"]).default("-created"),
+      /** Adds `inputText` and `error` to the jobs. */
+      preview: flag,
+    }),
     answer: page(jobSchema),
   },
   job: {
@@ -475,6 +481,7 @@ export const routes = {
   ...drillRoutes,
   ...whatIfRoutes,
   ...pictureRoutes,
+  ...summaryRoutes,
   ...incidentRoutes,
   ...tokenRoutes,
 } as const satisfies Record<string, Route>;

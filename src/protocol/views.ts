@@ -4,6 +4,7 @@ import { z } from "zod";
 import { eventKinds, eventLevels } from "./event.ts";
 import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
 import { serviceStates } from "./services/service-views.ts";
+import { jobFailureSchema } from "./summary-views.ts";
 
 export const counts = z.object({
   waiting: z.int(),
@@ -72,6 +73,10 @@ export const jobSchema = z.object({
   schedule: z.string().optional(),
   /** Set for a gang. `round` is 0 until it has started. */
   gang: z.object({ size: z.int(), round: z.int() }).optional(),
+  /** In a list with `preview`: the start of the first input as JSON. Absent for null and for a stored value. */
+  inputText: z.string().optional(),
+  /** In a list with `preview`: the first task that failed, or else the first failed attempt of an unfinished job. */
+  error: jobFailureSchema.optional(),
 });
 export type JobView = z.infer<typeof jobSchema>;
 

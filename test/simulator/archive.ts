@@ -106,7 +106,7 @@ export class SimArchive implements Pick<Archive, "add"> {
     const ids = new Map<number, string>();
     const ends = new Map<string, string>();
     for (const event of this.events()) {
-      if (event.kind === "job") ids.set(event.number, event.id);
+      if (event.kind === "job") ids.set(event.job, event.facts.id);
       else if (event.kind === "jobEnded") ends.set(ids.get(event.job) ?? "", event.state);
     }
     return ends;

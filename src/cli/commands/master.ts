@@ -16,7 +16,7 @@ import {
   listenForShutdown,
 } from "../daemon/daemon.ts";
 import type { LogFlags } from "../daemon/daemon.ts";
-import { historyBytesOf, historyOption, type HistoryFlag } from "../daemon/history-flag.ts";
+import { spaceBytes, spaceOptions, type SpaceFlags } from "../daemon/space-flags.ts";
 import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import {
@@ -30,7 +30,7 @@ import { homePath } from "../text/render.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
 import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
 
-export interface MasterOptions extends LogFlags, ListenFlags, HistoryFlag {
+export interface MasterOptions extends LogFlags, ListenFlags, SpaceFlags {
   readonly data?: string;
   readonly host?: string;
   readonly port?: number;
@@ -57,7 +57,7 @@ export function defineMaster(master: Command, cli: Cli): void {
   ]);
   ownedOption(
     logOptions(
-      historyOption(listenOptions(jsonOption(master, "when ready, print one line of JSON")))
+      spaceOptions(listenOptions(jsonOption(master, "when ready, print one line of JSON")))
         .option("--data <dir>", "data directory: journal, token, archive (SKEIN_DATA)")
         .option(
           "--journal <url>",
@@ -175,8 +175,16 @@ function settingsOf(options: MasterOptions) {
   const advertise = options.advertise?.split(",")[0]?.trim() || undefined;
   const place = { listen, host, port, nextPort, advertise, certFile, keyFile };
   const join = options.join?.flatMap(parseMasters);
-  const historyBytes = historyBytesOf(options);
-  return { ...place, newKey, id, journalUrl, join, allowHosts, strictQueues, historyBytes };
+  return {
+    ...place,
+    newKey,
+    id,
+    journalUrl,
+    join,
+    allowHosts,
+    strictQueues,
+    ...spaceBytes(options),
+  };
 }
 
 /** Environment variables that speed up tests. They are not supported settings. */

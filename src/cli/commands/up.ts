@@ -15,7 +15,7 @@ import type { ShutdownRequests } from "../daemon/daemon.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration, plural } from "../../protocol/text.ts";
-import { historyOption, historyWords, type HistoryFlag } from "../daemon/history-flag.ts";
+import { spaceOptions, spaceWords, type SpaceFlags } from "../daemon/space-flags.ts";
 import { drainMs, LaptopCluster } from "../daemon/laptop-cluster.ts";
 import {
   checkSharedFlags,
@@ -31,7 +31,7 @@ import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
 
-interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, HistoryFlag {
+interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, SpaceFlags {
   readonly logLevel: string;
   readonly data?: string;
   readonly port: number;
@@ -87,7 +87,7 @@ export function defineUp(up: Command, cli: Cli): void {
         .argParser(wholeNumber(3))
         .hideHelp(),
     );
-  limitOptions(sandboxOptions(historyOption(listenOptions(up))));
+  limitOptions(sandboxOptions(spaceOptions(listenOptions(up))));
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     runUp(options, cli),
   );
@@ -128,7 +128,7 @@ class Up {
       joinedId,
       workerWords: [...(options.workerWords ?? []), ...wordsForWorkers(options)],
       listening: options,
-      masterWords: [...historyWords(options), ...(options.removeData ? ["--tell-unfinished"] : [])],
+      masterWords: [...spaceWords(options), ...(options.removeData ? ["--tell-unfinished"] : [])],
       masters: options.masters,
       workers,
       // A cluster on any free port, as in a test, must not take the gateway's usual port either.
@@ -264,7 +264,7 @@ class Up {
         [
           `skein master ${only} --port ${new URL(url).port}`,
           ...listenWords(this.#options),
-          ...historyWords(this.#options),
+          ...spaceWords(this.#options),
         ].join(" "),
       ]);
     }

@@ -133,7 +133,11 @@ export class ApiWorld {
       version: "0.0.0",
       settings: { strictQueues: false, allowedHosts: ["127.0.0.1", "localhost"] },
       dir: folder,
-      stores: { ...stores, retentionClock: { wall, latest: wall } } as never,
+      stores: {
+        ...stores,
+        archiveBytesMax: limits.archiveBytesMax,
+        retentionClock: { wall, latest: wall },
+      } as never,
       usage: { usage, dispatchMax: () => 20_000 },
       log,
       others: () => [],

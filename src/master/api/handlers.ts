@@ -40,6 +40,7 @@ import { handleRetryJob } from "./jobs/retry.ts";
 import { handleSubmitJobs } from "./jobs/submit-group.ts";
 import { handleWaitJobs } from "./jobs/wait-jobs.ts";
 import { handleSubmit } from "./jobs/submit.ts";
+import { handleJobCounts, handleJobErrors, handleQueueActivity } from "./jobs/summaries.ts";
 import { handleJobLogs } from "./logs/job-logs.ts";
 import { handlePushLogs } from "./logs/push-logs.ts";
 import { handleLogs } from "./logs/task-logs.ts";
@@ -80,6 +81,8 @@ const handlers = {
   part: handlePart,
   close: handleClose,
   jobs: handleJobs,
+  jobCounts: handleJobCounts,
+  jobErrors: handleJobErrors,
   job: handleJob,
   cancelJob: handleCancelJob,
   retryJob: handleRetryJob,
@@ -140,6 +143,7 @@ const handlers = {
   queues: handleQueues,
   queue: handleQueue,
   setQueue: handleSetQueue,
+  queueActivity: handleQueueActivity,
   series: handleSeries,
   whatIf: handleWhatIf,
 

@@ -4,12 +4,11 @@
 import { keepsAudit } from "../../core/audit.ts";
 import type { Effect } from "../../core/effect.ts";
 import { isAsking } from "../../core/flows/asks.ts";
-import { labelsOf } from "../../core/jobs/kinds.ts";
 import type { Note } from "../../core/note.ts";
 import type { State } from "../../core/state.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "../storage/archive/archive.ts";
-import { encodeJob } from "../storage/archive/job-json.ts";
+import { factsOf } from "../storage/archive/job-json.ts";
 import { noteWords } from "../storage/archive/timeline/timeline-words.ts";
 import type { Hub } from "./hub.ts";
 
@@ -18,6 +17,9 @@ export interface FedBatch {
   readonly wall: number;
   readonly effects: readonly Effect[];
 }
+
+/** The feature level from which every master can open an archive that has only narrow rows. */
+const narrowArchiveLevel = 7;
 
 /** Archives a batch. The position of an effect is its batch's index and its own place in it. */
 export function feedArchive(state: State, batch: FedBatch, archive: Pick<Archive, "add">): void {
@@ -34,12 +36,14 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     case "jobCreated": {
       const job = state.jobs.get(effect.job);
       if (!job) return undefined;
-      const { number, id, spec, createdWall: created } = job;
-      const { queue, task, by } = spec;
-      const labels = labelsOf(job);
-      const json = encodeJob(job);
-      const audited = keepsAudit(state);
-      return { kind: "job", number, id, queue, labels, task, by, audited, created, json };
+      const allNew = state.featureLevel >= narrowArchiveLevel;
+      return {
+        kind: "job",
+        job: job.number,
+        facts: factsOf(job),
+        audited: keepsAudit(state),
+        allNew,
+      };
     }
     case "inputs": {
       const { job, first, count, bytes } = effect;
@@ -71,8 +75,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     case "jobEnded": {
       const job = state.jobs.get(effect.job);
       if (!job || job.ended === "") return undefined;
-      const json = encodeJob(job);
-      return { kind: "jobEnded", job: effect.job, state: job.ended, json };
+      return { kind: "jobEnded", job: effect.job, state: job.ended, facts: factsOf(job) };
     }
     case "retired":
       return { kind: "retired", job: effect.job };

@@ -57,6 +57,7 @@ export interface Master {
   // Storage
   readonly journal: Journal;
   readonly archive: Archive;
+  readonly archiveBytesMax: number;
   readonly history: History;
   readonly payloads: PayloadStore;
   readonly snapshots: SnapshotKeeper;
@@ -127,7 +128,14 @@ export interface Master {
 
 export type Stores = Pick<
   Master,
-  "journal" | "archive" | "history" | "payloads" | "snapshots" | "logStore" | "retentionClock"
+  | "journal"
+  | "archive"
+  | "archiveBytesMax"
+  | "history"
+  | "payloads"
+  | "snapshots"
+  | "logStore"
+  | "retentionClock"
 >;
 
 export interface MasterSettings {

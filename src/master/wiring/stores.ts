@@ -8,6 +8,7 @@ import { openConservativeClock } from "../../lib/conservative-clock.ts";
 import { readJoinedMaster, writeJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
 import type { Log } from "../../lib/log.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
+import { limits } from "../../protocol/limits.ts";
 import { catchUp, copySnapshot } from "../deciding/recovery/catch-up.ts";
 import { onceEngineAnswers } from "../deciding/recovery/engine-wait.ts";
 import { checkJournal, copyFiles, copyPayloads } from "../deciding/recovery/first-copy.ts";
@@ -19,6 +20,7 @@ import { knownMasters } from "../storage/disk/known-masters.ts";
 import { retentionOf } from "../storage/history/history-size.ts";
 import { openHistory } from "../storage/history/history.ts";
 import { openLogStore } from "../storage/logs/log-store.ts";
+import { rememberedSize } from "../storage/remembered-size.ts";
 import { SnapshotKeeper } from "../storage/snapshots/snapshot-keeper.ts";
 import { recentSnapshots } from "../storage/snapshots/snapshots.ts";
 import type { Master, Stores } from "./parts.ts";
@@ -35,6 +37,8 @@ export interface StoreOptions {
   readonly join?: readonly string[] | undefined;
   /** The disk space of the history. It replaces the limit of age, and the master remembers it. */
   readonly historyBytes?: number | undefined;
+  /** The disk space of the archive. The master remembers it. */
+  readonly archiveBytes?: number | undefined;
   /** How much the journal grows between snapshots. */
   readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
   /** Aborts a start that is waiting for the journal's engine. */
@@ -75,6 +79,8 @@ export async function openStores(
 ): Promise<Stores> {
   const { log } = options;
   const retain = retentionOf(dir.own, options.historyBytes, log);
+  const archiveBytesMax =
+    rememberedSize(dir.own, "archive", options.archiveBytes, log) ?? limits.archiveBytesMax;
   const journalUrl = journalUrlOf(dir, options.journalUrl);
   const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
   for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
@@ -119,7 +125,16 @@ export async function openStores(
   const logStore = opening.use(
     await openLogStore({ dir: join(dir.own, "logs"), log, retentionClock }),
   );
-  return { journal, archive, history, payloads, snapshots, logStore, retentionClock };
+  return {
+    journal,
+    archive,
+    archiveBytesMax,
+    history,
+    payloads,
+    snapshots,
+    logStore,
+    retentionClock,
+  };
 }
 
 /** A master that has joined copies the large values only once it has loaded the state, which names them. */

@@ -9,6 +9,11 @@ export const pastLimits = {
    */
   historyBytesMin: 64 * 1024 * 1024,
   /**
+   * The least that `--archive` accepts. Programs read results from the archive.
+   * @reached The option is refused.
+   */
+  archiveBytesMin: 16 * 1024 * 1024,
+  /**
    * The share of the history's space that one compressed snapshot may take. The rest is for batches.
    * @reached It is not kept. Once the space is full, the history begins at the older of the two newest
    * snapshots.

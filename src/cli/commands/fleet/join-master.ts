@@ -13,7 +13,7 @@ import { writeJournalUrl } from "../../../lib/journal-file.ts";
 import type { JoinedView } from "../../../protocol/access/token-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashOfToken } from "../../connection/invitation.ts";
-import { historyOption, type HistoryFlag } from "../../daemon/history-flag.ts";
+import { spaceOptions, type SpaceFlags } from "../../daemon/space-flags.ts";
 import { listenOptions, type ListenFlags } from "../../daemon/listen-flags.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { wholeNumber } from "../../invocation/options.ts";
@@ -21,7 +21,7 @@ import type { Offer } from "../../joining/redeem.ts";
 import { chooseWords, processFlags, wordsExcept } from "../../joining/worker-words.ts";
 import { usageError } from "../../text/errors.ts";
 
-interface MasterFlags extends ListenFlags, HistoryFlag {
+interface MasterFlags extends ListenFlags, SpaceFlags {
   readonly port?: number;
   readonly workers?: number;
 }
@@ -34,7 +34,16 @@ export interface MasterJoin {
   readonly command: Command;
 }
 
-const masterFlags = ["workers", "port", "listen", "advertise", "cert", "key", "history"] as const;
+const masterFlags = [
+  "workers",
+  "port",
+  "listen",
+  "advertise",
+  "cert",
+  "key",
+  "history",
+  "archive",
+] as const;
 
 export function masterOptions(join: Command): Command {
   const listening = listenOptions(
@@ -43,7 +52,7 @@ export function masterOptions(join: Command): Command {
       .option("--workers <n>", "worker processes beside it (default: 1)", wholeNumber(0, 64))
       .option("--port <port>", "port (default: 7420; a worker: 7421)", wholeNumber(0, 65_535)),
   );
-  return historyOption(listening);
+  return spaceOptions(listening);
 }
 
 /** A worker would otherwise ignore these options without a word. */
@@ -84,8 +93,8 @@ export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void>
   const words = wordsExcept(command, [...masterFlags, ...processFlags]);
   const workerWords = chooseWords(words, joined.workerWords, (text) => cli.say(text));
   const masters = [...new Set([url ?? [], joined.masters].flat())];
-  // The master remembers the history's size. A second copy could undo a later `skein master --history`.
-  const { history: _, ...remembered } = flags;
+  // The master remembers both sizes. A second copy could undo a later `skein master --history`.
+  const { history: _, archive: __, ...remembered } = flags;
   writeJoinedMaster(dataDir, { ...joined, id, masters, flags: remembered, workerWords });
   checkCertificates(dataDir);
   const hasLevel = command.getOptionValueSource("logLevel") === "cli";

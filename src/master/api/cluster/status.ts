@@ -7,6 +7,7 @@ import { serviceState } from "../../../core/services/status.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { clientProtocol } from "../../../protocol/messages.ts";
 import { drillQueue, servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import { lasting, plural } from "../../../protocol/text.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
@@ -35,7 +36,7 @@ export async function handleStatus({ master }: ApiContext): Promise<StatusView> 
 }
 
 function statusView(master: Master, state: State, time: number): StatusView {
-  const { identity, journal, loop, archive } = master;
+  const { identity, journal, loop } = master;
   const { journal: recordedJournal, leader, ...counts } = recordedStatus(state);
   return {
     verdict: healthVerdict(master, state, time),
@@ -55,7 +56,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
     masters: othersOf(master, state),
     survives: survives(master),
     ...counts,
-    archive: { watermark: archive.watermark },
+    archive: archiveView(master),
     ...historyView(master.history),
   };
 }
@@ -81,6 +82,19 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
     stateBytes: state.bytes,
     snapshot: state.snapshotIndex > 0 ? { index: state.snapshotIndex } : null,
   };
+}
+
+export function archiveView({
+  archive,
+  archiveBytesMax: bytesMax,
+  retentionClock,
+}: Master): StatusView["archive"] {
+  const { bytes, prunedUntil } = archive.extent;
+  // After the size was raised, the archive covers too little for a while, but its size no longer cuts it.
+  const cutBySize =
+    prunedUntil > retentionClock.wall() - limits.archiveMs && bytes > 0.9 * bytesMax;
+  const since = prunedUntil > 0 && { since: new Date(prunedUntil).toISOString() };
+  return { watermark: archive.watermark, bytes, bytesMax, ...since, cutBySize };
 }
 
 function historyView(history: Master["history"]): Pick<StatusView, "history"> {

@@ -7,7 +7,7 @@ import type { State, Worker } from "../../../core/state.ts";
 import { delay } from "../../../lib/abort.ts";
 import { iso } from "../../../lib/clock.ts";
 import { may } from "../../../protocol/access/may.ts";
-import { holds, labelOf } from "../../../protocol/filter.ts";
+import { holds, labelOf, type FieldValue } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { AnyItem } from "../../../protocol/past/moment-views.ts";
@@ -68,7 +68,7 @@ function viewOf(master: Master, state: State, worker: Worker): WorkerView {
   };
 }
 
-function valueOf(worker: Worker, field: string): string | undefined {
+function valueOf(worker: Worker, field: string): FieldValue {
   const { labels, pool } = worker.info;
   if (field.startsWith(labelPrefix)) return labelOf(labels, field);
   return { state: shownState(worker), pool }[field];

@@ -5,7 +5,13 @@ import { labelsOf } from "../../../core/jobs/kinds.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { holds, labelOf, type IsTerm, type Term } from "../../../protocol/filter.ts";
+import {
+  holds,
+  labelOf,
+  type FieldValue,
+  type IsTerm,
+  type Term,
+} from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
 import type { EndState, JobState } from "../../../protocol/model.ts";
@@ -16,6 +22,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { findJob, seeJob } from "./lookup.ts";
+import { withPreviews } from "./previews.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 export const liveStates = jobStates.filter((state) => !isEndState(state));
@@ -24,7 +31,9 @@ export async function handleJobs(
   context: ApiContext,
   call: Call<"jobs">,
 ): Promise<ListPage<JobView>> {
-  return listJobs(context, call.query);
+  const page = await listJobs(context, call.query);
+  if (!call.query.preview) return page;
+  return { ...page, items: await withPreviews(context.master.archive, page.items) };
 }
 
 export async function listJobs(
@@ -97,7 +106,7 @@ export const wholeId = /^[0-9a-f]{16}$/;
  * Brings `parent` and `child` into the form that the archive indexes.
  * @throws SkeinError `not_found` or `ambiguous` for a prefix that does not name one job
  */
-async function resolveTerms(context: ApiContext, terms: readonly Term[]): Promise<Term[]> {
+export async function resolveTerms(context: ApiContext, terms: readonly Term[]): Promise<Term[]> {
   const resolved: Term[] = [];
   for (const term of terms) {
     if (term.kind === "is" && term.field === "parent") {
@@ -164,7 +173,7 @@ async function findJobs(
 }
 
 /** The part of a filter that is for ended jobs. Only the state knows which jobs ask, and one that has ended never does. */
-function ofArchive(terms: readonly Term[], states: readonly JobState[]) {
+export function ofArchive(terms: readonly Term[], states: readonly JobState[]) {
   const onAsks = terms.filter(({ field }) => field === "asks");
   return {
     terms: terms.filter(({ field }) => field !== "asks"),
@@ -218,7 +227,7 @@ export function fitsTerms(job: Job, terms: readonly Term[]): boolean {
   return holds(terms, (field) => valueOf(job, field));
 }
 
-function valueOf(job: Job, field: string): string | number | null | undefined {
+function valueOf(job: Job, field: string): FieldValue {
   const { spec, createdWall } = job;
   if (field === "child") return String(spec.childOf !== undefined);
   if (isTrait(field)) return traitsOf(spec)[field];

@@ -2,6 +2,7 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import type { Job, State } from "../../../core/state.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import { isEndState, jobStates } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -34,8 +35,21 @@ const leftOut =
   "This list has the jobs that were unfinished at that moment or had ended recently. " +
   "Jobs that had ended earlier are in the list without a moment.";
 
-export function jobsThen(state: State, query: ListQuery, wall: number): ListPage<JobView> {
+export function jobsThen(
+  state: State,
+  query: ListQuery & { readonly preview?: boolean | undefined },
+  wall: number,
+): ListPage<JobView> {
   const listing = readJobsListing(query, wall);
+  if (query.preview || listing.terms.some(({ field }) => field === "error")) {
+    throw new SkeinError(
+      "bad_request",
+      "A past moment does not have the inputs and errors of jobs.",
+      {
+        hint: "Leave out the moment, or else `preview` and the filter's term `error`.",
+      },
+    );
+  }
   const all = listing.terms.map((term) => withWholeIds(state, term));
   const { terms, states } = splitStates(all, jobStates);
   const sign = query.sort === "created" ? 1 : -1;

@@ -14,7 +14,7 @@ import { taskCommandOf } from "../tasks/command-line.ts";
 import { isByWorker } from "../tasks/filter.ts";
 import { foundPage, readSearch } from "../tasks/find.ts";
 import { inputOf } from "../tasks/get.ts";
-import { previewOf } from "../tasks/input-preview.ts";
+import { previewOf } from "../jobs/previews.ts";
 import { pageInState, readTasksListing } from "../tasks/list.ts";
 import { inputLine, noSuchTask, recordedTaskView, type TaskSight } from "../tasks/view.ts";
 import { whyView } from "../tasks/why.ts";

@@ -1,12 +1,10 @@
 // Adds a preview of each task's input to a list, because people look for "the task for order 4711".
 
-import { shownInput } from "../../../protocol/data/decode.ts";
-import { mayHaveTags } from "../../../protocol/data/values.ts";
-import { isReferenceLine, splitLines } from "../../../protocol/lines.ts";
+import { splitLines } from "../../../protocol/lines.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
+import { previewOf } from "../jobs/previews.ts";
 
-const charsMax = 200;
 /** Tasks that are at most this far apart share one archive read. */
 const gapMax = 16;
 /** The most archive reads for one page. The remaining tasks get no preview. */
@@ -49,13 +47,4 @@ function runsOf(tasks: readonly number[]): Run[] {
     else runs.push({ first: task, last: task });
   }
   return runs;
-}
-
-/** Returns undefined for a command without an input, and for a reference. */
-export function previewOf(line: Uint8Array): string | undefined {
-  if (isReferenceLine(line)) return undefined;
-  // A character has at most four bytes. A truncated character is dropped.
-  const start = Buffer.from(line.subarray(0, 4 * charsMax)).toString("utf8");
-  const text = mayHaveTags(start) ? shownInput(Buffer.from(line).toString()) : start;
-  return text === "null" ? undefined : text.slice(0, charsMax).replace(/\uFFFD$/, "");
 }

@@ -6,9 +6,10 @@ import { afterEach, describe, expect, test } from "vitest";
 import { parseFilter } from "../../../protocol/filter.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import type { Archive, ArchiveEvent, JobsQuery, TimelineQuery } from "./archive.ts";
-import { archiveCases, jobEvent, outcome, type ArchiveUnderTest } from "./conformance.fixture.ts";
+import { archiveCases, outcome, type ArchiveUnderTest } from "./conformance.fixture.ts";
 import { noteEvent, timelineCases } from "./conformance-timeline.fixture.ts";
 import { listCases } from "./conformance-lists.fixture.ts";
+import { endEvent, jobEvent, type TestJob } from "./job-events.fixture.ts";
 import { MemoryArchive, MemoryArchiveDisk } from "./memory-archive.fixture.ts";
 import { openArchive } from "./sqlite/sqlite-archive.ts";
 
@@ -53,13 +54,16 @@ type Step =
   | { kind: "inputs"; job: number; first: number; count: number }
   | { kind: "blocks"; job: number; index: number; bytesMax: number }
   | { kind: "ended"; job: number; limit: number }
+  | { kind: "attempts"; of: { job: number } | { worker: string } }
+  | { kind: "summaries"; terms: JobsQuery["terms"] }
   | { kind: "span"; index: number; limit: number }
   | { kind: "timeline"; query: TimelineQuery };
 
 const queues = ["film", "night"];
 const states = ["succeeded", "failed", "cancelled"] as const;
-const jobsMax = 4;
-const job = fc.integer({ min: 1, max: jobsMax });
+/** They lie in three spans of the index. */
+const jobNumbers = [1, 65_535, 65_536, 200_002];
+const job = fc.constantFrom(...jobNumbers);
 const farTasks = [255, 256, 257, 2047, 2048, 131_071, 131_072, 1_048_576, 9_999_999];
 /** A few nearby tasks and some distant ones, so that blocks land in bins of all sizes. */
 const task = fc.oneof(fc.integer({ min: 0, max: 30 }), fc.constantFrom(...farTasks));
@@ -70,6 +74,7 @@ const someTerms = [
   ...["label.a=0", "label.a=1", "label.a=0,1", "label.b=x", "label.b=x,y"],
   ...["created>1970-01-01T00:00:01Z", "ended<1970-01-01T00:00:00.005Z"],
   ...["ended>1970-01-01T00:00:00.005Z", "task:cut", "by:ana,token"],
+  ...["label.*=x", "label.*=1,x", "child:true", "parent:p", "created<1970-01-01T00:08:00Z"],
 ];
 const termsOf = (filter: string) => parseFilter("jobs", filter, 0);
 
@@ -169,6 +174,7 @@ interface Seed {
 }
 
 interface Known {
+  readonly job: TestJob;
   lines: number;
   readonly done: Set<number>;
   ended: boolean;
@@ -183,10 +189,19 @@ class Scenario {
     const { job: number, tasks, value, code } = seed;
     const state = this.#known.get(number);
     if (!state) {
-      this.#known.set(number, { lines: 0, done: new Set(), ended: false, retired: false });
       const queue = queues[code % 2] ?? "film";
       const labels = { a: String(number % 2), ...(code > 1 ? { b: "x" } : {}) };
-      return [jobEvent(number, { queue, labels, created: number * 7 })];
+      const own = code === 13 ? { childOf: { job: "p", task: 0 } } : {};
+      // Until a job says that all masters are new, the archive also keeps the tables of old versions.
+      const made = { queue, labels, own, created: number * 7, allNew: seed.what > 1 };
+      this.#known.set(number, {
+        job: made,
+        lines: 0,
+        done: new Set(),
+        ended: false,
+        retired: false,
+      });
+      return [jobEvent(number, made)];
     }
     // A retired job gets no more events, and may already be pruned.
     if (state.retired) return [];
@@ -195,7 +210,7 @@ class Scenario {
       if (state.retired) return [{ kind: "retired", job: number }];
       state.ended = true;
       const end = states[code % 3] ?? "failed";
-      return [{ kind: "jobEnded", job: number, state: end, json: `{"n":${n}}` }];
+      return [endEvent(number, end, { ...state.job, tasks: n })];
     }
     if (seed.what === 1) {
       const count = tasks.length;
@@ -234,7 +249,8 @@ function allQuestions(): Step[] {
   }
   for (const index of [0, 5, 20]) steps.push({ kind: "span", index, limit: index === 0 ? 500 : 3 });
   steps.push({ kind: "prune", bytesMax: 1e9, rowsMax: 5 }, { kind: "span", index: 0, limit: 500 });
-  for (let each = 1; each <= jobsMax; each++) {
+  for (const each of jobNumbers) {
+    steps.push({ kind: "attempts", of: { job: each } });
     for (const far of farTasks) steps.push({ kind: "task", job: each, task: far });
     for (const from of [0, 250, 131_000, 9_999_000]) {
       steps.push({ kind: "results", job: each, from, count: 4096, bytesMax: 1e6 });
@@ -255,6 +271,8 @@ function allQuestions(): Step[] {
       steps.push({ kind: "jobs", query: asked });
     }
   }
+  for (const filter of ["", "label.a=1"]) steps.push({ kind: "summaries", terms: termsOf(filter) });
+  steps.push({ kind: "attempts", of: { worker: "w" } });
   return steps;
 }
 
@@ -264,6 +282,15 @@ async function ask(archive: Archive, step: Step): Promise<unknown> {
       return [await archive.prune(step), (await archive.usage()).bytes];
     case "jobs":
       return archive.jobs(step.query);
+    case "attempts":
+      return (await archive.endedAttempts({ of: step.of, terms: [], limit: 1_000 })).items;
+    case "summaries":
+      return Promise.all([
+        archive.jobCounts(step.terms),
+        archive.jobErrors(step.terms, 3),
+        archive.jobPreviews(jobNumbers),
+        archive.queueActivity({ queues, span: "15m", now: 500 }),
+      ]);
     case "results":
       return archive.results(step.job, step);
     case "task":

@@ -11,7 +11,7 @@
 // - Everything up to `watermark` survives a power failure. The watermark never falls.
 // - `add` never waits, and never throws because of the disk. `queuedBytes` shows the memory that this costs.
 // - A read sees everything that was added before the read was requested.
-// - Blocks, input lines and JSON come back byte for byte as they were added.
+// - Blocks and input lines come back byte for byte as they were added.
 // - Totals are exact, and a page reports what it leaves out.
 //
 // sqlite-archive.ts is the implementation. Tests compare it with a reference implementation in memory.
@@ -23,6 +23,9 @@ import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import type { StoreError } from "../store-error.ts";
+import type { JobFacts } from "./job-json.ts";
+import type { JobCounts, JobErrors, JobPreview } from "./job-summaries.ts";
+import type { ActivityQuery, QueueActivity } from "./queue-activity.ts";
 import type { RanTask } from "./ran-tasks.ts";
 import type { EventFacts, EventKind, EventLevel } from "../../../protocol/event.ts";
 import type { EventView } from "../../../protocol/views.ts";
@@ -35,6 +38,8 @@ export interface Archive extends ArchiveReads {
   readonly lacks: readonly IndexRange[];
   readonly added: number;
   readonly watermark: number;
+  /** As of the last commit. */
+  readonly extent: ArchiveExtent;
   /** Bytes in memory that are not on the disk yet. */
   readonly queuedBytes: number;
   /** The archive recovers from a full disk by itself. After any other trouble it must be reopened. */
@@ -79,6 +84,14 @@ export interface ArchiveReads {
   /** Finds jobs by number, id or id prefix. Returns at most 11 matches. */
   job(ref: JobNumber | string): Promise<readonly JobRow[]>;
   jobs(query: JobsQuery): Promise<JobsPage>;
+  /** Those of these jobs that are retired, and whose only task this worker ended. It may leave some out. */
+  endedBy(worker: string, ids: readonly JobId[]): Promise<readonly JobId[]>;
+  jobCounts(terms: JobsQuery["terms"]): Promise<JobCounts>;
+  /** One preview for each of these jobs, in their order. */
+  jobPreviews(jobs: readonly JobNumber[]): Promise<readonly JobPreview[]>;
+  /** Groups the newest `lookMax` failed jobs that match by their first failure. */
+  jobErrors(terms: JobsQuery["terms"], lookMax: number): Promise<JobErrors>;
+  queueActivity(query: ActivityQuery): Promise<QueueActivity[]>;
   usage(): Promise<ArchiveUsage>;
 }
 
@@ -117,17 +130,12 @@ export type ArchiveEvent =
 
 export interface JobAdded {
   readonly kind: "job";
-  readonly number: JobNumber;
-  readonly id: JobId;
-  readonly queue: string;
-  readonly labels: Labels;
-  readonly task: string;
-  readonly by: string;
-  /** The cluster tells its users apart, so the job's row in the timeline names `by`. */
-  readonly audited?: boolean;
-  readonly created: number;
-  /** The job's JSON at the time of its creation. See job-json.ts. */
-  readonly json: string;
+  readonly job: JobNumber;
+  readonly facts: JobFacts;
+  /** The cluster tells its users apart, so the job's row in the timeline names its submitter. */
+  readonly audited: boolean;
+  /** No master of 0.6.0 or older can run in the cluster, so none will open this archive again. */
+  readonly allNew: boolean;
 }
 
 /** The input lines of tasks first … first + count - 1, verbatim. */
@@ -172,8 +180,7 @@ export interface JobEnded {
   readonly kind: "jobEnded";
   readonly job: JobNumber;
   readonly state: EndState;
-  /** The job's final JSON. */
-  readonly json: string;
+  readonly facts: JobFacts;
 }
 
 export interface JobRetired {
@@ -333,7 +340,7 @@ export interface JobRow {
   /** The index of the batch that ended the job. */
   readonly endedIndex: number | null;
   readonly retired: boolean;
-  /** The job's JSON as created, replaced by the final JSON when the job ends. */
+  /** The job as it was created, or as it has ended. See job-json.ts. */
   readonly json: string;
 }
 
@@ -344,7 +351,7 @@ export interface JobsQuery {
   readonly beyond?: JobNumber;
   /** The states to match. Omit it to match every state. */
   readonly states?: readonly (EndState | "unfinished")[];
-  /** Filter terms on queue, task, label.*, by, created, ended and those of job-traits.ts. All must match. */
+  /** Filter terms on queue, task, label.*, by, created, ended, error and those of job-traits.ts. All must match. */
   readonly terms: readonly Term[];
 }
 
@@ -412,6 +419,12 @@ export interface PruneQuery {
 export interface Pruned {
   readonly jobs: number;
   readonly bytes: number;
+}
+
+export interface ArchiveExtent {
+  readonly bytes: number;
+  /** The latest end of a pruned job, in wall clock time. It is 0 while none was pruned. */
+  readonly prunedUntil: number;
 }
 
 export interface ArchiveUsage {

@@ -4,8 +4,10 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { parseFilter } from "../../../protocol/filter.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { JobsQuery } from "./archive.ts";
-import { jobEvent, listedJobs, outcome, type ArchiveCase } from "./conformance.fixture.ts";
+import { listedJobs, outcome, type ArchiveCase } from "./conformance.fixture.ts";
 import type { AttemptsPlace, AttemptsQuery } from "./ended-attempts.ts";
+import { endEvent, jobEvent } from "./job-events.fixture.ts";
+import { decodeJob } from "./job-json.ts";
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
@@ -35,8 +37,8 @@ export const listCases: readonly ArchiveCase[] = [
         archive.add(number, 100 + number, [jobEvent(number, { queue, labels })]);
       }
       archive.add(13, 200, [
-        { kind: "jobEnded", job: 4, state: "failed", json: '{"end":4}' },
-        { kind: "jobEnded", job: 6, state: "succeeded", json: '{"end":6}' },
+        endEvent(4, "failed"),
+        endEvent(6, "succeeded"),
         { kind: "retired", job: 4 },
       ]);
       const numbers = (filter: string, more: Partial<JobsQuery> = {}) =>
@@ -55,8 +57,14 @@ export const listCases: readonly ArchiveCase[] = [
       deepEqual(await numbers("queue:none"), [[], 0]);
       const [ended] = await archive.job(4);
       deepEqual(
-        [ended?.state, ended?.ended, ended?.endedIndex, ended?.retired, ended?.json],
-        ["failed", 200, 13, true, '{"end":4}'],
+        [
+          ended?.state,
+          ended?.ended,
+          ended?.endedIndex,
+          ended?.retired,
+          decodeJob(ended?.json ?? "").state,
+        ],
+        ["failed", 200, 13, true, "failed"],
       );
     },
   },
@@ -73,9 +81,8 @@ export const listCases: readonly ArchiveCase[] = [
           jobEvent(number, { queue, labels, task, by, created: number * 10 }),
         ]);
       }
-      const end = { kind: "jobEnded", state: "failed", json: "{}" } as const;
-      archive.add(13, 500, [{ ...end, job: 3 }]);
-      archive.add(14, 600, [{ ...end, job: 4 }]);
+      archive.add(13, 500, [endEvent(3, "failed")]);
+      archive.add(14, 600, [endEvent(4, "failed")]);
       const numbers = (filter: string, more: Partial<JobsQuery> = {}) =>
         listedJobs(archive, filter, more);
       deepEqual(await numbers("task:cut queue:night"), [[6, 4, 2], 3]);
@@ -106,15 +113,12 @@ export const listCases: readonly ArchiveCase[] = [
       await using archive = await open();
       const child = (job: string) => ({ childOf: { job, task: 0 } });
       const specs = [{}, child("a"), child("a"), child("b"), { unique: "ci main" }, {}];
-      const jsons = [...specs, { scheduled: { name: "nightly" } }].map((spec) =>
-        JSON.stringify({ spec }),
-      );
-      for (const [at, json] of jsons.entries()) {
+      for (const [at, own] of [...specs, { scheduled: { name: "nightly", wall: 1 } }].entries()) {
         const queue = at % 2 === 0 ? "film" : "night";
         const labels = at < 2 ? { parent: "b" } : {};
-        archive.add(at + 1, 1, [jobEvent(at + 1, { queue, labels, json })]);
+        archive.add(at + 1, 1, [jobEvent(at + 1, { queue, labels, own })]);
       }
-      archive.add(8, 2, [{ kind: "jobEnded", job: 3, state: "failed", json: jsons[2] ?? "" }]);
+      archive.add(8, 2, [endEvent(3, "failed", { own: child("a") })]);
       const numbers = (filter: string, more: Partial<JobsQuery> = {}) =>
         listedJobs(archive, filter, more);
       deepEqual(await numbers("parent:a"), [[3, 2], 2]);

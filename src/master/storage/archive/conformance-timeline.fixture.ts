@@ -5,14 +5,14 @@ import { parseFilter } from "../../../protocol/filter.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive, ArchiveEvent, AttemptEnded, Noted, TimelineRow } from "./archive.ts";
-import { jobEvent, outcome, outcomesEvent, type ArchiveCase } from "./conformance.fixture.ts";
+import { outcome, outcomesEvent, type ArchiveCase } from "./conformance.fixture.ts";
+import { endEvent, jobEvent } from "./job-events.fixture.ts";
 
 const start = { index: 0, n: 0 };
-const view = { id: "01", task: "render", queue: "film", tasks: 3, open: false };
-const counts = { succeeded: 2, failed: 1, cancelled: 0 };
+const view = { task: "render", tasks: 3 };
 
 function job(number: number): ArchiveEvent {
-  return jobEvent(number, { json: JSON.stringify(view) });
+  return jobEvent(number, view);
 }
 
 export function noteEvent(worker: string): Noted {
@@ -66,12 +66,7 @@ export const timelineCases: readonly ArchiveCase[] = [
       const failed = outcome(1, '{"message":"dark"}', endReasons.exit.code);
       archive.add(3, 3_000, [
         outcomesEvent(1, 0, [outcome(0), failed, outcome(2)]),
-        {
-          kind: "jobEnded",
-          job: 1,
-          state: "failed",
-          json: JSON.stringify({ ...view, counts }),
-        },
+        endEvent(1, "failed", { ...view, failed: 1 }),
       ]);
       const { rows, through, floor } = await archive.timelineAfter(start, 100);
       deepEqual(
@@ -231,7 +226,7 @@ export const timelineCases: readonly ArchiveCase[] = [
     async run({ open }) {
       const most = limits.timelineRowsMax;
       const jobOf = (by: string, number: number) =>
-        jobEvent(number, { json: JSON.stringify(view), by, audited: true });
+        jobEvent(number, { ...view, by, audited: true });
       const asked = { ...noteEvent("w1"), about: "user.asked", by: "bo" } as const;
       const flood = Array.from({ length: most + 5 }, (_, i) => [jobOf("ci", i + 1), asked]);
       const archive = await open();

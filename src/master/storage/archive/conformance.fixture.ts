@@ -4,14 +4,9 @@ import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { parseFilter } from "../../../protocol/filter.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { StreamView } from "../../../protocol/picture-views.ts";
-import type {
-  Archive,
-  ArchiveEvent,
-  AttemptEnded,
-  JobAdded,
-  JobsQuery,
-  StreamQuery,
-} from "./archive.ts";
+import type { Archive, ArchiveEvent, AttemptEnded, JobsQuery, StreamQuery } from "./archive.ts";
+import { endEvent, jobEvent } from "./job-events.fixture.ts";
+import { encodeJob } from "./job-json.ts";
 
 /** An archive that can be opened again after its process died. */
 export interface ArchiveUnderTest {
@@ -25,13 +20,6 @@ export interface ArchiveCase {
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
-
-export function jobEvent(number: number, more: Partial<JobAdded> = {}): JobAdded {
-  const id = number.toString(16).padStart(16, "0");
-  const json = `{"number":${number},"text":"ä"}`;
-  const rest = { queue: "film", labels: {}, task: "cut", by: "token", created: 1_000, json };
-  return { kind: "job", number, id, ...rest, ...more };
-}
 
 export function outcome(task: number, value = `"${task}"`, code = 0): OutcomeItem {
   return { task, attempt: 1, code, micros: 10, logBytes: 0, value: bytesOf(value) };
@@ -397,7 +385,10 @@ export const archiveCases: readonly ArchiveCase[] = [
       );
       const [found] = await archive.job(3);
       deepEqual(found?.labels, { shot: "42", take: "ä/1" });
-      equal(found?.json, jobEvent(3).json);
+      equal(
+        found?.json,
+        encodeJob(3, jobEvent(3, { id: found?.id ?? "", labels: found?.labels ?? {} }).facts),
+      );
       deepEqual(await archive.job("ffff"), []);
       deepEqual(await archive.job(4), []);
     },
@@ -410,7 +401,7 @@ export const archiveCases: readonly ArchiveCase[] = [
         jobEvent(number, { labels: { only: String(number) } }),
         { kind: "inputs", job: number, first: 0, count: 1, bytes: bytesOf(`${" ".repeat(999)}\n`) },
         outcomesEvent(number, number, [outcome(0), outcome(1)]),
-        { kind: "jobEnded", job: number, state: "succeeded", json: "{}" },
+        endEvent(number, "succeeded"),
       ];
       for (let number = 1; number <= 6; number++) archive.add(number, number * 10, job(number));
       archive.add(

@@ -1,12 +1,19 @@
-// Extracts the message from the error JSON of a failed outcome or attempt.
+// Extracts the name or the message from the error JSON of a failed outcome or attempt.
 
 /** Returns undefined if the value has no message, for example because it is the hash of a stored payload. */
 export function errorMessage(value: Uint8Array | null): string | undefined {
+  return errorField(value, "message");
+}
+
+export function errorField(
+  value: Uint8Array | null,
+  field: "name" | "message",
+): string | undefined {
   if (value === null || value.length === 0) return undefined;
   try {
     const said: unknown = JSON.parse(Buffer.from(value).toString());
-    const has = typeof said === "object" && said !== null && "message" in said;
-    return has ? String(said.message) : undefined;
+    const has = typeof said === "object" && said !== null && field in said;
+    return has ? String(Reflect.get(said, field)) : undefined;
   } catch {
     return undefined;
   }

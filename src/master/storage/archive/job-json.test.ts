@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
+import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import { feedArchive } from "../../deciding/feed.ts";
 import type { ArchiveEvent } from "./archive.ts";
-import { decodeJob } from "./job-json.ts";
+import { decodeJob, encodeJob } from "./job-json.ts";
 
 // These bytes are in users' archives. A new field must be optional for readers, because old rows lack it.
 const fixed =
@@ -19,10 +20,10 @@ const ended =
   '"attempts":2,"attemptsLost":0,"runMs":1000,"created":"2023-11-14T22:13:21.000Z",' +
   '"started":"2023-11-14T22:13:22.000Z","ended":"2023-11-14T22:13:23.000Z","retired":false';
 
-test("a job is stored with the same bytes as in 0.1.0, when it is created and when it ends", () => {
+test("a job is read with the same JSON as in 0.1.0, when it is created and when it ends", () => {
   const cluster = new Cluster();
   const job = cluster.submit({ tasks: 2, spec: { labels: { team: "film" } } });
-  const spec = `,"spec":${JSON.stringify(job.spec)}}`;
+  const spec = `,"spec":${JSON.stringify(wholeSpec(job))}}`;
   expect(storedBy(cluster)).toEqual([created + spec]);
   cluster.wait(1_000);
   const worker = cluster.worker("w");
@@ -30,6 +31,16 @@ test("a job is stored with the same bytes as in 0.1.0, when it is created and wh
   cluster.report(worker, job, [{ task: 0 }]);
   cluster.ask({ kind: "cancelJob", job: job.number, reason: "cancelled" });
   expect(storedBy(cluster)).toEqual([ended + spec]);
+});
+
+test("a job's own fields come back in its spec", () => {
+  const cluster = new Cluster();
+  const concurrency = { key: "customer:7", limit: 2 };
+  const job = cluster.submit({
+    tasks: 1,
+    spec: { concurrency, delayMs: 5_000, retryOf: "0123456789abcdef" },
+  });
+  expect(decodeJob(storedBy(cluster)[0] ?? "").spec).toEqual(wholeSpec(job));
 });
 
 test("a row from before jobs had a reason is read with a reason of null", () => {
@@ -45,5 +56,7 @@ function storedBy({ state, effects }: Cluster): string[] {
     { index: 1, wall: 0, effects },
     { add: (_index, _wall, added) => events.push(...added) },
   );
-  return events.flatMap((event) => ("json" in event ? [event.json] : []));
+  return events.flatMap((event) =>
+    event.kind === "job" || event.kind === "jobEnded" ? [encodeJob(event.job, event.facts)] : [],
+  );
 }

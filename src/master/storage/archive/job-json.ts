@@ -1,14 +1,37 @@
-// The JSON that the archive stores for a job. Only this file writes and parses it.
+// What the archive stores of a job, and the JSON that it makes from that. Only this file writes and parses the two.
 //
-// This is a storage format: rows are never migrated, so a new field needs a default in `decodeJob`. The API
-// builds its job view on top of the record. A field that only the API needs belongs in that view.
+// Both are storage formats, because 0.1.0 and 0.6.0 stored the JSON itself. Rows are never migrated, so a new field
+// needs a default in `recordOf` and `decodeJob`. The API builds its job view on top of the record. A field that only
+// the API needs belongs in that view.
 
 import { countsOf, jobStateOf } from "../../../core/explain/job-status.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
-import { labelsOf, wholeSpec } from "../../../core/jobs/kinds.ts";
-import type { Job } from "../../../core/state.ts";
+import { labelsOf, rareOf, specFrom, type OwnFields } from "../../../core/jobs/kinds.ts";
+import type { Job, JobSettings } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import type { Dependency, JobSpec, JobState, Labels, TaskCounts } from "../../../protocol/model.ts";
+
+/** A job at one moment. The texts are JSON. */
+export interface JobFacts {
+  readonly id: string;
+  /** The spec of the job's kind. */
+  readonly spec: string;
+  /** Its own fields, except the labels. */
+  readonly own: string;
+  readonly labels: string;
+  readonly created: number;
+  readonly progress: string;
+}
+
+/** What changes while a job runs. Times count from its creation. */
+// oxfmt-ignore
+type Progress = readonly [
+  state: JobState, tasks: number, open: 0 | 1,
+  waiting: number, ready: number, backoff: number, assigned: number,
+  succeeded: number, failed: number, cancelled: number,
+  attempts: number, attemptsLost: number, runMs: number, started: number | null, ended: number | null,
+  rare?: { readonly reason: string | null; readonly round?: number | undefined; readonly children: number },
+];
 
 export interface JobRecord {
   readonly id: string;
@@ -47,9 +70,28 @@ export interface JobJson extends JobRecord {
   readonly spec: JobSpec;
 }
 
-export function encodeJob(job: Job): string {
+/** This runs in the master's loop, twice for each job. */
+export function factsOf(job: Job): JobFacts {
+  const { id, kind, labels, delayMs, createdWall: created } = job;
+  const rare = job.spec === kind.spec ? null : rareOf(job.spec);
+  const own =
+    rare || delayMs > 0 ? JSON.stringify({ ...rare, ...(delayMs > 0 && { delayMs }) }) : "{}";
+  return { id, spec: kind.key, own, labels, created, progress: JSON.stringify(progressOf(job)) };
+}
+
+/** What a job adds to the archive's size, without its kind, inputs and outcomes. The constant is measured. */
+export function bytesOfJob({ own, labels }: Pick<JobFacts, "own" | "labels">): number {
+  return 230 + own.length + labels.length;
+}
+
+export function encodeJob(number: number, facts: JobFacts): string {
+  // `factsOf` wrote these.
+  const own = { ...(JSON.parse(facts.own) as OwnFields), labels: labelsOf(facts) };
+  const spec = specFrom(JSON.parse(facts.spec) as JobSettings, own);
+  const job = { id: facts.id, number, spec, createdWall: facts.created };
+  const record = recordOf(job, spec.labels, JSON.parse(facts.progress) as Progress);
   // Spreading the record would take longer than building it.
-  return JSON.stringify(Object.assign(jobRecord(job), { spec: wholeSpec(job) }) satisfies JobJson);
+  return JSON.stringify(Object.assign(record, { spec }) satisfies JobJson);
 }
 
 export function decodeJob(json: string): JobJson {
@@ -59,33 +101,61 @@ export function decodeJob(json: string): JobJson {
 }
 
 export function jobRecord(job: Job): JobRecord {
-  const { spec } = job;
+  return recordOf(job, labelsOf(job), progressOf(job));
+}
+
+function progressOf(job: Job): Progress {
+  const { waiting, ready, backoff, assigned, succeeded, failed, cancelled } = countsOf(job);
+  const since = (wall: number) => (wall === 0 ? null : wall - job.createdWall);
+  // oxfmt-ignore
+  const usual = [
+    jobStateOf(job), job.tasks.count, job.open ? 1 : 0,
+    waiting, ready, backoff, assigned, succeeded, failed, cancelled,
+    job.attempts, job.attemptsLost, Math.round(job.runMicros / 1000), since(job.startedWall), since(job.endedWall),
+  ] as const;
+  const children = job.flow?.children ?? 0;
+  if (!job.stopping && !job.gang && children === 0) return usual;
+  const reason = job.stopping && stoppedText(job.stopping);
+  return [...usual, { reason, round: job.gang?.round, children }];
+}
+
+function recordOf(
+  { id, number, spec, createdWall }: Pick<Job, "id" | "number" | "spec" | "createdWall">,
+  labels: Labels,
+  progress: Progress,
+): JobRecord {
+  // oxfmt-ignore
+  const [
+    state, tasks, open, waiting, ready, backoff, assigned, succeeded, failed, cancelled,
+    attempts, attemptsLost, runMs, started, ended, rare,
+  ] = progress;
   const record: JobRecord = {
-    id: job.id,
-    number: job.number,
-    state: jobStateOf(job),
-    reason: job.stopping && stoppedText(job.stopping),
+    id,
+    number,
+    state,
+    reason: rare?.reason ?? null,
     task: spec.task,
     kind: spec.code.kind,
     queue: spec.queue,
     priority: spec.priority,
-    labels: labelsOf(job),
+    labels,
     namespace: spec.namespace,
     by: spec.by,
     parent: spec.parent,
     retryOf: spec.retryOf,
     after: [...spec.after],
-    tasks: job.tasks.count,
-    open: job.open,
-    counts: countsOf(job),
-    attempts: job.attempts,
-    attemptsLost: job.attemptsLost,
-    runMs: Math.round(job.runMicros / 1000),
-    created: new Date(job.createdWall).toISOString(),
-    started: iso(job.startedWall),
-    ended: iso(job.endedWall),
+    tasks,
+    open: open === 1,
+    counts: { waiting, ready, backoff, assigned, succeeded, failed, cancelled },
+    attempts,
+    attemptsLost,
+    runMs,
+    created: new Date(createdWall).toISOString(),
+    started: started === null ? null : iso(createdWall + started),
+    ended: ended === null ? null : iso(createdWall + ended),
     retired: false,
   };
-  if (job.gang) Object.assign(record, { gang: { size: job.tasks.count, round: job.gang.round } });
-  return job.flow?.children ? Object.assign(record, { children: job.flow.children }) : record;
+  if (rare?.round !== undefined)
+    Object.assign(record, { gang: { size: tasks, round: rare.round } });
+  return rare?.children ? Object.assign(record, { children: rare.children }) : record;
 }

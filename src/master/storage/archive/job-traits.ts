@@ -24,7 +24,16 @@ export function traitsOf({
   };
 }
 
-/** The traits in a job's stored JSON. Most jobs have none, and their JSON is not parsed. */
-export function storedTraits(json: string): Traits {
-  return /"(?:childOf|unique|scheduled)":/.test(json) ? traitsOf(decodeJob(json).spec) : {};
+const hasTrait = /"(?:childOf|unique|scheduled)":/;
+
+/** The traits in `JobFacts.own`. Most jobs have none, and their JSON is not parsed. */
+export function ownTraits(own: string): Traits {
+  return hasTrait.test(own) ? traitsOf(JSON.parse(own) as Partial<JobSpec>) : {};
+}
+
+/** As much of `JobFacts.own` as the traits need, from a job's whole JSON. */
+export function ownOfStored(json: string): string {
+  if (!hasTrait.test(json)) return "{}";
+  const { childOf, unique, scheduled } = decodeJob(json).spec;
+  return JSON.stringify({ childOf, unique, scheduled });
 }

@@ -2,10 +2,10 @@
 // batches stay in a `MemoryArchiveDisk`, and opening a new archive on that disk simulates a restart after a
 // crash.
 
-import { holds, labelOf } from "../../../protocol/filter.ts";
+import { holds, labelOf, type FieldValue, type Term } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { splitLines } from "../../../protocol/lines.ts";
-import { endReason } from "../../../protocol/model.ts";
+import { endReason, type EndState } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
@@ -14,6 +14,7 @@ import {
   isNewIndex,
   type Archive,
   type ArchiveEvent,
+  type ArchiveExtent,
   type ArchiveUsage,
 } from "./archive.ts";
 import type {
@@ -33,7 +34,16 @@ import type {
 import type { JobsPage, JobsQuery, Pruned, PruneQuery, RecordedBlock } from "./archive.ts";
 import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRecord } from "./archive.ts";
 import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
-import { isTrait, storedTraits } from "./job-traits.ts";
+import { bytesOfJob, decodeJob, encodeJob, type JobFacts } from "./job-json.ts";
+import { errorGroupsOf, firstFailure, noJobs, previewOf } from "./job-summaries.ts";
+import type { JobCounts, JobErrors, JobPreview } from "./job-summaries.ts";
+import { isTrait, traitsOf } from "./job-traits.ts";
+import {
+  activityOf,
+  activitySpans,
+  type ActivityQuery,
+  type QueueActivity,
+} from "./queue-activity.ts";
 import { MemoryTimeline, MemoryTimelineDisk } from "./memory-timeline.fixture.ts";
 import { newestPlace, pageOfAttempts } from "./ended-attempts.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
@@ -46,11 +56,14 @@ import { ranTasksOf, type RanTask } from "./ran-tasks.ts";
 export class MemoryArchiveDisk {
   readonly log: (AddedBatch | IndexRange)[] = [];
   readonly pruned = new Set<number>();
+  prunedUntil = 0;
   readonly timeline = new MemoryTimelineDisk();
 }
 
 interface Job {
   row: JobRow;
+  readonly facts: JobFacts;
+  error?: string | undefined;
   bytes: number;
 }
 
@@ -66,6 +79,7 @@ export class MemoryArchive implements Archive {
   readonly #jobs = new Map<number, Job>();
   readonly #lines = new Map<number, Map<number, Uint8Array>>();
   readonly #attempts: { seq: number; job: number; task: number; record: AttemptRecord }[] = [];
+  readonly #happened: { queue: string; wall: number; what: "submitted" | EndState }[] = [];
   #seq = 0;
   readonly #listeners = new Set<(watermark: number) => void>();
   #blocks: Block[] = [];
@@ -129,9 +143,13 @@ export class MemoryArchive implements Archive {
   #event(event: ArchiveEvent, { index, wall }: AddedBatch): void {
     switch (event.kind) {
       case "job": {
-        const { kind: _, ...row } = event;
-        const rest = { state: null, ended: null, endedIndex: null, retired: false };
-        this.#jobs.set(event.number, { row: { ...row, ...rest }, bytes: event.json.length });
+        const { job: number, facts } = event;
+        const json = encodeJob(number, facts);
+        const { id, queue, labels, task, by } = decodeJob(json);
+        const fixed = { number, id, queue, labels, task, by, created: facts.created };
+        const row = { ...fixed, state: null, ended: null, endedIndex: null, retired: false, json };
+        this.#jobs.set(number, { row, facts, bytes: bytesOfJob(facts) });
+        this.#happened.push({ queue, wall, what: "submitted" });
         return;
       }
       case "inputs": {
@@ -152,10 +170,12 @@ export class MemoryArchive implements Archive {
         return this.#grow(job, 64 + (event.error?.length ?? 0));
       }
       case "jobEnded": {
-        const { state, json } = event;
+        const { state } = event;
+        const json = encodeJob(event.job, event.facts);
         const job = this.#jobs.get(event.job);
         if (!job) return;
-        this.#grow(event.job, json.length - job.row.json.length);
+        if (state === "failed") job.error = firstFailure(this.#blocksOf(event.job))?.group;
+        this.#happened.push({ queue: job.row.queue, wall, what: state });
         job.row = { ...job.row, state, json, ended: wall, endedIndex: index };
         return;
       }
@@ -324,30 +344,75 @@ export class MemoryArchive implements Archive {
     const rows = [...this.#jobs.values()]
       .map(({ row }) => row)
       .filter((row) => states === undefined || states.includes(row.state ?? "unfinished"))
-      .filter((row) => holds(terms, (field) => valueOf(row, field)))
+      .filter((row) =>
+        holds(terms, (field) => (field === "error" ? this.#errorOf(row) : valueOf(row, field))),
+      )
       .sort((a, b) => (order === "newest" ? b.number - a.number : a.number - b.number));
     const sign = order === "newest" ? -1 : 1;
     const rest = rows.filter(({ number }) => beyond === undefined || (number - beyond) * sign > 0);
     return { items: rest.slice(0, limit), total: rows.length };
   }
 
+  #errorOf({ number }: JobRow): string | null {
+    return this.#jobs.get(number)?.error ?? null;
+  }
+
+  async endedBy(worker: string, ids: readonly string[]): Promise<readonly string[]> {
+    const rows = [...this.#jobs.values()].map(({ row }) => row);
+    const isBy = ({ number, retired, json }: JobRow) =>
+      retired && decodeJob(json).tasks === 1 && this.#blocksOf(number)[0]?.worker === worker;
+    return ids.filter((id) => rows.some((row) => row.id === id && isBy(row)));
+  }
+
+  async jobCounts(terms: readonly Term[]): Promise<JobCounts> {
+    const counts = { ...noJobs };
+    const { items } = await this.jobs({ limit: Infinity, order: "newest", terms });
+    for (const { state } of items) counts[state ?? "unfinished"]++;
+    return counts;
+  }
+
+  jobPreviews(jobs: readonly number[]): Promise<readonly JobPreview[]> {
+    return Promise.all(
+      jobs.map(async (job) => previewOf(await this.inputs(job, 0, 1), this.#ends(job))),
+    );
+  }
+
+  async jobErrors(terms: readonly Term[], limit: number): Promise<JobErrors> {
+    const { items, total } = await this.jobs({ limit, order: "newest", terms, states: ["failed"] });
+    const failed = items.map((row) => {
+      return { number: row.number, id: row.id, ended: row.ended ?? 0, error: this.#errorOf(row) };
+    });
+    return { groups: errorGroupsOf(failed, (job) => this.#ends(job)), looked: items.length, total };
+  }
+
+  async queueActivity(query: ActivityQuery): Promise<QueueActivity[]> {
+    const steps = this.#happened.map(({ queue, wall, what }) => {
+      const step = Math.floor(wall / activitySpans[query.span].stepMs);
+      return { queue, step, submitted: 0, succeeded: 0, failed: 0, cancelled: 0, [what]: 1 };
+    });
+    const totals = query.queues.map(async (queue) => {
+      const term = { kind: "is", field: "queue", not: false, values: [queue] } as const;
+      return [queue, await this.jobCounts([term])] as const;
+    });
+    return activityOf(query, steps, new Map(await Promise.all(totals)));
+  }
+
   async prune({ endedBefore, bytesMax, rowsMax }: PruneQuery): Promise<Pruned> {
     if (rowsMax !== undefined) this.#timeline.prune(rowsMax);
-    const pruned = { jobs: 0, bytes: 0 };
+    const [jobs, bytes] = [this.#jobs.size, this.#bytes()];
     const retired = [...this.#jobs.values()]
       .filter(({ row }) => row.retired)
       .sort((a, b) => (a.row.ended ?? 0) - (b.row.ended ?? 0) || a.row.number - b.row.number);
-    for (const { row, bytes } of retired) {
+    for (const { row } of retired) {
       const old = endedBefore !== undefined && (row.ended ?? 0) < endedBefore;
       const much = bytesMax !== undefined && this.#bytes() > bytesMax;
       if (!old && !much) break;
       this.#drop(row.number);
       this.#disk.pruned.add(row.number);
-      pruned.jobs += 1;
-      pruned.bytes += bytes;
+      this.#disk.prunedUntil = Math.max(this.#disk.prunedUntil, row.ended ?? 0);
     }
     this.commit();
-    return pruned;
+    return { jobs: jobs - this.#jobs.size, bytes: bytes - this.#bytes() };
   }
 
   #drop(job: number): void {
@@ -359,7 +424,13 @@ export class MemoryArchive implements Archive {
   }
 
   #bytes(): number {
-    return [...this.#jobs.values()].reduce((sum, { bytes }) => sum + bytes, 0);
+    const jobs = [...this.#jobs.values()];
+    const kinds = [...new Set(jobs.map(({ facts }) => facts.spec))].join("").length;
+    return jobs.reduce((sum, { bytes }) => sum + bytes, kinds);
+  }
+
+  get extent(): ArchiveExtent {
+    return { bytes: this.#bytes(), prunedUntil: this.#disk.prunedUntil };
   }
 
   async usage(): Promise<ArchiveUsage> {
@@ -385,9 +456,9 @@ function itemsOf(block: Uint8Array): OutcomeItem[] {
   return Array.from({ length: columns.count }, (_, i) => outcomeItem(columns, i));
 }
 
-function valueOf(row: JobRow, field: string): string | number | null | undefined {
+function valueOf(row: JobRow, field: string): FieldValue {
   if (field.startsWith(labelPrefix)) return labelOf(row.labels, field);
-  if (isTrait(field)) return storedTraits(row.json)[field];
+  if (isTrait(field)) return traitsOf(decodeJob(row.json).spec)[field];
   const { queue, task, by, created, ended } = row;
   return { queue, task, by, created, ended }[field];
 }

@@ -23,6 +23,7 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
   const retention = new MasterRetention({
     loop,
     archive,
+    archiveBytesMax: Infinity,
     clock,
     retentionClock: clock,
     log: silentLog,

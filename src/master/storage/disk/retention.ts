@@ -6,7 +6,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { PayloadStore } from "../../../payloads/payload-store.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Archive } from "../archive/archive.ts";
+import type { Archive, PruneQuery } from "../archive/archive.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { LogStore } from "../logs/log-store.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
@@ -15,6 +15,7 @@ import type { PayloadCopies } from "../../masters/payloads/payload-copies.ts";
 export interface RetentionOptions {
   readonly loop: Loop;
   readonly archive: Archive;
+  readonly archiveBytesMax: number;
   readonly payloads: Pick<PayloadStore, "hashes">;
   readonly copies: Pick<PayloadCopies, "wantedSince" | "forgetWanted">;
   readonly logs: Pick<LogStore, "prune">;
@@ -24,6 +25,8 @@ export interface RetentionOptions {
 }
 
 const everyMs = 10 * 60_000;
+/** A busy cluster adds a gigabyte of jobs in ten minutes, so jobs are pruned more often than the rest. */
+const jobsEveryMs = 5_000;
 /** An upload becomes an orphan when it has been neither named nor requested for this long. */
 const orphanMs = 60 * 60_000;
 /** The most hashes in one entry. */
@@ -35,11 +38,14 @@ export class MasterRetention {
   readonly #options: RetentionOptions;
   /** When an unnamed payload was first seen. */
   readonly #orphans = new Map<string, number>();
+  /** What was pruned since it was last logged. */
+  #pruned = { jobs: 0, bytes: 0 };
   #stopped = false;
 
   constructor(options: RetentionOptions) {
     this.#options = options;
     this.#later();
+    this.#jobsLater();
   }
 
   stop(): void {
@@ -56,15 +62,30 @@ export class MasterRetention {
     });
   }
 
-  async run(): Promise<void> {
-    const { archive, clock, log, logs, loop, retentionClock } = this.#options;
-    const endedBefore = retentionClock.wall() - limits.archiveMs;
-    const pruned = await archive.prune({
-      endedBefore,
-      bytesMax: limits.archiveBytesMax,
-      rowsMax: limits.timelineKeptRows,
+  #jobsLater(): void {
+    this.#options.clock.after(jobsEveryMs, () => {
+      if (this.#stopped) return;
+      this.#prune({})
+        .catch(() => {
+          // The archive reports its own troubles, and `run` logs the failure if it lasts.
+        })
+        .finally(() => this.#jobsLater());
     });
-    if (pruned.jobs > 0) log.info("old jobs were removed from the archive", { ...pruned });
+  }
+
+  async #prune(more: Pick<PruneQuery, "rowsMax">): Promise<void> {
+    const { archive, archiveBytesMax: bytesMax, retentionClock } = this.#options;
+    const endedBefore = retentionClock.wall() - limits.archiveMs;
+    const { jobs, bytes } = await archive.prune({ endedBefore, bytesMax, ...more });
+    this.#pruned.jobs += jobs;
+    this.#pruned.bytes += bytes;
+  }
+
+  async run(): Promise<void> {
+    const { clock, log, logs, loop } = this.#options;
+    await this.#prune({ rowsMax: limits.timelineKeptRows });
+    if (this.#pruned.jobs > 0) log.info("old jobs were removed from the archive", this.#pruned);
+    this.#pruned = { jobs: 0, bytes: 0 };
     await logs.prune();
     if (loop.leads) await this.#freeOrphans();
     this.#options.copies.forgetWanted(clock.now() - orphanMs);

@@ -4,7 +4,9 @@
 //   back and retried until there is space.
 // - Any other write failure stops the archive, because the disk's contents are unknown until the file is
 //   reopened (J5). Later calls are rejected with the reason.
-// - Pruning works in slices and handles other messages in between.
+// - Pruning, long lists, and indexing the jobs of an old version work in slices, and other messages are handled
+//   in between.
+// - Reads see the open transaction, so only snapshots and trims wait for a commit.
 
 import { setImmediate as pause } from "node:timers/promises";
 import { notifyParent, serveCalls, type ThreadHandlers } from "../../../../lib/thread-calls.ts";
@@ -15,16 +17,20 @@ import { taskStreamPicture } from "../pictures/task-stream.ts";
 import type { PlainStoreError } from "../../store-error.ts";
 import { archiveTrouble, openArchiveConnection, type ArchiveOptions } from "./connection.ts";
 import { ArchiveStore } from "./store.ts";
-import { TaskReads } from "./task-reads.ts";
-import { readAll } from "./wire.ts";
+import { JobLists } from "./job-lists.ts";
+import type { TaskReads } from "./task-reads.ts";
+import { PackReader, sizeOf } from "./wire.ts";
+import { errorGroupsOf, previewOf, sumOf } from "../job-summaries.ts";
 import type { IndexRange, PruneQuery, Pruned } from "../archive.ts";
 import { fewInOrder, inOrder } from "../pictures/ended-in-order.ts";
 import { codesPicture, errorsOf } from "../pictures/codes-and-errors.ts";
 import { takeBack } from "./take-back.ts";
 import { plainError, StoreError } from "../../store-error.ts";
-import type { ArchiveCalls, ArchiveNotice } from "./wire.ts";
+import type { ArchiveCalls, ArchiveNotice, Pack } from "./wire.ts";
 
 const commitMs = 100;
+/** A commit rewrites most pages of the newest hashes however few jobs it has, so under load it must be rare. */
+const commitGapMs = 1_000;
 const commitBytes = 4 * 1024 * 1024;
 /** Batches without events only move the watermark, which does not need ten fsyncs a second. */
 const idleCommitMs = 2_000;
@@ -32,19 +38,26 @@ const retryMs = 500;
 /** A slice of pruning takes a few milliseconds, even with blocks of a megabyte. */
 const sliceRows = 64;
 const slicePages = 64;
+const sliceJobs = 512;
+const sliceMs = 5;
 
-type Pending = { readonly bytes: Uint8Array } | { readonly skip: IndexRange };
+type Pending = Pack | { readonly skip: IndexRange };
 
 interface Database {
   readonly store: ArchiveStore;
   readonly reads: TaskReads;
   readonly ends: EndsCache;
+  readonly lists: JobLists;
 }
 
 let database: Database | undefined;
 /** Everything that was added but is not committed yet. */
 let pending: Pending[] = [];
 let pendingBytes = 0;
+/** The specs that packs refer to: as of now, and as of the last commit, where a retry begins. */
+let specs: string[] = [];
+let committedSpecs: readonly string[] = [];
+let committedAt = -Infinity;
 let timer: NodeJS.Timeout | undefined;
 let timerAt = 0;
 let trouble: StoreError | undefined;
@@ -53,7 +66,7 @@ let reported: StoreError["trouble"] | undefined;
 
 const handlers: ThreadHandlers<ArchiveCalls> = {
   open,
-  add: (bytes) => accept({ bytes }),
+  add: accept,
   skip: (range) => accept({ skip: range }),
   flush,
   prune,
@@ -95,14 +108,36 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   timeline: (query) => readable().store.timeline.page(query),
   endedAttempts: (query) => readable().reads.endedAttempts(query),
-  job(ref) {
-    const { jobs } = withJobsWritten();
-    return typeof ref === "number" ? jobs.byNumber(ref) : jobs.byPrefix(ref);
+  job: (ref) =>
+    typeof ref === "number"
+      ? readable().store.jobs.byNumber(ref)
+      : withJobsWritten().store.jobs.byPrefix(ref),
+  async jobs(query) {
+    const { lists, store } = await withAllJobs();
+    const { numbers, total } = await lists.page(query);
+    return { items: numbers.flatMap((number) => store.jobs.byNumber(number)), total };
   },
-  jobs: (query) => withJobsWritten().jobs.page(query),
-  usage() {
-    const store = withJobsWritten();
-    return { jobs: store.jobCount(), bytes: store.jobs.bytes, fileBytes: store.fileBytes() };
+  endedBy: (worker, ids) => withJobsWritten().store.jobs.endedBy(worker, ids),
+  jobCounts: async (terms) => (await withAllJobs()).lists.counts(terms),
+  jobPreviews(jobs) {
+    const { reads } = readable();
+    return jobs.map((job) => previewOf(reads.inputs(job, 0, 1), reads.failures(job)));
+  },
+  async jobErrors(terms, lookMax) {
+    const { lists, reads } = await withAllJobs();
+    const query = { terms, limit: lookMax, order: "newest", states: ["failed"] } as const;
+    const { numbers, total } = await lists.page(query);
+    const groups = errorGroupsOf(lists.errors(numbers), (job) => reads.failures(job));
+    return { groups, looked: numbers.length, total };
+  },
+  async queueActivity(query) {
+    const { lists, store } = await withAllJobs();
+    return store.steps.activity(query, lists.countsByQueue());
+  },
+  async usage() {
+    const { lists, store } = await withAllJobs();
+    const jobs = sumOf(await lists.counts([]));
+    return { jobs, bytes: store.jobs.bytes, fileBytes: store.fileBytes() };
   },
 };
 
@@ -123,14 +158,17 @@ function open(options: ArchiveOptions) {
   try {
     if (options.takeBack) takeBack(connection, options.takeBack);
     const store = new ArchiveStore(connection);
-    const reads = new TaskReads(connection);
-    const ends = new EndsCache(reads, async () => {
-      await pause();
-      readable();
-    });
+    const { reads, jobs } = store;
+    const ends = new EndsCache(reads, yieldToOthers);
+    const lists = new JobLists(connection, jobs.hashes, yieldToOthers);
     const lacks = store.lacks();
-    database = { store, reads, ends };
-    return { watermark: store.added, lacks };
+    database = { store, reads, ends, lists };
+    pause()
+      .then(withAllJobs)
+      .catch(() => {
+        // The archive was closed, or has reported a trouble. The next list or pruning does the rest.
+      });
+    return { watermark: store.added, lacks, extent: store.extent };
   } catch (cause) {
     connection.db.close();
     throw cause;
@@ -141,10 +179,10 @@ function open(options: ArchiveOptions) {
 
 function accept(piece: Pending): void {
   pending.push(piece);
-  if ("bytes" in piece) pendingBytes += piece.bytes.length;
+  if ("bytes" in piece) pendingBytes += sizeOf(piece);
   if (trouble || !tryWrite(() => write(opened().store, piece))) return;
   if (pendingBytes >= commitBytes) commit();
-  else commitWithin(opened().store.idle ? idleCommitMs : commitMs);
+  else commitSoon();
 }
 
 function flush(): void {
@@ -152,8 +190,12 @@ function flush(): void {
   if (trouble) throw trouble;
 }
 
-function commitWithin(ms: number): void {
-  const at = performance.now() + ms;
+function commitSoon(): void {
+  const now = performance.now();
+  const ms = opened().store.idle
+    ? idleCommitMs
+    : Math.max(commitMs, committedAt + commitGapMs - now);
+  const at = now + ms;
   if (timer && timerAt <= at) return;
   clearTimeout(timer);
   timer = setTimeout(commit, ms);
@@ -162,7 +204,7 @@ function commitWithin(ms: number): void {
 
 function write(store: ArchiveStore, piece: Pending): void {
   if ("skip" in piece) return store.skip(piece.skip);
-  for (const added of readAll(piece.bytes)) store.add(added);
+  for (const added of new PackReader(piece, specs).batches()) store.add(added);
 }
 
 function commit(): void {
@@ -174,7 +216,9 @@ function commit(): void {
 }
 
 function committed(store: ArchiveStore): void {
-  notify({ kind: "committed", watermark: store.added, bytes: pendingBytes });
+  notify({ kind: "committed", watermark: store.added, extent: store.extent, bytes: pendingBytes });
+  committedSpecs = [...specs];
+  committedAt = performance.now();
   pending = [];
   pendingBytes = 0;
 }
@@ -205,6 +249,7 @@ function retry(): void {
   const store = database?.store;
   if (!store) return;
   trouble = undefined;
+  specs = [...committedSpecs];
   const done = tryWrite(() => {
     for (const piece of pending) write(store, piece);
     store.commit();
@@ -246,70 +291,78 @@ function readable(): Database {
   return found;
 }
 
-/** Job rows are buffered until a commit, so a read writes them first. */
-function withJobsWritten(): ArchiveStore {
-  const { store } = readable();
-  if (!tryWrite(() => store.jobs.flush())) throw failed();
-  return store;
+async function yieldToOthers(): Promise<void> {
+  await pause();
+  readable();
 }
 
-function failed(): Error {
-  return trouble ?? new TypeError("a write failed without setting `trouble`");
+/** Rows are buffered until a commit, so a read that searches tables writes them first. */
+function withJobsWritten(): Database {
+  const { store } = readable();
+  mustWrite(() => {
+    store.jobs.flush();
+    store.steps.flush();
+  });
+  return opened();
+}
+
+/** Lists and pruning need a narrow row for every job, so they first help to make those of old jobs. */
+async function withAllJobs(): Promise<Database> {
+  const { jobs } = readable().store;
+  if (jobs.lacksOld) await inSlices(() => jobs.indexOld(sliceRows));
+  return withJobsWritten();
+}
+
+function mustWrite(step: () => void): void {
+  if (!tryWrite(step)) throw trouble ?? new TypeError("a write failed without setting `trouble`");
+}
+
+/** Repeats a short write until it returns false. */
+async function inSlices(step: () => boolean): Promise<void> {
+  for (let more = true; ; await pause()) {
+    const { store } = readable();
+    const until = performance.now() + sliceMs;
+    mustWrite(() => {
+      do more = step();
+      while (more && performance.now() < until);
+    });
+    if (!store.idle) commitSoon();
+    if (!more) return;
+  }
 }
 
 // ── pruning ──────────────────────────────────────────────────────────────────────────────
 
 async function prune(query: PruneQuery): Promise<Pruned> {
-  let jobs = 0;
-  let bytes = 0;
-  for (;;) {
-    const store = readable().store;
-    const oldest = store.jobs.oldestRetired();
-    if (!oldest) break;
-    const old = query.endedBefore !== undefined && oldest.ended < query.endedBefore;
-    const much = query.bytesMax !== undefined && store.jobs.bytes > query.bytesMax;
-    // A half-pruned job is already hidden, so always finish it.
-    if (!oldest.half && !old && !much) break;
-    let done = false;
-    const slice = () => {
+  const { store, ends } = await withAllJobs();
+  const { jobs, timeline } = store;
+  const pruned = { jobs: 0, bytes: 0 };
+  await inSlices(() => {
+    if (store.clearSlice(sliceRows)) return true;
+    const before = jobs.bytes;
+    const gone = jobs.prune(query, sliceJobs);
+    for (const job of gone) ends.drop(job);
+    pruned.jobs += gone.length;
+    pruned.bytes += before - jobs.bytes;
+    return gone.length > 0;
+  });
+  await inSlices(() => jobs.hashes.sweepSlice());
+  const { rowsMax } = query;
+  if (rowsMax !== undefined) {
+    await inSlices(() => {
       store.begin();
-      store.jobs.hide(oldest.number);
-      database?.ends.drop(oldest.number);
-      done = store.removeSlice(oldest.number, sliceRows);
-      if (done) store.jobs.remove(oldest.number, oldest.bytes);
-    };
-    if (!tryWrite(slice)) throw failed();
-    commitWithin(commitMs);
-    if (done) {
-      jobs += 1;
-      bytes += oldest.bytes;
-    }
-    await pause();
+      return timeline.pruneSlice(rowsMax, sliceRows);
+    });
   }
-  if (query.rowsMax !== undefined) await pruneRows(query.rowsMax);
   await shrink();
-  return { jobs, bytes };
-}
-
-async function pruneRows(rowsMax: number): Promise<void> {
-  for (let more = true; more;) {
-    const store = readable().store;
-    const slice = () => {
-      store.begin();
-      more = store.timeline.pruneSlice(rowsMax, sliceRows);
-    };
-    if (!tryWrite(slice)) throw failed();
-    commitWithin(commitMs);
-    await pause();
-  }
+  return pruned;
 }
 
 /** Returns free pages to the file system, outside the transaction that adds batches. */
 async function shrink(): Promise<void> {
-  for (;;) {
-    readable();
-    commit();
-    if (trouble || !opened().store.shrinkSlice(slicePages)) return;
+  while (readable().store.isSparse(slicePages)) {
+    flush();
+    opened().store.shrinkSlice(slicePages);
     await pause();
   }
 }

@@ -13,7 +13,14 @@ import {
   sqliteExtendedCode,
 } from "../../../../lib/files/sqlite-code.ts";
 import type { Agreed } from "../archive.ts";
-import { auditColumn, layouts, jsonColumns } from "./layouts.ts";
+import {
+  auditColumn,
+  jsonColumns,
+  layouts,
+  narrowAnew,
+  narrowLayout,
+  narrowTables,
+} from "./layouts.ts";
 import { describeCause, StoreError } from "../../store-error.ts";
 
 export interface ArchiveConnection {
@@ -60,10 +67,10 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
     });
   }
   const version = Number(single(db, "PRAGMA user_version"));
-  if (version > layouts.length) {
+  if (version > narrowLayout) {
     throw new StoreError("version", {
       what: `The archive ${path} cannot be opened`,
-      why: `its layout ${version} is newer than ${layouts.length}`,
+      why: `its layout ${version} is newer than ${narrowLayout}`,
       todo: "Run the version of Skein that wrote it, or a newer one",
     });
   }
@@ -80,6 +87,7 @@ function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void
   db.exec("PRAGMA wal_autocheckpoint = 1000"); // 16 MiB
   db.exec("PRAGMA journal_size_limit = 67108864");
   db.exec("PRAGMA cache_size = -8192"); // 8 MiB holds a transaction. The system caches the rest.
+  db.exec("PRAGMA temp_store = MEMORY"); // A statement that changes many rows keeps their old pages.
   // Read the settings back, because some SQLite builds default to weaker ones.
   const settings = [single(db, "PRAGMA journal_mode"), single(db, "PRAGMA synchronous")];
   if (settings.join() !== "wal,2") {
@@ -100,7 +108,7 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
       if (place < version) continue;
       db.exec(sql);
       // Later layouts read the rows of `meta`, so insert them now.
-      if (place === 0) begin(db, journalId);
+      if (place === 0) initialize(db, journalId);
     }
     if (version < layouts.length) db.exec(`PRAGMA user_version = ${layouts.length}`);
     const hasAudit = single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'timeline_principal'");
@@ -110,6 +118,7 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
         continue;
       db.exec(`ALTER TABLE timeline ADD COLUMN ${name} TEXT NOT NULL DEFAULT ''`);
     }
+    if (version < narrowLayout) prepareNarrow(db);
     db.exec("COMMIT");
   } catch (error) {
     if (db.isTransaction) db.exec("ROLLBACK");
@@ -124,12 +133,24 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
   });
 }
 
-function begin(db: DatabaseSyncInstance, journalId: string): void {
+function prepareNarrow(db: DatabaseSyncInstance): void {
+  if (!single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'job_rows'")) db.exec(narrowTables);
+  const meta = (key: string) => single(db, `SELECT value FROM meta WHERE key = '${key}'`);
+  // Old versions move only the watermark.
+  if (meta("narrow_at") !== meta("watermark")) db.exec(narrowAnew);
+}
+
+function initialize(db: DatabaseSyncInstance, journalId: string): void {
   db.exec(`PRAGMA application_id = ${applicationId}`);
   const insert = db.prepare("INSERT INTO meta (key, value) VALUES (?, ?)");
   insert.run("journal_id", journalId);
   insert.run("watermark", 0);
   insert.run("bytes", 0);
+}
+
+/** Begins a transaction, unless one is open. */
+export function begin({ db }: ArchiveConnection): void {
+  if (!db.isTransaction) db.exec("BEGIN IMMEDIATE");
 }
 
 /** The single value of a pragma or a query with one row. */

@@ -1,168 +1,160 @@
 // Pages of jobs with exact totals. Only flushed rows are visible here.
 //
-// The common filters (state, one queue, one label or trait) have a tag. A page is then one short scan for each state,
-// and the total is a sum of the tag's counts. Other filters scan a covering index, plus the tags of any
-// labels that they name. Full rows are read only for the page itself.
+// A filter on state, queue, task, submitter and `child` is answered by the groups: their counts are the total, and
+// a page is one short scan for each group and state. Any other filter is counted span by span, and yields to
+// other work in between. Old spans rarely change, so their counts are remembered, and a list that is asked for
+// again costs only the newest span.
 
-import { type IsTerm, type Term } from "../../../../protocol/filter.ts";
-import { labelPrefix } from "../../../../protocol/filter-fields.ts";
-import type { EndState } from "../../../../protocol/model.ts";
-import { endStates } from "../../../../protocol/model.ts";
+import type { Term } from "../../../../protocol/filter.ts";
 import type { JobsQuery } from "../archive.ts";
-import { isTrait } from "../job-traits.ts";
+import type { FailedJob, JobCounts } from "../job-summaries.ts";
 import type { ArchiveConnection } from "./connection.ts";
+import { JobFilter } from "./job-filter.ts";
+import { spanJobs, type JobHashes, type Span } from "./job-hashes.ts";
+import { storedStates } from "./job-row.ts";
 
 export interface NumbersPage {
   readonly numbers: readonly number[];
   readonly total: number;
 }
 
-type Value = string | number;
-/** A row of `tags`: its id and its counts. */
-type Tag = Readonly<Record<string, number>>;
+/** By stored state. */
+type Counts = readonly number[];
+
+const sliceMs = 5;
+/** The number of filters whose counts a span remembers. */
+const rememberedMax = 32;
+const sums = "total(n0), total(n1), total(n2), total(n3)";
 
 export class JobLists {
   readonly #connection: ArchiveConnection;
+  readonly #hashes: JobHashes;
+  readonly #pause: () => Promise<void>;
 
-  constructor(connection: ArchiveConnection) {
+  /** `pause` yields to other work. It rejects if the archive can no longer be read. */
+  constructor(connection: ArchiveConnection, hashes: JobHashes, pause: () => Promise<void>) {
     this.#connection = connection;
+    this.#hashes = hashes;
+    this.#pause = pause;
   }
 
-  page(query: JobsQuery): NumbersPage {
-    const terms = query.terms.filter((term) => !foldsChildren(term));
-    const tag = tagOf(terms);
-    if (!tag) return this.#scan(query);
-    // Lists fold children by default, so that filter must not need a scan.
-    const folds = terms.length < query.terms.length;
-    const children = folds ? this.#tag(tagName(tag.queue, traitText("child", "true"))) : undefined;
-    if (children && tag.label !== undefined) return this.#scan(query);
-    return this.#ofTag(this.#tag(tagName(tag.queue, tag.label)), children, query);
-  }
-
-  #tag(name: string): Tag | undefined {
-    const sql = "SELECT id, n0, n1, n2, n3 FROM tags WHERE name = ?";
-    return this.#connection.db.prepare(sql).get(name) as Tag | undefined;
-  }
-
-  /** All jobs of `except` must also have `tag`. */
-  #ofTag(tag: Tag | undefined, except: Tag | undefined, query: JobsQuery): NumbersPage {
-    const { limit, order, beyond, states } = query;
-    const { db } = this.#connection;
-    if (!tag) return { numbers: [], total: 0 };
-    const [than, direction] = order === "newest" ? ["<", "DESC"] : [">", "ASC"];
-    const others = except
-      ? `AND NOT EXISTS (SELECT 1 FROM tagged WHERE tag = ${except["id"]} ` +
-        "AND state = one.state AND number = one.number) "
-      : "";
-    const tagged = db.prepare(
-      `SELECT number FROM tagged AS one WHERE tag = ? AND state = ? AND number ${than} ? ${others}` +
-        `ORDER BY number ${direction} LIMIT ?`,
+  async page({ limit, order, beyond, states, terms }: JobsQuery): Promise<NumbersPage> {
+    const filter = new JobFilter(terms);
+    const wanted = [...new Set(states ?? storedStates)].map((state) => storedStates.indexOf(state));
+    const totalOf = (counts: Counts) =>
+      wanted.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
+    const isNewest = order === "newest";
+    const from = beyond ?? (isNewest ? Number.MAX_SAFE_INTEGER : -1);
+    const ofGroups = `job_rows INDEXED BY job_rows_listed WHERE job_group IN (SELECT id FROM job_groups WHERE ${filter.groups})`;
+    const select = this.#query<[number]>(
+      `SELECT number FROM ${filter.inSpan ?? ofGroups} AND state IN (${wanted.join()}) ` +
+        `AND number ${isNewest ? "<" : ">"} $from ORDER BY number ${isNewest ? "DESC" : "ASC"} LIMIT $limit`,
+      filter,
     );
-    const from = beyond ?? (order === "newest" ? Number.MAX_SAFE_INTEGER : -1);
+    if (filter.inSpan === undefined) {
+      const total = totalOf(this.#ofGroups(filter));
+      return { numbers: total > 0 ? select({ $from: from, $limit: limit }).flat() : [], total };
+    }
+    let numbers: number[] = [];
     let total = 0;
-    const numbers: number[] = [];
-    for (const state of stateNumbers(states)) {
-      const count = (tag[`n${state}`] ?? 0) - (except?.[`n${state}`] ?? 0);
-      total += count;
-      if (count === 0) continue;
-      const rows = tagged.all(tag["id"] ?? 0, state, from, limit) as { number: number }[];
-      for (const { number } of rows) numbers.push(number);
+    await this.#eachSpan(terms, filter, isNewest, (span, counts) => {
+      total += totalOf(counts);
+      const isPassed = isNewest ? span * spanJobs >= from : (span + 1) * spanJobs <= from;
+      if (totalOf(counts) === 0 || isPassed || numbers.length >= limit) return;
+      const more = select({ $span: span, $from: from, $limit: limit - numbers.length });
+      numbers = [...numbers, ...more.flat()];
+    });
+    return { numbers, total };
+  }
+
+  async counts(terms: readonly Term[]): Promise<JobCounts> {
+    const filter = new JobFilter(terms);
+    if (filter.inSpan === undefined) return named(this.#ofGroups(filter));
+    let all = [0, 0, 0, 0];
+    await this.#eachSpan(terms, filter, true, (_span, counts) => {
+      all = all.map((sum, state) => sum + (counts[state] ?? 0));
+    });
+    return named(all);
+  }
+
+  countsByQueue(): Map<string, JobCounts> {
+    const sql = `SELECT text ->> 0, ${sums} FROM job_groups GROUP BY 1`;
+    const rows = this.#query<[string, ...number[]]>(sql)();
+    return new Map(rows.map(([queue, ...counts]) => [queue, named(counts)]));
+  }
+
+  /** The errors of these failed jobs, newest first. */
+  errors(numbers: readonly number[]): FailedJob[] {
+    const rows = this.#query<[number, string, number, string | null]>(
+      "SELECT number, id, ended, error FROM job_rows " +
+        "WHERE number IN (SELECT value FROM json_each($numbers)) ORDER BY number DESC",
+    )({ $numbers: JSON.stringify(numbers) });
+    return rows.map(([number, id, ended, error]) => ({ number, id, ended, error }));
+  }
+
+  #ofGroups(filter: JobFilter): Counts {
+    const sql = `SELECT ${sums} FROM job_groups WHERE ${filter.groups}`;
+    return this.#query<number[]>(sql, filter)()[0] ?? [];
+  }
+
+  /** Counts the matches of each span that can have any. */
+  async #eachSpan(
+    terms: readonly Term[],
+    filter: JobFilter,
+    isNewest: boolean,
+    take: (span: number, counts: Counts) => void,
+  ): Promise<void> {
+    const byState = storedStates.map((_, state) => `total(state = ${state})`).join(", ");
+    const count = this.#query<number[]>(`SELECT ${byState} FROM ${filter.inSpan}`, filter);
+    const spans = this.#hashes.spans();
+    let until = performance.now() + sliceMs;
+    for (const span of isNewest ? spans.toReversed() : spans) {
+      if (terms.some((term) => excludes(term, span))) continue;
+      const key = JSON.stringify(terms.map((term) => within(span, term)));
+      const counts = span.counts.get(key) ?? count({ $span: span.span })[0] ?? [];
+      remember(span, key, counts);
+      take(span.span, counts);
+      if (performance.now() < until) continue;
+      await this.#pause();
+      until = performance.now() + sliceMs;
     }
-    numbers.sort((a, b) => (order === "newest" ? b - a : a - b));
-    return { numbers: numbers.slice(0, limit), total };
   }
 
-  #scan({ limit, order, beyond, states, terms }: JobsQuery): NumbersPage {
-    const where = ["retired < 2"];
-    const values: Value[] = [];
-    if (states !== undefined) where.push(`state IN (${stateNumbers(states).join(", ")})`);
-    for (const term of terms) {
-      const { sql, values: more } = condition(term);
-      where.push(term.not ? `NOT ${sql}` : sql);
-      values.push(...more);
-    }
-    const { db } = this.#connection;
-    const from = `FROM jobs INDEXED BY jobs_listed WHERE ${where.join(" AND ")}`;
-    const count = db.prepare(`SELECT count(*) AS total ${from}`).get(...values);
-    const { total } = count as { total: number };
-    if (total === 0) return { numbers: [], total };
-    const [than, direction] = order === "newest" ? ["<", "DESC"] : [">", "ASC"];
-    const page = db.prepare(
-      `SELECT number ${from}${beyond === undefined ? "" : ` AND number ${than} ?`} ` +
-        `ORDER BY number ${direction} LIMIT ?`,
-    );
-    const rows = page.all(...values, ...(beyond === undefined ? [] : [beyond]), limit);
-    return { numbers: (rows as { number: number }[]).map(({ number }) => number), total };
+  /** Prepares a query whose rows come as arrays. */
+  #query<Values>(sql: string, filter?: JobFilter) {
+    const statement = this.#connection.db.prepare(sql);
+    statement.setReturnArrays(true);
+    return (more: JobFilter["parameters"] = {}) =>
+      statement.all({ ...filter?.parameters, ...more }) as Values[];
   }
 }
 
-function foldsChildren({ field, not }: Term): boolean {
-  return field === "child" && not;
+function named([unfinished = 0, succeeded = 0, failed = 0, cancelled = 0]: Counts): JobCounts {
+  return { unfinished, succeeded, failed, cancelled };
 }
 
-/** The parts of the tag that expresses all of the terms, if there is one. */
-function tagOf(
-  terms: readonly Term[],
-): { readonly queue: string | undefined; readonly label: string | undefined } | undefined {
-  let queue: string | undefined;
-  let label: string | undefined;
-  for (const term of terms) {
-    const [value] = term.kind === "is" ? term.values : [];
-    if (term.kind !== "is" || term.not || term.values.length > 1) return undefined;
-    if (term.field === "queue" && queue === undefined) queue = value;
-    else if ((term.field.startsWith(labelPrefix) || isTrait(term.field)) && label === undefined)
-      label = labelText(term, value);
-    else return undefined;
-  }
-  return { queue, label };
+function boundsOf({ times }: Span, { field }: Term): readonly [number, number] {
+  return field === "created" ? times.created : times.ended;
 }
 
-function labelText({ field }: IsTerm, value = ""): string {
-  return isTrait(field) ? traitText(field, value) : `${field.slice(labelPrefix.length)}=${value}`;
+/** Whether a term on time rules out every job of a span. */
+function excludes(term: Term, span: Span): boolean {
+  if (term.kind === "is" || term.not) return false;
+  const [first, last] = boundsOf(span, term);
+  return term.kind === "after" ? last <= term.at : first >= term.at;
 }
 
-/** The name of a label has no space, not even in a filter, so no label can pose as a trait. */
-export function traitText(field: string, value: string): string {
-  return `${field} ${value}`;
+/** All times before a span's jobs give the same counts, and so do all after them. `created>2h` moves with each request. */
+function within(span: Span, term: Term): Term {
+  if (term.kind === "is") return term;
+  const [first, last] = boundsOf(span, term);
+  return { ...term, at: Math.min(Math.max(term.at, first - 1), last + 1) };
 }
 
-/** The name of the tag for a queue, a label, both, or neither. */
-export function tagName(queue: string | undefined, label: string | undefined): string {
-  if (queue === undefined && label === undefined) return "";
-  return `${queue ?? ""}\n${label ?? ""}`;
-}
-
-const columnOf: Readonly<Record<string, string>> = {
-  queue: "queue",
-  task: "task",
-  by: "principal",
-  created: "created",
-  ended: "ended",
-};
-
-/** SQL that evaluates to 1 or 0 and never to null, so that NOT gives the exact opposite. */
-function condition(term: Term): { readonly sql: string; readonly values: readonly Value[] } {
-  const column = columnOf[term.field];
-  if (term.kind !== "is") {
-    const than = term.kind === "after" ? ">" : "<";
-    // `ifnull` prevents the use of an index, so skip it for `created`, which is never null.
-    const sql = column === "created" ? `(created ${than} ?)` : `ifnull(${column} ${than} ?, 0)`;
-    return { sql, values: [term.at] };
-  }
-  const marks = term.values.map(() => "?").join(", ");
-  if (column !== undefined) return { sql: `(${column} IN (${marks}))`, values: term.values };
-  const named = `SELECT id FROM tags WHERE name IN (${marks})`;
-  return {
-    // The unary plus keeps SQLite on jobs_listed instead of looking rows up by number.
-    sql: `(+number IN (SELECT number FROM tagged WHERE tag IN (${named})))`,
-    values: term.values.map((value) => tagName(undefined, labelText(term, value))),
-  };
-}
-
-function stateNumbers(states: readonly (EndState | "unfinished")[] | undefined): number[] {
-  if (states === undefined) return [0, 1, 2, 3];
-  const numbers = states.map((state) =>
-    state === "unfinished" ? 0 : 1 + endStates.indexOf(state),
-  );
-  return [...new Set(numbers)];
+/** The map's order is that of the last use. */
+function remember({ counts: remembered }: Span, key: string, counts: Counts): void {
+  remembered.delete(key);
+  remembered.set(key, counts);
+  const [oldest = ""] = remembered.keys();
+  if (remembered.size > rememberedMax) remembered.delete(oldest);
 }

@@ -1,359 +1,449 @@
-// The jobs table, the tags that jobs are looked up by, and the number of jobs for each tag.
+// Writes, finds and deletes the rows of jobs, and keeps their kinds, groups and hashes in step with them.
 //
-// Changes are buffered until `flush`, which runs before a commit or a read. A job that is created and ends
+// Changes are buffered until `flush`, which runs before a commit or a search. A job that is created and ends
 // between two flushes is therefore written only once.
 //
-// tags.n0 … n3 always equal the tag's number of rows in `tagged`, by state. Both change in one transaction.
+// A group is the jobs with the same queue, task and submitter, of which either all or none are children. Its
+// counts give the totals of the usual lists at once, however many kinds there are.
 
-import type { StatementSyncInstance } from "@photostructure/sqlite";
-import type { EndState, Labels } from "../../../../protocol/model.ts";
-import { endStates } from "../../../../protocol/model.ts";
-import { decodeJob, type JobRecord } from "../job-json.ts";
-import { storedTraits } from "../job-traits.ts";
-import { single, type ArchiveConnection } from "./connection.ts";
-import type { JobAdded, JobRow, JobsPage, JobsQuery } from "../archive.ts";
+import type { JobSpec, Labels } from "../../../../protocol/model.ts";
+import type { Agreed, InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
+import type { OutcomesRecorded, PruneQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
-import { JobLists, tagName, traitText } from "./job-lists.ts";
+import { encodeJob, type JobFacts } from "../job-json.ts";
+import { ownOfStored, ownTraits } from "../job-traits.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-maker.ts";
+import { begin, single, type ArchiveConnection } from "./connection.ts";
+import { hashOfId, inHashes, JobHashes, numberOfKey, spanJobs } from "./job-hashes.ts";
+import { columnCount, newRow, storedStates, valuesOf, type Row } from "./job-row.ts";
+import { OldJobs, type OldRow } from "./old-jobs.ts";
+import { SharedTexts } from "./shared-texts.ts";
 import { endStateAt } from "./wire.ts";
 
-const columns =
-  "number, id, queue, labels, state, retired, created, ended, ended_index, bytes, json, " +
-  "failures, task, principal";
-
-/** A row as the driver returns it. */
-interface StoredJob {
-  number: number;
-  id: string;
-  queue: string;
-  labels: string;
-  state: number;
-  retired: number;
-  created: number;
-  ended: number | null;
-  ended_index: number | null;
-  bytes: number;
-  json: string;
-  failures: number;
-  task: string;
-  principal: string;
+export interface JobTablePorts {
+  /** The group of a job's first failure. */
+  readonly errorOf: (job: number) => string | null;
+  /** A job was submitted, or has ended. */
+  readonly onState: (queue: string, state: number, wall: number) => void;
 }
 
-interface Held {
-  readonly row: StoredJob;
-  readonly isNew: boolean;
-  /** The state that the job is tagged with on disk. Undefined if it has no tags yet. */
-  readonly taggedAs: number | undefined;
-  /** The job's bytes that the total already includes. */
-  readonly counted: number;
-}
+/** The text of a group is the JSON of this. */
+type Group = readonly [queue: string, task: string, by: string, child: "true" | null];
 
-interface Ended {
-  readonly state: EndState;
-  readonly json: string;
-  readonly index: number;
-  readonly wall: number;
-}
+/** The texts of the groups that the jobs of a kind are in. */
+type GroupsOfKind = Readonly<Record<"child" | "other", string>>;
+
+/** What deleting a job needs to know. Rows come as arrays, because the driver builds those much faster. */
+// oxfmt-ignore
+type Doomed = [
+  number: number, group: number, kind: number | null, state: number, ended: number, bytes: number,
+  spilled: number,
+];
+
+/** A first part or block of up to this size is stored in the job's row. Larger ones would slow down scans. */
+const inRowBytesMax = 1_024;
 
 export class JobTable implements JobsKnown {
+  readonly hashes: JobHashes;
   readonly #connection: ArchiveConnection;
+  readonly #ports: JobTablePorts;
   readonly #statements: ReturnType<typeof prepareAll>;
-  readonly #lists: JobLists;
-  readonly #held = new Map<number, Held>();
-  readonly #bytes = new Map<number, number>();
-  #total = 0;
-  #tagIds = new Map<string, number>();
+  readonly #old: OldJobs;
+  readonly #kinds: SharedTexts<GroupsOfKind>;
+  readonly #groups: SharedTexts<Group>;
+  /** The rows that differ from the table. */
+  readonly #changed = new Map<number, Row>();
+  /** Rows that were written in this commit and in the one before it. Most change again, and need no read then. */
+  #written = new Map<number, Row>();
+  #writtenBefore = new Map<number, Row>();
+  /** No job has a higher number. */
+  #highest = 0;
+  #highestWritten = 0;
+  /** The size of all jobs and their kinds. */
+  bytes = 0;
+  /** The latest end of a pruned job. */
+  prunedUntil = 0;
+  /** The old jobs below this number have their narrow rows. */
+  #oldFrom = 0;
 
-  constructor(connection: ArchiveConnection) {
+  constructor(connection: ArchiveConnection, ports: JobTablePorts) {
     this.#connection = connection;
+    this.#ports = ports;
     this.#statements = prepareAll(connection);
-    this.#lists = new JobLists(connection);
+    this.hashes = new JobHashes(connection);
+    this.#old = new OldJobs(connection);
+    this.#kinds = new SharedTexts(connection, "kinds", groupsOfKind);
+    this.#groups = new SharedTexts(connection, "job_groups", (text) => JSON.parse(text) as Group);
     this.drop();
   }
 
-  /** The size of all jobs as of the last flush. Every commit stores it in `meta`. */
-  get bytes(): number {
-    return this.#total;
+  create({ job, facts, allNew }: JobAdded, wall: number): void {
+    if (allNew) this.#old.giveUp();
+    if (!this.#change(job)) this.#create(job, facts, wall);
   }
 
-  create(event: JobAdded): void {
-    if (this.#find(event.number)) return;
-    const row: StoredJob = {
-      number: event.number,
-      id: event.id,
-      queue: event.queue,
-      labels: JSON.stringify(event.labels),
-      state: 0,
-      retired: 0,
-      created: event.created,
-      ended: null,
-      ended_index: null,
-      bytes: event.json.length,
-      json: event.json,
-      failures: 0,
-      task: event.task,
-      principal: event.by,
-    };
-    this.#held.set(row.number, { row, isNew: true, taggedAs: undefined, counted: 0 });
+  /** Returns false if the part does not belong in the job's row. */
+  takeInputs({ job, first, count, bytes }: InputsAdded): boolean {
+    const row = first === 0 && this.#fitsRow(bytes) && this.#change(job);
+    if (!row) return false;
+    row.lines = count;
+    row.input = bytes;
+    this.#grow(row, bytes.length);
+    return true;
   }
 
-  end(job: number, ended: Ended): void {
-    const row = this.#find(job) ?? this.#fromJson(job, ended.json);
+  /** Returns false if the block does not belong in the job's row, which may hold only the earliest one. */
+  takeBlock({ job, n, worker, block }: OutcomesRecorded, index: number, wall: number): boolean {
+    const row = this.#fitsRow(block) && this.#change(job);
+    if (!row || row.block || row.spilled) return false;
+    row.block_index = index;
+    row.block_n = n;
+    row.block_wall = wall;
+    row.worker = worker;
+    row.block = block;
+    this.#grow(row, block.length);
+    return true;
+  }
+
+  /** Old versions look for parts and blocks only in their tables. */
+  #fitsRow(bytes: Uint8Array): boolean {
+    return bytes.length <= inRowBytesMax && !this.#old.isKept;
+  }
+
+  /** Notes that the job has a row of this size in another table. */
+  spill(job: number, bytes: number): void {
+    const row = this.#change(job);
     if (!row) return;
-    row.state = 1 + endStates.indexOf(ended.state);
-    row.bytes += ended.json.length - row.json.length;
-    row.json = ended.json;
-    row.ended = ended.wall;
-    row.ended_index = ended.index;
+    row.spilled = 1;
+    this.#grow(row, bytes);
+  }
+
+  end({ job, state, facts }: JobEnded, index: number, wall: number): void {
+    let row = this.#change(job);
+    if (!row) {
+      // The job began in a batch that this archive skipped, so its later blocks found no row.
+      row = this.#create(job, facts, wall);
+      row.spilled = 1;
+    }
+    if (row.kind === null) this.#setKind(row, facts.spec);
+    row.own = facts.own;
+    row.progress = facts.progress;
+    row.ended = wall;
+    row.ended_index = index;
+    this.#setState(row, storedStates.indexOf(state));
+    this.#ports.onState(this.#groups.get(row.job_group).value[0], row.state, wall);
   }
 
   retire(job: number): void {
-    const row = this.#find(job);
+    const row = job > this.#old.highest ? this.#changed.get(job) : this.#change(job);
     if (row) row.retired = 1;
+    else {
+      this.#forget(job);
+      this.#statements.retire.run(job);
+    }
   }
 
-  /** Undoes a job's retirement, and its end too unless `hasEnded`. */
-  reopen(number: number, hasEnded: boolean): void {
-    const row = this.#find(number);
+  /** Undoes what has happened to a job's row after a batch. */
+  reopen({ number, tasks, hasEnded }: Agreed["jobs"][number], index: number): void {
+    const row = this.#change(number);
     if (!row) return;
     row.retired = 0;
+    if (tasks === 0) row.input = null;
+    if ((row.block_index ?? 0) > index) row.block = row.worker = null;
     if (hasEnded) return;
-    row.state = 0;
     row.ended = row.ended_index = null;
+    this.#setState(row, 0);
   }
 
   job(number: number): KnownJob | undefined {
-    return this.#find(number);
+    const row = this.#change(number);
+    if (!row) return undefined;
+    const [queue, , by] = this.#groups.get(row.job_group).value;
+    return { id: row.id, queue, by };
   }
 
   failedBefore(number: number): number {
-    const row = this.#find(number);
+    const row = this.#change(number);
     return row ? row.failures++ : 0;
   }
 
-  /** Adds to the number of bytes that pruning the job will free. */
-  addBytes(job: number, bytes: number): void {
-    this.#bytes.set(job, (this.#bytes.get(job) ?? 0) + bytes);
-  }
-
-  /** Discards buffered changes after a rollback. */
-  drop(): void {
-    this.#held.clear();
-    this.#bytes.clear();
-    this.#tagIds.clear();
-    this.#total = Number(single(this.#connection.db, "SELECT value FROM meta WHERE key = 'bytes'"));
-  }
-
-  /** Builds the row from the final JSON, for a job that was created in a batch this archive skipped. */
-  #fromJson(number: number, json: string): StoredJob | undefined {
-    const record: Partial<JobRecord> = decodeJob(json);
-    if (typeof record.id !== "string" || typeof record.queue !== "string") return undefined;
-    this.create({
-      kind: "job",
-      number,
-      id: record.id,
-      queue: record.queue,
-      labels: record.labels ?? {},
-      task: record.task ?? "",
-      by: record.by ?? "",
-      created: Date.parse(record.created ?? "") || 0,
-      json,
-    });
-    return this.#held.get(number)?.row;
-  }
-
-  #find(job: number): StoredJob | undefined {
-    const held = this.#held.get(job);
-    if (held) return held.row;
-    const row = this.#statements.byNumber.get(job) as StoredJob | undefined;
-    if (row) {
-      this.#held.set(job, { row, isNew: false, taggedAs: row.state, counted: row.bytes });
-    }
+  /** Returns a job's row, and has it written at the next flush. */
+  #change(number: number): Row | undefined {
+    const changed = this.#changed.get(number);
+    if (changed) return changed;
+    const row = this.row(number) ?? this.#fromOld(this.#old.get(number));
+    if (row) this.#changed.set(number, row);
     return row;
   }
 
+  #create(number: number, facts: JobFacts, wall: number): Row {
+    const groups = this.#kinds.use(facts.spec).value;
+    const row = this.#add(number, ownTraits(facts.own).child ? groups.child : groups.other, facts);
+    this.#setKind(row, facts.spec);
+    this.bytes += row.bytes;
+    this.#changed.set(number, row);
+    this.#ports.onState(this.#groups.get(row.job_group).value[0], 0, wall);
+    return row;
+  }
+
+  #add(number: number, groupText: string, facts: Omit<JobFacts, "spec">): Row {
+    const group = this.#groups.use(groupText);
+    this.#groups.count(group, 0, 1);
+    const row = newRow(number, group.id, facts);
+    this.hashes.add(row);
+    this.#highest = Math.max(this.#highest, number);
+    return row;
+  }
+
+  #setKind(row: Row, spec: string): void {
+    const kind = this.#kinds.use(spec);
+    row.kind = kind.id;
+    if (this.#kinds.count(kind, 0, 1)) this.bytes += spec.length;
+  }
+
+  #setState(row: Row, state: number): void {
+    const group = this.#groups.get(row.job_group);
+    this.#groups.count(group, row.state, -1);
+    this.#groups.count(group, state, 1);
+    row.state = state;
+    row.error = storedStates[state] === "failed" ? this.#ports.errorOf(row.number) : null;
+    this.hashes.changed(row);
+  }
+
+  #grow(row: Row, bytes: number): void {
+    row.bytes += bytes;
+    this.bytes += bytes;
+  }
+
+  #forget(number: number): void {
+    this.#written.delete(number);
+    this.#writtenBefore.delete(number);
+  }
+
   flush(): void {
-    const { insert, update, addBytes } = this.#statements;
-    for (const [job, bytes] of this.#bytes) {
-      const held = this.#held.get(job);
-      if (held) held.row.bytes += bytes;
-      else if (Number(addBytes.run(bytes, job).changes) > 0) this.#total += bytes;
+    for (const row of this.#changed.values()) {
+      this.#write(row);
+      if (this.#old.isKept) this.#old.write(this.#toJobRow(row), row);
+      if (row.retired) this.#forget(row.number);
+      else this.#written.set(row.number, row);
     }
-    this.#bytes.clear();
-    const counts = new Map<string, number[]>();
-    for (const { row, isNew, taggedAs, counted } of this.#held.values()) {
-      this.#total += row.bytes - counted;
-      if (isNew) insert.run(...values(row));
-      else update.run(...changes(row));
-      if (taggedAs !== row.state) this.#retag(row, taggedAs, counts);
-    }
-    this.#held.clear();
-    for (const [name, n] of counts) this.#count(name, n);
-    // Every label value is a tag, so the cache needs a bound.
-    if (this.#tagIds.size > 10_000) this.#tagIds.clear();
+    this.#changed.clear();
+    this.hashes.flush();
+    this.#kinds.flush();
+    this.#groups.flush();
   }
 
-  #retag(row: StoredJob, from: number | undefined, counts: Map<string, number[]>): void {
-    const { tag, untag } = this.#statements;
-    for (const name of tagsOf(row)) {
-      const id = this.#tagId(name);
-      const n = counts.get(name) ?? [0, 0, 0, 0];
-      counts.set(name, n);
-      if (from !== undefined) {
-        untag.run(id, from, row.number);
-        n[from] = (n[from] ?? 0) - 1;
-      }
-      tag.run(id, row.state, row.number);
-      n[row.state] = (n[row.state] ?? 0) + 1;
+  /** REPLACE, or a statement that may abort halfway, would first copy every page that it changes. */
+  #write(row: Row): void {
+    if (row.number <= this.#highestWritten) this.#statements.removeOne.run(row.number);
+    else this.#highestWritten = row.number;
+    this.#statements.insert.run(...valuesOf(row));
+  }
+
+  /** Writes everything into the transaction that is about to commit. */
+  commit(): void {
+    this.flush();
+    this.#statements.setMeta.run(this.bytes, "bytes");
+    this.#statements.setMeta.run(this.prunedUntil, "pruned_until");
+    this.#statements.setMeta.run(this.#oldFrom, "old_from");
+    this.#writtenBefore = this.#written;
+    this.#written = new Map();
+  }
+
+  /** Discards buffered changes, and loads what is committed. */
+  drop(): void {
+    const number = (sql: string) => Number(single(this.#connection.db, sql) ?? 0);
+    for (const rows of [this.#changed, this.#written, this.#writtenBefore]) rows.clear();
+    for (const part of [this.hashes, this.#kinds, this.#groups, this.#old]) part.drop();
+    this.bytes = number("SELECT value FROM meta WHERE key = 'bytes'");
+    this.prunedUntil = number("SELECT value FROM meta WHERE key = 'pruned_until'");
+    this.#oldFrom = number("SELECT value FROM meta WHERE key = 'old_from'");
+    this.#highest = this.#highestWritten = number("SELECT max(number) FROM job_rows");
+  }
+
+  // ── jobs that an old version stored ──────────────────────────────────────────────────────
+
+  /** Whether some of them may have no narrow row yet. Lists and pruning would miss those. */
+  get lacksOld(): boolean {
+    return this.#oldFrom < Number.MAX_SAFE_INTEGER;
+  }
+
+  /** Gives some of them their narrow rows. Returns false when all have one. */
+  indexOld(count: number): boolean {
+    const rows = this.#old.from(this.#oldFrom, count);
+    if (rows.length > 0) begin(this.#connection);
+    for (const old of rows) {
+      const row = this.row(old.number) ? undefined : this.#fromOld(old);
+      if (row) this.#write(row);
     }
+    const last = rows[count - 1];
+    this.#oldFrom = last ? last.number + 1 : Number.MAX_SAFE_INTEGER;
+    return this.lacksOld;
   }
 
-  #tagId(name: string): number {
-    const known = this.#tagIds.get(name) ?? this.#knownTag(name);
-    if (known !== undefined) {
-      this.#tagIds.set(name, known);
-      return known;
-    }
-    const { lastInsertRowid } = this.#statements.newTag.run(name);
-    this.#tagIds.set(name, Number(lastInsertRowid));
-    return Number(lastInsertRowid);
-  }
-
-  #knownTag(name: string): number | undefined {
-    return (this.#statements.tagByName.get(name) as { id: number } | undefined)?.id;
-  }
-
-  #count(name: string, n: readonly number[]): void {
-    this.#statements.count.run(n[0] ?? 0, n[1] ?? 0, n[2] ?? 0, n[3] ?? 0, this.#tagId(name));
+  #fromOld(old: OldRow | undefined): Row | undefined {
+    if (!old) return undefined;
+    const { number, id, labels, created, retired, ended, ended_index, bytes, failures } = old;
+    const own = ownOfStored(old.json);
+    const group: Group = [old.queue, old.task, old.principal, ownTraits(own).child ? "true" : null];
+    const row = this.#add(number, JSON.stringify(group), {
+      id,
+      labels,
+      created,
+      own,
+      progress: "",
+    });
+    Object.assign(row, { retired, ended, ended_index, bytes, failures, spilled: 1 });
+    this.#setState(row, old.state);
+    return row;
   }
 
   // ── reading ──────────────────────────────────────────────────────────────────────────────
 
+  /** A job's row as it is now, if it has a narrow one. */
+  row(number: number): Row | undefined {
+    if (number > this.#highest) return undefined;
+    const held =
+      this.#changed.get(number) ?? this.#written.get(number) ?? this.#writtenBefore.get(number);
+    return held ?? (this.#statements.byNumber.get(number) as Row | undefined);
+  }
+
   byNumber(number: number): readonly JobRow[] {
-    this.flush();
-    const row = this.#statements.byNumber.get(number) as StoredJob | undefined;
-    return row && row.retired < 2 ? [toRow(row)] : [];
+    const row = this.row(number);
+    if (row) return [this.#toJobRow(row)];
+    const old = this.#old.get(number);
+    if (!old) return [];
+    return [toJobRow(old, { queue: old.queue, task: old.task, by: old.principal, json: old.json })];
   }
 
+  #toJobRow(row: Row): JobRow {
+    const [queue, task, by] = this.#groups.get(row.job_group).value;
+    const json =
+      row.kind === null
+        ? (this.#old.get(row.number)?.json ?? "")
+        : encodeJob(row.number, { ...row, spec: this.#kinds.get(row.kind).text });
+    return toJobRow(row, { queue, task, by, json });
+  }
+
+  /** Sees only flushed rows. */
   byPrefix(prefix: string): readonly JobRow[] {
-    this.flush();
-    const { byId } = this.#statements;
+    const { byId, byPrefix } = this.#statements;
+    const most = archiveLimits.jobsMatchedMax;
     // "g" sorts after every hex digit.
-    const rows = byId.all(prefix, `${prefix}g`, archiveLimits.jobsMatchedMax) as StoredJob[];
-    return rows.map(toRow);
+    const end = `${prefix}g`;
+    const [$first, $last] = [hashOfId(prefix.padEnd(7, "0")), hashOfId(prefix.padEnd(7, "f"))];
+    // A whole id has one job at most, so the search can stop at the newest span that has it.
+    const statement = prefix.length === 16 ? byId : byPrefix;
+    const rows = statement.all({ $from: prefix, $to: end, $first, $last }) as Row[];
+    const old = this.lacksOld ? this.#old.numbersBetween(prefix, end, most) : [];
+    return [...new Set([...rows.map(({ number }) => number), ...old])]
+      .flatMap((number) => this.byNumber(number))
+      .sort((a, b) => (a.id < b.id ? -1 : 1))
+      .slice(0, most);
   }
 
-  page(query: JobsQuery): JobsPage {
-    this.flush();
-    const { numbers, total } = this.#lists.page(query);
-    return { items: numbers.flatMap((number) => this.byNumber(number)), total };
+  /** Sees only flushed rows. A miss must be cheap, so only the newest spans are asked. */
+  endedBy(worker: string, ids: readonly string[]): string[] {
+    const since = { $worker: worker, $span: Math.floor(this.#highest / spanJobs) - 2 };
+    return ids.filter((id) => {
+      const hash = hashOfId(id);
+      const one = { $from: id, $to: `${id}\t`, $first: hash, $last: hash };
+      return this.#statements.endedBy.get({ ...one, ...since }) !== undefined;
+    });
   }
 
-  // ── pruning ──────────────────────────────────────────────────────────────────────────────
+  // ── deleting ─────────────────────────────────────────────────────────────────────────────
 
-  /** The next job to prune: a half-pruned one, or otherwise the retired job that ended first. */
-  oldestRetired(): { number: number; half: boolean; ended: number; bytes: number } | undefined {
-    this.flush();
-    const { halfPruned, oldest } = this.#statements;
-    const row = (halfPruned.get() ?? oldest.get()) as StoredJob | undefined;
-    if (!row) return undefined;
-    const { number, ended, bytes } = row;
-    return { number, half: row.retired === 2, ended: ended ?? 0, bytes };
-  }
-
-  /** Hides a job from lookups, so that its blocks and inputs can be deleted in slices. */
-  hide(number: number): void {
-    const row = this.#statements.byNumber.get(number) as StoredJob | undefined;
-    if (!row || row.retired === 2) return;
-    for (const name of tagsOf(row)) {
-      const id = this.#tagId(name);
-      this.#statements.untag.run(id, row.state, number);
-      this.#count(
-        name,
-        [0, 1, 2, 3].map((state) => (state === row.state ? -1 : 0)),
-      );
-      // Drop unused tags: there can be as many label values as jobs.
-      if (Number(this.#statements.dropTag.run(id).changes) > 0) this.#tagIds.delete(name);
+  /** Deletes up to `count` of the flushed retired jobs that ended first, and returns their numbers. */
+  prune({ endedBefore = 0, bytesMax = Infinity }: PruneQuery, count: number): number[] {
+    const before = this.bytes > bytesMax ? Number.MAX_SAFE_INTEGER : endedBefore;
+    const gone: number[] = [];
+    for (const job of this.#statements.oldest.all(before, count) as Doomed[]) {
+      const ended = job[4];
+      if (ended >= endedBefore && this.bytes <= bytesMax) break;
+      if (gone.length === 0) begin(this.#connection);
+      gone.push(this.#release(job));
+      this.prunedUntil = Math.max(this.prunedUntil, ended);
     }
-    this.#statements.hide.run(number);
+    if (gone.length > 0) this.#statements.remove.run(JSON.stringify(gone));
+    return gone;
   }
 
-  remove(number: number, bytes: number): void {
-    this.#statements.remove.run(number);
-    this.#total -= bytes;
+  /** Deletes all jobs from a number on. */
+  removeFrom(number: number): void {
+    const { from, remove } = this.#statements;
+    for (const old of this.#old.from(number, -1)) this.#change(old.number);
+    this.flush();
+    remove.run(JSON.stringify((from.all(number) as Doomed[]).map((job) => this.#release(job))));
+  }
+
+  /** Takes a job out of everything but the table of jobs. Its rows in other tables are left to `deleted`. */
+  #release([number, group, kindId, state, , bytes, spilled]: Doomed): number {
+    this.#groups.count(this.#groups.get(group), state, -1);
+    const kind = kindId === null ? undefined : this.#kinds.get(kindId);
+    if (kind && this.#kinds.count(kind, 0, -1)) this.bytes -= kind.text.length;
+    this.bytes -= bytes;
+    this.#old.remove(number);
+    this.hashes.remove(number);
+    this.#forget(number);
+    if (spilled) this.#statements.leave.run(number);
+    return number;
   }
 }
 
-function prepareAll({ db }: ArchiveConnection) {
-  const prepare = (sql: string): StatementSyncInstance => db.prepare(sql);
-  const marks = columns.split(", ").map(() => "?");
-  return {
-    insert: prepare(`INSERT INTO jobs (${columns}) VALUES (${marks.join(", ")})`),
-    update: prepare(
-      "UPDATE jobs SET state = ?, retired = ?, ended = ?, ended_index = ?, bytes = ?, json = ?, " +
-        "failures = ? WHERE number = ?",
-    ),
-    addBytes: prepare("UPDATE jobs SET bytes = bytes + ? WHERE number = ?"),
-    byNumber: prepare(`SELECT ${columns} FROM jobs WHERE number = ?`),
-    byId: prepare(
-      `SELECT ${columns} FROM jobs WHERE id >= ? AND id < ? AND retired < 2 ORDER BY id LIMIT ?`,
-    ),
-    tag: prepare("INSERT INTO tagged (tag, state, number) VALUES (?, ?, ?)"),
-    untag: prepare("DELETE FROM tagged WHERE tag = ? AND state = ? AND number = ?"),
-    tagByName: prepare("SELECT id FROM tags WHERE name = ?"),
-    newTag: prepare("INSERT INTO tags (name, n0, n1, n2, n3) VALUES (?, 0, 0, 0, 0)"),
-    dropTag: prepare("DELETE FROM tags WHERE id = ? AND n0 + n1 + n2 + n3 = 0 AND name <> ''"),
-    count: prepare(
-      "UPDATE tags SET n0 = n0 + ?, n1 = n1 + ?, n2 = n2 + ?, n3 = n3 + ? WHERE id = ?",
-    ),
-    halfPruned: prepare(`SELECT ${columns} FROM jobs WHERE retired = 2 ORDER BY number LIMIT 1`),
-    oldest: prepare(
-      `SELECT ${columns} FROM jobs WHERE retired > 0 AND ended IS NOT NULL ` +
-        "ORDER BY ended, number LIMIT 1",
-    ),
-    hide: prepare("UPDATE jobs SET retired = 2 WHERE number = ?"),
-    remove: prepare("DELETE FROM jobs WHERE number = ?"),
-  };
+function groupsOfKind(spec: string): GroupsOfKind {
+  // The feed wrote this JSON.
+  const { queue, task, by } = JSON.parse(spec) as JobSpec;
+  const textOf = (child: Group[3]) => JSON.stringify([queue, task, by, child] satisfies Group);
+  return { child: textOf("true"), other: textOf(null) };
 }
 
-/** Every combination of queue and one label or trait, so that a query for any of them is one scan of `tagged`. */
-function tagsOf({ queue, labels, json }: StoredJob): string[] {
-  const named = Object.entries(JSON.parse(labels) as Labels);
-  const texts = named.map(([name, value]) => `${name}=${value}`);
-  for (const [field, value] of Object.entries(storedTraits(json))) {
-    texts.push(traitText(field, value));
-  }
-  return [
-    tagName(undefined, undefined),
-    tagName(queue, undefined),
-    ...texts.flatMap((text) => [tagName(undefined, text), tagName(queue, text)]),
-  ];
-}
-
-function values(row: StoredJob): (number | string | null)[] {
-  const { number, id, queue, labels, state, retired, created, ended } = row;
-  const rest = [row.ended_index, row.bytes, row.json, row.failures, row.task, row.principal];
-  return [number, id, queue, labels, state, retired, created, ended, ...rest];
-}
-
-function changes(row: StoredJob): (number | string | null)[] {
-  const { number, state, retired, ended, bytes, json } = row;
-  return [state, retired, ended, row.ended_index, bytes, json, row.failures, number];
-}
-
-function toRow(row: StoredJob): JobRow {
+function toJobRow(
+  row: Omit<Row, "own">,
+  more: Pick<JobRow, "queue" | "task" | "by" | "json">,
+): JobRow {
   return {
     number: row.number,
     id: row.id,
-    queue: row.queue,
     labels: JSON.parse(row.labels) as Labels,
-    task: row.task,
-    by: row.principal,
     state: row.state === 0 ? null : endStateAt(row.state - 1),
     created: row.created,
     ended: row.ended,
     endedIndex: row.ended_index,
     retired: row.retired > 0,
-    json: row.json,
+    ...more,
+  };
+}
+
+function prepareAll({ db }: ArchiveConnection) {
+  const doomed = (where: string) => {
+    const columns = "number, job_group, kind, state, ended, bytes, spilled";
+    const statement = db.prepare(`SELECT ${columns} FROM job_rows WHERE ${where}`);
+    statement.setReturnArrays(true);
+    return statement;
+  };
+  const hashed =
+    `FROM spans CROSS JOIN hashes ON ${inHashes("span", "$first", "$last")} ` +
+    `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE id >= $from AND id < $to`;
+  const marks = Array.from({ length: columnCount }, () => "?");
+  return {
+    removeOne: db.prepare("DELETE FROM job_rows WHERE number = ?"),
+    insert: db.prepare(`INSERT OR FAIL INTO job_rows VALUES (${marks.join(", ")})`),
+    retire: db.prepare("UPDATE OR FAIL job_rows SET retired = 1 WHERE number = ?"),
+    setMeta: db.prepare("UPDATE meta SET value = ? WHERE key = ?"),
+    byNumber: db.prepare("SELECT * FROM job_rows WHERE number = ?"),
+    byId: db.prepare(`SELECT number ${hashed} ORDER BY span DESC LIMIT 1`),
+    byPrefix: db.prepare(
+      `SELECT DISTINCT number ${hashed} ORDER BY id LIMIT ${archiveLimits.jobsMatchedMax}`,
+    ),
+    // The second item of `progress` is the number of tasks.
+    endedBy: db.prepare(
+      `SELECT 1 ${hashed} AND span >= $span AND retired = 1 ` +
+        "AND iif(worker = $worker, progress ->> 1, 0) = 1 ORDER BY span DESC",
+    ),
+    oldest: doomed("retired = 1 AND ended < ? ORDER BY ended, number LIMIT ?"),
+    from: doomed("number >= ?"),
+    remove: db.prepare("DELETE FROM job_rows WHERE number IN (SELECT value FROM json_each(?))"),
+    leave: db.prepare("INSERT OR IGNORE INTO deleted VALUES (?)"),
   };
 }

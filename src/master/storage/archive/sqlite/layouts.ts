@@ -91,3 +91,61 @@ export const auditColumn = `
 
 /** The columns that hold the fields of a row as JSON. They are in no numbered layout, for the same reason. */
 export const jsonColumns = ["trouble", "facts"] as const;
+
+const sharedTexts = `(
+    id INTEGER PRIMARY KEY, hash BLOB NOT NULL UNIQUE,
+    n0 INTEGER NOT NULL, n1 INTEGER NOT NULL, n2 INTEGER NOT NULL, n3 INTEGER NOT NULL,
+    text TEXT NOT NULL
+  ) STRICT`;
+
+/**
+ * Gives each job one narrow row (job-row.ts). Old versions ignore these tables, so they are added at once. The
+ * number `narrowLayout` follows when the old tables are no longer kept up to date (old-jobs.ts).
+ */
+export const narrowTables = `
+  -- These jobs are deleted, but may still have blocks, inputs or attempts.
+  CREATE TABLE deleted (number INTEGER PRIMARY KEY) STRICT;
+  CREATE TABLE job_rows (
+    number INTEGER PRIMARY KEY, job_group INTEGER NOT NULL, state INTEGER NOT NULL,
+    created INTEGER NOT NULL, ended INTEGER, error TEXT, id TEXT NOT NULL, labels TEXT NOT NULL,
+    own TEXT NOT NULL, kind INTEGER, retired INTEGER NOT NULL, ended_index INTEGER,
+    bytes INTEGER NOT NULL, failures INTEGER NOT NULL, spilled INTEGER NOT NULL,
+    progress TEXT NOT NULL, lines INTEGER NOT NULL, input BLOB, block_index INTEGER, block_n INTEGER,
+    block_wall INTEGER, worker TEXT, block BLOB
+  ) STRICT;
+  CREATE INDEX job_rows_listed ON job_rows (job_group, state);
+  CREATE INDEX job_rows_retired ON job_rows (ended) WHERE retired = 1;
+  CREATE INDEX job_rows_worker ON job_rows (worker, block_index, block_n) WHERE worker <> '';
+  CREATE TABLE kinds ${sharedTexts};
+  CREATE TABLE job_groups ${sharedTexts};
+  CREATE TABLE hashes (key INTEGER PRIMARY KEY) STRICT;
+  CREATE TABLE spans (
+    span INTEGER PRIMARY KEY, jobs INTEGER NOT NULL, stale INTEGER NOT NULL, times TEXT NOT NULL
+  ) STRICT;
+  CREATE TABLE queue_steps (
+    ms INTEGER NOT NULL, queue TEXT NOT NULL, step INTEGER NOT NULL,
+    n0 INTEGER NOT NULL, n1 INTEGER NOT NULL, n2 INTEGER NOT NULL, n3 INTEGER NOT NULL,
+    PRIMARY KEY (ms, step, queue)
+  ) STRICT, WITHOUT ROWID;
+  INSERT INTO meta (key, value) VALUES ('pruned_until', 0), ('old_from', 0), ('narrow_at', -1);
+`;
+
+export const narrowLayout = layouts.length + 1;
+
+/**
+ * Runs if an old version has written to the archive last. The narrow rows are then out of date, and are made again
+ * from the old ones, in slices. `old_from` is the number at which that continues.
+ */
+export const narrowAnew = `
+  INSERT OR IGNORE INTO deleted SELECT number FROM jobs WHERE retired = 2;
+  UPDATE meta SET value = value - (SELECT total(bytes) FROM jobs WHERE retired = 2)
+    - (SELECT total(length(text)) FROM kinds) WHERE key = 'bytes';
+  DELETE FROM jobs WHERE retired = 2;
+  DELETE FROM job_rows;
+  DELETE FROM kinds;
+  DELETE FROM job_groups;
+  DELETE FROM hashes;
+  DELETE FROM spans;
+  UPDATE meta SET value = 0 WHERE key = 'old_from';
+  UPDATE meta SET value = (SELECT value FROM meta WHERE key = 'watermark') WHERE key = 'narrow_at';
+`;

@@ -17,10 +17,10 @@ import { openArchiveConnection, single } from "./connection.ts";
 import { layouts } from "./layouts.ts";
 import { ArchiveStore } from "./store.ts";
 import type { Archive, ArchiveEvent } from "../archive.ts";
-import { jobEvent, outcome, outcomesEvent } from "../conformance.fixture.ts";
+import { outcome, outcomesEvent } from "../conformance.fixture.ts";
+import { endEvent, jobEvent } from "../job-events.fixture.ts";
 import { openArchive } from "./sqlite-archive.ts";
 import type { StoreError } from "../../store-error.ts";
-import { TaskReads } from "./task-reads.ts";
 
 const newest = { limit: 1, order: "newest", terms: [] } as const;
 
@@ -157,7 +157,8 @@ test("a killed process leaves all up to its watermark, and whole batches only", 
   writeFileSync(
     script,
     `import { openArchive } from ${url("sqlite-archive.ts")};
-     import { jobEvent, outcome, outcomesEvent } from ${url("../conformance.fixture.ts")};
+     import { jobEvent } from ${url("../job-events.fixture.ts")};
+     import { outcome, outcomesEvent } from ${url("../conformance.fixture.ts")};
      const archive = await openArchive({ path: ${JSON.stringify(path)}, journalId: "j1" });
      archive.onWatermark((watermark) => process.stdout.write(watermark + "\\n"));
      for (let index = archive.added + 1; ; index++) {
@@ -166,6 +167,7 @@ test("a killed process leaves all up to its watermark, and whole batches only", 
          outcomesEvent(index, 0, [outcome(0)]),
          outcomesEvent(index, 1, [outcome(1)]),
        ]);
+       if (index % 500 === 0) void archive.flush();
        if (index % 20 === 0) await new Promise((resolve) => setTimeout(resolve, 2));
      }`,
   );
@@ -195,16 +197,9 @@ test("a killed process leaves all up to its watermark, and whole batches only", 
 test("a job created before the archive began is known once it has ended", async () => {
   const archive = await open();
   archive.skipTo(100);
-  const json = JSON.stringify({
-    id: "abcdef0000000007",
-    queue: "film",
-    labels: { shot: "1" },
-    task: "cut",
-    created: new Date(5_000).toISOString(),
-  });
   archive.add(101, 9, [
     outcomesEvent(7, 0, [outcome(0)]),
-    { kind: "jobEnded", job: 7, state: "succeeded", json },
+    endEvent(7, "succeeded", { id: "abcdef0000000007", labels: { shot: "1" }, created: 5_000 }),
   ]);
   const terms = parseFilter("jobs", "label.shot=1 task:cut", 0);
   const [row] = (await archive.jobs({ ...newest, terms, states: ["succeeded"] })).items;
@@ -263,7 +258,7 @@ test("an archive of layout 1 goes on as layout 2: its timeline begins where it w
     floor: { index: 5, n: 0 },
   });
   expect((await archive.jobs(newest)).total).toBe(2);
-  archive.add(5, 6, [{ kind: "jobEnded", job: 1, state: "succeeded", json: '{"tasks":1}' }]);
+  archive.add(5, 6, [endEvent(1, "succeeded", { id: "abcd000000000001" })]);
   const { rows } = await archive.timelineAfter({ index: 5, n: 0 }, 9);
   expect(rows.map(({ text }) => text)).toEqual(["Job abcd000000000001 succeeded: 1 task"]);
   expect((await archive.jobs({ ...newest, states: ["succeeded"] })).total).toBe(1);
@@ -325,7 +320,7 @@ test("ends of a job are read in pieces, each once, or only those that a worker h
       store.add({ index: place + 2, wall: 5, events });
     }
     store.commit();
-    const reads = new TaskReads(connection);
+    const { reads } = store;
     const read = (wants?: (worker: string) => boolean) => {
       const place = { block: { index: 0, n: 0 }, attempt: 0, isEnd: false };
       const pieces: number[][] = [];

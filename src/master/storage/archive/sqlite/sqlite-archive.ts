@@ -7,12 +7,11 @@ import type { Worker } from "node:worker_threads";
 import { ThreadCaller, type ArgsOf, type ResultOf } from "../../../../lib/thread-calls.ts";
 import { startThread } from "../../../../lib/thread.ts";
 import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.ts";
-import { ByteWriter } from "../../../../protocol/varint.ts";
 import type { Archive, ArchiveEvent, IndexRange, ResultsPage, ResultsQuery } from "../archive.ts";
 import { isNewIndex } from "../archive.ts";
 import { fromPlain, StoreError, type PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
-import { writeAdded, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
+import { PackWriter, sizeOf, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
 
 export async function openArchive(options: ArchiveOptions): Promise<Archive> {
   const path = resolve(options.path);
@@ -37,13 +36,14 @@ class SqliteArchive implements Archive {
   readonly #thread: ThreadCaller<ArchiveCalls, PlainStoreError, ArchiveNotice>;
   readonly #onWatermark = new Set<(watermark: number) => void>();
   readonly #onTrouble = new Set<(trouble: StoreError | undefined) => void>();
-  #packed = new ByteWriter(4_096);
+  readonly #packed = new PackWriter();
   #sending: NodeJS.Timeout | undefined;
   #sentBytes = 0;
   #closing: Promise<void> | undefined;
   lacks: readonly IndexRange[] = [];
   added = 0;
   watermark = 0;
+  extent = { bytes: 0, prunedUntil: 0 };
   trouble: StoreError | undefined;
 
   readonly blocks = this.#remote("blocks");
@@ -60,6 +60,11 @@ class SqliteArchive implements Archive {
   readonly endedAttempts = this.#remote("endedAttempts");
   readonly job = this.#remote("job");
   readonly jobs = this.#remote("jobs");
+  readonly endedBy = this.#remote("endedBy");
+  readonly jobCounts = this.#remote("jobCounts");
+  readonly jobPreviews = this.#remote("jobPreviews");
+  readonly jobErrors = this.#remote("jobErrors");
+  readonly queueActivity = this.#remote("queueActivity");
   readonly usage = this.#remote("usage");
   readonly flush = this.#remote("flush");
   readonly prune = this.#remote("prune");
@@ -74,21 +79,22 @@ class SqliteArchive implements Archive {
   }
 
   async open(options: ArchiveOptions): Promise<void> {
-    const { watermark, lacks } = await this.#call("open", options);
+    const { watermark, lacks, extent } = await this.#call("open", options);
     this.added = this.watermark = watermark;
     this.lacks = lacks;
+    this.extent = extent;
   }
 
   get queuedBytes(): number {
-    return this.#sentBytes + this.#packed.length;
+    return this.#sentBytes + this.#packed.size;
   }
 
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void {
     if (!isNewIndex(this.added, index)) return;
     this.added = index;
     if (this.#isDead()) return;
-    writeAdded(this.#packed, { index, wall, events });
-    if (this.#packed.length >= packBytesMax) this.#send();
+    this.#packed.add({ index, wall, events });
+    if (this.#packed.size >= packBytesMax) this.#send();
     else this.#sending ??= setTimeout(() => this.#send(), gatherMs);
   }
 
@@ -109,12 +115,10 @@ class SqliteArchive implements Archive {
   #send(): void {
     clearTimeout(this.#sending);
     this.#sending = undefined;
-    if (this.#packed.length === 0) return;
-    const bytes = this.#packed.done();
-    // Starting at the previous size avoids growing the buffer step by step.
-    this.#packed = new ByteWriter(Math.min(packBytesMax, Math.max(4_096, bytes.length)));
-    this.#sentBytes += bytes.length;
-    this.#thread.send("add", [bytes], [bytes.buffer as ArrayBuffer]);
+    if (this.#packed.size === 0) return;
+    const pack = this.#packed.take();
+    this.#sentBytes += sizeOf(pack);
+    this.#thread.send("add", [pack], [pack.bytes.buffer as ArrayBuffer]);
   }
 
   /** Returns a method that forwards to the thread's handler of the same name. */
@@ -136,6 +140,7 @@ class SqliteArchive implements Archive {
       return this.#setTrouble(notice.trouble && fromPlain(notice.trouble));
     }
     this.#sentBytes -= notice.bytes;
+    this.extent = notice.extent;
     if (notice.watermark <= this.watermark) return;
     this.watermark = notice.watermark;
     for (const listener of this.#onWatermark) listener(this.watermark);

@@ -4,18 +4,22 @@
 // - `rollBack` returns the store to the last commit. The caller must keep later batches and add them again.
 
 import type { StatementSyncInstance } from "@photostructure/sqlite";
-import { single, type ArchiveConnection } from "./connection.ts";
+import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { JobTable } from "./job-table.ts";
-import { blockAt, inputAt } from "./task-reads.ts";
-import type { AddedBatch, ArchiveEvent, IndexRange } from "../archive.ts";
+import { QueueSteps } from "./queue-steps.ts";
+import { blockAt, inputAt, TaskReads } from "./task-reads.ts";
+import type { AddedBatch, ArchiveEvent, ArchiveExtent, IndexRange } from "../archive.ts";
 import { binOf } from "./bins.ts";
 import { TimelineMaker } from "../timeline/timeline-maker.ts";
 import { TimelineTable } from "./timeline-table.ts";
 import { scanBlock } from "../block-scan.ts";
+import { firstFailure } from "../job-summaries.ts";
 
 export class ArchiveStore {
   readonly connection: ArchiveConnection;
   readonly jobs: JobTable;
+  readonly reads: TaskReads;
+  readonly steps: QueueSteps;
   readonly timeline: TimelineTable;
   readonly #maker: TimelineMaker;
   readonly #statements: ReturnType<typeof prepareAll>;
@@ -24,7 +28,12 @@ export class ArchiveStore {
 
   constructor(connection: ArchiveConnection) {
     this.connection = connection;
-    this.jobs = new JobTable(connection);
+    this.steps = new QueueSteps(connection);
+    this.jobs = new JobTable(connection, {
+      errorOf: (job) => firstFailure(this.reads.failures(job).blocks())?.group ?? null,
+      onState: (queue, state, wall) => this.steps.count(queue, state, wall),
+    });
+    this.reads = new TaskReads(connection, (job) => this.jobs.row(job));
     this.timeline = new TimelineTable(connection);
     this.#maker = new TimelineMaker(this.jobs);
     this.#maker.recall(this.timeline.memory);
@@ -34,6 +43,10 @@ export class ArchiveStore {
 
   get added(): number {
     return this.#added;
+  }
+
+  get extent(): ArchiveExtent {
+    return { bytes: this.jobs.bytes, prunedUntil: this.jobs.prunedUntil };
   }
 
   watermark(): number {
@@ -71,7 +84,7 @@ export class ArchiveStore {
   }
 
   begin(): void {
-    if (!this.connection.db.isTransaction) this.connection.db.exec("BEGIN IMMEDIATE");
+    begin(this.connection);
   }
 
   /** True if a commit would only move the watermark. */
@@ -82,9 +95,10 @@ export class ArchiveStore {
   commit(): void {
     if (this.idle && this.#added === this.#committed) return;
     this.begin();
-    this.jobs.flush();
+    this.jobs.commit();
+    this.steps.flush();
     this.#statements.setMeta.run(this.#added, "watermark");
-    this.#statements.setMeta.run(this.jobs.bytes, "bytes");
+    this.#statements.setMeta.run(this.#added, "narrow_at");
     this.timeline.commit(this.#maker.memory());
     this.connection.db.exec("COMMIT");
     this.#committed = this.#added;
@@ -94,6 +108,7 @@ export class ArchiveStore {
     // SQLite ends the transaction by itself on some errors.
     if (this.connection.db.isTransaction) this.connection.db.exec("ROLLBACK");
     this.jobs.drop();
+    this.steps.drop();
     this.timeline.drop();
     this.#maker.recall(this.timeline.memory);
     this.#added = this.#committed;
@@ -103,16 +118,18 @@ export class ArchiveStore {
     const { insertInputs, insertBlock, insertAttempt } = this.#statements;
     switch (event.kind) {
       case "job":
-        return this.jobs.create(event);
+        return this.jobs.create(event, wall);
       case "inputs":
+        if (this.jobs.takeInputs(event)) return undefined;
         insertInputs.run(inputAt(event.job, event.first), event.count, event.bytes);
-        return this.jobs.addBytes(event.job, event.bytes.length);
+        return this.jobs.spill(event.job, event.bytes.length);
       case "outcomes": {
+        if (this.jobs.takeBlock(event, index, wall)) return undefined;
         const { job, worker, block } = event;
         const { first, last, states } = scanBlock(block);
         const at = blockAt({ index, n: event.n });
         insertBlock.run(at, job, binOf(first, last), states, wall, worker, block);
-        return this.jobs.addBytes(job, block.length);
+        return this.jobs.spill(job, block.length);
       }
       case "attempt": {
         const { job, task, attempt, code, started, micros, worker, error } = event;
@@ -121,10 +138,10 @@ export class ArchiveStore {
         insertAttempt.run(
           job, task, attempt, code, charged, started, wall, micros, event.logBytes, worker, error,
         );
-        return this.jobs.addBytes(job, attemptBytes + (error?.length ?? 0));
+        return this.jobs.spill(job, attemptBytes + (error?.length ?? 0));
       }
       case "jobEnded":
-        return this.jobs.end(event.job, { ...event, index, wall });
+        return this.jobs.end(event, index, wall);
       case "retired":
         return this.jobs.retire(event.job);
       case "note":
@@ -139,30 +156,32 @@ export class ArchiveStore {
     return Number(single(db, "PRAGMA page_count")) * Number(single(db, "PRAGMA page_size"));
   }
 
-  jobCount(): number {
-    this.jobs.flush();
-    const sql = "SELECT n0 + n1 + n2 + n3 FROM tags WHERE name = ''";
-    return Number(single(this.connection.db, sql) ?? 0);
-  }
-
-  /** Deletes up to `rows` rows of a hidden job from each table. Returns true when only its job row is left. */
-  removeSlice(job: number, rows: number): boolean {
-    const { removeBlocks, removeInputs, removeAttempts } = this.#statements;
+  /** Deletes up to `rows` rows from each table that a deleted job has left behind. Returns false if there is none. */
+  clearSlice(rows: number): boolean {
+    const { nextDeleted, forgetDeleted, removeBlocks, removeInputs, removeAttempts } =
+      this.#statements;
+    const job = (nextDeleted.get() as { number: number } | undefined)?.number;
+    if (job === undefined) return false;
+    this.begin();
     const gone = [
       removeBlocks.run(job, rows),
       removeInputs.run(inputAt(job, 0), inputAt(job + 1, 0), rows),
       removeAttempts.run(job, rows),
     ];
-    return gone.every(({ changes }) => Number(changes) < rows);
+    if (gone.every(({ changes }) => Number(changes) < rows)) forgetDeleted.run(job);
+    return true;
   }
 
-  /** Gives up to `pages` pages back to the file system, once a quarter of the file is unused. */
-  shrinkSlice(pages: number): boolean {
+  /** Whether a quarter of the file is unused, and at least `pages` pages. */
+  isSparse(pages: number): boolean {
     const { db } = this.connection;
     const free = Number(single(db, "PRAGMA freelist_count"));
-    if (free < pages || free * 4 < Number(single(db, "PRAGMA page_count"))) return false;
-    db.prepare(`PRAGMA incremental_vacuum(${pages})`).all();
-    return true;
+    return free >= pages && free * 4 >= Number(single(db, "PRAGMA page_count"));
+  }
+
+  /** Gives up to `pages` pages back to the file system. */
+  shrinkSlice(pages: number): void {
+    this.connection.db.prepare(`PRAGMA incremental_vacuum(${pages})`).all();
   }
 }
 
@@ -183,6 +202,8 @@ function prepareAll({ db }: ArchiveConnection) {
       "INSERT INTO attempts (job, task, attempt, code, charged, started, ended, micros, " +
         "log_bytes, worker, error) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
     ),
+    nextDeleted: prepare("SELECT number FROM deleted LIMIT 1"),
+    forgetDeleted: prepare("DELETE FROM deleted WHERE number = ?"),
     removeBlocks: prepare(
       "DELETE FROM blocks WHERE at IN (SELECT at FROM blocks WHERE job = ? ORDER BY at LIMIT ?)",
     ),

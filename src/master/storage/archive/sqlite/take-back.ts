@@ -19,30 +19,24 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   run("DELETE FROM attempts WHERE ended > ?", to.wall);
   run("DELETE FROM lacks WHERE first > ?", to.index);
   run("UPDATE lacks SET last = ? WHERE last > ?", to.index, to.index);
-  removeLater(store, to.nextJob);
-  for (const { number, tasks, hasEnded } of to.jobs) {
-    store.jobs.reopen(number, hasEnded);
+  store.steps.takeBack(to.wall);
+  // The numbers of later jobs will be reused, so nothing of these jobs may be left.
+  store.jobs.removeFrom(to.nextJob);
+  while (store.clearSlice(sliceRows));
+  for (const job of to.jobs) {
+    const { number, tasks } = job;
+    store.jobs.reopen(job, to.index);
     // Later inputs may arrive again, split into different parts.
     const [from, end] = [inputAt(number, tasks), inputAt(number + 1, 0)];
     run("DELETE FROM inputs WHERE at >= ? AND at < ?", from, end);
   }
-  store.jobs.flush();
+  store.jobs.commit();
   const meta = "UPDATE meta SET value = ? WHERE key = ";
   run(`${meta}'watermark'`, to.index);
-  run(`${meta}'bytes'`, store.jobs.bytes);
+  run(`${meta}'narrow_at'`, to.index);
   run(`${meta}'timeline_memory'`, "[]");
   run(`${meta}'timeline_floor' AND CAST(value AS INTEGER) > ?`, `${to.index}.0`, to.index);
   db.exec("COMMIT");
 }
 
 const sliceRows = 1_000;
-
-/** Removes the jobs that were created later, because their numbers will be reused. */
-function removeLater(store: ArchiveStore, nextJob: number): void {
-  const later = store.connection.db.prepare("SELECT number, bytes FROM jobs WHERE number >= ?");
-  for (const { number, bytes } of later.all(nextJob) as { number: number; bytes: number }[]) {
-    store.jobs.hide(number);
-    while (!store.removeSlice(number, sliceRows));
-    store.jobs.remove(number, bytes);
-  }
-}

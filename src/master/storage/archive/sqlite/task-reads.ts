@@ -1,4 +1,5 @@
-// The SQL that reads a job's blocks, results, inputs and attempts.
+// The SQL that reads a job's blocks, results, inputs and attempts. A job's first block and first part may be in
+// its own row instead of the tables for blocks and inputs.
 
 import { ranTasksOf, type RanTask } from "../ran-tasks.ts";
 import type { StatementSyncInstance } from "@photostructure/sqlite";
@@ -27,15 +28,9 @@ import { binsOver } from "./bins.ts";
 import { bitOf, stateBit } from "../block-scan.ts";
 import { endsOf, type EndRows, type Ends } from "../pictures/ends.ts";
 import type { EndsPlace } from "../pictures/ends-cache.ts";
+import { isBefore } from "../timeline/timeline-order.ts";
 import type { ArchiveConnection } from "./connection.ts";
-
-interface StoredBlock {
-  readonly idx: number;
-  readonly n: number;
-  readonly wall: number;
-  readonly worker: string;
-  readonly block: Uint8Array;
-}
+import { firstBlockOf, type Row, type StoredBlock } from "./job-row.ts";
 
 /** Row ids pack a position (see layouts.ts). They are BigInts because they can exceed 2^53. */
 export function blockAt({ index, n }: Position): bigint {
@@ -54,21 +49,29 @@ const sparseFrom = 32;
 
 export class TaskReads {
   readonly #statements: ReturnType<typeof prepareAll>;
+  readonly #rowOf: (job: number) => Row | undefined;
 
-  constructor(connection: ArchiveConnection) {
+  constructor(connection: ArchiveConnection, rowOf: (job: number) => Row | undefined) {
     this.#statements = prepareAll(connection);
+    this.#rowOf = rowOf;
   }
 
   blocks(job: number, after: Position, bytesMax: number): RecordedBlock[] {
     const blocks: RecordedBlock[] = [];
     let bytes = 0;
-    for (const row of this.#statements.blocksAfter.iterate(job, blockAt(after))) {
-      const { idx, n, block } = row as StoredBlock;
+    for (const { idx, n, block } of this.#after(this.#statements.blocksAfter, job, after)) {
       bytes += block.length;
       if (blocks.length > 0 && bytes > bytesMax) break;
       blocks.push({ index: idx, n, block });
     }
     return blocks;
+  }
+
+  /** The blocks that a statement finds after a position, and before them the block in the job's row. */
+  *#after(statement: StatementSyncInstance, job: number, after: Position): Generator<StoredBlock> {
+    const first = firstBlockOf(this.#rowOf(job));
+    if (first && isBefore(after, { index: first.idx, n: first.n })) yield first;
+    for (const row of statement.iterate(job, blockAt(after))) yield row as StoredBlock;
   }
 
   results(job: number, query: ResultsQuery): ResultsPage {
@@ -95,7 +98,10 @@ export class TaskReads {
 
   /** Blocks that may hold one of these tasks, in the order recorded. */
   #over(job: number, first: number, last: number): StoredBlock[] {
-    const rows: StoredBlock[] = [];
+    const row = this.#rowOf(job);
+    const own = firstBlockOf(row);
+    const rows = own ? [own] : [];
+    if (row?.spilled === 0) return rows;
     for (const { from, to } of binsOver(first, last)) {
       rows.push(...(this.#statements.blocksInBins.all(job, from, to) as StoredBlock[]));
     }
@@ -132,8 +138,7 @@ export class TaskReads {
     let next = first;
     let bytes = 0;
     while (next < first + count) {
-      const row = this.#statements.input.get(inputAt(job, next), inputAt(job, 0));
-      const part = row as { first: number; count: number; bytes: Uint8Array } | undefined;
+      const part = this.#partAt(job, next);
       if (!part || part.first + part.count <= next) break;
       const lines = splitLines(part.bytes, part.count);
       const from = lines[next - part.first] ?? 0;
@@ -150,15 +155,23 @@ export class TaskReads {
     return { first, count: next - first, bytes: joined(parts, bytes) };
   }
 
+  /** The last part that begins at or before a task. */
+  #partAt(job: number, task: number): InputLines | undefined {
+    const part = this.#statements.input.get(inputAt(job, task), inputAt(job, 0));
+    if (part) return part as InputLines;
+    const row = this.#rowOf(job);
+    return row?.input ? { first: 0, count: row.lines, bytes: row.input } : undefined;
+  }
+
   /** Reads a job's attempt ends after `place`, and advances `place` past them. See `EndsReader`. */
   endsAfter(job: number, place: EndsPlace, ends: number, wants = (_worker: string) => true): Ends {
     const { blocksAfter, attemptsAfter } = this.#statements;
+    const later = () => this.#after(blocksAfter, job, place.block);
     place.isEnd = true;
     return endsOf({
       *blocks() {
         let left = ends;
-        for (const row of blocksAfter.iterate(job, blockAt(place.block))) {
-          const block = row as StoredBlock;
+        for (const block of later()) {
           place.block = { index: block.idx, n: block.n };
           const isWanted = wants(block.worker);
           if (isWanted) yield block;
@@ -182,13 +195,11 @@ export class TaskReads {
     });
   }
 
-  /** The job's attempt rows, and its blocks in which some task did not succeed. */
+  /** The job's attempt rows, and at least those of its blocks in which some task did not succeed. */
   failures(job: number): EndRows {
     const { unsuccessfulAfter, attemptsAfter } = this.#statements;
     return {
-      *blocks() {
-        for (const row of unsuccessfulAfter.iterate(job, 0n)) yield row as StoredBlock;
-      },
+      blocks: () => this.#after(unsuccessfulAfter, job, start),
       *attempts() {
         for (const row of attemptsAfter.iterate(job, 0)) {
           const stored = row as StoredAttempt & { readonly task: number };
@@ -203,8 +214,7 @@ export class TaskReads {
     const { unsuccessfulAfter, blocksAfter } = this.#statements;
     const statement = (wanted & stateBit("succeeded")) === 0 ? unsuccessfulAfter : blocksAfter;
     const tasks: EndedTask[] = [];
-    for (const row of statement.iterate(job, blockAt(after ?? { index: 0, n: 0 }))) {
-      const { idx, n, block } = row as StoredBlock;
+    for (const { idx, n, block } of this.#after(statement, job, after ?? start)) {
       const columns = decodeOutcomes(block);
       for (let i = 0; i < columns.count; i++) {
         const code = columns.codes[i] ?? 0;
@@ -225,8 +235,27 @@ export class TaskReads {
   }
 
   /** Reads in pages, because a driver iterator that is left open would block writes. */
-  *#blocksDown({ of, terms }: AttemptsQuery, before: AttemptsPlace): Generator<AttemptBlock> {
-    const { workerBlocks, jobBlocks, unsuccessfulBlocks } = this.#statements;
+  *#blocksDown(query: AttemptsQuery, before: AttemptsPlace): Generator<AttemptBlock> {
+    for (let upTo: Position = before.index === newestPlace.index ? end : before; ;) {
+      const rows = this.#blocksUpTo(query, upTo)
+        .sort((a, b) => b.idx - a.idx || b.n - a.n)
+        .slice(0, blocksAtOnce);
+      for (const { idx, ...row } of rows) yield { index: idx, ...row };
+      const last = rows.at(-1);
+      if (!last || rows.length < blocksAtOnce) return;
+      upTo = last.n > 0 ? { index: last.idx, n: last.n - 1 } : { index: last.idx - 1, n: end.n };
+    }
+  }
+
+  /** The newest blocks up to a position: a page from the table of blocks, and one from the rows of jobs. */
+  #blocksUpTo({ of, terms }: AttemptsQuery, upTo: Position): JobBlock[] {
+    const { workerBlocks, workerFirstBlocks, jobBlocks, unsuccessfulBlocks } = this.#statements;
+    if ("worker" in of) {
+      return [
+        ...workerBlocks.all(of.worker, blockAt(upTo), blocksAtOnce),
+        ...workerFirstBlocks.all(of.worker, upTo.index, upTo.n, blocksAtOnce),
+      ] as JobBlock[];
+    }
     const failed = terms.some(
       (term) =>
         term.kind === "is" &&
@@ -235,18 +264,10 @@ export class TaskReads {
         !term.values.includes("succeeded"),
     );
     const ofJob = failed ? unsuccessfulBlocks : jobBlocks;
-    let upTo = before.index === newestPlace.index ? lastAt : blockAt(before);
-    for (;;) {
-      const found =
-        "job" in of
-          ? ofJob.all(of.job, upTo, blocksAtOnce)
-          : workerBlocks.all(of.worker, upTo, blocksAtOnce);
-      const rows = found as unknown as (StoredBlock & { readonly job: number })[];
-      for (const { idx, ...row } of rows) yield { index: idx, ...row };
-      const last = rows.at(-1);
-      if (!last || rows.length < blocksAtOnce) return;
-      upTo = blockAt({ index: last.idx, n: last.n }) - 1n;
-    }
+    const rows = ofJob.all(of.job, blockAt(upTo), blocksAtOnce) as JobBlock[];
+    const first = firstBlockOf(this.#rowOf(of.job));
+    const isLater = !first || isBefore(upTo, { index: first.idx, n: first.n });
+    return isLater ? rows : [...rows, { ...first, job: of.job }];
   }
 
   *#rowsDown({ of }: AttemptsQuery, before: number): Generator<AttemptRow> {
@@ -266,6 +287,8 @@ export class TaskReads {
   }
 }
 
+type JobBlock = StoredBlock & { readonly job: number };
+
 interface JobTask {
   readonly seq: number;
   readonly job: number;
@@ -276,7 +299,9 @@ interface JobTask {
 const endsSkipped = 16;
 const blocksAtOnce = 32;
 const rowsAtOnce = 256;
-const lastAt = 2n ** 63n - 1n;
+const start = { index: 0, n: 0 };
+/** The position of the highest row id. */
+const end = { index: 2 ** 43 - 1, n: 2 ** 20 - 1 };
 
 const nothing = new Uint8Array(0);
 
@@ -365,6 +390,11 @@ function prepareAll({ db }: ArchiveConnection) {
     ),
     workerBlocks: prepare(
       `${down} INDEXED BY blocks_worker WHERE worker = ? AND worker <> '' ${downTo}`,
+    ),
+    workerFirstBlocks: prepare(
+      "SELECT block_index AS idx, block_n AS n, number AS job, block_wall AS wall, worker, block " +
+        "FROM job_rows INDEXED BY job_rows_worker WHERE worker = ? AND worker <> '' " +
+        "AND (block_index, block_n) <= (?, ?) ORDER BY block_index DESC, block_n DESC LIMIT ?",
     ),
     jobAttempts: prepare(
       "SELECT * FROM attempts INDEXED BY attempts_job WHERE job = ? AND seq < ? " +

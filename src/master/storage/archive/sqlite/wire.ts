@@ -1,12 +1,14 @@
 // The messages between the archive and its thread: calls, notices and added batches. Batches are encoded by
-// hand, because transferring one buffer costs the loop much less than cloning a thousand small objects.
+// hand, because transferring one buffer and one string costs the loop much less than cloning a thousand small
+// objects.
 //
 //   batch   varints for index, wall and event count, then the events
-//   event   a kind byte, then its fields: varints, and length-prefixed strings and bytes
+//   event   a kind byte, then its fields: varints, length-prefixed bytes, and the lengths of texts
+//   spec    its place in the list of specs that both sides keep, and its text, which is empty if it is known
 
-import type { EndState, Labels } from "../../../../protocol/model.ts";
+import type { EndState } from "../../../../protocol/model.ts";
 import { endStates } from "../../../../protocol/model.ts";
-import { ByteReader, type ByteWriter } from "../../../../protocol/varint.ts";
+import { ByteReader, ByteWriter } from "../../../../protocol/varint.ts";
 import { eventKinds, eventLevels } from "../../../../protocol/event.ts";
 import type {
   AddedBatch,
@@ -14,19 +16,19 @@ import type {
   ArchiveEvent,
   ArchiveReads,
   IndexRange,
-  JobAdded,
   Noted,
   ResultsPage,
   ResultsQuery,
 } from "../archive.ts";
+import type { JobFacts } from "../job-json.ts";
 import type { PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
 
 export interface ArchiveCalls
   extends Omit<ArchiveReads, "results">, Required<Pick<Archive, "flush" | "prune" | "copyTo">> {
-  open(options: ArchiveOptions): Pick<Archive, "watermark" | "lacks">;
-  /** One-way. The bytes come from `writeAdded`. */
-  add(bytes: Uint8Array): void;
+  open(options: ArchiveOptions): Pick<Archive, "watermark" | "lacks" | "extent">;
+  /** One-way. */
+  add(pack: Pack): void;
   /** One-way. */
   skip(range: IndexRange): void;
   /** The items travel as one outcome block, which can be transferred instead of cloned. */
@@ -38,165 +40,249 @@ export interface ArchiveCalls
 }
 
 export type ArchiveNotice =
-  | { readonly kind: "committed"; readonly watermark: number; readonly bytes: number }
+  | ({ readonly kind: "committed"; readonly bytes: number } & Pick<Archive, "watermark" | "extent">)
   | { readonly kind: "trouble"; readonly trouble: PlainStoreError | undefined };
 
 const kinds = ["job", "inputs", "outcomes", "attempt", "jobEnded", "retired", "note"] as const;
 
-export function writeAdded(writer: ByteWriter, added: AddedBatch): void {
-  writer.varint(added.index);
-  writer.varint(Math.max(0, Math.round(added.wall)));
-  writer.varint(added.events.length);
-  for (const event of added.events) writeEvent(writer, event);
+/** Encoded batches. `text` is all their texts, one after the other. */
+export interface Pack {
+  readonly bytes: Uint8Array;
+  readonly text: string;
 }
 
-export function* readAll(bytes: Uint8Array): Iterable<AddedBatch> {
-  const reader = new ByteReader(bytes);
-  while (reader.left > 0) {
-    const index = reader.varint();
-    const wall = reader.varint();
-    const events = Array.from({ length: reader.varint() }, () => readEvent(reader));
-    yield { index, wall, events };
+export function sizeOf({ bytes, text }: Pack): number {
+  return bytes.length + text.length;
+}
+
+/** The list of specs begins anew when their texts reach this length. */
+const specCharsMax = 2 * 1024 * 1024;
+
+export class PackWriter {
+  #out = new ByteWriter(4_096);
+  #text = "";
+  readonly #specs = new Map<string, number>();
+  #specChars = 0;
+
+  get size(): number {
+    return this.#out.length + this.#text.length;
   }
-}
 
-function writeEvent(writer: ByteWriter, event: ArchiveEvent): void {
-  writer.byte(kinds.indexOf(event.kind));
-  if (event.kind === "note") return writeNote(writer, event);
-  writer.varint(event.kind === "job" ? event.number : event.job);
-  switch (event.kind) {
-    case "job":
-      writer.byte(event.audited ? 1 : 0);
-      for (const field of [event.id, event.queue, event.task, event.by, event.json]) {
-        writeText(writer, field);
+  add({ index, wall, events }: AddedBatch): void {
+    this.#out.varint(index);
+    this.#whole(wall);
+    this.#out.varint(events.length);
+    for (const event of events) this.#event(event);
+  }
+
+  /** Returns what was added since the last call. */
+  take(): Pack {
+    const pack = { bytes: this.#out.done(), text: this.#text };
+    // Starting at the previous size avoids growing the buffer step by step.
+    this.#out = new ByteWriter(Math.min(1024 * 1024, Math.max(4_096, pack.bytes.length)));
+    this.#text = "";
+    return pack;
+  }
+
+  #event(event: ArchiveEvent): void {
+    const out = this.#out;
+    out.byte(kinds.indexOf(event.kind));
+    if (event.kind === "note") return this.#note(event);
+    out.varint(event.job);
+    switch (event.kind) {
+      case "job":
+        out.byte(event.audited ? 1 : 0);
+        out.byte(event.allNew ? 1 : 0);
+        return this.#facts(event.facts);
+      case "inputs":
+        out.varint(event.first);
+        out.varint(event.count);
+        return this.#bytes(event.bytes);
+      case "outcomes":
+        out.varint(event.n);
+        this.#string(event.worker);
+        return this.#bytes(event.block);
+      case "attempt":
+        for (const field of [event.task, event.attempt, event.code, event.charged ? 1 : 0]) {
+          out.varint(field);
+        }
+        for (const field of [event.started, event.micros, event.logBytes]) this.#whole(field);
+        this.#string(event.worker);
+        out.byte(event.asks ? 1 : 0);
+        out.byte(event.error ? 1 : 0);
+        return event.error ? this.#bytes(event.error) : undefined;
+      case "jobEnded":
+        out.byte(endStates.indexOf(event.state));
+        return this.#facts(event.facts);
+      case "retired":
+        return undefined;
+      default:
+        return event satisfies never;
+    }
+  }
+
+  #note(note: Noted): void {
+    this.#out.byte(eventKinds.indexOf(note.about));
+    this.#out.byte(eventLevels.indexOf(note.level));
+    const { text, job, worker, queue, master, by = "", trouble, facts } = note;
+    for (const field of [text, job, worker, queue, master, by]) this.#string(field);
+    this.#string(JSON.stringify({ trouble, facts }));
+  }
+
+  #facts(facts: JobFacts): void {
+    this.#spec(facts.spec);
+    this.#string(facts.id);
+    this.#string(facts.own);
+    this.#string(facts.labels);
+    this.#string(facts.progress);
+    this.#whole(facts.created);
+  }
+
+  #spec(spec: string): void {
+    const known = this.#specs.get(spec);
+    if (known === undefined) {
+      if (this.#specChars > specCharsMax) {
+        this.#specs.clear();
+        this.#specChars = 0;
       }
-      writeText(writer, JSON.stringify(event.labels));
-      return writer.varint(Math.max(0, Math.round(event.created)));
-    case "inputs":
-      writer.varint(event.first);
-      writer.varint(event.count);
-      return writeBytes(writer, event.bytes);
-    case "outcomes":
-      writer.varint(event.n);
-      writeText(writer, event.worker);
-      return writeBytes(writer, event.block);
-    case "attempt":
-      for (const field of [event.task, event.attempt, event.code, event.charged ? 1 : 0]) {
-        writer.varint(field);
-      }
-      for (const field of [event.started, event.micros, event.logBytes]) {
-        writer.varint(Math.max(0, Math.round(field)));
-      }
-      writeText(writer, event.worker);
-      writer.byte(event.asks ? 1 : 0);
-      writer.byte(event.error ? 1 : 0);
-      return event.error ? writeBytes(writer, event.error) : undefined;
-    case "jobEnded":
-      writer.byte(endStates.indexOf(event.state));
-      return writeText(writer, event.json);
-    case "retired":
-      return undefined;
-    default:
-      return event satisfies never;
+      this.#specs.set(spec, this.#specs.size);
+      this.#specChars += spec.length;
+    }
+    this.#out.varint(known ?? this.#specs.size - 1);
+    this.#string(known === undefined ? spec : "");
+  }
+
+  #whole(value: number): void {
+    this.#out.varint(Math.max(0, Math.round(value)));
+  }
+
+  #string(value: string): void {
+    this.#out.varint(value.length);
+    this.#text += value;
+  }
+
+  #bytes(value: Uint8Array): void {
+    this.#out.varint(value.length);
+    this.#out.bytes(value);
   }
 }
 
-function readEvent(reader: ByteReader): ArchiveEvent {
-  const kind = kinds[reader.byte()];
-  if (kind === "note") return readNote(reader);
-  const job = reader.varint();
-  switch (kind) {
-    case "job":
-      return { audited: reader.byte() === 1, ...readJob(reader, job) };
-    case "inputs":
-      return {
-        kind,
-        job,
-        first: reader.varint(),
-        count: reader.varint(),
-        bytes: readBytes(reader),
-      };
-    case "outcomes":
-      return { kind, job, n: reader.varint(), worker: readText(reader), block: readBytes(reader) };
-    case "attempt":
-      return {
-        kind,
-        job,
-        task: reader.varint(),
-        attempt: reader.varint(),
-        code: reader.varint(),
-        charged: reader.varint() === 1,
-        started: reader.varint(),
-        micros: reader.varint(),
-        logBytes: reader.varint(),
-        worker: readText(reader),
-        asks: reader.byte() === 1,
-        error: reader.byte() === 1 ? readBytes(reader) : null,
-      };
-    case "jobEnded":
-      return { kind, job, state: endStateAt(reader.byte()), json: readText(reader) };
-    case "retired":
-      return { kind, job };
-    default:
-      throw new RangeError(`unknown kind of archive event: ${String(kind satisfies undefined)}`);
+export class PackReader {
+  readonly #in: ByteReader;
+  readonly #text: string;
+  readonly #specs: string[];
+  #textAt = 0;
+
+  /** `specs` must be as the reader of the previous pack has left them. */
+  constructor({ bytes, text }: Pack, specs: string[]) {
+    this.#in = new ByteReader(bytes);
+    this.#text = text;
+    this.#specs = specs;
   }
-}
 
-function writeNote(writer: ByteWriter, note: Noted): void {
-  writer.byte(eventKinds.indexOf(note.about));
-  writer.byte(eventLevels.indexOf(note.level));
-  for (const field of [note.text, note.job, note.worker, note.queue, note.master, note.by ?? ""]) {
-    writeText(writer, field);
+  *batches(): Iterable<AddedBatch> {
+    while (this.#in.left > 0) {
+      const index = this.#in.varint();
+      const wall = this.#in.varint();
+      const events: ArchiveEvent[] = [];
+      for (let left = this.#in.varint(); left > 0; left--) events.push(this.#event());
+      yield { index, wall, events };
+    }
   }
-  writeText(writer, JSON.stringify({ trouble: note.trouble, facts: note.facts }));
-}
 
-function readNote(reader: ByteReader): Noted {
-  const about = eventKinds[reader.byte()];
-  const level = eventLevels[reader.byte()];
-  if (!about || !level) throw new RangeError("unknown kind or level of a note");
-  const text = readText(reader);
-  const [job, worker] = [readText(reader), readText(reader)];
-  const [queue, master] = [readText(reader), readText(reader)];
-  const by = readText(reader);
-  // `writeNote` wrote this JSON.
-  const fields = JSON.parse(readText(reader)) as Pick<Noted, "trouble" | "facts">;
-  const more = { ...(by && { by }), ...fields };
-  return { kind: "note", about, level, text, job, worker, queue, master, ...more };
-}
+  #event(): ArchiveEvent {
+    const from = this.#in;
+    const kind = kinds[from.byte()];
+    if (kind === "note") return this.#note();
+    const job = from.varint();
+    switch (kind) {
+      case "job":
+        return {
+          kind,
+          job,
+          audited: from.byte() === 1,
+          allNew: from.byte() === 1,
+          facts: this.#facts(),
+        };
+      case "inputs":
+        return { kind, job, first: from.varint(), count: from.varint(), bytes: this.#bytes() };
+      case "outcomes":
+        return { kind, job, n: from.varint(), worker: this.#string(), block: this.#bytes() };
+      case "attempt":
+        return {
+          kind,
+          job,
+          task: from.varint(),
+          attempt: from.varint(),
+          code: from.varint(),
+          charged: from.varint() === 1,
+          started: from.varint(),
+          micros: from.varint(),
+          logBytes: from.varint(),
+          worker: this.#string(),
+          asks: from.byte() === 1,
+          error: from.byte() === 1 ? this.#bytes() : null,
+        };
+      case "jobEnded":
+        return { kind, job, state: endStateAt(from.byte()), facts: this.#facts() };
+      case "retired":
+        return { kind, job };
+      default:
+        throw new RangeError(`unknown kind of archive event: ${String(kind satisfies undefined)}`);
+    }
+  }
 
-function readJob(reader: ByteReader, number: number): JobAdded {
-  const id = readText(reader);
-  const queue = readText(reader);
-  const task = readText(reader);
-  const by = readText(reader);
-  const json = readText(reader);
-  // This process has just written the JSON from the same type.
-  const labels = JSON.parse(readText(reader)) as Labels;
-  return { kind: "job", number, id, queue, labels, task, by, json, created: reader.varint() };
+  #note(): Noted {
+    const about = eventKinds[this.#in.byte()];
+    const level = eventLevels[this.#in.byte()];
+    if (!about || !level) throw new RangeError("unknown kind or level of a note");
+    const text = this.#string();
+    const [job, worker] = [this.#string(), this.#string()];
+    const [queue, master] = [this.#string(), this.#string()];
+    const by = this.#string();
+    // `PackWriter` wrote this JSON.
+    const fields = JSON.parse(this.#string()) as Pick<Noted, "trouble" | "facts">;
+    const more = { ...(by && { by }), ...fields };
+    return { kind: "note", about, level, text, job, worker, queue, master, ...more };
+  }
+
+  #facts(): JobFacts {
+    return {
+      spec: this.#spec(),
+      id: this.#string(),
+      own: this.#string(),
+      labels: this.#string(),
+      progress: this.#string(),
+      created: this.#in.varint(),
+    };
+  }
+
+  #spec(): string {
+    const place = this.#in.varint();
+    const text = this.#string();
+    if (text !== "") {
+      // A slice would keep the whole text of its pack alive, so keep a copy.
+      this.#specs[place] = Buffer.from(text).toString();
+      this.#specs.length = place + 1;
+    }
+    const spec = this.#specs[place];
+    if (spec === undefined) throw new RangeError(`spec ${place} was never sent`);
+    return spec;
+  }
+
+  #string(): string {
+    const from = this.#textAt;
+    this.#textAt += this.#in.varint();
+    return this.#text.slice(from, this.#textAt);
+  }
+
+  #bytes(): Uint8Array {
+    return this.#in.bytes(this.#in.varint());
+  }
 }
 
 export function endStateAt(place: number): EndState {
   const state = endStates[place];
   if (!state) throw new RangeError(`unknown final state ${place}`);
   return state;
-}
-
-function writeText(writer: ByteWriter, value: string): void {
-  writeBytes(writer, Buffer.from(value));
-}
-
-function writeBytes(writer: ByteWriter, value: Uint8Array): void {
-  writer.varint(value.length);
-  writer.bytes(value);
-}
-
-function readText(reader: ByteReader): string {
-  const { buffer, byteOffset, length } = readBytes(reader);
-  // For short strings, this is several times as fast as a TextDecoder.
-  return Buffer.from(buffer, byteOffset, length).toString();
-}
-
-function readBytes(reader: ByteReader): Uint8Array {
-  return reader.bytes(reader.varint());
 }

@@ -9,17 +9,20 @@ import type {
   AddedBatch,
   ArchiveEvent,
   AttemptEnded,
+  JobAdded,
   OutcomesRecorded,
   TimelineEvent,
   TimelineRow,
 } from "../archive.ts";
 import { bitOf, scanBlock, stateBit } from "../block-scan.ts";
+import { decodeJob, encodeJob, type JobRecord } from "../job-json.ts";
 import { createdWords, endedWords, failedWords, leftWords, manyWords } from "./timeline-words.ts";
 
 /** The fields of a job that timeline rows need. */
 export interface KnownJob {
   readonly id: string;
   readonly queue: string;
+  readonly by: string;
 }
 
 export interface JobsKnown {
@@ -78,15 +81,11 @@ export class TimelineMaker {
         return this.#addRow(about, () => ({ ...row, kind: about }));
       }
       case "job": {
-        const by = event.audited ? event.by : "";
-        const words = () => createdWords(event.id, event.queue, event.json, by);
-        return this.#addRow("job.created", words, by);
+        const by = event.audited ? (this.#jobs.job(event.job)?.by ?? "") : "";
+        return this.#addRow("job.created", () => createdWords(recordOf(event), by), by);
       }
       case "jobEnded":
-        return this.#addRow("job.ended", () => {
-          const job = this.#jobs.job(event.job);
-          return job && endedWords(job.id, job.queue, event.state, event.json);
-        });
+        return this.#addRow("job.ended", () => endedWords(recordOf(event), event.state));
       case "attempt":
         return this.#attempt(event);
       case "outcomes":
@@ -192,4 +191,8 @@ export class TimelineMaker {
       if (left > 0) this.#full++;
     }
   }
+}
+
+function recordOf({ job, facts }: Pick<JobAdded, "job" | "facts">): JobRecord {
+  return decodeJob(encodeJob(job, facts));
 }

@@ -8,7 +8,7 @@ import type { EventKind, EventLevel } from "../../../../protocol/event.ts";
 import { isDrillWorker, endReason, type EndState } from "../../../../protocol/model.ts";
 import { count, plural } from "../../../../protocol/text.ts";
 import type { TimelineEvent } from "../archive.ts";
-import { decodeJob, type JobRecord } from "../job-json.ts";
+import type { JobRecord } from "../job-json.ts";
 import { whom } from "../../../../protocol/access/whom.ts";
 import { oldLossCause } from "../../../../protocol/old-messages.ts";
 import { askedWords, dataWords, tokenEndedWords, tokenMadeWords } from "./audit-words.ts";
@@ -166,25 +166,21 @@ function atMost(limit: number): string {
 // ── jobs and attempts ────────────────────────────────────────────────────────────────────
 
 /** `by` is empty in a cluster that keeps no audit. */
-export function createdWords(id: string, queue: string, json: string, by: string): TimelineEvent {
-  const record: Partial<JobRecord> = decodeJob(json);
-  const many = record.open ? "open for more tasks" : plural(record.tasks ?? 0, "task");
+export function createdWords(record: JobRecord, by: string): TimelineEvent {
+  const { id, queue } = record;
+  const many = record.open ? "open for more tasks" : plural(record.tasks, "task");
   const again = record.retryOf ? `, a retry of ${record.retryOf}` : "";
-  const text = `Job ${id} "${record.task ?? ""}" was submitted${by && ` by ${whom(by)}`}: ${many}${again}`;
+  const text = `Job ${id} "${record.task}" was submitted${by && ` by ${whom(by)}`}: ${many}${again}`;
   return { ...nobody, kind: "job.created", level: "info", text, job: id, queue, ...(by && { by }) };
 }
 
 export function endedWords(
-  id: string,
-  queue: string,
+  { id, queue, counts, tasks }: JobRecord,
   state: EndState,
-  json: string,
 ): TimelineEvent {
-  const record: Partial<JobRecord> = decodeJob(json);
-  const { counts, tasks = 0 } = record;
   const parts = [
-    counts && counts.failed > 0 ? `${counts.failed} failed` : "",
-    counts && counts.cancelled > 0 ? `${counts.cancelled} cancelled` : "",
+    counts.failed > 0 ? `${counts.failed} failed` : "",
+    counts.cancelled > 0 ? `${counts.cancelled} cancelled` : "",
   ].filter((part) => part !== "");
   const more = parts.length === 0 ? "" : `, ${parts.join(", ")}`;
   const text = `Job ${id} ${state === "cancelled" ? "is cancelled" : state}: ${plural(tasks, "task")}${more}`;

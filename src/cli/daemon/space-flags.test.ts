@@ -1,0 +1,30 @@
+import { Command } from "commander";
+import { expect, test } from "vitest";
+import { spaceBytes, spaceOptions, spaceWords } from "./space-flags.ts";
+
+const parse = (...words: string[]) =>
+  spaceOptions(new Command()).parse(words, { from: "user" }).opts();
+
+test("the history's size reaches a master as it was typed", () => {
+  expect(spaceWords(parse("--history", "20GiB"))).toEqual(["--history", "20GiB"]);
+  expect(spaceBytes(parse("--history", "1.5GB")).historyBytes).toBe(1.5e9);
+  expect([spaceWords(parse()), spaceBytes(parse()).historyBytes]).toEqual([[], undefined]);
+});
+
+test.each([
+  ["20", "is not a size"],
+  ["7d", "is not a size"],
+  ["-1GiB", "is not a size"],
+  ["0", "is too little"],
+  ["63MiB", "is too little"],
+])("--history %s is refused while the line is parsed", (size, why) => {
+  expect(() => parse("--history", size)).toThrow(why);
+});
+
+test("the archive's size reaches a master too, unless it is no size or too little", () => {
+  const flags = parse("--archive", "50GiB", "--history", "1GiB");
+  expect(spaceWords(flags)).toEqual(["--history", "1GiB", "--archive", "50GiB"]);
+  expect(spaceBytes(flags).archiveBytes).toBe(50 * 2 ** 30);
+  expect(() => parse("--archive", "30d")).toThrow("is not a size");
+  expect(() => parse("--archive", "15MiB")).toThrow("--archive: 15MiB is too little");
+});

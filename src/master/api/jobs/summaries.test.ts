@@ -1,0 +1,110 @@
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { endReasons } from "../../../protocol/model.ts";
+import { routes } from "../../../protocol/routes.ts";
+import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { archiveView } from "../cluster/status.ts";
+
+let world: ApiWorld;
+/** The ids of the jobs, by the label `order`. */
+let jobs: Record<string, string>;
+
+beforeEach(async () => {
+  world = await ApiWorld.open();
+  const worker = await world.register();
+  jobs = {};
+  const errors = { a: "no user 7", b: "no user 8", c: "mailbox is full\nat send", d: "", e: "" };
+  for (const [order, message] of Object.entries(errors)) {
+    const job = await world.submit([{ order }], {}, { queue: "mail", labels: { order } });
+    jobs[order] = job;
+    await settled();
+    const text = JSON.stringify({ name: "SmtpError", message });
+    const answer = () => (message === "" ? {} : { code: endReasons.finalError.code, text });
+    if (order !== "e") await world.work(worker, job, answer);
+  }
+  jobs["f"] = await world.submit([null], {}, { labels: { customer: "a" }, delayMs: 3_600_000 });
+});
+afterEach(async () => {
+  await world[Symbol.asyncDispose]();
+});
+
+const filtered = async (path: string, filter: string) =>
+  (await world.get(`${path}?filter=${encodeURIComponent(filter)}`)).json;
+
+async function listed(filter: string): Promise<string[]> {
+  const { items } = routes.jobs.answer.parse(await filtered("/v1/jobs", filter));
+  return items.map(({ id }) => id);
+}
+
+test("a list with previews shows each job's input and error, also after the job is retired", async () => {
+  world.retire(jobs["c"] ?? "");
+  const { items } = routes.jobs.answer.parse((await world.get("/v1/jobs?preview=true")).json);
+  expect(items.map(({ inputText, error }) => [inputText, error?.name, error?.message])).toEqual([
+    [undefined, undefined, undefined],
+    ['{"order":"e"}', undefined, undefined],
+    ['{"order":"d"}', undefined, undefined],
+    ['{"order":"c"}', "SmtpError", "mailbox is full"],
+    ['{"order":"b"}', "SmtpError", "no user 8"],
+    ['{"order":"a"}', "SmtpError", "no user 7"],
+  ]);
+  expect((await world.get("/v1/jobs")).text).not.toContain("inputText");
+});
+
+test("errors are grouped across jobs, and a group's filter lists its jobs", async () => {
+  const errors = async (filter: string) =>
+    routes.jobErrors.answer.parse(await filtered("/v1/jobs:errors", filter));
+  const { groups, ...rest } = await errors("queue:mail");
+  expect(rest).toEqual({ total: 3, looked: 3, partial: null });
+  expect(groups).toMatchObject([
+    { count: 2, message: "no user 8", newest: { job: jobs["b"], task: 0 } },
+    { count: 1, message: "mailbox is full", newest: { job: jobs["c"] } },
+  ]);
+  expect(await listed(groups[0]?.filter ?? "")).toEqual([jobs["b"], jobs["a"]]);
+  expect((await errors("label.order=c")).groups).toHaveLength(1);
+  expect((await errors("!state:failed")).groups).toEqual([]);
+});
+
+test("a label's value finds jobs without the label's name", async () => {
+  expect(await listed("label.*=a")).toEqual([jobs["f"], jobs["a"]]);
+  expect(await listed("label.*=a state:waiting")).toEqual([jobs["f"]]);
+  expect(await listed("!label.*=b,c,d,e")).toEqual([jobs["f"], jobs["a"]]);
+});
+
+test.each(["", "queue:mail", "label.*=a", "state:failed,waiting", "asks:false", "asks:true"])(
+  "the counts for the filter '%s' are the totals of its lists",
+  async (filter) => {
+    const { total, states } = routes.jobCounts.answer.parse(
+      await filtered("/v1/jobs:counts", filter),
+    );
+    expect(total).toBe((await listed(filter)).length);
+    for (const [state, count] of Object.entries(states)) {
+      expect([state, count]).toEqual([state, (await listed(`${filter} state:${state}`)).length]);
+    }
+  },
+);
+
+test("a queue's activity adds up to its totals, and its backlog begins at nothing", async () => {
+  const activity = async (query: string) =>
+    routes.queueActivity.answer.parse((await world.get(`/v1/queues:activity${query}`)).json).items;
+  const sum = (column: readonly number[] = []) => column.reduce((all, one) => all + one, 0);
+  expect((await activity("")).map(({ queue }) => queue)).toEqual(["default", "mail"]);
+  for (const span of ["15m", "24h"]) {
+    const [mail] = await activity(`?queues=mail&span=${span}`);
+    expect(mail?.totals).toEqual({ unfinished: 1, succeeded: 1, failed: 3, cancelled: 0 });
+    expect([mail?.submitted, mail?.succeeded, mail?.failed].map(sum)).toEqual([5, 1, 3]);
+    expect([mail?.backlog[0], mail?.backlog.at(-1)]).toEqual([0, 1]);
+  }
+});
+
+test("the status says how far back the archive reaches, and whether its size is why", async () => {
+  const archive = async () =>
+    routes.status.answer.parse((await world.get("/v1/status")).json).archive;
+  expect(await archive()).not.toHaveProperty("since");
+  const { archive: stored } = world;
+  const [row] = await stored.job(jobs["a"] ?? "");
+  stored.add(stored.added + 1, 0, [{ kind: "retired", job: row?.number ?? 0 }]);
+  await stored.prune({ bytesMax: 0 });
+  const since = new Date(row?.ended ?? 0).toISOString();
+  expect(archiveView(world.master)).toMatchObject({ since, cutBySize: false });
+  const full = { ...world.master, archiveBytesMax: stored.extent.bytes };
+  expect(archiveView(full)).toMatchObject({ since, cutBySize: true });
+});

@@ -1,0 +1,100 @@
+// GET /v1/jobs:counts, /v1/jobs:errors and /v1/queues:activity: what the archive can say about many jobs at once.
+
+import { jobStateOf } from "../../../core/explain/job-status.ts";
+import type { State } from "../../../core/state.ts";
+import { isTerm } from "../../../protocol/filter-fields.ts";
+import { parseFilter, type Term } from "../../../protocol/filter.ts";
+import { endStates, jobStates, type JobState } from "../../../protocol/model.ts";
+import type { JobCountsView, JobErrorsView } from "../../../protocol/summary-views.ts";
+import type { QueueActivityView } from "../../../protocol/summary-views.ts";
+import { count } from "../../../protocol/text.ts";
+import { readState } from "../../deciding/loop/propose.ts";
+import { jobQueues } from "../../health/metrics/series.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { fitsTerms, ofArchive, resolveTerms, splitStates } from "./list.ts";
+import { lackingPart } from "./lookup.ts";
+
+/** The failed jobs that one request groups. They take the archive's thread tens of milliseconds. */
+const lookMax = 10_000;
+const queuesMax = 200;
+
+export async function handleJobCounts(
+  context: ApiContext,
+  { query }: Call<"jobCounts">,
+): Promise<JobCountsView> {
+  const { master } = context;
+  const { terms, states } = await readFilter(context, query.filter);
+  const ended = ofArchive(terms, states);
+  // Millions of jobs may wait, so the archive counts those if it can, and the loop matches only the others.
+  const isKnown = ended.terms.length === terms.length && master.archive.lacks.length === 0;
+  const counts = await readState(master, (state) => liveCounts(state, terms, !isKnown));
+  const stored = await master.archive.jobCounts(ended.terms);
+  if (isKnown) counts.waiting = Math.max(0, stored.unfinished - counts.open - counts.running);
+  for (const state of endStates) counts[state] = ended.states.includes(state) ? stored[state] : 0;
+  for (const state of jobStates) if (!states.includes(state)) counts[state] = 0;
+  return { total: jobStates.reduce((sum, state) => sum + counts[state], 0), states: counts };
+}
+
+function liveCounts(state: State, terms: readonly Term[], withWaiting: boolean) {
+  const counts: Record<JobState, number> = {
+    open: 0,
+    waiting: 0,
+    running: 0,
+    succeeded: 0,
+    failed: 0,
+    cancelled: 0,
+  };
+  for (const job of state.jobs.values()) {
+    const now = jobStateOf(job);
+    if (job.ended === "" && (withWaiting || now !== "waiting") && fitsTerms(job, terms))
+      counts[now]++;
+  }
+  return counts;
+}
+
+export async function handleJobErrors(
+  context: ApiContext,
+  { query }: Call<"jobErrors">,
+): Promise<JobErrorsView> {
+  const { archive } = context.master;
+  const filter = await readFilter(context, query.filter);
+  const { terms, states } = ofArchive(filter.terms, filter.states);
+  if (!states.includes("failed")) return { groups: [], total: 0, looked: 0, partial: null };
+  const { groups, total, looked } = await archive.jobErrors(terms, lookMax);
+  const grouped = groups.reduce((sum, group) => sum + group.count, 0);
+  const partial = [
+    looked < total &&
+      `Only the newest ${count(looked)} of ${count(total)} failed jobs were examined.`,
+    grouped < looked && `Only the ${groups.length} largest groups are shown.`,
+    lackingPart(archive),
+  ].filter(Boolean);
+  return {
+    groups: groups.map(({ failure: { task, ...failure }, newest, count: jobs }) => ({
+      ...failure,
+      count: jobs,
+      filter: isTerm("error", failure.group),
+      newest: { job: newest.id, task, at: new Date(newest.ended).toISOString() },
+    })),
+    total,
+    looked,
+    partial: partial.join(" ") || null,
+  };
+}
+
+async function readFilter(context: ApiContext, filter: string | undefined) {
+  const terms = parseFilter("jobs", filter, context.clock.wall());
+  return splitStates(await resolveTerms(context, terms), jobStates);
+}
+
+export async function handleQueueActivity(
+  { master, clock }: ApiContext,
+  { query }: Call<"queueActivity">,
+): Promise<QueueActivityView> {
+  const namesOf = (state: State) => jobQueues(state).map(({ name }) => name);
+  const named = query.queues?.split(",") ?? (await readState(master, namesOf)).sort();
+  const all = [...new Set(named)];
+  const queues = all.slice(0, queuesMax);
+  const items = await master.archive.queueActivity({ queues, span: query.span, now: clock.wall() });
+  const left = `Only the first ${queues.length} of ${count(all.length)} queues are shown. Name the others in ?queues=.`;
+  return { items, partial: queues.length < all.length ? left : null };
+}

@@ -1,0 +1,83 @@
+// Translates the terms of a filter on jobs into SQL. Users' text only ever becomes a parameter.
+
+import { anyLabel, labelPrefix } from "../../../../protocol/filter-fields.ts";
+import type { IsTerm, Term } from "../../../../protocol/filter.ts";
+import { namePattern } from "../../../../protocol/ids.ts";
+import { hashOfValue, inHashes, numberOfKey, spanJobs } from "./job-hashes.ts";
+import { storedStates } from "./job-row.ts";
+
+/** The places of fields in the text of a group. */
+const groupFields = ["queue", "task", "by", "child"];
+
+/** The paths of traits in a job's own fields. */
+const traitPaths: Readonly<Record<string, string>> = {
+  parent: "$.childOf.job",
+  unique: "$.unique",
+  schedule: "$.scheduled.name",
+};
+
+export class JobFilter {
+  readonly parameters: Record<string, string | number> = {};
+  /** The condition on `job_groups`. */
+  readonly groups: string;
+  /** The tables and conditions that find the matching jobs of the span `$span`. Absent if the groups decide all. */
+  readonly inSpan: string | undefined;
+
+  constructor(terms: readonly Term[]) {
+    const onGroups = terms.filter(({ field }) => groupFields.includes(field));
+    const onRows = terms.filter((term) => !onGroups.includes(term));
+    this.groups = this.#all(onGroups);
+    if (onRows.length === 0) return;
+    const ofGroups = `job_group IN (SELECT id FROM job_groups WHERE ${this.groups})`;
+    const rest = [this.#all(onRows), ...(onGroups.length > 0 ? [ofGroups] : [])].join(" AND ");
+    this.inSpan = `${this.#candidates(onRows, ofGroups)} AND ${rest}`;
+  }
+
+  /** The fewest rows of a span among which all matches are. */
+  #candidates(terms: readonly Term[], ofGroups: string): string {
+    const wanted = terms.filter((term): term is IsTerm => term.kind === "is" && !term.not);
+    const hashed = wanted.find(({ field }) => field.startsWith(labelPrefix) || field in traitPaths);
+    if (hashed) {
+      const hashes = this.#bind(JSON.stringify(hashed.values.map(hashOfValue)));
+      const entries = `json_each(${hashes}) AS one CROSS JOIN hashes ON hashes.${inHashes("$span", "one.value")}`;
+      const number = numberOfKey.replaceAll("key", "hashes.key");
+      return `job_rows NOT INDEXED WHERE number IN (SELECT ${number} FROM ${entries})`;
+    }
+    const span = `number BETWEEN $span * ${spanJobs} AND $span * ${spanJobs} + ${spanJobs - 1}`;
+    if (!wanted.some(({ field }) => field === "error")) return `job_rows NOT INDEXED WHERE ${span}`;
+    const failed = `state = ${storedStates.indexOf("failed")}`;
+    return `job_rows INDEXED BY job_rows_listed WHERE ${ofGroups} AND ${failed} AND ${span}`;
+  }
+
+  /** Each term evaluates to 1 or 0 and never to null, so that NOT gives the exact opposite. */
+  #all(terms: readonly Term[]): string {
+    const each = terms.map(
+      (term) => `${term.not ? "NOT " : ""}ifnull(${this.#condition(term)}, 0)`,
+    );
+    return ["1", ...each].join(" AND ");
+  }
+
+  #condition(term: Term): string {
+    const { field } = term;
+    if (term.kind !== "is") {
+      const column = field === "created" ? "created" : "ended";
+      return `${column} ${term.kind === "after" ? ">" : "<"} ${this.#bind(term.at)}`;
+    }
+    const among = () => `IN (${term.values.map((value) => this.#bind(value)).join(", ")})`;
+    if (groupFields.includes(field)) return `text ->> ${groupFields.indexOf(field)} ${among()}`;
+    if (field in traitPaths) return `own ->> '${traitPaths[field]}' ${among()}`;
+    if (field === "error") return `error ${among()}`;
+    if (field === anyLabel)
+      return `EXISTS (SELECT 1 FROM json_each(labels) WHERE value ${among()})`;
+    if (!field.startsWith(labelPrefix)) throw new TypeError(`no column for ${field}`);
+    const name = field.slice(labelPrefix.length);
+    // No job has a label with another name, and such a name could break the path.
+    return namePattern.test(name) ? `labels ->> ${this.#bind(`$."${name}"`)} ${among()}` : "0";
+  }
+
+  #bind(value: string | number): string {
+    const name = `$p${Object.keys(this.parameters).length}`;
+    this.parameters[name] = value;
+    return name;
+  }
+}

@@ -1,0 +1,203 @@
+// What only the SQLite archive has: rows that hold a whole small job, the index with its spans, and the tables of
+// old versions.
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { parseFilter } from "../../../../protocol/filter.ts";
+import type { ArchiveEvent } from "../archive.ts";
+import { outcome, outcomesEvent } from "../conformance.fixture.ts";
+import { endEvent, jobEvent, type TestJob } from "../job-events.fixture.ts";
+import { openArchiveConnection, single, type ArchiveConnection } from "./connection.ts";
+import { JobLists } from "./job-lists.ts";
+import { ArchiveStore } from "./store.ts";
+import { takeBack } from "./take-back.ts";
+import { PackReader, PackWriter } from "./wire.ts";
+
+let dir = "";
+let connection: ArchiveConnection;
+let store: ArchiveStore;
+
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), "skein-narrow-"));
+  open();
+});
+afterEach(() => {
+  connection.db.close();
+  rmSync(dir, { recursive: true, force: true });
+});
+
+function open(): void {
+  connection = openArchiveConnection({ path: join(dir, "archive.db"), journalId: "j1" });
+  store = new ArchiveStore(connection);
+}
+
+/** Loses what was not committed, as a kill does. */
+function restart(): void {
+  if (connection.db.isTransaction) connection.db.exec("ROLLBACK");
+  // The driver keeps the file locked until its statements are collected, so use a copy.
+  const next = mkdtempSync(join(tmpdir(), "skein-narrow-"));
+  connection.db.prepare("VACUUM INTO ?").run(join(next, "archive.db"));
+  connection.db.close();
+  rmSync(dir, { recursive: true, force: true });
+  dir = next;
+  open();
+}
+
+function add(...events: ArchiveEvent[]): void {
+  const index = store.added + 1;
+  store.add({ index, wall: index * 10, events });
+}
+
+const input = (job: number): ArchiveEvent => {
+  return { kind: "inputs", job, first: 0, count: 1, bytes: Buffer.from(`${job}\n`) };
+};
+
+function wholeLife(job: number, more: TestJob = {}): ArchiveEvent[] {
+  const made = { labels: { order: `A-${job}` }, ...more };
+  const ends = [outcomesEvent(job, job % 1_000, [outcome(0)]), endEvent(job, "succeeded", made)];
+  return [jobEvent(job, made), input(job), ...ends, { kind: "retired", job }];
+}
+
+const rowsIn = (table: string) => single(connection.db, `SELECT count(*) FROM ${table}`);
+
+async function listed(filter: string): Promise<readonly number[]> {
+  store.jobs.flush();
+  const lists = new JobLists(connection, store.jobs.hashes, async () => {});
+  const terms = parseFilter("jobs", filter, 0);
+  const { numbers, total } = await lists.page({ limit: 100, order: "oldest", terms });
+  expect(total).toBe(numbers.length);
+  return numbers;
+}
+
+function pruneAll(endedBefore: number): void {
+  store.jobs.flush();
+  while (store.jobs.prune({ endedBefore }, 2).length > 0);
+  while (store.clearSlice(2) || store.jobs.hashes.sweepSlice());
+  store.commit();
+}
+
+test("a small job takes one row, and jobs of one kind share their spec", () => {
+  add(...[1, 2, 3].flatMap((job) => wholeLife(job)));
+  store.commit();
+  expect(["job_rows", "kinds", "jobs", "inputs", "blocks"].map(rowsIn)).toEqual([3, 1, 0, 0, 0]);
+});
+
+test("a worker has ended a job only if the job is retired and that was its only task", () => {
+  add(...wholeLife(1), ...wholeLife(2, { tasks: 2 }), ...wholeLife(3).slice(0, -1));
+  store.jobs.flush();
+  const ids = [1, 2, 3, 4].map((job) => jobEvent(job).facts.id);
+  expect(["w1", "w2"].map((worker) => store.jobs.endedBy(worker, ids))).toEqual([[ids[0]], []]);
+});
+
+test("pruning leaves nothing of its jobs, and a job that outlives its span is still found", async () => {
+  add(jobEvent(1, { labels: { order: "late" }, priority: 1 }));
+  add(...[2, 3, 4, 5, 65_536, 65_537].flatMap((job) => wholeLife(job)));
+  pruneAll(100);
+  expect(["job_rows", "kinds", "spans", "hashes"].map(rowsIn)).toEqual([1, 1, 1, 2]);
+  expect(await listed("label.*=late")).toEqual([1]);
+  add(endEvent(1, "cancelled", { priority: 1 }), { kind: "retired", job: 1 });
+  pruneAll(100);
+  expect(["job_rows", "kinds", "job_groups", "spans", "hashes"].map(rowsIn)).toEqual([
+    0, 0, 0, 0, 0,
+  ]);
+  expect(store.extent).toEqual({ bytes: 0, prunedUntil: 30 });
+});
+
+test("a label is found only by its own name, whatever its name and value look like", async () => {
+  const value = 'a","b":"ä\\ \' $.x';
+  add(jobEvent(1, { labels: { "a.b:c": value } }), jobEvent(2, { labels: { b: value, n: "7" } }));
+  const quoted = JSON.stringify(value);
+  expect(await listed(`label.a.b:c=${quoted}`)).toEqual([1]);
+  expect(await listed(`label.*=${quoted}`)).toEqual([1, 2]);
+  expect(await listed("label.b=7")).toEqual([]);
+  expect(await listed("!label.[0]\\=7")).toEqual([1, 2]);
+});
+
+test("taking back empties what a row has got since, and a reused number finds no trace of its old job", async () => {
+  add(jobEvent(1), input(1), jobEvent(2));
+  add(outcomesEvent(1, 0, [outcome(0, "{}", 1)]), endEvent(1, "failed"), input(2), ...wholeLife(3));
+  store.commit();
+  const jobs = [1, 2].map((number) => ({ number, tasks: 2 - number, hasEnded: false }));
+  takeBack(connection, { index: 1, wall: 10, nextJob: 3, jobs });
+  restart();
+  expect(store.reads.task(1, 0).outcome).toBeUndefined();
+  expect(store.reads.endedAttempts({ of: { worker: "w1" }, terms: [], limit: 9 }).items).toEqual(
+    [],
+  );
+  expect([1, 2].map((job) => store.reads.inputs(job, 0, 1).count)).toEqual([1, 0]);
+  add(outcomesEvent(1, 0, [outcome(0)]), jobEvent(3, { labels: { order: "B" } }));
+  expect(store.reads.task(1, 0).outcome?.code).toBe(0);
+  expect([await listed("label.order=A-3"), await listed("label.order=B")]).toEqual([[], [3]]);
+});
+
+test("old versions can use the archive until a job says that all masters are new", () => {
+  const old = { allNew: false, labels: { team: "film" } };
+  add(...wholeLife(1, old), jobEvent(2, old));
+  add(jobEvent(3, { ...old, own: { unique: "u" } }));
+  store.commit();
+  add(endEvent(2, "failed", old));
+  pruneAll(15);
+  const tags = connection.db.prepare(
+    "SELECT name, n0, n2, (SELECT count(*) FROM tagged WHERE tag = id) FROM tags ORDER BY name",
+  );
+  tags.setReturnArrays(true);
+  expect(tags.all()).toEqual([
+    ["", 1, 1, 2],
+    ["\nteam=film", 1, 1, 2],
+    ["\nunique u", 1, 0, 1],
+    ["film\n", 1, 1, 2],
+    ["film\nteam=film", 1, 1, 2],
+    ["film\nunique u", 1, 0, 1],
+  ]);
+  const json = single(connection.db, "SELECT json FROM jobs WHERE number = 2");
+  expect(json).toBe(store.jobs.byNumber(2)[0]?.json);
+  expect(single(connection.db, "PRAGMA user_version")).toBe(4);
+  add(jobEvent(4));
+  store.commit();
+  expect(single(connection.db, "PRAGMA user_version")).toBe(5);
+});
+
+test("the jobs of an old version are indexed in slices, and a kill in between loses none", async () => {
+  const numbers = [1, 2, 3, 4, 5, 6, 7];
+  add(...numbers.slice(0, 6).flatMap((job) => wholeLife(job, { allNew: false })));
+  add(jobEvent(7, { allNew: false }));
+  store.commit();
+  const before = numbers.flatMap((job) => store.jobs.byNumber(job));
+  // An old version has run since.
+  connection.db.exec("UPDATE meta SET value = value + 1 WHERE key = 'watermark'");
+  restart();
+  expect(rowsIn("job_rows")).toBe(0);
+  expect(store.jobs.byPrefix("0000000000000005")).toEqual([before[4]]);
+  store.jobs.indexOld(2);
+  add(jobEvent(8), endEvent(7, "failed"));
+  store.commit();
+  store.jobs.indexOld(2);
+  restart();
+  while (store.jobs.indexOld(2));
+  expect(await listed("")).toEqual([...numbers, 8]);
+  expect(await listed("label.order=A-3,A-6")).toEqual([3, 6]);
+  expect(numbers.slice(0, 6).flatMap((job) => store.jobs.byNumber(job))).toEqual(
+    before.slice(0, 6),
+  );
+  expect(store.jobs.byNumber(7)[0]?.state).toBe("failed");
+  expect(store.reads.inputs(3, 0, 1).count).toBe(1);
+  pruneAll(15);
+  expect(["jobs", "inputs", "blocks"].map(rowsIn)).toEqual([1, 0, 0]);
+});
+
+test("a spec travels to the thread once, and again after many others", () => {
+  const writer = new PackWriter();
+  const specs: string[] = [];
+  const sent = (job: TestJob) => {
+    const batch = { index: 1, wall: 1, events: [jobEvent(1, job)] };
+    writer.add(batch);
+    const pack = writer.take();
+    expect([...new PackReader(pack, specs).batches()]).toEqual([batch]);
+    return pack.text.includes("argv");
+  };
+  expect([sent({}), sent({ priority: 1 }), sent({})]).toEqual([true, true, false]);
+  sent({ task: "x".repeat(3_000_000) });
+  expect([sent({ priority: 2 }), sent({}), sent({ priority: 2 })]).toEqual([true, true, false]);
+});

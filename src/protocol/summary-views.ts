@@ -1,0 +1,68 @@
+// The API's response schemas that sum up many jobs: their counts, their errors, and the activity of their queues.
+
+import { z } from "zod";
+
+/** Why a task of a job failed. */
+export const jobFailureSchema = z.object({
+  task: z.int(),
+  reason: z.string(),
+  /** The error's name, such as "TypeError". */
+  name: z.string().nullable(),
+  /** The start of the error's message. */
+  message: z.string(),
+  /** Equal for errors that differ only by numbers, ids and quoted names. The filter `error:GROUP` finds failed jobs by it. */
+  group: z.string(),
+});
+export type JobFailure = z.infer<typeof jobFailureSchema>;
+
+const ended = { succeeded: z.int(), failed: z.int(), cancelled: z.int() };
+
+export const jobCountsSchema = z.object({
+  total: z.int(),
+  states: z.object({ open: z.int(), waiting: z.int(), running: z.int(), ...ended }),
+});
+export type JobCountsView = z.infer<typeof jobCountsSchema>;
+
+export const jobErrorsSchema = z.object({
+  /** The largest 100, the largest first. */
+  groups: z.array(
+    jobFailureSchema.omit({ task: true }).extend({
+      count: z.int(),
+      /** The term that lists the group's jobs, if it is added to the filter. */
+      filter: z.string(),
+      /** The job that the name and the message are from. */
+      newest: z.object({ job: z.string(), task: z.int(), at: z.string() }),
+    }),
+  ),
+  /** The number of failed jobs that match, and of those that were examined. */
+  total: z.int(),
+  looked: z.int(),
+  /** The reason that the result is incomplete, or null. */
+  partial: z.string().nullable(),
+});
+export type JobErrorsView = z.infer<typeof jobErrorsSchema>;
+
+const column = z.array(z.int());
+
+export const queueActivitySchema = z.object({
+  items: z.array(
+    z.object({
+      queue: z.string(),
+      /** The queue's jobs in the archive. */
+      totals: z.object({ unfinished: z.int(), ...ended }),
+      /** The wall-clock time at which the first step begins, in ms. The last step is not over yet. */
+      from: z.number(),
+      stepMs: z.int(),
+      /** The number of jobs in each step. */
+      submitted: column,
+      succeeded: column,
+      failed: column,
+      cancelled: column,
+      /** The unfinished jobs at the end of each step, including delayed and running ones. */
+      backlog: column,
+    }),
+  ),
+  /** The reason that queues are missing, or null. */
+  partial: z.string().nullable(),
+});
+export type QueueActivityView = z.infer<typeof queueActivitySchema>;
