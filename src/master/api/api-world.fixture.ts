@@ -65,6 +65,8 @@ export interface Others {
 /** Returns the outcome that a fake worker reports for a task. */
 export type Answerer = (task: number, input: string) => Partial<OutcomeItem> & { text?: string };
 
+const { archiveBytesMax } = limits;
+
 export class ApiWorld {
   readonly master: Master;
   readonly api: Api;
@@ -133,11 +135,7 @@ export class ApiWorld {
       version: "0.0.0",
       settings: { strictQueues: false, allowedHosts: ["127.0.0.1", "localhost"] },
       dir: folder,
-      stores: {
-        ...stores,
-        archiveBytesMax: limits.archiveBytesMax,
-        retentionClock: { wall, latest: wall },
-      } as never,
+      stores: { ...stores, archiveBytesMax, retentionClock: { wall, latest: wall } } as never,
       usage: { usage, dispatchMax: () => 20_000 },
       log,
       others: () => [],

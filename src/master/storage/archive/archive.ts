@@ -24,7 +24,7 @@ import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import type { StoreError } from "../store-error.ts";
 import type { JobFacts } from "./job-json.ts";
-import type { JobCounts, JobErrors, JobPreview } from "./job-summaries.ts";
+import type { JobCounts, JobErrors, JobPreview } from "./summary-reads.ts";
 import type { ActivityQuery, QueueActivity } from "./queue-activity.ts";
 import type { RanTask } from "./ran-tasks.ts";
 import type { EventFacts, EventKind, EventLevel } from "../../../protocol/event.ts";

@@ -2,30 +2,14 @@
 // common. This file does no I/O.
 
 import { hash } from "node:crypto";
-import { endReason, type EndState } from "../../../protocol/model.ts";
+import { endReason } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
 import type { JobFailure } from "../../../protocol/summary-views.ts";
 import { bitOf, stateBit } from "./block-scan.ts";
 import { errorField } from "./error-message.ts";
 import { errorHead, withoutParticulars } from "./pictures/codes-and-errors.ts";
 import type { EndRows } from "./pictures/ends.ts";
-
-export type JobCounts = Readonly<Record<EndState | "unfinished", number>>;
-
-export const noJobs: JobCounts = { unfinished: 0, succeeded: 0, failed: 0, cancelled: 0 };
-
-export function sumOf(counts: JobCounts): number {
-  return Object.values(counts).reduce((sum, count) => sum + count, 0);
-}
-
-export interface JobPreview {
-  /** The input line of task 0, with its newline. It is empty if the archive has none. */
-  readonly input: Uint8Array;
-  /** The first task that failed for good. */
-  readonly failure: JobFailure | undefined;
-  /** Without such a task: the first attempt that failed and was to be retried. */
-  readonly retried: JobFailure | undefined;
-}
+import type { FailedJob, JobErrorGroup, JobPreview } from "./summary-reads.ts";
 
 export function previewOf({ bytes }: { readonly bytes: Uint8Array }, rows: EndRows): JobPreview {
   const failure = firstFailure(rows.blocks());
@@ -65,29 +49,6 @@ function failureOf(task: number, code: number, value: Uint8Array): JobFailure {
   const name = errorField(value, "name")?.slice(0, nameCharsMax) ?? null;
   const group = hash("sha256", `${reason}: ${withoutParticulars(message)}`).slice(0, 12);
   return { task, reason, name, message, group };
-}
-
-export interface FailedJob {
-  readonly number: number;
-  readonly id: string;
-  readonly ended: number;
-  /** The group of its first failure. Null if the archive lacks that. */
-  readonly error: string | null;
-}
-
-export interface JobErrorGroup {
-  readonly count: number;
-  readonly newest: FailedJob;
-  /** The failure of the newest job. */
-  readonly failure: JobFailure;
-}
-
-export interface JobErrors {
-  /** The largest first. */
-  readonly groups: readonly JobErrorGroup[];
-  /** The number of failed jobs that were examined, and of all that match. */
-  readonly looked: number;
-  readonly total: number;
 }
 
 const groupsMax = 100;

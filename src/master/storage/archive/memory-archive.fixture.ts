@@ -35,8 +35,8 @@ import type { JobsPage, JobsQuery, Pruned, PruneQuery, RecordedBlock } from "./a
 import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRecord } from "./archive.ts";
 import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
 import { bytesOfJob, decodeJob, encodeJob, type JobFacts } from "./job-json.ts";
-import { errorGroupsOf, firstFailure, noJobs, previewOf } from "./job-summaries.ts";
-import type { JobCounts, JobErrors, JobPreview } from "./job-summaries.ts";
+import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
+import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
 import { isTrait, traitsOf } from "./job-traits.ts";
 import {
   activityOf,

@@ -2,7 +2,7 @@
 // not stored: it follows from the unfinished jobs of now, by undoing one step after the other.
 
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
-import { noJobs, type JobCounts } from "./job-summaries.ts";
+import { noJobs, type JobCounts } from "./summary-reads.ts";
 
 export const activitySpans = {
   "15m": { stepMs: 10_000, points: 90 },

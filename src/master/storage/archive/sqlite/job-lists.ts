@@ -7,7 +7,7 @@
 
 import type { Term } from "../../../../protocol/filter.ts";
 import type { JobsQuery } from "../archive.ts";
-import type { FailedJob, JobCounts } from "../job-summaries.ts";
+import type { FailedJob, JobCounts } from "../summary-reads.ts";
 import type { ArchiveConnection } from "./connection.ts";
 import { JobFilter } from "./job-filter.ts";
 import { spanJobs, type JobHashes, type Span } from "./job-hashes.ts";

@@ -1,7 +1,7 @@
 // Counts the jobs that were submitted to each queue and that ended there, in steps of time. Only the steps that
 // a series shows are kept, so a queue has a few hundred rows at most.
 
-import type { JobCounts } from "../job-summaries.ts";
+import type { JobCounts } from "../summary-reads.ts";
 import { activityOf, activitySpans, type ActivityQuery } from "../queue-activity.ts";
 import type { QueueActivity, QueueStep } from "../queue-activity.ts";
 import type { ArchiveConnection } from "./connection.ts";
