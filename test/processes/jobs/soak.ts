@@ -81,10 +81,11 @@ async function startCluster(keptJobs: number): Promise<ProcessCluster> {
 async function fullRate(seconds: number): Promise<number> {
   await using cluster = await startCluster(10_000_000);
   await using skein = await cluster.connect();
-  let [sent, rate] = [0, 200];
-  // The first two batches warm the cluster up, and tell how large the next one must be.
-  for (const share of [0.25, 0.5, 1]) {
-    const [began, from, to] = [performance.now(), sent, sent + rate * seconds * share];
+  let [sent, rate, before] = [0, 100, 0];
+  // Each batch tells how large the next one must be. The cluster is warm when the rate has stopped rising.
+  for (let batch = 0; batch < 3 || rate > 1.15 * before; batch++) {
+    before = rate;
+    const [began, from, to] = [performance.now(), sent, sent + rate * seconds];
     const caller = async () => {
       while (sent < to) {
         const n = ++sent;
@@ -179,7 +180,7 @@ const minutes = Number(values.minutes);
 if (!(minutes > 0) || !(Number(values.rate ?? 1) >= 1)) {
   throw new Error("--minutes takes a number above 0, and --rate one from 1 on.");
 }
-const rate = Math.ceil(Number(values.rate ?? (await fullRate(Math.min(20, 4 * minutes))) / 2));
+const rate = Math.ceil(Number(values.rate ?? (await fullRate(Math.min(15, 4 * minutes))) / 2));
 console.log(`sending ${rate} jobs a second${values.rate ? "" : ", which is half the full rate"}`);
 const wrong = await soak(minutes, rate, new Random(values.seed));
 for (const sentence of wrong) console.log(`✖ ${sentence}`);
