@@ -8,7 +8,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SkeinError, type JobView, type Skein, type SubmitOptions, type TaskHandle } from "skein";
 import { inputOf, keyOf, labelsOf } from "../../../bench/application.ts";
-import { errorOf, is, taskOf, type Result } from "./soak-tasks.ts";
+import { errorOf, is, taskOf } from "./soak-tasks.ts";
 
 export interface Pace {
   /** Jobs a second. */
@@ -30,14 +30,12 @@ export class JobLoad {
   sent = 0;
   audited = 0;
   keysSentAgain = 0;
-  /** The slot that has last run a job with `perSlot`. */
-  sharedSlot = 0;
   readonly wrong: string[] = [];
   readonly #sender: Skein;
   readonly #auditor: Skein;
   readonly #pace: Pace;
   /** The jobs that the audit has not seen. One that was awaited has no handle, because its caller checks it. */
-  readonly #unseen = new Map<number, Promise<TaskHandle<Result> | undefined>>();
+  readonly #unseen = new Map<number, Promise<TaskHandle<number> | undefined>>();
   readonly #loops: Promise<unknown>;
   #isSending = true;
 
@@ -85,7 +83,7 @@ export class JobLoad {
     return n % Math.ceil(this.#pace.rate / keysPerSecond) === 0;
   }
 
-  async #send(n: number): Promise<TaskHandle<Result> | undefined> {
+  async #send(n: number): Promise<TaskHandle<number> | undefined> {
     if (this.#isKeyed(n)) {
       const [first] = await Promise.all([
         this.#keyed(this.#sender, n),
@@ -98,7 +96,7 @@ export class JobLoad {
     return undefined;
   }
 
-  #keyed(skein: Skein, n: number): Promise<TaskHandle<Result>> {
+  #keyed(skein: Skein, n: number): Promise<TaskHandle<number>> {
     return skein.submit(taskOf(n), inputOf(n), { ...optionsOf(n), key: keyOf(n) });
   }
 
@@ -146,15 +144,13 @@ export class JobLoad {
     }
   }
 
-  async #checkEnd(n: number, ending: Promise<Result>): Promise<void> {
+  async #checkEnd(n: number, ending: Promise<number>): Promise<void> {
     const end = await ending.catch((error: unknown) => {
       const isOfTask = error instanceof SkeinError && error.code === "task_failed";
       if (isOfTask && error.cause instanceof Error) return error.cause.message;
       throw error;
     });
-    const got = typeof end === "string" ? end : end.n;
-    if (got !== (is("failing", n) ? errorOf(n) : n)) throw new Error(`it ended with "${got}"`);
-    if (typeof end !== "string" && is("shared", n)) this.sharedSlot = end.pid;
+    if (end !== (is("failing", n) ? errorOf(n) : n)) throw new Error(`it ended with "${end}"`);
   }
 
   async #checkOneOutcome(id: string): Promise<void> {

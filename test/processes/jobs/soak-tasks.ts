@@ -18,15 +18,9 @@ export const every = {
 
 export const is = (trait: keyof typeof every, n: number): boolean => n % every[trait] === 0;
 
-export interface Result {
-  readonly n: number;
-  /** The slot that ran it. */
-  readonly pid: number;
-}
-
 export const errorOf = (n: number): string => `order ${n} cannot be sent`;
 
-async function run(input: Input, ctx: TaskContext): Promise<Result> {
+async function run(input: Input, ctx: TaskContext): Promise<number> {
   const { n } = input;
   if (is("traced", n)) {
     const line = `start ${ctx.job}/${ctx.task} ${ctx.attempt} ${ctx.worker} ${Date.now()}\n`;
@@ -36,7 +30,7 @@ async function run(input: Input, ctx: TaskContext): Promise<Result> {
   if (is("printing", n)) console.log(lineOf(input));
   if (is("failing", n)) throw new RangeError(errorOf(n));
   if (is("flaky", n) && ctx.attempt === 1) throw new Error("the mail server is busy");
-  return { n, pid: process.pid };
+  return n;
 }
 
 /** An attempt that is alone in a killed slot is charged, so every job has some to spare. */
@@ -47,6 +41,6 @@ export const shared = names.map((name) =>
   defineTask({ name: `shared-${name}`, perSlot: 200, retry, run }),
 );
 
-export function taskOf(n: number): Task<Input, Result> {
+export function taskOf(n: number): Task<Input, number> {
   return pick(is("shared", n) ? shared : ordinary, n);
 }

@@ -11,7 +11,7 @@ import { inputOf } from "../../../bench/application.ts";
 import { makeTemporaryDirectory } from "../../../bench/peers/cleanup.ts";
 import { Random } from "../../simulator/random.ts";
 import { readLedger } from "../ledger.ts";
-import { descendantsOf, ProcessCluster, until } from "../process-cluster.ts";
+import { descendantsOf, describeProcess, ProcessCluster, until } from "../process-cluster.ts";
 import { tryKill } from "../tools.ts";
 import { growthOf, samplesLeast, type Sample } from "./growth.ts";
 import { JobLoad, optionsOf } from "./job-load.ts";
@@ -20,8 +20,8 @@ import { every, taskOf } from "./soak-tasks.ts";
 
 const workers = ["w1", "w2", "w3"];
 const ledger = join(makeTemporaryDirectory("soak"), "ledger");
-/** The least that `--history` takes. */
-const historyMiB = 64;
+/** The least that `--history` and `--archive` take. */
+const [historyMiB, archiveMiBLeast] = [64, 16];
 /** A shorter run has no time to fill its stores, so it only proves the outcomes. */
 const judgedMinutes = 5;
 
@@ -47,11 +47,17 @@ const faults: Readonly<Record<string, (soak: Soak) => Promise<void>>> = {
     cluster.startWorker(id);
     await cluster.workersActive(workers.length);
   },
-  async "shared slot killed"({ cluster, load }) {
-    const slots = () =>
-      workers.flatMap((id) => descendantsOf(cluster.worker(id).pid ?? 0).slice(1));
-    await until(() => slots().includes(load.sharedSlot));
-    tryKill(load.sharedSlot);
+  async "shared slot killed"({ cluster, random }) {
+    const sharedOn = (ids: readonly string[]) =>
+      ids
+        .flatMap((id) => descendantsOf(cluster.worker(id).pid ?? 0))
+        .filter((pid) => describeProcess(pid).trimEnd().endsWith(" shared"));
+    await until(() => {
+      // Placement may keep all shared jobs on w1. Otherwise its slots are spared too.
+      const slots = [workers.slice(1), workers].map(sharedOn).find(({ length }) => length > 0);
+      if (slots) tryKill(random.pick(slots));
+      return slots !== undefined;
+    });
   },
 };
 
@@ -59,7 +65,6 @@ const faults: Readonly<Record<string, (soak: Soak) => Promise<void>>> = {
 async function startCluster(keptJobs: number): Promise<ProcessCluster> {
   const logBytes = Math.ceil((keptJobs / every.printing) * 64);
   const limits = {
-    archiveBytesMax: Math.ceil(keptJobs * 400),
     timelineKeptRows: 1_000,
     logsBytesMax: logBytes,
     logSegmentBytes: Math.ceil(logBytes / 8),
@@ -73,7 +78,8 @@ async function startCluster(keptJobs: number): Promise<ProcessCluster> {
     SKEIN_SNAPSHOT_BATCHES: "2000",
     SKEIN_LOST_AFTER_MS: "4000",
   });
-  const masterArgs = ["--history", `${historyMiB}MiB`];
+  const archiveMiB = Math.max(archiveMiBLeast, Math.ceil((keptJobs * 400) / 2 ** 20));
+  const masterArgs = ["--history", `${historyMiB}MiB`, "--archive", `${archiveMiB}MiB`];
   return ProcessCluster.start({ masters: 3, workers: workers.length, cpus: 2, masterArgs, env });
 }
 
