@@ -70,7 +70,8 @@ export class WorkerAttempts {
           hints.progress({ job: job.number, task, attempt, percent, ...text });
         },
         ended: (outcomes) => {
-          for (const outcome of outcomes) this.#ended(outcome.given.job.number, outcome);
+          for (const outcome of outcomes) this.#keep(outcome.given.job.number, outcome);
+          onChange();
         },
         returned: (attempt) => this.#return(attempt.job.number, attempt),
         changed: onChange,
@@ -150,9 +151,13 @@ export class WorkerAttempts {
   // ── 3. end: finished, cancelled, or returned ───────────────────────────────────────────
 
   #ended(job: JobNumber, item: OutcomeItem): void {
+    this.#keep(job, item);
+    this.#o.onChange();
+  }
+
+  #keep(job: JobNumber, item: OutcomeItem): void {
     this.#o.hints.ended(job, item.task, item.attempt);
     this.#o.reports.ended(job, item);
-    this.#o.onChange();
   }
 
   /**

@@ -1,6 +1,6 @@
-// Sends the messages of a slot's main thread. Rows are batched for up to 1,024 rows or 2 ms. Any other message
-// flushes the rows and is sent immediately. Writes are synchronous while the pipe has room, so they work even
-// while a task blocks the thread.
+// Sends the messages of a slot's main thread. Rows are batched for up to 1,024 rows or 2 ms. Short output may
+// join them. Any other message flushes the rows and is sent immediately.
+// Writes are synchronous while the pipe has room, so they work even while a task blocks the thread.
 
 import type { Socket } from "node:net";
 import { encodeSlotFrame } from "../shared/frames.ts";

@@ -37,11 +37,12 @@ export const cell = {
  * it, and the watchdog claims all to withdraw them. So no attempt is both started and withdrawn.
  */
 export function claim(cells: Int32Array, seq: number): number {
-  for (;;) {
-    const before = Atomics.load(cells, cell.claimed);
-    if (before >= seq) return 0;
-    if (Atomics.compareExchange(cells, cell.claimed, before, seq) === before) return seq - before;
+  for (let expected = seq - 1; expected < seq;) {
+    const found = Atomics.compareExchange(cells, cell.claimed, expected, seq);
+    if (found === expected) return seq - found;
+    expected = found;
   }
+  return 0;
 }
 
 /** A row with one of these codes is printed output. In place of a run time, it has its number from 1. */
