@@ -111,7 +111,8 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Submits one task and waits for its result, which comes back on the same response.
+   * Submits one task and waits for its result, which comes back on the same response. Calls that wait at
+   * the same time share a few connections.
    *
    * @throws SkeinError `task_failed`; its cause is the task's error
    */

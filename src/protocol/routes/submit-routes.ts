@@ -26,12 +26,9 @@ const groupedSubmitSchema = z.strictObject({
   traceparent: z.string().optional(),
 });
 
-const pass = z
-  .string()
-  .optional()
-  .meta({
-    description: "The pass of the attempt that this is for. Defaults to the request's token.",
-  });
+const pass = z.string().optional().meta({
+  description: "The pass of the attempt that this is for. Defaults to the request's token.",
+});
 
 /** What a member says about its job is validated later, so that a bad member fails by itself. */
 const memberSchema = groupedSubmitSchema.omit({ body: true }).extend({
@@ -74,7 +71,7 @@ export const submitRoutes = {
       .strictObject({
         submits: z.array(groupedSubmitSchema).max(limits.groupMembersMax).optional(),
         specs: z.array(z.unknown()).max(limits.groupMembersMax).optional(),
-        members: z.array(memberSchema).max(limits.groupMembersMax).optional(),
+        members: z.array(z.compile(memberSchema)).max(limits.groupMembersMax).optional(),
       })
       .refine(({ submits, members }) => !submits !== !members, "give either submits or members"),
     gives: [linesType],

@@ -21,6 +21,8 @@ import type { Receipt } from "./sharing.ts";
 const seatsMax = 8;
 /** While this many groups are unanswered, the next one grows. */
 const unansweredMax = 4;
+/** For fewer members, a second request costs more than it gains. */
+const splitAt = 48;
 /** A character may take three bytes, and the own fields of the members are not counted. */
 const groupCharsMax = limits.groupBytesMax / 4;
 const linesCharsMax = 2 * limits.inlineBytesMax;
@@ -114,11 +116,15 @@ export class SharedSubmits {
   }
 
   #take(): Member[] {
+    const { size } = this.#queue;
+    // With two groups, the client prepares one while the master decides the other.
+    const share = this.#unanswered === 0 && size >= splitAt ? Math.ceil(size / 2) : size;
+    const most = Math.min(share, limits.groupMembersMax);
     const members: Member[] = [];
     let chars = 0;
     for (const member of this.#queue) {
       chars += member.lines.length + member.base.length;
-      if (members.length === limits.groupMembersMax || chars > groupCharsMax) break;
+      if (members.length === most || chars > groupCharsMax) break;
       members.push(member);
       this.#queue.delete(member);
     }

@@ -84,7 +84,10 @@ export function parseBody<Body>(schema: z.ZodType<Body>, value: unknown): Body {
 function lacksProto(given: unknown, kept: unknown): boolean {
   if (given === kept || !(given instanceof Object) || !(kept instanceof Object)) return false;
   if (Object.hasOwn(given, "__proto__")) return true;
-  return Object.entries(given).some(([key, one]) => lacksProto(one, Reflect.get(kept, key)));
+  for (const key in given) {
+    if (lacksProto(Reflect.get(given, key), Reflect.get(kept, key))) return true;
+  }
+  return false;
 }
 
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -39,15 +39,17 @@ const newline = 10;
 const headSchema = submitSchema.omit({ inputs: true });
 const { labels, delayMs, after, concurrency, unique } = jobSpecSchema.shape;
 /** A head whose spec has only own fields. They get no defaults, because the common part has those. */
-const ownHeadSchema = headSchema.extend({
-  spec: z.object({
-    labels: labels.unwrap().optional(),
-    delayMs: delayMs.unwrap().optional(),
-    after: after.unwrap().optional(),
-    concurrency: concurrency.unwrap().optional(),
-    unique,
-  } satisfies Record<(typeof ownFieldNames)[number], z.ZodType>),
-});
+const ownHeadSchema = z.compile(
+  headSchema.extend({
+    spec: z.object({
+      labels: labels.unwrap().optional(),
+      delayMs: delayMs.unwrap().optional(),
+      after: after.unwrap().optional(),
+      concurrency: concurrency.unwrap().optional(),
+      unique,
+    } satisfies Record<(typeof ownFieldNames)[number], z.ZodType>),
+  }),
+);
 const commonsMax = 1_024;
 
 /**

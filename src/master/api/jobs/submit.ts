@@ -3,6 +3,7 @@
 // its own batch, so it cannot miss the outcome.
 
 import { hash, randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import type { SubmitRequest } from "../../../core/jobs/create.ts";
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
@@ -232,9 +233,9 @@ function difference(known: JobSpec, spec: JobSpec): string {
   const program = ({ code }: JobSpec) => JSON.stringify({ ...code, files: undefined });
   if (program(known) !== program(spec)) return "other code";
   if (JSON.stringify(known.code) !== JSON.stringify(spec.code)) return "other files";
-  const options = (one: JobSpec) =>
-    JSON.stringify({ ...one, traceparent: undefined, by: undefined });
-  return options(known) === options(spec) ? "other inputs" : "other options";
+  const options = (one: JobSpec): unknown =>
+    JSON.parse(JSON.stringify({ ...one, traceparent: undefined, by: undefined }));
+  return isDeepStrictEqual(options(known), options(spec)) ? "other inputs" : "other options";
 }
 
 function ago(ms: number): string {
