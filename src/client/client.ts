@@ -47,7 +47,12 @@ export interface Client
 export interface WholeClient extends MomentReads<PresentClient>, Omit<PresentClient, MomentRoute> {}
 
 /** A client that was created with `at`. */
-export type PastClient = PastReads<PresentClient> & Omit<PresentClient, MomentRoute>;
+export type PastClient = PastReads<PresentClient> &
+  Omit<PresentClient, MomentRoute | LaterCall> &
+  Added<Pick<PresentClient, LaterCall>>;
+
+/** The calls that came after 0.6.0, which a mock of a past client may lack. */
+type LaterCall = keyof GroupClient | "jobCounts" | "jobErrors" | "queueActivity";
 
 /** The calls without `at`. */
 export interface PresentClient

@@ -255,7 +255,9 @@ export class Fuzzer {
     const { status } = response;
     const text = await response.text();
     if (status === 500) this.faults.push(`${method} ${path} ${String(body)} got ${text}`);
-    return { status, text, json: (text.startsWith("{") ? JSON.parse(text) : {}) as Json };
+    const isJson =
+      text.startsWith("{") && !response.headers.get("content-type")?.includes("ndjson");
+    return { status, text, json: (isJson ? JSON.parse(text) : {}) as Json };
   }
 }
 
