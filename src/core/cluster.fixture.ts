@@ -42,6 +42,7 @@ export class Cluster {
   /** Workers that placement passes over. */
   resting: ReadonlySet<number> = new Set();
   blobs = noBlobs;
+  jobsMax = Infinity;
   /** The number in the id of the last job. */
   ids = 0;
 
@@ -51,13 +52,14 @@ export class Cluster {
   }
 
   ask<R extends Request>(request: R): AnswerOf<R> {
-    const turn = openTurn(
+    const opened = openTurn(
       this.state,
       this.state.term,
       this.time,
       1_700_000_000_000 + this.time,
       this.blobs,
     );
+    const turn = { ...opened, jobsMax: this.jobsMax };
     const answer = decide(turn, request);
     let more = expire(turn);
     for (let i = 0; more && i < 1_000; i++) {

@@ -116,8 +116,8 @@ export function openTurn(
   believedWall = wall,
 ): Turn {
   const index = state.index + 1;
-  const times = { time, wall, believedWall, latestWall: wall, wallGainMax: 0 };
-  return { state, index, term, ...times, blobs, entries: [], effects: [], swept: 0, fold: apply };
+  const given = { time, wall, believedWall, latestWall: wall, wallGainMax: 0, jobsMax: Infinity };
+  return { state, index, term, ...given, blobs, entries: [], effects: [], swept: 0, fold: apply };
 }
 
 /** The answer type for each kind of request. */

@@ -568,6 +568,12 @@ export function createState(journalId: string): State {
     trimIndex: 0,
     totals: { submitted: 0, attempts: 0, attemptsLost: 0, succeeded: 0, failed: 0, cancelled: 0 },
     bytes: 0,
+    ...createDerived(),
+  };
+}
+
+function createDerived() {
+  return {
     sums: { jobsA: 0, jobsB: 0, keysA: 0, keysB: 0 },
     timers: createTimers(),
     wallTimers: createTimers(),
@@ -592,5 +598,5 @@ export function createState(journalId: string): State {
       names: new Set(),
       schedules: new Set(),
     },
-  };
+  } satisfies Partial<State>;
 }

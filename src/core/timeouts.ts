@@ -221,9 +221,11 @@ function forgetSome(turn: Turn): void {
   const jobs: number[] = [];
   let passed = 0;
   for (const [number, { endedWall }] of turn.state.kept) {
+    if (jobs.length >= 256) break;
+    const isTooMany = turn.state.kept.size - jobs.length > limits.keptJobsMax;
     // A job that ended while the clock was ahead must not hold up all later ones.
-    if (endedWall > turn.wall && passed++ < 256) continue;
-    if (endedWall > turn.believedWall - limits.archiveMs || jobs.length >= 256) break;
+    if (!isTooMany && endedWall > turn.wall && passed++ < 256) continue;
+    if (!isTooMany && endedWall > turn.believedWall - limits.archiveMs) break;
     jobs.push(number);
   }
   if (jobs.length > 0) emit(turn, { kind: "forgotten", v: 1, jobs });

@@ -23,6 +23,8 @@ export interface Turn {
   /** A wait may end by the wall clock if that clock has gained at most this much on cluster time meanwhile (T1). */
   readonly wallGainMax: number;
   readonly blobs: BlobFacts;
+  /** The most jobs that fit into the leader's heap. */
+  readonly jobsMax: number;
   readonly entries: Entry[];
   readonly effects: Effect[];
   /** The work spent on sweeping stopped jobs in this turn, measured in tasks. */

@@ -118,6 +118,13 @@ export const limits = {
    */
   delayedShare: 0.8,
   /**
+   * The part of the leader's heap that each job needs, with room for its key and for garbage. Node's default
+   * heap of 2 to 4 GiB thus holds one to two million jobs.
+   * @reached `overloaded`; retry in 5 s. Raise `--max-old-space-size` in the masters' `NODE_OPTIONS`.
+   * @user
+   */
+  heapBytesPerJob: 2 * kib,
+  /**
    * The specs that no job uses anymore, and that the state keeps for later jobs.
    * @reached The oldest is stored again when a job needs it.
    */
@@ -238,6 +245,12 @@ export const limits = {
    * @user
    */
   archiveMs: 30 * 24 * 3_600_000,
+  /**
+   * The retired jobs whose stored inputs and results are kept. Each takes memory on the masters.
+   * @reached Those of the oldest job are freed before its 30 days are over.
+   * @user
+   */
+  keptJobsMax: 1_000_000,
   /**
    * The archive's size on disk. `--archive` changes it.
    * @reached The oldest jobs are forgotten.

@@ -59,7 +59,8 @@ export interface PartInput {
 }
 
 /** Refuses a new job that is not valid, or has no room. */
-export function checkJob(state: State, request: SubmitRequest): Refusal | undefined {
+export function checkJob(turn: Turn, request: SubmitRequest): Refusal | undefined {
+  const { state } = turn;
   const { spec } = request;
   // No submit can name this queue, but a retry or a child would inherit it.
   if (spec.queue === drillQueue) {
@@ -68,7 +69,7 @@ export function checkJob(state: State, request: SubmitRequest): Refusal | undefi
   }
   const invalid = checkUnique(spec) ?? checkSpecLevel(state, spec);
   return (
-    invalid ?? checkGang(request) ?? checkRoom(state, request) ?? checkDependencies(state, request)
+    invalid ?? checkGang(request) ?? checkRoom(turn, request) ?? checkDependencies(state, request)
   );
 }
 
@@ -125,7 +126,8 @@ function checkUnique(spec: JobSpec): Refusal | undefined {
   return undefined;
 }
 
-function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {
+function checkRoom(turn: Turn, request: SubmitRequest): Refusal | undefined {
+  const { state } = turn;
   if (state.jobNumbers.has(request.id)) return refuse("conflict", `The id ${request.id} is taken.`);
   const name = request.spec.queue;
   const queue = state.queues.get(name);
@@ -134,13 +136,24 @@ function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {
     return refuse("unknown_queue", `There is no queue "${name}"; there are: ${known}.`);
   }
   const { spec, parts, due } = request;
-  return checkKeyRate(state, spec) ?? roomForDelay(state, spec) ?? roomFor(state, spec, parts, due);
+  return checkKeyRate(state, spec) ?? roomForJob(turn, spec) ?? roomFor(state, spec, parts, due);
 }
 
-/** Reminders may wait for months, so they must not take the room of work that could run now. */
-function roomForDelay({ bytes }: State, { delayMs, childOf }: JobSpec): Refusal | undefined {
-  if (delayMs === 0 || childOf || bytes <= limits.stateBytesMax * limits.delayedShare)
-    return undefined;
+/** Small jobs live in the heap, whose limit is fixed when the process starts, and may come before `stateBytesMax`. */
+function roomForJob({ state, jobsMax }: Turn, { delayMs, childOf }: JobSpec): Refusal | undefined {
+  const inHeap = state.jobs.size / jobsMax;
+  if (childOf) return inHeap < 1.1 ? undefined : noRoomForChild();
+  // Reminders may wait for months, so they must not take the room of work that could run now.
+  const share = delayMs > 0 ? limits.delayedShare : 1;
+  const what = delayMs > 0 ? "delayed jobs" : "queued work";
+  if (inHeap >= share) {
+    const hint = `The leader's heap holds ${jobsMax} jobs. Start the masters with a larger one, as in NODE_OPTIONS=--max-old-space-size=4096.`;
+    return refuse("overloaded", `The cluster's memory for ${what} is full.`, {
+      retryAfter: 5,
+      hint,
+    });
+  }
+  if (delayMs === 0 || state.bytes <= share * limits.stateBytesMax) return undefined;
   return refuse("overloaded", "The cluster's memory for delayed jobs is full.", {
     retryAfter: 60,
     hint: "Jobs without a delay are still accepted. Cancel delayed jobs, or submit them nearer to their time.",
@@ -177,7 +190,10 @@ function roomFor(
 
 /** A child is never told to try again, because the room may be taken by the parents that wait for it (F4). */
 function roomForChild(state: State, bytes: number): Refusal | undefined {
-  if (10 * (state.bytes + bytes) <= 11 * limits.stateBytesMax) return undefined;
+  return 10 * (state.bytes + bytes) <= 11 * limits.stateBytesMax ? undefined : noRoomForChild();
+}
+
+function noRoomForChild(): Refusal {
   return refuse("too_large", "The cluster's memory for queued work has no room for this child.", {
     hint: "Run fewer parents at once, or use map: one job of many tasks.",
   });

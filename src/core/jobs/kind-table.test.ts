@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
-import { Cluster, plainSpec } from "../cluster.fixture.ts";
+import { Cluster, plainSpec, lines } from "../cluster.fixture.ts";
 import { createDigestMemory, digest, digestOf } from "../digest.ts";
 import { safetyLevel } from "../masters/feature-level.ts";
 import { inputsOf } from "../parts.ts";
@@ -89,12 +89,37 @@ describe("kinds", () => {
     expect(["a", "b", "a", "c", "a", "b"].map(run)).toEqual([1, 2, 1, 3, 1, 4]);
     expect([...cluster.state.kinds.byNumber.keys()]).toEqual([1, 4]);
   });
+});
 
+describe("the room for jobs", () => {
   test("delayed jobs are refused while there is still room for others", () => {
     const cluster = newest();
     cluster.submit();
     cluster.state.bytes = limits.stateBytesMax * 0.81;
     expect(cluster.trySubmit({ spec: { delayMs: 1 } })).toMatchObject({ code: "overloaded" });
     expect(cluster.trySubmit().ok).toBe(true);
+  });
+
+  test("a leader with a small heap refuses jobs before it runs out of memory, and says what helps", () => {
+    const cluster = newest();
+    cluster.jobsMax = 5;
+    for (let i = 0; i < 4; i++) cluster.submit();
+    expect(cluster.trySubmit({ spec: { delayMs: 1 } }).ok).toBe(false);
+    cluster.submit();
+    const hint = expect.stringContaining("--max-old-space-size");
+    expect(cluster.trySubmit()).toMatchObject({ code: "overloaded", hint });
+  });
+
+  test("the stored inputs of retired jobs cannot fill the state", () => {
+    limit({ keptJobsMax: 2, finishedJobsMax: 0 });
+    const cluster = newest();
+    for (const letter of "bcd") {
+      const { number: job } = cluster.submit({ open: true });
+      const input = { ...lines(1), payloads: [letter.repeat(64)] };
+      cluster.ask({ kind: "part", job, part: 0, input });
+      cluster.ask({ kind: "cancelJob", job, reason: "cancelled" });
+      for (const ms of [1, 1]) cluster.wait(ms);
+    }
+    expect([...cluster.state.kept.keys()]).toEqual([2, 3]);
   });
 });

@@ -74,7 +74,7 @@ function addChild(turn: Turn, request: SubmitRequest, job: Job, parent: Parent):
   const spec = childSpec(state, request.spec, job, parent);
   const asChild = { ...request, spec };
   makeRoom(turn, job, parent);
-  const refusal = checkChild(state, spec, job, parent) ?? checkJob(state, asChild);
+  const refusal = checkChild(state, spec, job, parent) ?? checkJob(turn, asChild);
   if (refusal) return refusal;
   const child = createJob(turn, asChild);
   const inParts = request.open;
@@ -105,7 +105,7 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
     if (key) emit(turn, { kind: "keyNoted", v: 1, job: newest.number, key, skipped: true });
     return { ok: true, job: newest.number, isNew: false, skipped: true };
   }
-  const refusal = checkJob(turn.state, request);
+  const refusal = checkJob(turn, request);
   if (refusal) return refusal;
   const follows = spec.overlap === "replace" ? undefined : earlier.find(hasBegun);
   for (const other of earlier) {

@@ -4,6 +4,7 @@
 // A part reaches the world only through its ports, so the simulator can wire the same parts to a virtual one.
 // Many parts need each other. So a port looks up the other part when it is called, by `parts()`.
 
+import { getHeapStatistics } from "node:v8";
 import { createHmac } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { hostname } from "node:os";
@@ -237,6 +238,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
       return parts().blobs.facts;
     },
     retentionClock: stores.retentionClock,
+    jobsMax: Math.floor(getHeapStatistics().heap_size_limit / limits.heapBytesPerJob),
     dispatchMax: () => usage.dispatchMax(),
     recalling: () => parts().sessions.recalls.recalling(),
     hostOf: (worker) => workerHost(parts(), worker),

@@ -184,11 +184,11 @@ export class LeaderTurns {
   }
 
   #openTurn(): Turn {
-    const { clock, blobs, retentionClock } = this.#ports;
+    const { clock, blobs, retentionClock, jobsMax = Infinity } = this.#ports;
     const [state, time, wall] = [this.#state, this.#machine.time(), Math.floor(clock.wall())];
     const turn = openTurn(state, state.term, time, wall, blobs, retentionClock?.wall());
     const latestWall = Math.floor(retentionClock?.latest() ?? wall);
-    return { ...turn, latestWall, wallGainMax: this.#wallWatch.gainMax(wall) };
+    return { ...turn, jobsMax, latestWall, wallGainMax: this.#wallWatch.gainMax(wall) };
   }
 
   #looksAtWallIn({ state: { wallTimers }, wall }: Turn): number {

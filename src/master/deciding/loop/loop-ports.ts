@@ -50,6 +50,8 @@ export interface LoopPorts {
   readonly blobs?: BlobFacts;
   /** The time by which old data is deleted (T4). Without it, the wall clock is believed at once. */
   readonly retentionClock?: Pick<ConservativeClock, "wall" | "latest">;
+  /** The most jobs that fit into this process's heap. */
+  readonly jobsMax?: number;
   /** How many tasks the next turn may assign. */
   dispatchMax(): number;
   recalling(): ReadonlySet<number>;
