@@ -65,6 +65,16 @@ describe("an idempotency key", () => {
     expect(cluster.trySubmit({ key: userKey("two") })).toMatchObject({ isNew: true });
   });
 
+  it("of a user is refused when there are too many, with the rate that is allowed", () => {
+    const cluster = new Cluster();
+    Object.defineProperty(cluster.state.userKeys, "size", { value: limits.userKeysMax });
+    expect(cluster.trySubmit({ key: userKey("one") })).toMatchObject({
+      code: "overloaded",
+      message: expect.stringContaining("11 new keys a second"),
+      hint: expect.stringContaining("without `key`"),
+    });
+  });
+
   it("of a client is remembered within its window only", () => {
     const cluster = new Cluster();
     cluster.submit({ key: key(1) });

@@ -2,9 +2,10 @@
 // remembered. A user's own key is kept for a day. Both live in the state, so they survive a failover.
 
 import { limits } from "../../protocol/limits.ts";
+import { count } from "../../protocol/text.ts";
 import type { KeysForgotten, RequestKey } from "../entry.ts";
 import { forgetKeyRate } from "../rates/rates.ts";
-import { refuse, type Answer } from "../refusal.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { ClientKeys, KeyAnswer, State } from "../state.ts";
 import { addTimer } from "../timers.ts";
 
@@ -17,9 +18,7 @@ export function findKey(state: State, key: RequestKey): Found | null {
     if (found && found.expires > state.time) {
       return sameJob(found, key);
     }
-    if (!found && state.userKeys.size >= limits.userKeysMax) {
-      return refuse("overloaded", `${limits.userKeysMax} keys are in use.`, { retryAfter: 60 });
-    }
+    if (!found && state.userKeys.size >= limits.userKeysMax) return tooManyKeys();
     return null;
   }
   const client = state.clients.get(key.client);
@@ -33,6 +32,16 @@ export function findKey(state: State, key: RequestKey): Found | null {
     );
   }
   return null;
+}
+
+function tooManyKeys(): Refusal {
+  const { userKeysMax, userKeyMs } = limits;
+  const perSecond = Math.floor(userKeysMax / (userKeyMs / 1_000));
+  const kept = `Each is kept for ${userKeyMs / 3_600_000} hours, which allows ${perSecond} new keys a second on average.`;
+  return refuse("overloaded", `${count(userKeysMax)} keys are in use. ${kept}`, {
+    hint: "Submit frequent jobs without `key`: the SDK repeats a submit safely by itself. Or put many inputs into one job, or use a `unique` name.",
+    retryAfter: 60,
+  });
 }
 
 /** Versions before 0.7.0 stored half a surrogate pair as U+FFFD. The fingerprint tells such keys apart. */
