@@ -65,7 +65,8 @@ class LogRead {
   #rolls = false;
   /** All that was written of a short log, when it was last looked at. */
   #short: Uint8Array | undefined;
-  #hasSearched = false;
+  /** Whether the attempt was live when the segments were last searched. */
+  #searchedLive: boolean | undefined;
   #stopped = false;
   #wake: (() => void) | undefined;
   /** The log has changed since the last read. */
@@ -157,8 +158,8 @@ class LogRead {
 
   /** The follower of a silent attempt searches only at first and at the end. New output is in memory. */
   async #search(live: boolean): Promise<Uint8Array | undefined> {
-    if (this.#hasSearched && live) return this.#short;
-    this.#hasSearched = true;
+    if (this.#searchedLive === live) return this.#short;
+    this.#searchedLive = live;
     return (await this.#options.logs.segments.read(this.#query)) ?? this.#short;
   }
 

@@ -7,6 +7,9 @@ import { decodePieces, encodePiece, type LogPiece } from "../../../protocol/log-
 import type { Archive } from "../../storage/archive/archive.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 
+/** A backlog has thousands of retired jobs in one push. Other reads of the archive get a turn in between. */
+const jobsAtOnce = 128;
+
 /**
  * Returns the body without the pieces of tasks that this worker did not run. Refusing the whole body would
  * lose good output, because an honest worker also sends such pieces: their job may have left the archive.
@@ -44,7 +47,12 @@ async function notRunBy(
   const byJob = new Map<string, LogPiece[]>(older.map(({ job }) => [job, []]));
   for (const piece of older) byJob.get(piece.job)?.push(piece);
   const foreign: LogPiece[][] = [];
-  for (const [id, some] of byJob) foreign.push(await notArchived(master.archive, name, id, some));
+  const jobs = [...byJob];
+  for (let from = 0; from < jobs.length; from += jobsAtOnce) {
+    const some = jobs.slice(from, from + jobsAtOnce);
+    const asked = some.map(([id, own]) => notArchived(master.archive, name, id, own));
+    foreign.push(...(await Promise.all(asked)));
+  }
   return foreign.flat();
 }
 

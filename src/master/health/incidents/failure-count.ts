@@ -21,6 +21,9 @@ const lineMax = 200;
 export class FailureCount {
   readonly #jobs = new Map<string, FailedJob>();
   readonly #errors = new Map<string, ErrorCount>();
+  /** It forgets a job when the state does, so any number of them can be counted. */
+  readonly #counted = new WeakSet<Job>();
+  #jobCount = 0;
   #attempts = 0;
   #tasks = 0;
 
@@ -28,7 +31,8 @@ export class FailureCount {
     return this.#attempts;
   }
 
-  add({ id, spec, createdWall: wall }: Job, end: Failure): void {
+  add(of: Job, end: Failure): void {
+    const { id, spec, createdWall: wall } = of;
     const reason = endReason(end.code);
     if (reason.charged) this.#attempts++;
     const message = (end.error && messageOf(end.error)) || reason.text;
@@ -37,6 +41,8 @@ export class FailureCount {
     if (error.count++ === 0 && this.#errors.size < keptMax) this.#errors.set(alike, error);
     if (!end.isLast) return;
     this.#tasks++;
+    if (!this.#counted.has(of)) this.#jobCount++;
+    this.#counted.add(of);
     const job = this.#jobs.get(id) ?? { id, task: spec.task, wall, failed: 0 };
     if (job.failed++ === 0 && this.#jobs.size < keptMax) this.#jobs.set(id, job);
   }
@@ -48,7 +54,7 @@ export class FailureCount {
       jobs: [...this.#jobs.values()]
         .toSorted((a, b) => b.failed - a.failed)
         .slice(0, pastLimits.reportJobsMax),
-      jobCount: this.#jobs.size,
+      jobCount: this.#jobCount,
       errors: [...this.#errors.values()].toSorted((a, b) => b.count - a.count).slice(0, shownMax),
     };
   }
