@@ -179,8 +179,10 @@ export class LogShipper {
       long?.done();
     };
     const bytes = long ? Buffer.concat([short.bytes, long.bytes]) : short.bytes;
-    if (bytes.length === 0) return void done();
-    return { bytes, done, isFull: !short.isAll || bytes.length > limits.logPushBytesMax / 2 };
+    const isFull = !short.isAll || bytes.length > limits.logPushBytesMax / 2;
+    if (bytes.length > 0) return { bytes, done, isFull };
+    done();
+    return undefined;
   }
 
   async #send(bytes: Uint8Array) {

@@ -47,7 +47,11 @@ async function notRunBy(
   const byJob = new Map<string, LogPiece[]>(older.map(({ job }) => [job, []]));
   for (const piece of older) byJob.get(piece.job)?.push(piece);
   const foreign: LogPiece[][] = [];
-  const jobs = [...byJob];
+  // Small jobs retire before their output arrives, so one read settles them all.
+  const ended = new Set(
+    byJob.size > 0 ? await master.archive.endedBy(name, [...byJob.keys()]) : [],
+  );
+  const jobs = [...byJob].filter(([id, own]) => !ended.has(id) || own.some(({ task }) => task > 0));
   for (let from = 0; from < jobs.length; from += jobsAtOnce) {
     const some = jobs.slice(from, from + jobsAtOnce);
     const asked = some.map(([id, own]) => notArchived(master.archive, name, id, own));
