@@ -380,7 +380,14 @@ export const statusSchema = z.object({
   }),
   /** The first moment that this master can rebuild, and the disk space of its history (X4). */
   history: z
-    .object({ since: z.string(), batch: z.int(), bytes: z.number(), bytesMax: z.number() })
+    .object({
+      since: z.string(),
+      batch: z.int(),
+      bytes: z.number(),
+      bytesMax: z.number(),
+      /** True if `bytesMax` makes the history cover less time than `historyMs`. */
+      cutBySize: z.boolean().optional(),
+    })
     .optional(),
 });
 export type StatusView = z.infer<typeof statusSchema>;

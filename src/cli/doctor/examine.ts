@@ -20,6 +20,7 @@ import { take } from "../invocation/lists.ts";
 import type { Io } from "../process/io.ts";
 import { newestBackup } from "./backups.ts";
 import * as cluster from "./cluster-checks.ts";
+import { checkCoverage } from "./coverage-checks.ts";
 import type { Reached } from "./cluster-checks.ts";
 import { examineEtcd } from "./etcd-check.ts";
 import { bad, type Finding } from "./finding.ts";
@@ -229,7 +230,16 @@ async function ownWorker(id: string, { client, io }: Visit): Promise<WorkerView 
 }
 
 function checkSeen(
-  { status, view, workers, overview, server, replicas, schedules }: Awaited<ReturnType<typeof ask>>,
+  {
+    status,
+    view,
+    workers,
+    overview,
+    server,
+    replicas,
+    schedules,
+    coverage,
+  }: Awaited<ReturnType<typeof ask>>,
   reached: readonly Reached[],
   refused: Awaited<ReturnType<typeof refusedBy>> | undefined,
   { backup }: DoctorOptions,
@@ -246,6 +256,7 @@ function checkSeen(
     cluster.checkWorkerReach(workers, refused),
     ...replicas,
     reported.checkArchive(status),
+    ...coverage,
     ...(backup === undefined ? [cluster.checkBackup(undefined)] : []),
     reported.checkAttention(overview),
   ];
@@ -269,7 +280,8 @@ async function ask(client: Client, io: Io) {
   // A drill must not set off an alarm that relies on this command.
   const regular = workers.items.filter(({ id }) => !isDrillWorker(id));
   const replicas = await examineReplicas(client, status, signal);
-  return { status, view, schedules, workers: regular, replicas, overview, server };
+  const coverage = checkCoverage(status, io.now());
+  return { status, view, coverage, schedules, workers: regular, replicas, overview, server };
 }
 
 /** Returns the active workers whose port cannot be reached from here. */

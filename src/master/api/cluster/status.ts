@@ -102,7 +102,8 @@ function historyView(history: Master["history"]): Pick<StatusView, "history"> {
   if (!first) return {};
   const { bytes, bytesMax } = history.usage();
   const since = new Date(first.wall).toISOString();
-  return { history: { since, batch: first.index, bytes, bytesMax } };
+  const cut = history.isCutBySize() && { cutBySize: true };
+  return { history: { since, batch: first.index, bytes, bytesMax, ...cut } };
 }
 
 function leaderView({ leader, masters }: State): StatusView["leader"] {

@@ -72,6 +72,8 @@ export interface History {
   prune(): Promise<{ readonly segments: number; readonly bytes: number }>;
   /** The disk space of segments and kept snapshots. */
   usage(): { readonly bytes: number; readonly bytesMax: number };
+  /** True if the history covers less time than its retention asks for, because its room is used up. */
+  isCutBySize(): boolean;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
@@ -132,6 +134,7 @@ class DiskHistory implements History {
   #sealing: Promise<void> = Promise.resolve();
   #cancelSync: CancelTimer | undefined;
   #closed = false;
+  #hasMadeRoom = false;
   added: number;
   durable: number;
   queuedBytes = 0;
@@ -431,6 +434,7 @@ class DiskHistory implements History {
     const { retain, retentionClock = this.#clock } = this.#options;
     const plan = planPruning(this.#holdings(), retain, retentionClock.wall());
     this.wantsSnapshot = plan.wantsSnapshot || this.#isBroken(this.#recent[0]?.index ?? 0);
+    this.#hasMadeRoom ||= plan.isForRoom;
     this.#segments = this.#segments.filter((each) => !plan.segments.includes(each));
     // Snapshots go first, so that a crash leaves none whose batches are gone.
     await this.#kept.remove(plan.kept);
@@ -446,6 +450,15 @@ class DiskHistory implements History {
 
   usage(): { bytes: number; bytesMax: number } {
     return { bytes: bytesOf(this.#holdings()), bytesMax: this.#options.retain.bytes };
+  }
+
+  isCutBySize(): boolean {
+    const { retain, retentionClock = this.#clock } = this.#options;
+    const first = this.begins();
+    if (!first || first.index <= 1 || retain.ms === Infinity) return false;
+    if (first.wall <= retentionClock.wall() - retain.ms) return false;
+    // After a restart only the size tells. A cut takes a snapshot and its batches, which is at most about half.
+    return this.#hasMadeRoom || this.usage().bytes > retain.bytes / 2;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -118,6 +118,20 @@ test("a full history gives up whole spans between snapshots, and has no limit of
   expect([history.oldest()?.index, history.begins()?.index]).toEqual([12, 12]);
 });
 
+test("a history says when its room makes it shorter than its retention, also after a restart", async () => {
+  const retain = { ms: 400 * day, bytes: 13_000 };
+  await open(retain);
+  await snapshotsEvery(4, 2, 100);
+  expect(history.isCutBySize()).toBe(false);
+  await snapshotsEvery(4, 3, 100);
+  expect(history.isCutBySize()).toBe(true);
+  await history[Symbol.asyncDispose]();
+  await open(retain);
+  expect(history.isCutBySize()).toBe(true);
+  wall += 400 * day;
+  expect(history.isCutBySize()).toBe(false);
+});
+
 test("without room for a snapshot, the history begins at the older of the two newest", async () => {
   await open({ ms: Infinity, bytes: 10_000 });
   await snapshotsEvery(4, 4, 2_600);

@@ -36,6 +36,8 @@ export interface Pruning {
   readonly kept: readonly KeptSnapshot[];
   /** True if a new snapshot would let more go, now or when the retention has passed. */
   readonly wantsSnapshot: boolean;
+  /** True if batches go for lack of room. */
+  readonly isForRoom: boolean;
 }
 
 /** The most bytes that a compressed copy of this snapshot may take. */
@@ -68,6 +70,7 @@ export function planPruning(holdings: Holdings, retain: Retention, now: number):
   const { recent } = holdings;
   let { segments, kept } = holdings;
   let isTooLarge: boolean;
+  let isForRoom = false;
   for (;;) {
     const start = segments[0]?.first ?? 0;
     kept = kept.filter(({ index }) => index + 1 >= start);
@@ -76,12 +79,14 @@ export function planPruning(holdings: Holdings, retain: Retention, now: number):
     const count = segments.findIndex(({ sealed, last }) => !sealed || last >= cut);
     if (count <= 0) break;
     segments = segments.slice(count);
+    isForRoom ||= isTooLarge;
   }
   const uncovered = segments.find(({ first }) => first > (recent[0]?.index ?? 0));
   const isStale = (uncovered?.wallMax ?? now) < now - retain.ms / snapshotsPerRetention;
   return {
     segments: holdings.segments.slice(0, holdings.segments.length - segments.length),
-    kept: holdings.kept.filter((each) => !kept.includes(each)),
+    kept: holdings.kept.slice(0, holdings.kept.length - kept.length),
+    isForRoom,
     wantsSnapshot: isStale || (isTooLarge && segments[0]?.sealed === true),
   };
 }

@@ -1,0 +1,42 @@
+// Tells when a master's archive or history covers less time than it should, because its room is used up. The master
+// says whether that is so. It is only a warning, because the cluster works as before.
+
+import type { StatusView } from "../../client/index.ts";
+import { limits } from "../../protocol/limits.ts";
+import { duration, plural, sizeText } from "../../protocol/text.ts";
+import { warn, type Finding } from "./finding.ts";
+
+const dayMs = 86_400_000;
+const gib = 2 ** 30;
+
+const stores = {
+  archive: {
+    wantedMs: limits.archiveMs,
+    loss: "Older jobs cannot be found, and their results are gone.",
+  },
+  history: {
+    wantedMs: limits.historyMs,
+    loss: "Older moments cannot be shown with `--at`, and older incidents have no counts.",
+  },
+} as const;
+
+export function checkCoverage(
+  status: Pick<StatusView, "archive" | "history" | "master">,
+  now: number,
+): Finding[] {
+  return (["archive", "history"] as const).flatMap((name) => {
+    const { cutBySize, since, bytes = 0, bytesMax = 0 } = status[name] ?? {};
+    if (!cutBySize || since === undefined) return [];
+    const { wantedMs, loss } = stores[name];
+    // This machine's clock may be behind the master's.
+    const coveredMs = Math.max(60_000, now - Date.parse(since));
+    const days = plural(wantedMs / dayMs, "day");
+    const neededGiB = Math.ceil(Math.max((bytes * wantedMs) / coveredMs, 1.1 * bytesMax) / gib);
+    return warn(
+      `${name}'s reach`,
+      `${duration(coveredMs)} instead of ${days}`,
+      `The ${name} of ${status.master.id} has filled its ${sizeText(bytesMax)}, so its oldest part is deleted early. ${loss}`,
+      `If you need ${days} at this load, start each master with about \`--${name} ${neededGiB}GiB\`. Its disk must have that room.`,
+    );
+  });
+}
