@@ -54,10 +54,6 @@ export function assertState(state: State): void {
   for (const job of state.jobs.values()) checkProgress(state, job);
 }
 
-class Miscount extends Error {
-  override readonly name = "Miscount";
-}
-
 // ── jobs ─────────────────────────────────────────────────────────────────────────────────
 
 function checkJob(state: State, job: Job, counted: Counted): void {

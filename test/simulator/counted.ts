@@ -14,6 +14,10 @@ export interface Counted {
   bytes: number;
 }
 
+class Miscount extends Error {
+  override readonly name = "Miscount";
+}
+
 export function same(found: number | string, expected: number | string, what: string): void {
   if (found !== expected) throw new Miscount(`${what}: it says ${found}, counted ${expected}`);
 }

@@ -76,7 +76,7 @@ describe("a job", () => {
     const spec = world.master.loop.peek((state) => state.jobs.get(1));
     expect(spec).toBeUndefined();
     await world.submit([1]);
-    const real = world.master.loop.peek((state) => state.jobs.get(1)?.spec);
+    const real = world.master.loop.peek((state) => state.jobs.get(1));
     if (!real) throw new Error("no job");
     for (const id of ["abcd000000000001", "abcd000000000002"]) {
       await propose(world.master, { ...request, id, spec: wholeSpec(real), strictQueues: false });
