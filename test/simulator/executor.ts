@@ -45,6 +45,8 @@ export function resultOf(job: string, task: number, input: SimInput): string {
 
 export class SimExecutor implements Executor {
   readonly slots = new Set<SimSlot | SimReplica>();
+  /** The groups of shared attempts of which one has slept here. */
+  readonly sleptGroups = new Set<string>();
   readonly world: World;
   readonly process: Process;
   readonly plan: WorkerPlan;
@@ -93,7 +95,9 @@ export class SimExecutor implements Executor {
       const lends = slot instanceof SimSlot && (starting ? slot.isAsleep : slot.hasSlept);
       const { perSlot } = slot.job;
       if (perSlot !== undefined && !lends) {
-        const group = `${processOf(slot.job)} ${perSlot} ${slot.job.depth}`;
+        const group = groupOf(slot.job);
+        // Others may join the slot that a woken attempt has overdrawn.
+        if (!starting && this.sleptGroups.has(group)) continue;
         const before = awake.get(group) ?? 0;
         awake.set(group, before + 1);
         // Only the first attempt of each booked slot counts (H2).
@@ -200,6 +204,7 @@ export class SimSlot implements Slot {
   sleep(_given: SlotAttempt, on: boolean): void {
     this.isAsleep = on;
     this.hasSlept ||= on;
+    if (this.job.perSlot !== undefined) this.#executor.sleptGroups.add(groupOf(this.job));
   }
 
   stop(force: boolean): void {
@@ -397,6 +402,10 @@ export class SimSlot implements Slot {
 function processOf({ code, needs }: JobDescriptor): string {
   const amounts = Object.entries(needs.amounts).map(String).toSorted();
   return `${code.kind === "function" ? code.bundle : "command"} ${amounts.join()}`;
+}
+
+function groupOf(job: JobDescriptor): string {
+  return `${processOf(job)} ${job.perSlot} ${job.depth}`;
 }
 
 function codeOf(input: SimInput, attempt: number): number {

@@ -236,12 +236,14 @@ export class RunTimes {
   }
 }
 
-const { workerLost, givenBack, drained } = endReasons;
+const { workerLost, givenBack, drained, slotDied } = endReasons;
 
 /** Whether something outside the task ended the attempt. A replay decides that again. */
 function isInterruption(code: number): boolean {
   const reason = endReason(code);
-  return reason.state === "cancelled" || [workerLost, givenBack, drained].includes(reason);
+  return (
+    reason.state === "cancelled" || [workerLost, givenBack, drained, slotDied].includes(reason)
+  );
 }
 
 function append({ runs }: JobLoad, task: number, run: Run): void {

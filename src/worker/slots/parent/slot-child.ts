@@ -214,8 +214,10 @@ function startProcess(options: SlotChildOptions): Piped {
   const thread = runnableFile(new URL("../slot-thread.ts", import.meta.url));
   const [heap, memory] =
     heapMiB === undefined ? [[], []] : [[`--max-old-space-size=${heapMiB}`], [String(heapMiB)]];
-  const node = [process.execPath, "--enable-source-maps", ...heap, main, thread, ...memory];
-  if (options.isShared) node.push("shared");
+  // Attempts that wait survive the young generation anyway, so a large one would only take memory.
+  const [young, mode] = options.isShared ? [["--max-semi-space-size=2"], ["shared"]] : [[], []];
+  const flags = ["--enable-source-maps", ...heap, ...young];
+  const node = [process.execPath, ...flags, main, thread, ...memory, ...mode];
   const [program = "", ...args] = [...sandbox, ...node];
   return pipes.spawn(program, args, {
     folder,
