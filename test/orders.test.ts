@@ -1,10 +1,12 @@
+// The orders that a master builds, as a worker reads them.
+
 import { encode } from "@msgpack/msgpack";
 import { expect, test } from "vitest";
-import { Cluster } from "../../core/cluster.fixture.ts";
-import type { MasterRun } from "../../protocol/messages.ts";
-import { runProtocol } from "../../protocol/run-message.ts";
-import { decodeFrame, FrameError } from "../../worker/sessions/frames.ts";
-import { orderMessages } from "./orders.ts";
+import { Cluster } from "../src/core/cluster.fixture.ts";
+import type { MasterRun } from "../src/protocol/messages.ts";
+import { runProtocol } from "../src/protocol/run-message.ts";
+import { decodeFrame, FrameError } from "../src/worker/sessions/frames.ts";
+import { orderMessages } from "../src/master/workers/orders.ts";
 
 const code = { kind: "function", bundle: "a".repeat(64) } as const;
 const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
