@@ -114,12 +114,14 @@ async function soak(minutes: number, rate: number, random: Random): Promise<stri
   await using sender = await cluster.connect();
   await using auditor = await cluster.connect();
   const load = new JobLoad(sender, auditor, { rate, behindMax: keptJobs / 3 });
-  const began = performance.now();
+  // The first jobs wait for their bundle and their slots, which should not count against the rate.
+  await until(() => load.audited > 0 || load.wrong.length > 0);
+  const [began, early] = [performance.now(), load.sent];
   const watched = await strikeAndWatch(
     { cluster, client: auditor.client, load, random },
     minutes,
   ).catch((error: unknown) => [String(error), cluster.stderr.slice(-2_000)]);
-  const reached = Math.round((load.sent * 1_000) / (performance.now() - began));
+  const reached = Math.round(((load.sent - early) * 1_000) / (performance.now() - began));
   await load.stop();
   const jobs = `${load.audited} of ${load.sent} jobs were audited`;
   console.log(`${jobs}, at ${reached} a second. ${load.keysSentAgain} keys were sent three times.`);
@@ -151,10 +153,13 @@ async function strikeAndWatch(soak: Soak, minutes: number): Promise<string[]> {
       const jobs = `${load.audited} jobs, and the archive begins at job ${oldest?.number ?? 1}`;
       console.log(`${passed().toFixed(1)} min: ${jobs}\n${describeSample(sample)}`);
     }
+    const struck = performance.now();
     await faults[name]?.(soak);
     counts.set(name, (counts.get(name) ?? 0) + 1);
     // A task that loses three workers fails as poison (W9). Wait, so that no task meets a second fault.
     await load.passed();
+    const seconds = Math.round((performance.now() - struck) / 1_000);
+    if (seconds > 10) console.log(`${name}: the audit needed ${seconds} s to get past it`);
   }
   console.log(`faults: ${[...counts].map(([name, count]) => `${count} × ${name}`).join(", ")}`);
   if (minutes < judgedMinutes)
