@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { jobOf } from "../../agent/agent.fixture.ts";
