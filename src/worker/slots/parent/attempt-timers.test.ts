@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
+import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { jobOf } from "../../agent/agent.fixture.ts";
 import { phase } from "../shared/rows.ts";
