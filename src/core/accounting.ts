@@ -48,7 +48,7 @@ export function slotCount(worker: Worker, amounts: readonly Amount[], most: numb
 export function roomNow(worker: Worker, job: Job, most: number): number {
   // Replicas have a line of their own on the worker, and it goes first.
   if (worker.aheadCount === 0 || job.spec.serves) return fitCount(worker, job, most);
-  // What waits ahead has no use for an open place, or it would have taken it.
+  // An open place takes nothing from what waits ahead, so the worker lets its attempt pass.
   return Math.min(most, openPlaces(worker, job));
 }
 

@@ -21,6 +21,12 @@ export function insertJob(line: JobLine, job: JobNumber): void {
     return;
   }
   const at = position(line, job);
+  if (head === 0 && jobs.length > 1_024 && at * 2 < jobs.length) {
+    // The jobs of a lost worker all return to the front. A gap there saves moving the whole line for each.
+    line.head = jobs.length >> 3;
+    line.jobs = Array.from({ length: line.head }, () => 0).concat(jobs);
+    return insertJob(line, job);
+  }
   if (head === 0 || at - head > jobs.length - at) {
     jobs.splice(at, 0, job);
     return;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { JobSpec } from "../protocol/model.ts";
-import { Cluster } from "./cluster.fixture.ts";
+import { Cluster, lines } from "./cluster.fixture.ts";
 import { digestOf } from "./digest.ts";
 import { safetyLevel } from "./masters/feature-level.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
@@ -57,6 +57,18 @@ describe("attempts that share slots", () => {
     expect([other, next].map((job) => cluster.letters(job))).toEqual(["r", "r"]);
     cluster.report(worker, running, [{ task: 0 }]);
     expect([other, next].map((job) => cluster.letters(job))).toEqual(["a", "r"]);
+  });
+
+  test("keep short tasks from going ahead that could not start beside their slot", () => {
+    const { cluster, worker, submit } = sharing(2_000);
+    const needs = { amounts: { cpu: 2_000 }, required: {}, preferred: {} };
+    const wide = cluster.submit({ open: true, spec: { needs } });
+    cluster.ask({ kind: "part", job: wide.number, part: 0, input: lines(1) });
+    cluster.report(worker, wide, [{ task: 0, micros: 1_000 }]);
+    submit(1);
+    cluster.submit();
+    cluster.ask({ kind: "part", job: wide.number, part: 1, input: lines(1) });
+    expect(cluster.letters(wide)).toBe("Sr");
   });
 
   test("divide the places of one slot by the weights of their queues", () => {

@@ -186,6 +186,8 @@ export interface Kinds {
   /** Derived: the kinds with a number, and those without one, by their keys. */
   readonly byKey: Map<string, Kind>;
   readonly unnumbered: Map<string, Kind>;
+  /** Derived: task name → the numbered kind that the leader found last. */
+  readonly lately: Map<string, Kind>;
 }
 
 /** Its read-only collections may be shared with other jobs. Change them through lean.ts. */
@@ -429,7 +431,7 @@ export interface Worker {
   slotsMax: number;
   slotsUsed: number;
   /** Derived: share key → the awake attempts that have it, and the slots that they take. */
-  readonly sharing: Map<string, { awake: number; slots: number }>;
+  readonly sharing: Map<string, { awake: number; slots: number; amounts: readonly Amount[] }>;
   /** Derived, and only a hint for placement (see placement/small-jobs.ts). */
   readonly ends: RecentEnds;
   /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */
@@ -442,7 +444,7 @@ export interface RecentEnds {
   /** The attempts that ended in that period, and in the one before it. */
   count: number;
   before: number;
-  /** Attempts have waited there for too long, and none has ended since. */
+  /** Attempts have waited there for too long, and none has ended since. The leader's placement sets this. */
   stalled: boolean;
 }
 
@@ -542,6 +544,7 @@ export function createState(journalId: string): State {
       unused: new Set(),
       byKey: new Map(),
       unnumbered: new Map(),
+      lately: new Map(),
     },
     jobs: new Map(),
     jobNumbers: new Map(),

@@ -125,7 +125,7 @@ export const limits = {
    */
   heapBytesPerJob: 2 * kib,
   /**
-   * The specs that no job uses anymore, and that the state keeps for later jobs.
+   * The specs that no job uses anymore, and that the state keeps for later jobs. Replays depend on this number.
    * @reached The oldest is stored again when a job needs it.
    */
   unusedKindsMax: 4_096,
@@ -582,6 +582,7 @@ export const limits = {
   perSlotMax: 10_000,
   /**
    * Attempts that died with a shared slot run again with `perSlot` divided by this, for each such death.
+   * Replays depend on this number.
    * @reached An attempt that dies alone has failed.
    */
   suspectsDivisor: 16,

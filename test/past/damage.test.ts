@@ -38,7 +38,12 @@ function story({ count = 50, journalId = "j1", wallOf, entryOf }: Story = {}) {
     const wall = wallOf?.(index) ?? noon + index * minute;
     const place = { journalId, index, term: 0, time: index * minute, wall };
     const link = { batchId: newBatchId(), previousHash: batches.at(-1)?.hash ?? zeroHash };
-    const { bytes } = encodeBatch({ ...place, ...link, format: 1, bytes: encodeEntries([entry]) });
+    const { bytes } = encodeBatch({
+      ...place,
+      ...link,
+      format: 1,
+      bytes: encodeEntries([entry], 1),
+    });
     batches.push(decodeBatch(bytes));
     foldBatch(state, decodeBatch(bytes), () => {});
     digests.push(digestOf(state));

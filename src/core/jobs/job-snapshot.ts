@@ -8,10 +8,10 @@ import { decodeFlow, encodeFlow } from "../flows/snapshot.ts";
 import { noDeaths, noJobs, noNumbers, setOf } from "../lean.ts";
 import { plain, pairs, type Loose, type Plain } from "../plain.ts";
 import type { Columns, Job, Part, State } from "../state.ts";
-import { kindNumbered, splitSpec } from "./kind-table.ts";
+import { kindNumbered, takeApart } from "./kind-table.ts";
 import { rareOf, wholeSpec } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
-import { newJob, type SplitSpec } from "./new-job.ts";
+import { newJob, type HeldSpec } from "./new-job.ts";
 
 type Row = readonly [
   number: number,
@@ -111,8 +111,8 @@ function decodeWhole(state: State, item: Loose): Job {
   const [of = 0, labels, delayMs, rare] = Array.isArray(spec) ? (spec as unknown[]) : [];
   const split =
     of === 0
-      ? splitSpec(state, spec as JobSpec)
-      : ({ kind: kindNumbered(state, of as number), labels, delayMs, rare } as SplitSpec);
+      ? takeApart(state, spec as JobSpec)
+      : ({ kind: kindNumbered(state, of as number), labels, delayMs, rare } as HeldSpec);
   const job = newJob(0, "", split, state);
   const { data, saves, flow, pairedWith } = item as Record<string, Loose | undefined>;
   const [payloads, deaths] = [pairs<string, number>(item["payloads"]), pairs(item["deaths"])];

@@ -45,6 +45,18 @@ describe("kinds", () => {
     expect(stored).toHaveLength(1);
   });
 
+  test.each<Partial<JobSpec>>([
+    { priority: 1 },
+    { scratch: true },
+    { retry: { ...plainSpec.retry, finalErrors: ["Fatal"] } },
+    { needs: { ...plainSpec.needs, required: { zone: "a" } } },
+    { concurrency: { key: "k", limit: 1 } },
+  ])("jobs of one task that take turns with %j each keep their own settings", (spec) => {
+    const cluster = newest();
+    for (const one of [{}, {}, spec, spec, {}])
+      expect(wholeSpec(cluster.submit({ spec: one }))).toEqual({ ...plainSpec, ...one });
+  });
+
   test("a snapshot gives back every job as it was", () => {
     const cluster = newest();
     for (const spec of ownFields) cluster.submit({ spec });

@@ -11,17 +11,23 @@ import { specVersion } from "../masters/level-table.ts";
 import { shareKeyOf } from "../sharing.ts";
 import type { JobSettings, Kind, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { commonOf, labelsText, rareOf } from "./kinds.ts";
+import { commonOf, labelsText, rareOf, isOfKind } from "./kinds.ts";
 
-/** A larger kind, such as a long command line, is seldom used twice. It leaves with its last job. */
+/** A larger kind, such as a long command line, is seldom used twice. It leaves with its last job. Replays depend on this. */
 const unusedCharsMax = 4_096;
 
 /** The number of the spec's kind. Emits `kindAdded` if the state does not have it. */
 export function ensureKind(turn: Turn, whole: JobSpec): number {
+  const { byKey, lately, next } = turn.state.kinds;
+  const last = lately.get(whole.task);
+  // Comparing takes a tenth of the time of building the key.
+  if (last && isOfKind(whole, last.spec)) return last.number;
   const spec = commonOf(whole);
-  const { byKey, next } = turn.state.kinds;
   const known = byKey.get(JSON.stringify(spec));
-  if (known) return known.number;
+  if (known) {
+    lately.set(spec.task, known);
+    return known.number;
+  }
   emit(turn, { kind: "kindAdded", v: specVersion("kindAdded", spec), number: next, spec });
   return next;
 }
@@ -45,7 +51,7 @@ export function kindNumbered({ kinds }: State, number: number): Kind {
 }
 
 /** Splits a spec that was stored whole. */
-export function splitSpec({ kinds: { unnumbered } }: State, whole: JobSpec) {
+export function takeApart({ kinds: { unnumbered } }: State, whole: JobSpec) {
   const key = JSON.stringify(commonOf(whole));
   const kind = unnumbered.get(key) ?? createKind(0, key);
   unnumbered.set(key, kind);
@@ -85,7 +91,8 @@ export function releaseKind(state: State, kind: Kind): void {
 }
 
 function dropKind(state: State, kind: Kind): void {
-  const { byNumber, byKey, unused } = state.kinds;
+  const { byNumber, byKey, lately, unused } = state.kinds;
+  lately.delete(kind.spec.task);
   byNumber.delete(kind.number);
   byKey.delete(kind.key);
   unused.delete(kind);

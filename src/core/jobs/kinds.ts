@@ -27,6 +27,42 @@ export function commonOf(spec: JobSpec): JobSettings {
   return Object.assign(common, { concurrency, after: nothing, parent: null, retryOf: null });
 }
 
+/** Whether `commonOf(spec)` would equal `common`. */
+export function isOfKind(spec: JobSpec, common: JobSettings): boolean {
+  const { concurrency } = spec;
+  if (!isSame(concurrency && { ...concurrency, key: "" }, common.concurrency)) return false;
+  return isSame(spec, common, ownNames);
+}
+
+const ownNames: ReadonlySet<string> = new Set([
+  "labels",
+  "delayMs",
+  "traceparent",
+  "after",
+  "unique",
+  "overlap",
+  "childOf",
+  "scheduled",
+  "parent",
+  "retryOf",
+  "concurrency",
+] satisfies (keyof JobSpec)[]);
+
+/** Compares plain data. Fields in another order count as different, because their JSON is. */
+function isSame(a: unknown, b: unknown, skipped?: ReadonlySet<string>): boolean {
+  if (a === b) return true;
+  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
+  const [x, y] = [a as Record<string, unknown>, b as Record<string, unknown>];
+  const names = Object.keys(y);
+  let at = 0;
+  for (const name in x) {
+    if (x[name] === undefined || skipped?.has(name)) continue;
+    while (skipped?.has(names[at] ?? "")) at++;
+    if (name !== names[at++] || !isSame(x[name], y[name])) return false;
+  }
+  return names.slice(at).every((name) => skipped?.has(name));
+}
+
 export function rareOf(spec: JobSettings): RareFields | null {
   const { traceparent, after, unique, childOf, scheduled, parent, retryOf, concurrency } = spec;
   const some = traceparent ?? unique ?? childOf ?? scheduled ?? parent ?? retryOf ?? concurrency;

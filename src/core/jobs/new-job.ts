@@ -18,12 +18,12 @@ import { sumDependent, sumKey } from "../sums.ts";
 import { beginDelay } from "../wall-waits.ts";
 import { noteRetirable } from "./end-job.ts";
 import { rememberKey } from "./keys.ts";
-import { holdKind, kindNumbered, splitSpec } from "./kind-table.ts";
+import { holdKind, kindNumbered, takeApart } from "./kind-table.ts";
 import { labelsOf, withRare } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
 
 /** A spec as the state holds it. */
-export interface SplitSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
+export interface HeldSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
   readonly rare: RareFields | null;
 }
 
@@ -34,7 +34,7 @@ export function applyJobAdded(state: State, entry: JobAdded, effects: Effect[]):
 }
 
 export function applyJobCreated(state: State, entry: JobCreated, effects: Effect[]): void {
-  addJob(state, entry, splitSpec(state, entry.spec), effects).open = entry.open;
+  addJob(state, entry, takeApart(state, entry.spec), effects).open = entry.open;
 }
 
 /** For readers of the journal: turns `jobAdded` into the entry that has the whole spec. Its kind must be in the state. */
@@ -46,7 +46,7 @@ export function spelledOut(state: State, entry: Entry): Entry {
   return { kind: "jobCreated", v: 1, job, id, spec, open: true, waitsFor, pairedWith, key };
 }
 
-function addJob(state: State, entry: JobAdded | JobCreated, split: SplitSpec, effects: Effect[]) {
+function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, effects: Effect[]) {
   const job = newJob(entry.job, entry.id, split, state);
   const { spec } = job;
   job.waitsFor = setOf(entry.waitsFor);
@@ -74,7 +74,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: SplitSpec, ef
 export function newJob(
   number: number,
   id: string,
-  { kind, labels, delayMs, rare }: SplitSpec,
+  { kind, labels, delayMs, rare }: HeldSpec,
   { time, wall }: Pick<State, "time" | "wall">,
 ): Job {
   const spec = withRare(kind.spec, rare);

@@ -17,6 +17,8 @@ import { goesByKind, measureOf } from "./small-jobs.ts";
 /** Only this many stuck classes are checked before sending ahead, to keep turns short. */
 export const stuckClassesMax = 8;
 
+const triesAheadMax = 3;
+
 /**
  * The number of attempts to send ahead per slot: at most 100 ms of measured run time. It never exceeds the
  * number of finished attempts, so it grows by doubling. It is 0 for jobs with a rate or a group, and for those
@@ -25,6 +27,10 @@ export const stuckClassesMax = 8;
 export function aheadDepth(state: State, job: Job): number {
   const measure = measureOf(job);
   if (measure.runCount === 0 || !mayWait(state, job)) return 0;
+  // Only a small job is recalled if it waits for long, and a key must not be held by attempts that wait.
+  if (measure === job && job.spec.concurrency !== null) return 0;
+  // Each assignment restarts the wait for a reservation (S4), so a job that keeps coming back stays.
+  if (measure !== job && job.attempts >= triesAheadMax * job.tasks.count) return 0;
   const micros = averageOf(measure);
   // The attempts of a shared slot may all begin together, and then none ends before this time has passed.
   if (micros > limits.aheadAgeMs * 1_000) return 0;
@@ -44,6 +50,23 @@ function mayWait(state: State, job: Job): boolean {
 /** The same for attempts that may wait for long, which must not hold a key or miss an open place. */
 export function mayGoAhead(state: State, job: Job): boolean {
   return job.spec.concurrency === null && !isShared(job) && mayWait(state, job);
+}
+
+/** Whether a short attempt runs on the worker whose end makes room for the job. A wait behind long ones is in vain. */
+export function hasShortBefore(state: State, job: Job, worker: Worker): boolean {
+  let looks: number = limits.headTasksMax;
+  for (const number of worker.active.keys()) {
+    const other = present(state.jobs.get(number), "job of an active attempt");
+    const isAlike = other.classKey === job.classKey;
+    if (isShort(other) && (isAlike || wouldFit(other, job, worker))) return true;
+    if (--looks === 0) break;
+  }
+  return false;
+}
+
+function isShort(job: Job): boolean {
+  const measure = measureOf(job);
+  return measure.runCount > 0 && averageOf(measure) <= limits.aheadAgeMs * 1_000;
 }
 
 /** Whether the job's tasks are long, but each slot gets one ahead so that it works while data moves (N2). */

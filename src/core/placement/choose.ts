@@ -12,7 +12,14 @@ import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { freesRoomSoon, isShared, openPlaces } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { aheadDepth, givesWay, inputsAheadMax, isTiny, orderDepth } from "./ahead.ts";
+import {
+  aheadDepth,
+  givesWay,
+  inputsAheadMax,
+  isTiny,
+  orderDepth,
+  hasShortBefore,
+} from "./ahead.ts";
 import { isKept, isOpen, isSuitable, queueRoom } from "./filters.ts";
 import { Heap } from "./heap.ts";
 import type { Nearness } from "./nearness.ts";
@@ -344,14 +351,20 @@ export function roomAhead(room: Room, worker: Worker, job: Job, window: AheadWin
   if (worker.ahead.length >= limits.aheadRunsMax) return 0;
   const slots = slotCount(worker, job.amounts, 1_000_000);
   const countMax = Math.max(slots * (limits.aheadPerSlotMax - 1), limits.aheadPerWorker);
-  const byEnds = goesByKind(job) ? smallWindow(worker, room.time) : countMax;
+  const isSmall = goesByKind(job);
+  if (isSmall && !hasShortBefore(room.state, job, worker)) return 0;
+  const byEnds = isSmall ? smallWindow(worker, room.time) : countMax;
   const whole = Math.min(slots * window.perSlot, window.perWorker, countMax, byEnds);
+  const weight = weightOf(room, job);
+  if (weight >= room.weights) return refill(worker.aheadCount, whole);
   // Attempts ahead run in the order sent, so the queues' parts of the window become their parts of the time.
-  const part = Math.floor((whole * weightOf(room, job)) / Math.max(1, room.weights));
-  const isDivided = part > 0 && part < whole;
-  const allowed = isDivided ? part : whole;
-  const has = isDivided ? (worker.aheadIn.get(job.spec.queue) ?? 0) : worker.aheadCount;
-  // Refill only when half is gone, which makes a few large orders instead of many small ones.
+  const part = Math.floor((whole * weight) / room.weights);
+  const has = worker.aheadIn.get(job.spec.queue) ?? 0;
+  return refill(has, part > 0 || worker.aheadCount >= whole ? part : 1);
+}
+
+/** A window is refilled only when half is gone, which makes a few large orders instead of many small ones. */
+function refill(has: number, allowed: number): number {
   return has * 2 > allowed ? 0 : allowed - has;
 }
 

@@ -4,7 +4,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { servicesQueue, taskState } from "../../protocol/model.ts";
-import { fitCount } from "../accounting.ts";
+import { fitCount, freeSlots } from "../accounting.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
@@ -186,7 +186,9 @@ function helpAnother(
 }
 
 function couldHelp(state: State, job: Job, helper: Worker): boolean {
-  if (fitCount(helper, job, 1) === 0) return false;
+  // An open place may be left empty for a class that waits (S9).
+  const room = state.classes.size > 0 ? freeSlots(helper, job, 1) : fitCount(helper, job, 1);
+  if (room === 0) return false;
   const own = classFor(state, job);
   return own.ready === 0 && isEligible(state, job, own, helper);
 }

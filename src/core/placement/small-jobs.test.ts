@@ -82,6 +82,32 @@ describe("small jobs", () => {
     expect(cluster.recalls.map(({ job }) => job)).toEqual(half.map(({ number }) => number));
   });
 
+  test("do not go behind a task whose run time is not known to be short", () => {
+    const { cluster, submit, letters } = measured();
+    cluster.submit({ spec: { task: "render" } });
+    expect(letters(submit(2))).toBe("rr");
+  });
+
+  test("a job that keeps coming back waits on the master, where it can reserve a worker", () => {
+    const { cluster, worker, submit } = measured();
+    const [, job = cluster.submit()] = submit(2);
+    for (let attempt = 1; attempt <= 3; attempt++) {
+      expect(cluster.letters(job)).toBe("a");
+      const { info, reports } = cluster.workerOf(worker);
+      const returned = [{ job: job.number, first: 0, count: 1, attempt }];
+      const { incarnation } = info;
+      cluster.ask({ kind: "report", worker, incarnation, n: reports + 1, blocks: [], returned });
+    }
+    expect(cluster.letters(job)).toBe("r");
+  });
+
+  test("a large job with a key is not sent ahead, because nothing would recall it", () => {
+    const { cluster, worker } = measured();
+    const job = cluster.submit({ tasks: 100, spec: { concurrency: { key: "k", limit: 9 } } });
+    cluster.report(worker, job, [{ task: 0, micros: 1_000 }]);
+    expect(cluster.letters(job).slice(0, 3)).toBe("Sar");
+  });
+
   test("an urgent job gets the next slot", () => {
     const { cluster, submit } = measured();
     submit(4);
@@ -91,6 +117,7 @@ describe("small jobs", () => {
 
   test.each([
     ["as fast", 2_000, 3_000, 0.75],
+    ["as fast, with a large weight,", 2_000, 100_000, 0.99],
     ["five times as fast", 400, 1_000, 0.5],
   ])("a queue whose jobs are %s gets its weight of the time", (_, micros, weight, share) => {
     const kinds: Parameters<typeof measured> = [

@@ -17,7 +17,7 @@ import {
   runningOf,
 } from "../../../core/placement/filters.ts";
 import { isAllowed } from "../../../core/placement/gang-room.ts";
-import { measureOf } from "../../../core/placement/small-jobs.ts";
+import { goesByKind } from "../../../core/placement/small-jobs.ts";
 import { perSlotOf } from "../../../core/sharing.ts";
 import { replicasOf } from "../../../core/services/replicas.ts";
 import { mayStart } from "../../../core/services/stop-first.ts";
@@ -140,9 +140,8 @@ function weightOf(state: State, job: Job, query: DemandQuery): number {
 function runMsOf(state: State, job: Job, { time, times }: DemandQuery): number {
   const wall = state.wall + time - state.time;
   const ranMs = job.startedWall === 0 ? 0 : wall - job.startedWall;
-  return measureOf(job).runCount > 0
-    ? averageMicros(job) / 1_000
-    : Math.max(times.poolRunUnknownMs, ranMs);
+  if (job.runCount > 0) return averageMicros(job) / 1_000;
+  return Math.max(goesByKind(job) ? averageMicros(job) / 1_000 : times.poolRunUnknownMs, ranMs);
 }
 
 /** What the classes before this one have left of each limit. */

@@ -1,6 +1,7 @@
 // Finds the workers of a pool in the state. A worker belongs to the pool by its name, such as gpu-3.
 
 import { fitCount } from "../../../core/accounting.ts";
+import { perSlotOf } from "../../../core/sharing.ts";
 import { isAway, isDraining } from "../../../core/workers/worker.ts";
 import { isSuitable } from "../../../core/placement/filters.ts";
 import type { State, Worker } from "../../../core/state.ts";
@@ -71,7 +72,11 @@ function loadOf(state: State, worker: Worker): number {
   let load = 0;
   for (const [number, count] of worker.active) {
     const job = state.jobs.get(number);
-    if (job) load += count * shareOf(job, worker);
+    if (!job) continue;
+    // A shared slot books its needs even for one attempt.
+    const shared = worker.sharing.get(job.shareKey);
+    const places = shared ? (shared.slots * perSlotOf(job)) / shared.awake : 1;
+    load += count * places * shareOf(job, worker);
   }
   return Math.min(load, 1);
 }

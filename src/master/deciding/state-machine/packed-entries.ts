@@ -1,5 +1,6 @@
 // Format 2 of a batch writes the entries that every small job needs as arrays instead of maps, which takes a
-// fifth of the bytes and of the time. An entry with any other field stays a map. A tag is never used again.
+// fifth of the bytes and of the time. Later versions of them stay maps, so a new field needs a new version.
+// A tag is never used again.
 
 import type { Entry, RequestKey } from "../../../core/entry.ts";
 
