@@ -18,7 +18,7 @@ import { Login } from "./screens/login.tsx";
 import { Masters } from "./screens/masters.tsx";
 import { Overview } from "./screens/overview.tsx";
 import { PastOverview } from "./screens/past-overview.tsx";
-import { Queues } from "./screens/queues.tsx";
+import { Queues } from "./screens/queues/queues.tsx";
 import { Schedules } from "./screens/schedules/schedules.tsx";
 import { Service } from "./screens/services/service.tsx";
 import { Services } from "./screens/services/services.tsx";

@@ -149,7 +149,11 @@ describe("job list", () => {
       nextCursor: null,
     });
     const { query, token } = cluster.requests[0] ?? {};
-    expect(Object.fromEntries(query ?? [])).toEqual({ limit: "2", filter: "state:running" });
+    expect(Object.fromEntries(query ?? [])).toEqual({
+      limit: "2",
+      filter: "state:running",
+      preview: "true",
+    });
     expect(token).toBe("Bearer secret");
   });
 

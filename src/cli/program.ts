@@ -113,7 +113,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
   "Inspect and manage:": [
     {
       name: "job",
-      summary: "list, get, cancel, retry, report jobs",
+      summary: "list, get, cancel, retry, report jobs; group errors",
       load: async () => (await import("./commands/job.ts")).defineJob,
     },
     {
@@ -143,7 +143,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "queue",
-      summary: "list, set, pause, resume queues",
+      summary: "list, get, set, pause, resume queues",
       load: async () => (await import("./commands/queue.ts")).defineQueue,
     },
     {

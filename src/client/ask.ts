@@ -2,6 +2,8 @@
 // the types that the route table gives them.
 
 import type { z } from "zod";
+import { SkeinError } from "../protocol/errors.ts";
+import { lacksRoute } from "../protocol/old-messages.ts";
 import type { AsOf } from "../protocol/past/as-of.ts";
 import type { RouteName, routes } from "../protocol/routes.ts";
 import type { Caller, CallOptions } from "./calls.ts";
@@ -121,4 +123,11 @@ function makeAskNow(caller: Caller) {
       async (response) => JSON.parse(await response.text()) as T,
     );
   };
+}
+
+/** An older master lacks the routes that sum up jobs, so it cannot say by itself that it is too old. */
+export function explainNoSummaries(error: unknown): never {
+  if (!lacksRoute(error)) throw error;
+  const message = "A master is older than 0.7.0, so it cannot sum up jobs and their errors.";
+  throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }

@@ -9,6 +9,7 @@ import type { QueueActivityView } from "../protocol/summary-views.ts";
 import type { EventView, ListedAttemptView, MastersView, StatusView } from "../protocol/views.ts";
 import type { QueueDetailView, QueueView } from "../protocol/views.ts";
 import type { WorkerDetailView, WorkerView } from "../protocol/views.ts";
+import { explainNoSummaries } from "./ask.ts";
 import type { Answer, AskRoute, Page, Query, RouteBody, UncountedPage } from "./ask.ts";
 import type { Caller, CallOptions } from "./calls.ts";
 import { eventsType, pathOf } from "./paths.ts";
@@ -146,7 +147,8 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
     poolBeat: (pool, json, options) => ask("poolBeat", { params: { pool }, json }, options),
     queues: (query, options) => ask("queues", { query }, options),
     queue: (queue, options) => ask("queue", { params: { queue } }, options),
-    queueActivity: (query, options) => ask("queueActivity", { query }, options),
+    queueActivity: (query, options) =>
+      ask("queueActivity", { query }, options).catch(explainNoSummaries),
     setQueue: (queue, body, options) => ask("setQueue", { params: { queue }, json: body }, options),
   } satisfies ClusterClient;
 }

@@ -7,6 +7,7 @@ import type { StreamView } from "../protocol/picture-views.ts";
 import type { JobCountsView, JobErrorsView } from "../protocol/summary-views.ts";
 import type { BulkView, JobLogsView, JobView, ListedAttemptView } from "../protocol/views.ts";
 import type { TaskDetailView, TaskView, WhyView } from "../protocol/views.ts";
+import { explainNoSummaries } from "./ask.ts";
 import type { AskRequest, AskRoute, Page, Query, RouteBody, UncountedPage } from "./ask.ts";
 import type { LogsOptions, OutcomesOptions, PartOptions } from "./call-options.ts";
 import type { SubmitOptions, WhyOptions } from "./call-options.ts";
@@ -182,8 +183,8 @@ function submitBody(submit: SubmitInput | LinesSubmit): AskRequest<"submit"> {
 export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
   return {
     jobs: (query, options) => ask("jobs", { query }, options),
-    jobCounts: (query, options) => ask("jobCounts", { query }, options),
-    jobErrors: (query, options) => ask("jobErrors", { query }, options),
+    jobCounts: (query, options) => ask("jobCounts", { query }, options).catch(explainNoSummaries),
+    jobErrors: (query, options) => ask("jobErrors", { query }, options).catch(explainNoSummaries),
     job: (job, options = {}) => {
       const { waitMs } = options;
       return ask("job", { params: { job }, query: { wait: waitMs }, waitMs }, options);

@@ -109,3 +109,9 @@ export function unknownField(error: unknown): string | undefined {
   const details = (error.details.fields ?? []).map(({ detail }) => detail);
   return /^Unrecognized keys?: "(\w+)"/m.exec(details.join("\n"))?.[1];
 }
+
+/** Whether a master may be too old for a parameter of a list. It has found no fault with the filter. */
+export function refusesParameter(error: unknown): boolean {
+  if (!(error instanceof SkeinError) || error.code !== "bad_request") return false;
+  return !error.details.fields?.some(({ pointer }) => pointer === "/filter");
+}

@@ -90,7 +90,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
 
   const screens = (): readonly (readonly [name: string, path: string, shown: string])[] => [
     ["overview", "/", "Running jobs"],
-    ["jobs", "/jobs", "Progress"],
+    ["jobs", "/jobs", "kind of error"],
     ["job", `/jobs/${failed}`, "exit code 3"],
     ["stream", `/jobs/${failed}?tab=stream`, "1 attempt"],
     ["grid", `/jobs/${failed}?tab=grid`, "1 task"],
@@ -101,7 +101,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["services", "/services", "no service yet"],
     ["workers", "/workers", "all active"],
     ["worker", "/workers/w1", "Details"],
-    ["queues", "/queues", "weight"],
+    ["queues", "/queues", "Backlog of jobs"],
     ["data", "/data", "On workers"],
     ["masters", "/masters", "Journal"],
     ["events", "/events", "Events"],
@@ -141,7 +141,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     });
     await dashboard.ended(id);
     const page = await dashboard.page();
-    for (const path of [`/jobs/${id}`, `/jobs/${id}/0`, `/jobs/${id}?tab=logs`]) {
+    for (const path of ["/jobs", `/jobs/${id}`, `/jobs/${id}/0`, `/jobs/${id}?tab=logs`]) {
       await page.goto(at(path));
       await page.getByText("\\u202e").first().waitFor();
       expect(await page.content(), path).not.toContain("\u202e");
@@ -176,7 +176,13 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
       await press("g", key);
       await heading(name);
     }
-    await page.getByRole("row").nth(1).waitFor();
+    // Only a job of several tasks opens on tabs.
+    const { id } = await dashboard.job("true", { tasks: 2, ...beside });
+    await page
+      .getByRole("row")
+      .nth(1)
+      .filter({ hasText: id.slice(0, 8) })
+      .waitFor();
     await page.getByRole("table", { name: "Jobs" }).focus();
     await press("j", "Enter");
     await page.getByRole("tablist").waitFor();
@@ -344,6 +350,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const page = await dashboard.page();
     await page.goto(at("/jobs"));
     const table = page.getByRole("table", { name: "Jobs" });
+    await errorsOn(page).waitFor();
     await table.getByRole("row").nth(20).waitFor();
     await table.evaluate((element) => element.scrollTo({ top: 600 }));
     const before = await table.evaluate(middleRow);
@@ -365,6 +372,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const page = await dashboard.page();
     await page.goto(at("/jobs"));
     const table = page.getByRole("table", { name: "Jobs" });
+    await errorsOn(page).waitFor();
     await table.getByRole("checkbox").nth(2).check();
     const before = await table.evaluate(middleRow);
     const newest = (await submit("second", 220)).at(-1)?.id.slice(0, 8) ?? "";
@@ -395,6 +403,46 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
       return events.getByText("master.elected").count();
     };
     await expect.poll(oldest).toBe(1);
+  });
+
+  test("small jobs are told apart, found by a label's value, and retried by their error", async () => {
+    const send = async (order: string, script: string) => {
+      const code = { kind: "command" as const, argv: ["sh", "-c", `echo sending; ${script}`] };
+      const spec = { task: "email", queue: "mail", code, labels: { order }, ...beside };
+      await dashboard.ended(
+        (await dashboard.client.submit({ spec, inputs: [{ to: `<b>${order}` }] })).id,
+      );
+    };
+    await Promise.all([send("A-1", "true"), send("A-2", "exit 4"), send("A-3", "exit 4")]);
+    const page = await dashboard.page();
+    await page.goto(at("/queues"));
+    await page.getByRole("region", { name: "Jobs failed in mail" }).getByText("2 in 15m").waitFor();
+    const card = page.getByRole("listitem").filter({ hasText: "mail" });
+    await card.getByRole("link", { name: "2", exact: true }).click();
+    await page.getByRole("button", { name: "succeeded 1", exact: true }).waitFor();
+
+    await send("A-4", "kill -9 $$");
+    const rows = page.getByRole("rowgroup").getByRole("row");
+    await rows.filter({ hasText: /order=A-4.*"to":"<b>A-4".*SIGKILL/ }).waitFor();
+    await errorsOn(page).getByText("3 jobs failed, with 2 kinds of error").waitFor();
+    await errorsOn(page).getByRole("link").first().click();
+    await errorsOn(page).getByText("2 jobs failed, with 1 kind of error").waitFor();
+    expect(await rows.count()).toBe(2);
+    await errorsOn(page).getByRole("button", { name: "Retry" }).click();
+    await page.getByRole("button", { name: "Retry 2 jobs" }).click();
+    await page.getByText("2 done, 0 failed.").waitFor();
+
+    await page.goto(at("/jobs"));
+    await page.getByRole("textbox", { name: "Add to the filter" }).fill("A-2");
+    await page.keyboard.press("Enter");
+    await expect.poll(() => rows.count()).toBe(2);
+    await page.getByRole("heading", { level: 1 }).click();
+    await page.keyboard.press("/");
+    await page.getByRole("combobox").fill("A-1");
+    await page.getByRole("option", { name: "order=A-1" }).click();
+    await page.getByLabel("Input", { exact: true }).getByText("<b>A-1").waitFor();
+    await page.getByRole("log").getByText("sending").waitFor();
+    expect(await page.getByRole("tab").count()).toBe(0);
   });
 
   test("retries once, though it is clicked twice, or left before the answer", async () => {
@@ -500,6 +548,8 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await expect.poll(() => asked).toBeGreaterThan(1);
   });
 });
+
+const errorsOn = (page: Page) => page.getByRole("region", { name: "Errors of these jobs" });
 
 /** Moves the focus to an element with the Tab key. */
 async function tabTo(page: Page, wanted: Locator): Promise<void> {

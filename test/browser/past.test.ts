@@ -183,7 +183,8 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     await page.getByRole("dialog").locator("code").first().waitFor();
     expect(await page.getByRole("dialog").locator("code").allInnerTexts()).toEqual([
       `skein job get ${night.waiting} --at ${night.at}`,
-      `skein task list ${night.waiting} --at ${night.at}`,
+      `skein task get ${night.waiting} --at ${night.at}`,
+      `skein why ${night.waiting} --at ${night.at}`,
     ]);
   });
 

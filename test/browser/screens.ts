@@ -26,9 +26,18 @@ type Screen = readonly [name: string, path: string, shown: string];
 
 const firstSteps: Screen = ["first-steps", "/", "Run something"];
 
-const screensOf = ({ rendered, failed, running, waiting, dead }: Studio): readonly Screen[] => [
+const screensOf = ({
+  rendered,
+  failed,
+  running,
+  waiting,
+  dead,
+  mail,
+}: Studio): readonly Screen[] => [
   ["overview", "/", "Running jobs"],
   ["jobs", "/jobs", "Progress"],
+  ["small-jobs", "/jobs?filter=queue:mail", "of error"],
+  ["small-job", `/jobs/${mail}`, "Input and result"],
   ["job", `/jobs/${rendered}`, "texture rust"],
   ["stream", `/jobs/${rendered}?tab=stream`, "idle"],
   ["grid", `/jobs/${rendered}?tab=grid`, "240 tasks"],

@@ -63,3 +63,14 @@ export const denoise = defineTask({
   needs: { gpu: 1, memory: "4GiB" },
   run: async (frame: number) => frame,
 });
+
+export const mailArtist = defineTask({
+  name: "mail-artist",
+  retry: { attempts: 1 },
+  run: ({ frame, shot }: Frame) => {
+    console.log(`telling the artist of shot ${shot}`);
+    if (frame % 40 === 7) throw new Error(`mailbox ${frame} is full`);
+    if (frame % 90 === 11) throw new TypeError("the artist has no address");
+    return { sent: true };
+  },
+});

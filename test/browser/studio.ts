@@ -3,7 +3,14 @@
 import type { Skein } from "skein";
 import type { ProcessCluster } from "../processes/process-cluster.ts";
 import { until } from "../processes/process-cluster.ts";
-import { checkNoise, denoise, encodeShot, renderFrame, simulateCloth } from "./studio-tasks.ts";
+import {
+  checkNoise,
+  denoise,
+  encodeShot,
+  mailArtist,
+  renderFrame,
+  simulateCloth,
+} from "./studio-tasks.ts";
 
 export interface Studio {
   /** Frames of a shot; most succeeded, some failed, and others waited for them. */
@@ -16,6 +23,8 @@ export interface Studio {
   readonly waiting: string;
   /** A killed worker whose tasks moved elsewhere. */
   readonly dead: string;
+  /** One of many small jobs. It has failed. */
+  readonly mail: string;
 }
 
 const frames = (count: number, shot: string) =>
@@ -32,6 +41,11 @@ export async function openStudio(cluster: ProcessCluster, skein: Skein): Promise
   const { client } = skein;
   const film = { queue: "film", labels: { film: "geese", shot: "12" } };
 
+  const mails = await Promise.all(
+    frames(300, "11").map((input) =>
+      skein.submit(mailArtist, input, { queue: "mail", labels: { frame: `11-${input.frame}` } }),
+    ),
+  );
   const gpu = await skein.map(denoise, [1, 2, 3, 4], { ...film, priority: 5 });
   const shot = await skein.map(renderFrame, frames(240, "12"), film);
   await skein.map(checkNoise, shot.outputs, film);
@@ -73,5 +87,6 @@ export async function openStudio(cluster: ProcessCluster, skein: Skein): Promise
     running: next.id,
     waiting: gpu.id,
     dead: "fir",
+    mail: mails[7]?.id ?? "",
   };
 }

@@ -48,6 +48,7 @@ test.each([
   ["worker list", /active +1\/1/],
   ["worker get WORKER", /tasks +\w{8}\/0\n/],
   ["queue list", /default +open +1 +1 +1/],
+  ["queue get default", /state +open/],
   ["schedule list", /nightly/],
   ["schedule get nightly", /state +active/],
   ["service list", /^$/],

@@ -2,6 +2,13 @@
 // `label.team=x`. The master does the real parsing. This file accepts invalid terms too, so that the user can
 // remove them.
 
+import {
+  anyLabel,
+  filterFields,
+  isTerm,
+  labelPrefix,
+} from "../../../src/protocol/filter-fields.ts";
+
 export interface Term {
   readonly text: string;
   readonly name: string;
@@ -19,6 +26,21 @@ export function termsOf(filter: string): Term[] {
     const [name = "", value = ""] = term.split(sign, 2);
     return { text, name, values: value.split(","), not };
   });
+}
+
+/**
+ * Spells out what was typed into the box of the jobs' filter. A bare value is that of any label, and
+ * `order=7` is a label as the rows show it. The result is shown as chips, so nothing is guessed in silence.
+ */
+export function typedFilter(typed: string): string {
+  if (!/[:=<>"!]/.test(typed)) return isTerm(anyLabel, typed.trim());
+  const spelled = termsOf(typed).map(({ text, name, not }) => {
+    const [sign, term] = not ? ["!", text.slice(1)] : ["", text];
+    if (term.startsWith('"') || name === term) return `${sign}${anyLabel}=${term}`;
+    const isField = Object.hasOwn(filterFields.jobs, name) || name.startsWith(labelPrefix);
+    return !isField && term.startsWith(`${name}=`) ? sign + labelPrefix + term : text;
+  });
+  return spelled.join(" ");
 }
 
 /** Formats the filter as a CLI option, or as "" if it is empty. */

@@ -1,6 +1,7 @@
 // Helpers for requesting and refetching paged lists.
 
-import { SkeinError } from "../../../src/client/index.ts";
+import { SkeinError, type JobView } from "../../../src/client/index.ts";
+import { masterNow } from "./clock.ts";
 
 export interface ListQuery {
   readonly limit: number;
@@ -37,6 +38,15 @@ export function refetchMsOfPages(data: unknown): number {
 }
 
 const refetchMsPerPage = 1_500;
+
+/** Whether new jobs push the others out of sight faster than anybody can read them. */
+export function isRush(newestFirst: readonly JobView[]): boolean {
+  const job = newestFirst[rushJobs];
+  return job !== undefined && masterNow() - Date.parse(job.created) < rushMs;
+}
+
+const rushJobs = 50;
+const rushMs = 10_000;
 
 /** Whether the master rejected the query as invalid, so that repeating it is pointless. */
 export function isRefused(error: unknown): error is SkeinError {

@@ -2,13 +2,18 @@
 // those are refetched at most a few times a second. A hidden tab closes its stream, because all tabs share
 // the browser's few connections to a host.
 
-import { useQueryClient, type Query, type QueryClient } from "@tanstack/react-query";
+import {
+  useQueryClient,
+  type InfiniteData,
+  type Query,
+  type QueryClient,
+} from "@tanstack/react-query";
 import { useEffect } from "react";
-import type { ClusterEvent } from "../../../src/client/index.ts";
+import type { ClusterEvent, JobView, Page } from "../../../src/client/index.ts";
 import { eventTopics } from "../../../src/protocol/event.ts";
 import { client, isUnauthorized } from "./client.ts";
 import { freshness } from "./freshness.ts";
-import { isRefused, refetchMsOfPages } from "./lists.ts";
+import { isRefused, isRush, refetchMsOfPages } from "./lists.ts";
 import { noteLoggedOut } from "./logged-out.ts";
 import { isPaused, subscribePaused } from "./pause.ts";
 
@@ -17,7 +22,7 @@ export const serviceQueries = ["services", "service", "service why"] as const;
 /** The queries that each event makes stale, by the first element of their keys. */
 const invalidatedBy: Readonly<Partial<Record<ClusterEvent["event"], readonly string[]>>> = {
   overview: ["overview", "status", "series"],
-  jobs: ["jobs"],
+  jobs: ["jobs", "job counts"],
   job: ["job", "tasks", "task", "why", "stream", "grid", "graph", "job logs"],
   workers: ["workers", "worker", "worker attempts"],
   queues: ["queues"],
@@ -32,10 +37,13 @@ const refetchMsByQuery: Readonly<Record<string, number>> = {
   grid: 2_000,
   graph: 2_000,
   "job logs": 1_000,
+  "job counts": 2_000,
   series: 5_000,
   incidents: 5_000,
 };
 const refetchMs = 400;
+/** The interval for a list of jobs whose rows are all replaced each time. */
+const refetchMsInRush = 3_000;
 const flushMs = 200;
 /** The delay before a failed stream is reopened. */
 const reconnectMs = 1_000;
@@ -145,8 +153,14 @@ function mayBeAsked({ queryKey, state }: Query): boolean {
   const rest = Math.max(
     refetchMsByQuery[String(queryKey[0])] ?? refetchMs,
     refetchMsOfPages(state.data),
+    queryKey[0] === "jobs" && isRush(firstJobs(state.data)) ? refetchMsInRush : 0,
   );
   return Date.now() - Math.max(state.dataUpdatedAt, state.errorUpdatedAt) >= rest;
+}
+
+function firstJobs(data: unknown): readonly JobView[] {
+  // Only `useJobs` has the key "jobs".
+  return (data as InfiniteData<Page<JobView>> | undefined)?.pages[0]?.items ?? [];
 }
 
 let live: Live | undefined;

@@ -10,6 +10,7 @@ import type {
   Page,
   UncountedPage,
 } from "../../../src/client/index.ts";
+import { refusesParameter } from "../../../src/protocol/old-messages.ts";
 import { parseWhen } from "../../../src/protocol/past/as-of.ts";
 import { pictureStates } from "../../../src/protocol/picture-states.ts";
 import { client } from "./client.ts";
@@ -58,7 +59,15 @@ export const useJobs = (filter: string | undefined) =>
   usePagedRead({
     key: ["jobs", filter],
     enabled: filter !== undefined,
-    ask: (cursor, options) => client.jobs(listQuery(filter ?? "", pageSize, cursor), options),
+    ask: (cursor, options) => {
+      const query = listQuery(filter ?? "", pageSize, cursor);
+      // The past has no inputs and errors. During an upgrade, the page may reach a master that has none.
+      if (options.at !== undefined) return client.jobs(query, options);
+      return client.jobs({ ...query, preview: "true" }, options).catch((error: unknown) => {
+        if (!refusesParameter(error)) throw error;
+        return client.jobs(query, options);
+      });
+    },
     pollMs: unlessRefused,
   });
 

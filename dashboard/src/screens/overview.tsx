@@ -5,6 +5,7 @@ import { useState } from "react";
 import { count, duration, shortId } from "../../../src/protocol/text.ts";
 import { useAccess } from "../api/access.ts";
 import { useOverview, useSeries, useStatus } from "../api/queries.ts";
+import type { Span } from "../api/summaries.ts";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import type { OverviewView, SeriesView } from "../../../src/client/index.ts";
 import { useCli } from "../ui/cli.tsx";
@@ -12,6 +13,7 @@ import { percent, rate } from "../ui/format.ts";
 import { headlineOf } from "../ui/headline.ts";
 import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";
+import { Spans } from "../ui/spans.tsx";
 import { StateBar } from "../ui/states.tsx";
 import { OngoingIncident } from "./incidents/incidents.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
@@ -85,26 +87,6 @@ function Workers({ view: { workers } }: { readonly view: OverviewView }) {
     <Card title="Workers" note={note} wide>
       <HeatMap workers={workers.items} />
     </Card>
-  );
-}
-
-type Span = "15m" | "24h";
-const spanNames: Readonly<Record<Span, string>> = { "15m": "15 min", "24h": "24 h" };
-
-function Spans(props: { readonly span: Span; readonly onChoose: (span: Span) => void }) {
-  return (
-    <span className="spans" role="group" aria-label="Time shown">
-      {(["15m", "24h"] as const).map((one) => (
-        <button
-          key={one}
-          type="button"
-          aria-pressed={one === props.span}
-          onClick={() => props.onChoose(one)}
-        >
-          {spanNames[one]}
-        </button>
-      ))}
-    </span>
   );
 }
 

@@ -1,11 +1,13 @@
 // The search dialog. An id jumps to its job or task, and a word finds screens, services, jobs, workers and queues.
+// The value of a label finds its jobs, however old they are.
 
 import { useRouter } from "@tanstack/react-router";
-import { useState } from "react";
+import { useEffect, useState } from "react";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
-import { isTerm } from "../../../src/protocol/filter-fields.ts";
+import { anyLabel, isTerm } from "../../../src/protocol/filter-fields.ts";
+import { limits } from "../../../src/protocol/limits.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
-import { shortId } from "../../../src/protocol/text.ts";
+import { labelText, plural, shortId } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
 import { useMoment } from "../api/moment.ts";
 import { useQueues, useWorkers } from "../api/queries.ts";
@@ -19,6 +21,7 @@ interface Hit {
   readonly text: string;
 }
 
+const hitsMax = 12;
 const idPattern = /^([0-9a-f]{4,16})(?:\/(\d{1,9}))?$/;
 const screens: readonly Hit[] = [
   { to: "/", kind: "screen", text: "Overview" },
@@ -52,7 +55,7 @@ function Search({ onClose }: { readonly onClose: () => void }) {
   const [at, setAt] = useState(0);
   const router = useRouter();
   const moment = useMoment();
-  const hits = useHits(text.trim()).slice(0, 12);
+  const hits = useHits(text.trim()).slice(0, hitsMax);
   const go = (hit: Hit | undefined) => {
     if (!hit) return;
     onClose();
@@ -75,11 +78,11 @@ function Search({ onClose }: { readonly onClose: () => void }) {
       <input
         type="search"
         role="combobox"
-        aria-label="Id of a job or task, or a name"
+        aria-label="Id of a job or task, a name, or the value of a label"
         aria-expanded="true"
         aria-controls="hits"
         aria-activedescendant={hits[at] ? `hit-${at}` : undefined}
-        placeholder="4f2a91c0, 4f2a91c0/17, a service, a worker …"
+        placeholder="4f2a91c0, 4f2a91c0/17, a label’s value, a service, a worker …"
         value={text}
         onChange={(event) => {
           setText(event.target.value);
@@ -100,7 +103,10 @@ function Search({ onClose }: { readonly onClose: () => void }) {
         ))}
       </ul>
       {hits.length === 0 ? (
-        <p className="dim">Nothing has this name. An id needs at least 4 hex digits.</p>
+        <p className="dim">
+          Nothing has this name, and no label has exactly this value. An id needs at least 4 hex
+          digits.
+        </p>
       ) : null}
     </div>
   );
@@ -114,6 +120,7 @@ function useHits(text: string): Hit[] {
     key: ["jobs to search"],
     ask: (options) => client.jobs({ limit: 200 }, options),
   });
+  const labelled = useLabelled(text);
   const id = idPattern.exec(text);
   const task = id?.[2];
   const jump: Hit[] = id
@@ -147,5 +154,49 @@ function useHits(text: string): Hit[] {
     })),
   ];
   const wanted = text.toLowerCase();
-  return [...jump, ...all.filter((hit) => hit.text.toLowerCase().includes(wanted))];
+  const named = all.filter((hit) => hit.text.toLowerCase().includes(wanted));
+  // Enter may come before the answer, and then leads to the list.
+  if (!labelled) return [...jump, ...named, listOf(text, "jobs with a label of this value")];
+  // A short number, such as that of an order, only looks like an id.
+  const first = text.length < 8 ? [...labelled, ...jump] : [...jump, ...labelled];
+  // A screen, worker or queue keeps its place when the answer comes.
+  return jump.length > 0
+    ? [...first, ...named]
+    : [...named.slice(0, hitsMax - labelled.length), ...labelled];
+}
+
+const labelledMax = 5;
+const typingMs = 150;
+
+/** The jobs that have a label with this value. It is undefined until the master has answered. */
+function useLabelled(text: string): Hit[] | undefined {
+  const [settled, setSettled] = useState("");
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(text), typingMs);
+    return () => clearTimeout(timer);
+  }, [text]);
+  const mayBeValue = text !== "" && text.length <= limits.labelCharsMax;
+  const { data } = useRead({
+    key: ["jobs by value", text],
+    enabled: mayBeValue && settled === text,
+    ask: (options) => client.jobs({ filter: isTerm(anyLabel, text), limit: labelledMax }, options),
+  });
+  if (!mayBeValue) return [];
+  if (!data) return undefined;
+  const hits = data.items.map(({ id, labels, state, ...job }) => {
+    const found = Object.fromEntries(Object.entries(labels).filter(([, value]) => value === text));
+    const title = `${jobTitle(job)} ${shortId(id)}`;
+    return {
+      to: `/jobs/${id}`,
+      kind: `job by its label, ${state}`,
+      text: `${labelText(found)} · ${title}`,
+    };
+  });
+  return data.total > 1
+    ? [listOf(text, `${plural(data.total, "job")} with a label of this value`), ...hits]
+    : hits;
+}
+
+function listOf(value: string, kind: string): Hit {
+  return { to: `/jobs?filter=${encodeURIComponent(isTerm(anyLabel, value))}`, kind, text: value };
 }

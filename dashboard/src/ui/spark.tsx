@@ -1,11 +1,13 @@
 // A small SVG chart with two axes, which shows the value under the pointer.
 
-import { useId, useState, type PointerEvent } from "react";
+import { useState, type PointerEvent } from "react";
 import { age } from "../../../src/protocol/text.ts";
 import { clockTime } from "./format.ts";
 
 export interface SparkProps {
   readonly title: string;
+  /** The name of the card that holds the chart, if a screen has several of its kind. */
+  readonly of?: string;
   /** The current value, shown in large type. */
   readonly value: string;
   readonly note?: string;
@@ -24,7 +26,8 @@ const width = 240;
 export function Spark(props: SparkProps) {
   const { title, value, note, points, tone, format, from, stepMs } = props;
   const [at, setAt] = useState<number | undefined>();
-  const id = useId();
+  const Heading = props.of === undefined ? "h2" : "h3";
+  const name = props.of === undefined ? title : `${title} in ${props.of}`;
   const numbers = points.filter((one) => one !== null);
   const top = roundTop(Math.max(props.max ?? 0, ...numbers));
   const x = (index: number) => (points.length < 2 ? 0 : (index / (points.length - 1)) * width);
@@ -39,8 +42,8 @@ export function Spark(props: SparkProps) {
   const peak =
     numbers.length === 0 ? "nothing measured yet" : `at most ${format(Math.max(...numbers))}`;
   return (
-    <section className={`spark tone-${tone}`} aria-labelledby={id}>
-      <h2 id={id}>{title}</h2>
+    <section className={`spark tone-${tone}`} aria-label={name}>
+      <Heading>{title}</Heading>
       <p className="value">{value}</p>
       <p className="note">
         {at !== undefined && pointed !== undefined && pointed !== null

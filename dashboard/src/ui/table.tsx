@@ -24,6 +24,8 @@ export interface Column<Row> {
   readonly end?: boolean;
   /** See columns.ts. */
   readonly from?: number;
+  /** In a table up to this width, the cell gets a line of its own below the others, unless it is empty. */
+  readonly belowUpTo?: number;
   readonly cell: (row: Row) => ReactNode;
 }
 
@@ -44,6 +46,8 @@ export interface TableProps<Row> {
   readonly nameOf?: (row: Row) => string;
   /** A row grows with its cells of the class `prose`. */
   readonly wraps?: boolean;
+  /** Rows come so fast that none could be clicked. So they also wait while the pointer is over the table. */
+  readonly isRush?: boolean;
 }
 
 const rowPx = 28;
@@ -52,10 +56,9 @@ const choicePx = 42;
 export function Table<Row>(props: TableProps<Row>) {
   const scroller = useRef<HTMLDivElement>(null);
   const { ref: frame, width } = useWidth();
-  const columns = fitting(props.columns, width, props.chosen ? choicePx : 0);
-  const { rows, held, show } = useHeld(props, scroller);
-  const template = [props.chosen ? "28px" : "", ...columns.map(({ width }) => width)].join(" ");
-  const virtual = useVirtualRows(props, rows, scroller);
+  const layout = layoutOf(props, width);
+  const { rows, held, show, point } = useHeld(props, scroller);
+  const virtual = useVirtualRows(props.keyOf, layout.grows, rows, scroller);
   const items = virtual.getVirtualItems();
   const last = items.at(-1)?.index ?? 0;
   const { more } = props;
@@ -78,24 +81,10 @@ export function Table<Row>(props: TableProps<Row>) {
         aria-rowcount={props.total + 1}
         tabIndex={0}
         onKeyDown={(event) => step(event, scroller.current)}
+        onPointerMove={() => point(true)}
+        onPointerLeave={() => point(false)}
       >
-        <div
-          className="tr head"
-          role="row"
-          aria-rowindex={1}
-          style={{ gridTemplateColumns: template }}
-        >
-          {props.chosen ? (
-            <span role="columnheader">
-              <span className="hidden">Chosen</span>
-            </span>
-          ) : null}
-          {columns.map(({ id, head, end }) => (
-            <span key={id} role="columnheader" className={end ? "end" : ""}>
-              {head}
-            </span>
-          ))}
-        </div>
+        <Head layout={layout} chooses={props.chosen !== undefined} />
         <div role="rowgroup" style={{ height: virtual.getTotalSize(), position: "relative" }}>
           {items.map(({ index, start }) => (
             <TableRow
@@ -103,10 +92,9 @@ export function Table<Row>(props: TableProps<Row>) {
               row={rows[index] as Row}
               index={index}
               top={start}
-              template={template}
-              columns={columns}
+              layout={layout}
               table={props}
-              measure={props.wraps ? virtual.measureElement : undefined}
+              measure={layout.grows ? virtual.measureElement : undefined}
             />
           ))}
         </div>
@@ -115,8 +103,61 @@ export function Table<Row>(props: TableProps<Row>) {
   );
 }
 
+interface Layout<Row> {
+  readonly columns: readonly Column<Row>[];
+  readonly below: readonly Column<Row>[];
+  readonly template: string;
+  /** Whether rows differ in height. */
+  readonly grows: boolean;
+}
+
+function layoutOf<Row>(
+  { columns: all, chosen, wraps }: TableProps<Row>,
+  tablePx: number,
+): Layout<Row> {
+  const below = all.filter(({ belowUpTo = -1 }) => tablePx <= belowUpTo);
+  const beside = all.filter((column) => !below.includes(column));
+  const columns = fitting(beside, tablePx, chosen ? choicePx : 0);
+  const template = [chosen ? "28px" : "", ...columns.map(({ width }) => width)].join(" ");
+  return { columns, below, template, grows: wraps === true || below.length > 0 };
+}
+
+function Head<Row>({
+  layout,
+  chooses,
+}: {
+  readonly layout: Layout<Row>;
+  readonly chooses: boolean;
+}) {
+  return (
+    <div
+      className="tr head"
+      role="row"
+      aria-rowindex={1}
+      style={{ gridTemplateColumns: layout.template }}
+    >
+      {chooses ? (
+        <span role="columnheader">
+          <span className="hidden">Chosen</span>
+        </span>
+      ) : null}
+      {layout.columns.map(({ id, head, end }) => (
+        <span key={id} role="columnheader" className={end ? "end" : ""}>
+          {head}
+        </span>
+      ))}
+      {layout.below.map(({ id, head }) => (
+        <span key={id} role="columnheader" className="hidden">
+          {head}
+        </span>
+      ))}
+    </div>
+  );
+}
+
 function useVirtualRows<Row>(
-  { wraps, keyOf }: TableProps<Row>,
+  keyOf: (row: Row) => string,
+  grows: boolean,
   rows: readonly Row[],
   scroller: { readonly current: HTMLElement | null },
 ) {
@@ -127,7 +168,7 @@ function useVirtualRows<Row>(
     getScrollElement: () => scroller.current,
     estimateSize: () => rowPx,
     overscan: 12,
-    ...(wraps && { getItemKey }),
+    ...(grows && { getItemKey }),
   });
 }
 
@@ -135,19 +176,20 @@ function TableRow<Row>(props: {
   readonly row: Row;
   readonly index: number;
   readonly top: number;
-  readonly template: string;
-  readonly columns: readonly Column<Row>[];
+  readonly layout: Layout<Row>;
   readonly table: TableProps<Row>;
   readonly measure: ((element: HTMLElement | null) => void) | undefined;
 }) {
-  const { row, index, top, template, columns, table } = props;
+  const { row, index, top, table } = props;
+  const { template, columns, below } = props.layout;
+  const shape = table.wraps ? " wraps" : below.length > 0 ? " lined" : "";
   const key = table.keyOf(row);
   const mayChoose = table.mayChoose?.(row) ?? true;
   const isChosen = table.chosen?.has(key) ?? false;
   return (
     <div
       ref={props.measure}
-      className={`tr${isChosen ? " chosen" : ""}${table.wraps ? " wraps" : ""}`}
+      className={`tr${isChosen ? " chosen" : ""}${shape}`}
       role="row"
       aria-rowindex={index + 2}
       data-index={index}
@@ -183,6 +225,11 @@ function TableRow<Row>(props: {
           {cell(row)}
         </span>
       ))}
+      {below.map(({ id, cell }) => (
+        <span key={id} role="cell" className="below">
+          {cell(row)}
+        </span>
+      ))}
     </div>
   );
 }
@@ -203,14 +250,16 @@ function step(event: KeyboardEvent, scroller: HTMLElement | null): void {
 
 /** Holds back new rows while the user reads. The result is memoized, because scrolling renders often. */
 function useHeld<Row>(
-  { rows: incoming, total, keyOf }: TableProps<Row>,
+  { rows: incoming, total, keyOf, isRush }: TableProps<Row>,
   scroller: { readonly current: HTMLElement | null },
 ) {
   const shown = useRef<readonly Row[]>([]);
+  const isPointed = useRef(false);
   const [asked, ask] = useReducer((times: number) => times + 1, 0);
   const element = scroller.current;
   const isReading =
-    element !== null && (element.scrollTop > 0 || element.contains(document.activeElement));
+    (isRush === true && isPointed.current) ||
+    (element !== null && (element.scrollTop > 0 || element.contains(document.activeElement)));
   const { rows, held } = useMemo(
     () =>
       isReading
@@ -224,6 +273,7 @@ function useHeld<Row>(
   return {
     rows,
     held,
+    point: (is: boolean) => void (isPointed.current = is),
     show: () => {
       shown.current = incoming;
       ask();

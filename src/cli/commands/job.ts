@@ -1,13 +1,11 @@
-// skein job list|get|cancel|retry|report
+// skein job get|cancel|retry|report. job-list.ts has the commands that read many jobs.
 
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import type { JobView, Page } from "../../client/index.ts";
-import { commandLine, jobTitle } from "../../protocol/command-line.ts";
-import { jobStates } from "../../protocol/model.ts";
+import type { JobView } from "../../client/index.ts";
+import { commandLine } from "../../protocol/command-line.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
-import { forEach, idsFrom } from "../invocation/bulk.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -22,15 +20,7 @@ import {
   shortId,
   sizeText,
 } from "../../protocol/text.ts";
-import {
-  filterOption,
-  filterQuery,
-  labelOption,
-  printPage,
-  sayPart,
-  take,
-} from "../invocation/lists.ts";
-import type { FilterOptions } from "../invocation/lists.ts";
+import { filterOption } from "../invocation/lists.ts";
 import {
   cannotWaitInPast,
   clusterOptions,
@@ -38,11 +28,10 @@ import {
   described,
   dryRunOption,
   jsonOption,
-  someOf,
   wholeNumber,
 } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { fieldList, homePath, state, table } from "../text/render.ts";
+import { fieldList, homePath, state } from "../text/render.ts";
 import {
   askingSteps,
   heldText,
@@ -53,6 +42,7 @@ import {
   lostTasks,
 } from "../text/job-text.ts";
 import type { Step } from "../text/wrap.ts";
+import { defineErrors, defineList } from "./job-list.ts";
 
 const waitMsMax = 25_000;
 
@@ -63,95 +53,11 @@ export function defineJob(job: Command, cli: Cli): void {
     "skein job retry 4f2a",
   ]);
   defineList(job.command("list"), cli);
+  defineErrors(job.command("errors"), cli);
   defineGet(job.command("get"), cli);
   defineCancel(job.command("cancel"), cli);
   defineRetry(job.command("retry"), cli);
   defineReport(job.command("report"), cli);
-}
-
-interface ListOptions extends ReadOptions, FilterOptions {
-  readonly limit: number;
-  readonly oldest?: boolean;
-  readonly children?: boolean;
-}
-
-function defineList(list: Command, cli: Cli): void {
-  described(list, "List jobs, newest first.", [
-    "skein job list --state running",
-    "skein job list --state failed --json | jq -r '.items[].id' > ids.txt",
-    "skein job list --filter 'state:failed,cancelled !queue:night created>2h'",
-  ]);
-  const narrowed = labelOption(
-    jsonOption(list)
-      .option("--state <state>", jobStates.join(", "), someOf(...jobStates))
-      .option("--queue <name>", "jobs in this queue"),
-    "jobs with this label",
-  );
-  readOptions(
-    filterOption(narrowed)
-      .option("--children", "also list the jobs that tasks have submitted")
-      .option("--oldest", "list the oldest first")
-      .option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
-  ).action(async (options: ListOptions) => {
-    const { limit } = options;
-    const client = await cli.reader(options);
-    const filter = filterQuery(options);
-    const order = options.oldest && { sort: "created" as const };
-    const { signal } = cli.io;
-    const jobs = (query: typeof filter) =>
-      take(limit, (part) => client.jobs({ ...query, ...order, ...part }, { signal }));
-    const page = await jobs(filter);
-    if (options.json) return printPage(cli, page, "jobs", limit);
-    if (page.total === 0) {
-      const none = options.at ? "No jobs." : "No jobs yet. Try: skein run -- echo hi";
-      cli.say(filter.filter ? "No job matches." : none);
-      return sayPart(cli, page, "jobs", limit);
-    }
-    const shown = options.children ? page : await withoutChildren(page, filter.filter, jobs);
-    cli.print(jobTable(shown.items, cli));
-    sayPart(cli, shown, "jobs", limit);
-    const folded = page.total - shown.total;
-    if (folded > 0) cli.say(cli.err.dim(`and ${plural(folded, "child", "children")}: --children`));
-  });
-}
-
-/**
- * Lists again without children, since one flow could fill the page. If only children match, they were asked
- * for. An older master never gets the filter, because it has no children.
- */
-async function withoutChildren(
-  page: Page<JobView>,
-  filter: string | undefined,
-  jobs: (query: { readonly filter: string }) => Promise<Page<JobView>>,
-): Promise<Page<JobView>> {
-  if (!page.items.some(({ childOf }) => childOf)) return page;
-  const others = await jobs({ filter: `${filter ?? ""} child:false`.trimStart() });
-  return others.total > 0 ? others : page;
-}
-
-function jobTable(jobs: readonly JobView[], cli: Cli): string {
-  const now = cli.now();
-  const style = cli.out;
-  const failed = ({ counts }: JobView) =>
-    counts.failed > 0 ? style.red(count(counts.failed)) : "";
-  return table<JobView>(
-    [
-      { title: "JOB", cell: (job) => shortId(job.id) },
-      { title: "STATE", cell: (job) => state(job.asks ? "held" : job.state, style) },
-      { title: "TASK", cell: jobTitle, shrinks: true },
-      { title: "QUEUE", cell: (job) => job.queue, shrinks: true },
-      {
-        title: "DONE",
-        cell: (job) => `${count(doneTasks(job))}/${count(job.tasks)}`,
-        align: "right",
-      },
-      { title: "FAILED", cell: failed, align: "right" },
-      { title: "TOOK", cell: (job) => between(job.started, job.ended, now), align: "right" },
-      { title: "CREATED", cell: (job) => ago(job.created, now), align: "right" },
-    ],
-    jobs,
-    style,
-  );
 }
 
 interface GetOptions extends ReadOptions {
@@ -290,6 +196,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
       const change = { verb: "cancel", done: "cancelled", ask };
       return changeMatching(options.filter, options, change, cli);
     }
+    const { forEach, idsFrom } = await import("../invocation/bulk.ts");
     const ids = (await idsFrom(words, cli)).map(jobArgument);
     const body = options.reason === undefined ? {} : { reason: options.reason };
     const jobs = await forEach(ids, cli, async (id) => {
@@ -356,6 +263,7 @@ function defineRetry(retry: Command, cli: Cli): void {
       const change = { verb: "retry", done: "retried", ask };
       return changeMatching(options.filter, options, change, cli);
     }
+    const { forEach, idsFrom } = await import("../invocation/bulk.ts");
     const ids = (await idsFrom(words, cli)).map(jobArgument);
     const jobs = await forEach(ids, cli, async (id) => {
       const old = await client.job(id, { signal });

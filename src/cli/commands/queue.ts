@@ -1,8 +1,9 @@
-// skein queue list|set|pause|resume
+// skein queue list|get|set|pause|resume
 
 import type { Command } from "commander";
 import type { QueueView } from "../../client/index.ts";
 import { parseRate, rateText } from "../../protocol/data/rate.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { Rate } from "../../protocol/model.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -16,19 +17,23 @@ import {
   described,
   dryRunOption,
   jsonOption,
+  oneOf,
   someOf,
   wholeNumber,
 } from "../invocation/options.ts";
+import { queuePage } from "../text/queue-page.ts";
 import { table } from "../text/render.ts";
 import type { Step } from "../text/wrap.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
   described(queue, "Inspect and manage the queues that jobs wait in.", [
     "skein queue list",
+    "skein queue get mail",
     "skein queue set film --weight 2 --running-max 8",
     'skein queue pause film --reason "disk is full"',
   ]);
   defineList(queue.command("list"), cli);
+  defineGet(queue.command("get"), cli);
   defineSet(queue.command("set"), cli);
   definePause(queue.command("pause"), cli);
   defineResume(queue.command("resume"), cli);
@@ -81,6 +86,45 @@ function queueTable(queues: readonly QueueView[], cli: Cli): string {
     queues,
     style,
   );
+}
+
+interface GetOptions extends ReadOptions {
+  readonly span: "15m" | "24h";
+}
+
+function defineGet(get: Command, cli: Cli): void {
+  described(get, "Show a queue with its rates, failures and backlog.", [
+    "skein queue get mail",
+    "skein queue get mail --span 24h",
+  ]);
+  readOptions(
+    jsonOption(get)
+      .argument("<queue>")
+      .option(
+        "--span <time>",
+        "the time that the charts cover: 15m, 24h",
+        oneOf("15m", "24h"),
+        "15m",
+      ),
+  ).action(async (name: string, options: GetOptions) => {
+    const client = await cli.reader(options);
+    const { signal } = cli.io;
+    const queue = await client.queue(name, { signal });
+    const ask = () =>
+      client
+        .queueActivity({ queues: name, span: options.span }, { signal })
+        .catch((error: unknown) => {
+          if (!(error instanceof SkeinError && error.code === "not_yet")) throw error;
+          cli.say(cli.err.dim(error.message));
+        });
+    // The activity comes from the archive, which has no past.
+    const activity = options.at === undefined ? (await ask())?.items[0] : undefined;
+    if (options.json) return cli.json({ ...queue, activity });
+    const jobs: Step = ["jobs", `skein job list --queue ${name}`];
+    const errors: Step = ["errors", `skein job errors --queue ${name}`];
+    const steps = cli.steps(activity?.totals.failed ? [jobs, errors] : [jobs]);
+    cli.print(`${queuePage(queue, activity, cli.out, cli.now())}\n${steps}`);
+  });
 }
 
 interface SetOptions extends ClusterOptions {

@@ -129,7 +129,7 @@ function wordsAt({ command, args, used }: Spot, current: string): Omit<Candidate
   if (command.parent?.name() === "data" && name !== "path")
     return { items, kind: name === "name" ? "names" : "namesAndJobs" };
   if (command.name() === "revoke") return { items, kind: "tokens" };
-  if (["name", "address", "token"].includes(name)) return { items };
+  if (["name", "address", "token", "value"].includes(name)) return { items };
   if (name !== "topic") return { items, files: true };
   const all = command.parent?.commands.filter((one) => !isHidden(one)) ?? [];
   return { items: all.map((one) => ({ value: one.name(), text: one.summary() })) };

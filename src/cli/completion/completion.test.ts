@@ -44,7 +44,7 @@ describe("what is offered", () => {
     expect(await offered(fake, "jo")).toEqual([
       "join\tjoin a cluster with such a line",
       "journal\tmove the journal to etcd, for masters on several machines",
-      "job\tlist, get, cancel, retry, report jobs",
+      "job\tlist, get, cancel, retry, report jobs; group errors",
     ]);
     expect(valuesOf(await offered(fake, "job ''"))).toEqual(
       expect.arrayContaining(["list", "get", "cancel", "retry", "report"]),

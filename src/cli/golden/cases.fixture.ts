@@ -128,12 +128,16 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   job: [line("job")],
   "job list": [
     line("job list --limit 4"),
+    line("job list --queue mail"),
+    line("job list A-1207"),
+    line("job list A-12"),
     line("job list --queue ci"),
     line("job list --queue ci --children"),
     line("job list --filter parent:b01d"),
     line("job list --filter colour:red"),
     line("job list --state happy"),
   ],
+  "job errors": [line("job errors --queue mail"), line("job errors", { real: true })],
   "job get": [
     line("job get 4f2a"),
     line("job get 77aa"),
@@ -206,6 +210,11 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   ],
   queue: [line("queue")],
   "queue list": [line("queue list")],
+  "queue get": [
+    line("queue get mail"),
+    line("queue get mail --span 1h"),
+    line("queue get what", { real: true }),
+  ],
   "queue set": [
     line("queue set film --weight 2 --running-max 8"),
     line("queue set film --rate 100/m"),

@@ -20,6 +20,7 @@ import { dataRoutes, square } from "./data.fixture.ts";
 import { withFlows } from "./flows.fixture.ts";
 import { effect, harmless, withHostileText } from "./hostile.fixture.ts";
 import { incidentRoutes } from "./incidents.fixture.ts";
+import { withMail } from "./mail.fixture.ts";
 import { whatIfRoutes } from "./what-if.fixture.ts";
 import { scheduleRoutes } from "./schedules.fixture.ts";
 import { serviceRoutes } from "./services.fixture.ts";
@@ -62,7 +63,7 @@ beforeAll(async () => {
     ...incidentRoutes,
     ...whatIfRoutes,
     ...serviceRoutes(() => places.fake.url),
-    ...withFlows(worldRoutes(() => places.fake.url)),
+    ...withMail(withFlows(worldRoutes(() => places.fake.url))),
   };
   const fake = closer.use(await fakeCluster(routes));
   places.hostile.url = closer.use(await fakeCluster(withHostileText(routes))).url;
@@ -109,7 +110,16 @@ test("users' text steers no terminal and forges no row, in any command", async (
       }
     }
   }
-  const jobs = ["job list", "job get", "task get", "why", "events", "watch"];
+  const jobs = [
+    "job list",
+    "job errors",
+    "job get",
+    "queue get",
+    "task get",
+    "why",
+    "events",
+    "watch",
+  ];
   const others = ["status", "doctor", "incident", "what-if", "queue list", "schedule get"];
   const all = [...jobs, ...others, "worker list", "worker get", "service get"];
   expect(all.filter((command) => !showing.has(command))).toEqual([]);

@@ -20,6 +20,7 @@ const freeFields = new Set([
   "fault",
   "pausedReason",
   "message",
+  "inputText",
   "detail",
 ]);
 

@@ -1,7 +1,9 @@
 // Tests list commands and bulk changes.
 
 import { expect, test } from "vitest";
+import { noRouteText } from "../../protocol/old-messages.ts";
 import { fakeCluster, fakeJob, fakeWorker, page, problem, run } from "../fakes.fixture.ts";
+import { widthOf } from "../text/style.ts";
 import { variable } from "./options.ts";
 
 test("options and --filter become one filter, whose terms all hold", async () => {
@@ -37,6 +39,30 @@ test("a document that holds a part only says so, where no program takes it for t
   const { stdout, stderr } = await cluster.run("job list --json --limit 1");
   expect(JSON.parse(stdout)).toMatchObject({ total: 228, items: [{ id: items[0]?.id }] });
   expect(stderr).toBe("1 of 228 jobs are shown; --limit 10 shows more.\n");
+});
+
+test("a master that has no previews still lists, and does not claim that a value is unknown", async () => {
+  const noRoute = () => problem("not_found", `${noRouteText} GET /v1/jobs:errors.`);
+  await using old = await fakeCluster({
+    "GET /v1/jobs": ({ query }) =>
+      query.has("preview") ? problem("bad_request", "Unknown parameter.") : page([fakeJob()]),
+    "GET /v1/jobs:errors": noRoute,
+  });
+  const stdout = expect.stringContaining("4f2a91c0");
+  expect(await old.run("job list")).toMatchObject({ code: 0, stdout, stderr: "" });
+  expect((await old.run("job list A-1207")).stderr).toContain("--label NAME=VALUE");
+  expect((await old.run("job errors")).stderr).toContain("older than 0.7.0");
+});
+
+test.each([60, 80, 120, 200])("small jobs are told apart within %d columns", async (columns) => {
+  const error = { task: 0, reason: "error", name: null, message: "満杯".repeat(100), group: "a" };
+  const inputText = JSON.stringify({ to: "🧵".repeat(150) });
+  const job = fakeJob({ tasks: 1, labels: { order: "A-1207" }, inputText, error });
+  await using cluster = await fakeCluster({ "GET /v1/jobs": () => page([job]) });
+  const { stdout } = await cluster.run("job list", { columns, env: { NO_COLOR: "1" } });
+  expect(stdout).toMatch(/order=A-1207 +\{"to":"🧵.*\n {2}満杯/);
+  expect(widthOf("満🧵a")).toBe(5);
+  expect(Math.max(...stdout.split("\n").map(widthOf))).toBe(columns);
 });
 
 test("a variable of a command holds whatever stands behind its name", () => {

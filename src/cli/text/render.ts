@@ -99,8 +99,11 @@ export function truncate(text: string, width: number, style: Style): string {
   let room = Math.max(0, width - ellipsis.length);
   const shown = text.replace(anyMark, (mark) => {
     if (mark.length > 1 && mark.startsWith(escape)) return mark;
-    room--;
-    return room >= 0 ? mark : room === -1 ? ellipsis : "";
+    if (room < 0) return "";
+    const left = room;
+    room -= widthOf(mark);
+    // A wide character that does not fit leaves a gap.
+    return room >= 0 ? mark : ellipsis + " ".repeat(left);
   });
   return shown;
 }
@@ -162,6 +165,24 @@ export function bar(share: number, width: number, style: Style): string {
   const full = Math.round(Math.min(1, Math.max(0, share)) * width);
   const { barFull, barEmpty } = style.symbols;
   return style.green(barFull.repeat(full)) + style.dim(barEmpty.repeat(width - full));
+}
+
+/** Draws values as blocks, newest on the right. A column that covers several values shows the largest. */
+export function sparkline(values: readonly number[], width: number, style: Style): string {
+  const { ramp } = style.symbols;
+  const steps = Array.from(ramp);
+  const per = Math.max(1, Math.ceil(values.length / width));
+  const columns: number[] = [];
+  for (let end = values.length; end > 0; end -= per) {
+    columns.unshift(Math.max(...values.slice(Math.max(0, end - per), end)));
+  }
+  const top = Math.max(...columns, Number.MIN_VALUE);
+  const marks = columns.map((value) => {
+    if (value <= 0) return steps[0];
+    // A small value must look different from zero.
+    return steps[Math.max(1, Math.round((value / top) * (steps.length - 1)))];
+  });
+  return " ".repeat(Math.max(0, width - marks.length)) + style.cyan(marks.join(""));
 }
 
 /** Abbreviates the home directory as ~. */

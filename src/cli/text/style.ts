@@ -105,9 +105,13 @@ export function plainText(text: string): string {
   return text.replace(escapes, "");
 }
 
+/** East Asian scripts and emoji take two columns. */
+const wide =
+  /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\uff01-\uff60\u{20000}-\u{3fffd}\p{Emoji_Presentation}]/gu;
+
 /** Approximates a text's width in a terminal, ignoring color sequences. */
 export function widthOf(text: string): number {
-  return Array.from(plainText(text)).length;
+  return Array.from(plainText(text).replace(wide, "ww")).length;
 }
 
 // oxlint-disable-next-line no-control-regex

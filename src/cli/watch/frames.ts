@@ -13,7 +13,7 @@ import { servicesQueue } from "../../protocol/model.ts";
 import { replicasText, worstFirst } from "../../protocol/services/service-words.ts";
 import { serviceTable } from "../services/service-text.ts";
 import { between, count, duration, plural, shortId } from "../../protocol/text.ts";
-import { bar, truncate, state } from "../text/render.ts";
+import { bar, sparkline, truncate, state } from "../text/render.ts";
 import { widthOf, type Style } from "../text/style.ts";
 import { heldText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
@@ -24,24 +24,6 @@ const attentionMax = 4;
 const jobsMax = 8;
 /** The fewest lines of the jobs and the workers: each has a gap, a title and one row. */
 const belowServices = 6;
-
-/** Draws values as blocks, newest on the right. A column that covers several values shows the largest. */
-export function sparkline(values: readonly number[], width: number, style: Style): string {
-  const { ramp } = style.symbols;
-  const steps = Array.from(ramp);
-  const per = Math.max(1, Math.ceil(values.length / width));
-  const columns: number[] = [];
-  for (let end = values.length; end > 0; end -= per) {
-    columns.unshift(Math.max(...values.slice(Math.max(0, end - per), end)));
-  }
-  const top = Math.max(...columns, Number.MIN_VALUE);
-  const marks = columns.map((value) => {
-    if (value <= 0) return steps[0];
-    // A small value must look different from zero.
-    return steps[Math.max(1, Math.round((value / top) * (steps.length - 1)))];
-  });
-  return " ".repeat(Math.max(0, width - marks.length)) + style.cyan(marks.join(""));
-}
 
 function rateText(rate: number): string {
   return rate > 0 && rate < 10 ? `${rate.toFixed(1)}/s` : `${count(Math.round(rate))}/s`;

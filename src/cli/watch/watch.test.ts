@@ -5,7 +5,8 @@ import { counts, fakeCluster, fakeIo, fakeJob, noon, problem } from "../fakes.fi
 import type { FakeCluster, FakeIo, FakeOptions, FakeRoutes } from "../fakes.fixture.ts";
 import { runCli } from "../program.ts";
 import { plainText, styleFor, widthOf } from "../text/style.ts";
-import { clusterFrame, jobFrame, sparkline } from "./frames.ts";
+import { sparkline } from "../text/render.ts";
+import { clusterFrame, jobFrame } from "./frames.ts";
 import { fitted, Screen } from "./screen.ts";
 
 const plain = styleFor(fakeIo().stdout, {}, { noColor: true, ascii: false });

@@ -111,7 +111,7 @@ function OfFirst({ job }: { readonly job: JobView }) {
   return first ? <Reason job={job.id} task={first.task} /> : <Loading what="the reasons" />;
 }
 
-function Reason({ job, task }: { readonly job: string; readonly task: number }) {
+export function Reason({ job, task }: { readonly job: string; readonly task: number }) {
   const { data: why, error } = useWhy(job, task);
   if (error && !why) return <Trouble error={error} what="The reasons" />;
   if (!why) return <Loading what="the reasons" />;

@@ -6,6 +6,7 @@ import { useState } from "react";
 import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
+import { isSingle } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
 import { client, untilDone } from "../../api/client.ts";
@@ -37,6 +38,7 @@ import { JobLogs } from "./job-logs.tsx";
 import { Stream } from "./job-stream.tsx";
 import { PastSummary, Summary } from "./job-summary.tsx";
 import { Tasks } from "./job-tasks.tsx";
+import { SingleTask } from "./single-task.tsx";
 import { VersionHead } from "./version-head.tsx";
 
 /** The tabs, as they appear in the URL. */
@@ -45,6 +47,9 @@ export type JobTab = (typeof jobTabs)[number];
 
 /** The other tabs show progress, and the job of a service's version makes none. */
 const versionTabs: readonly JobTab[] = ["summary", "tasks", "logs"];
+
+/** A job of one task shows all that matters on its summary. It has the other tabs only while one is open. */
+const singleTabs: readonly JobTab[] = ["summary", "children"];
 
 /** The other tabs are made from the archive, which has no past. */
 const pastTabs: readonly JobTab[] = ["summary", "tasks", "children"];
@@ -59,6 +64,8 @@ const tabNames: Readonly<Record<JobTab, string>> = {
   logs: "Logs",
 };
 
+const isOneTask = (job: JobView): boolean => isSingle(job) && !versionOfJob(job);
+
 export function Job() {
   const { job: asked } = useParams({ from: "/jobs/$job" });
   const { tab: wanted = "summary" } = useSearch({ from: "/jobs/$job" });
@@ -68,11 +75,17 @@ export function Job() {
   useLiveJob(job.data?.id);
   const version = job.data && versionOfJob(job.data);
   const isPast = useIsPast();
-  const tabs = (version ? versionTabs : jobTabs)
+  const isOne = job.data !== undefined && isOneTask(job.data);
+  const tabs = (version ? versionTabs : isOne && singleTabs.includes(wanted) ? singleTabs : jobTabs)
     .filter((one) => one !== "children" || job.data?.children)
     .filter((one) => !isPast || pastTabs.includes(one));
   const tab = tabs.includes(wanted) ? wanted : "summary";
   const ofVersion = [{ does: "Its service", command: `skein service get ${version?.service}` }];
+  const ofOne = [
+    { does: "Its input, result and error", command: `skein task get ${id}` },
+    { does: "Why it is where it is", command: `skein why ${id}` },
+    { does: "What it printed", command: `skein logs ${id}` },
+  ];
   const ofJob = [
     { does: "Its results", command: `skein results ${id}` },
     { does: "Retry the tasks that did not succeed", command: `skein job retry ${id}` },
@@ -83,7 +96,7 @@ export function Job() {
   ];
   useCli([
     { does: "This job", command: `skein job get ${id}` },
-    { does: "Its tasks", command: `skein task list ${id}` },
+    ...(isOne ? ofOne : [{ does: "Its tasks", command: `skein task list ${id}` }]),
     ...(version ? ofVersion : ofJob),
   ]);
   if (job.error && !job.data) return <Trouble error={job.error} what={`Job ${id}`} />;
@@ -92,8 +105,11 @@ export function Job() {
   return (
     <div className={["tasks", "children", "logs"].includes(tab) ? "page full" : "page"}>
       {version ? <VersionHead job={data} {...version} /> : <JobHead job={data} />}
-      <Tabs job={data} tabs={tabs} tab={tab} />
-      <div className="tab-panel" role="tabpanel" aria-label={tabNames[tab]}>
+      {tabs.length > 1 ? <Tabs job={data} tabs={tabs} tab={tab} /> : null}
+      <div
+        className="tab-panel"
+        {...(tabs.length > 1 && { role: "tabpanel", "aria-label": tabNames[tab] })}
+      >
         <Panel job={data} tab={tab} />
       </div>
     </div>
@@ -104,6 +120,7 @@ function Panel({ job, tab }: { readonly job: JobView; readonly tab: JobTab }) {
   const isPast = useIsPast();
   switch (tab) {
     case "summary":
+      if (isOneTask(job)) return <SingleTask job={job} />;
       return isPast ? <PastSummary job={job} /> : <Summary job={job} />;
     case "stream":
       return <Stream job={job} />;
@@ -172,8 +189,11 @@ function sentence(job: JobView, now: number): string {
   const took = tookMs(job, now);
   if (job.ended !== null) {
     const time = took === null ? "without having started" : `after ${duration(took)}`;
-    return failed > 0 ? `${plural(failed, "task")} of ${count(job.tasks)}, ${time}` : time;
+    return failed > 0 && !isSingle(job)
+      ? `${plural(failed, "task")} of ${count(job.tasks)}, ${time}`
+      : time;
   }
+  if (isSingle(job)) return "";
   const eta = etaOf(job, now);
   const perSecond = took ? (done / took) * 1_000 : 0;
   const parts = [
@@ -205,8 +225,8 @@ function JobHead({ job }: { readonly job: JobView }) {
         </Allowed>
       </div>
       {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
-      <StateBar {...job} thick />
-      <StateLegend {...job} />
+      {isSingle(job) ? null : <StateBar {...job} thick />}
+      {isSingle(job) ? null : <StateLegend {...job} />}
       <dl className="facts">
         <Fact name="Queue">
           <Link to="/jobs" search={{ filter: isTerm("queue", job.queue) }}>

@@ -59,6 +59,9 @@ export function ConfirmFilter(props: {
           <p className="dim">
             All {mayOperate ? "" : "your "}jobs that match <code>{filter}</code>
             {bulk.isExact ? "" : ", even if their number changes meanwhile"}
+            {verb === "retry"
+              ? ". Those that were retried before stay in the list, and would run once more."
+              : ""}
           </p>
         </>
       )}

@@ -1,49 +1,46 @@
-// The Jobs screen: all jobs, newest first, with filter chips and bulk actions.
+// The Jobs screen: all jobs, newest first, with filter chips, grouped errors and bulk actions.
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { jobTitle } from "../../../../src/protocol/command-line.ts";
-import { jobStates } from "../../../../src/protocol/model.ts";
-import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
+import { plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
-import { etaOf, tookMs } from "../../api/eta.ts";
-import { filterOption, termsOf, valuesOf, without, withValues } from "../../api/filter.ts";
+import { filterOption, valuesOf } from "../../api/filter.ts";
 import { useFolding } from "../../api/folding.ts";
-import { isRefused } from "../../api/lists.ts";
-import { useIsPast, useShownTime } from "../../api/moment.ts";
+import { isRefused, isRush } from "../../api/lists.ts";
+import { useIsPast } from "../../api/moment.ts";
 import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
+import { useJobCounts } from "../../api/summaries.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { exactTime } from "../../ui/format.ts";
-import {
-  Ago,
-  Command,
-  Empty,
-  Labels,
-  Loaded,
-  Loading,
-  Name,
-  Refused,
-  Trouble,
-} from "../../ui/parts.tsx";
-import { shownState, State, StateBar } from "../../ui/states.tsx";
-import { Table, type Column } from "../../ui/table.tsx";
+import { Command, Empty, Loaded, Loading, Refused, Trouble } from "../../ui/parts.tsx";
+import { Table } from "../../ui/table.tsx";
 import { everything } from "./bulk-filter.tsx";
 import { BulkBar } from "./bulk.tsx";
+import { jobColumns, teamColumns } from "./job-columns.tsx";
+import { JobErrors } from "./job-errors.tsx";
+import { JobFilter } from "./job-filter.tsx";
 
 export function Jobs() {
   const { filter = "" } = useSearch({ from: "/jobs" });
   const navigate = useNavigate();
   const setFilter = (next: string) =>
     void navigate({ to: "/jobs", search: next === "" ? {} : { filter: next }, replace: true });
-  const { shown, folded } = useFolding(filter);
+  const { shown, folded, scope } = useFolding(filter);
   const jobs = useJobs(shown);
   const pages = usePages(jobs, idOf);
   const { rows, total } = pages;
-  const leftOut = useIsPast() ? jobs.data?.pages[0]?.partial : undefined;
-  useCli(cliOf(filter));
+  const isPast = useIsPast();
+  const leftOut = isPast ? jobs.data?.pages[0]?.partial : undefined;
+  // The list finds out first whether the filter is valid.
+  const counted = useJobCounts(scope, jobs.isSuccess && !jobs.isPlaceholderData);
+  const counts = isPast || isRefused(jobs.error) ? undefined : counted.data?.states;
+  const states = valuesOf(filter, "state");
+  const listsFailed = states.length === 0 || states.includes("failed");
+  const failed = listsFailed && !counted.isPlaceholderData ? (counts?.failed ?? 0) : 0;
+  useCli(cliOf(filter, scope));
   return (
     <div className="page full">
       <div className="head-line">
@@ -60,7 +57,8 @@ export function Jobs() {
         ) : null}
       </div>
       {leftOut === undefined ? null : <p className="note">{leftOut}</p>}
-      <Chips filter={filter} setFilter={setFilter} />
+      <JobFilter filter={filter} setFilter={setFilter} counts={counts} />
+      {failed > 0 ? <JobErrors key={scope} filter={filter} scope={scope} failed={failed} /> : null}
       {isRefused(jobs.error) ? <Refused error={jobs.error} /> : null}
       {jobs.error && !jobs.data && !isRefused(jobs.error) ? (
         <Trouble error={jobs.error} what="The jobs" />
@@ -104,13 +102,14 @@ export function JobRows(props: {
       {rows.length > 0 ? (
         <Table
           label="Jobs"
-          columns={person ? teamColumns : columns}
+          columns={person ? teamColumns : jobColumns}
           rows={rows}
           keyOf={idOf}
           nameOf={(job) => `${jobTitle(job)} ${shortId(job.id)}`}
           onOpen={(job) => void navigate({ to: "/jobs/$job", params: { job: job.id } })}
           more={more}
           total={total}
+          isRush={isRush(rows)}
           {...(maySubmit && { chosen, onChoose: flip, mayChoose })}
         />
       ) : null}
@@ -119,11 +118,12 @@ export function JobRows(props: {
   );
 }
 
-function cliOf(filter: string) {
+function cliOf(filter: string, scope: string) {
   const flag = filterOption(filter);
   return [
     { does: "This list", command: `skein job list${flag}` },
     { does: "The same as JSON", command: `skein job list${flag} --json` },
+    { does: "Their errors, in groups", command: `skein job errors${filterOption(scope)}` },
     {
       does: "Retry their failed tasks",
       command: `skein job retry${filterOption(filter || everything.retry)}`,
@@ -133,208 +133,6 @@ function cliOf(filter: string) {
       command: `skein job cancel${filterOption(filter || everything.cancel)}`,
     },
   ];
-}
-
-const doneOf = ({ counts }: JobView): number => counts.succeeded + counts.failed + counts.cancelled;
-
-/** The job of a service's version has no end, and most of its tasks may be unused. */
-function Progress({ job }: { readonly job: JobView }) {
-  const version = versionOfJob(job);
-  if (!version) return <StateBar {...job} />;
-  if (job.ended !== null) return <span className="dim">no longer kept</span>;
-  return (
-    <span className="dim version-of">
-      <Link to="/services/$service" params={{ service: version.service }}>
-        {plural(job.counts.assigned, "replica")}
-      </Link>
-    </span>
-  );
-}
-
-function Title({ job }: { readonly job: JobView }) {
-  const link = (
-    <Link to="/jobs/$job" params={{ job: job.id }}>
-      <Name text={jobTitle(job)} />
-    </Link>
-  );
-  if (!job.children) return link;
-  return (
-    <span className="with-children">
-      {link} <span className="badge">{plural(job.children, "child", "children")}</span>
-    </span>
-  );
-}
-
-function Left({ job }: { readonly job: JobView }) {
-  const now = useShownTime();
-  if (job.ended !== null) {
-    const took = tookMs(job, now);
-    return <span className="dim">{took === null ? "–" : `took ${duration(took)}`}</span>;
-  }
-  const eta = etaOf(job, now);
-  return <>{eta === null ? <span className="dim">–</span> : `${duration(eta)} left`}</>;
-}
-
-const columns: readonly Column<JobView>[] = [
-  {
-    id: "state",
-    head: "State",
-    width: "104px",
-    cell: (job) => <State state={versionOfJob(job) ? "version" : shownState(job)} />,
-  },
-  {
-    id: "task",
-    head: "Task",
-    width: "minmax(110px, 1.4fr)",
-    cell: (job) => <Title job={job} />,
-  },
-  {
-    id: "id",
-    from: 640,
-    head: "Id",
-    width: "84px",
-    cell: (job) => <code title={job.id}>{shortId(job.id)}</code>,
-  },
-  {
-    id: "bar",
-    head: "Progress",
-    width: "minmax(90px, 1.2fr)",
-    cell: (job) => <Progress job={job} />,
-  },
-  {
-    id: "done",
-    from: 560,
-    head: "Done",
-    width: "104px",
-    end: true,
-    cell: (job) =>
-      versionOfJob(job) ? (
-        <span className="dim">–</span>
-      ) : (
-        `${count(doneOf(job))}/${count(job.tasks)}`
-      ),
-  },
-  {
-    id: "failed",
-    from: 440,
-    head: "Failed",
-    width: "64px",
-    end: true,
-    cell: (job) =>
-      job.counts.failed === 0 ? (
-        <span className="dim">0</span>
-      ) : (
-        <b className="tone-bad">{count(job.counts.failed)}</b>
-      ),
-  },
-  {
-    id: "left",
-    from: 820,
-    head: "Time",
-    width: "104px",
-    end: true,
-    cell: (job) => <Left job={job} />,
-  },
-  {
-    id: "queue",
-    from: 720,
-    head: "Queue",
-    width: "96px",
-    cell: (job) => <Name text={job.queue} />,
-  },
-  {
-    id: "priority",
-    from: 1330,
-    head: "Prio",
-    width: "44px",
-    end: true,
-    cell: (job) => job.priority,
-  },
-  {
-    id: "by",
-    from: 1400,
-    head: "By",
-    width: "72px",
-    cell: (job) => <Name text={job.by} />,
-  },
-  {
-    id: "labels",
-    from: 1040,
-    head: "Labels",
-    width: "minmax(90px, 2.2fr)",
-    cell: (job) => <Labels labels={job.labels} />,
-  },
-  {
-    id: "age",
-    from: 640,
-    head: "Submitted",
-    width: "86px",
-    end: true,
-    cell: (job) => (
-      <span title={exactTime(job.created)}>
-        <Ago at={job.created} />
-      </span>
-    ),
-  },
-];
-
-/** In a team, it matters more who submitted a job. */
-const teamColumns = columns.map((column) =>
-  column.id === "by" ? { ...column, from: 680 } : column,
-);
-
-function Chips(props: { readonly filter: string; readonly setFilter: (filter: string) => void }) {
-  const { filter, setFilter } = props;
-  const [draft, setDraft] = useState("");
-  const chosen = valuesOf(filter, "state");
-  const others = termsOf(filter).filter(({ name }) => name !== "state");
-  return (
-    <div className="chips" role="group" aria-label="Filter">
-      {jobStates.map((state) => (
-        <button
-          key={state}
-          type="button"
-          className="chip"
-          aria-pressed={chosen.includes(state)}
-          onClick={() =>
-            setFilter(withValues(filter, "state", chosen.includes(state) ? [] : [state]))
-          }
-        >
-          <State state={state} />
-        </button>
-      ))}
-      {others.map(({ text }) => (
-        <button
-          key={text}
-          type="button"
-          className="chip on"
-          aria-label={`Remove ${text}`}
-          onClick={() => setFilter(without(filter, text))}
-        >
-          <bdi>{text}</bdi> <span aria-hidden="true">×</span>
-        </button>
-      ))}
-      <form
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (draft.trim() !== "") setFilter(`${filter} ${draft.trim()}`.trim());
-          setDraft("");
-        }}
-      >
-        <input
-          aria-label="Add to the filter, such as queue:default"
-          placeholder="queue:default  label.team=x"
-          value={draft}
-          onChange={(event) => setDraft(event.target.value)}
-        />
-      </form>
-      {filter === "" ? null : (
-        <button type="button" className="plain" onClick={() => setFilter("")}>
-          Clear
-        </button>
-      )}
-    </div>
-  );
 }
 
 function NoJobs({ filter, onClear }: { readonly filter: string; readonly onClear: () => void }) {

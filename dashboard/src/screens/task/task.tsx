@@ -35,7 +35,6 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
   const task = useTask(job, number);
   const why = useWhy(job, number);
   useLiveJob(task.data?.job);
-  const [chosen, setChosen] = useState<number>();
   const isPast = useIsPast();
   const id = `${job}/${text}`;
   const view = useJob(job).data;
@@ -49,45 +48,61 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
   ]);
   if (task.error && !task.data) return <Trouble error={task.error} what={`Task ${id}`} />;
   if (!task.data) return <Loading what={`task ${id}`} />;
-  const { data } = task;
-  const { attempts = [] } = data;
-  const attempt = attempts.find((one) => one.attempt === chosen) ?? attempts.at(-1);
-  const error = data.error ?? attempt?.error;
   return (
     <div className="page">
-      <Head job={job} task={data} why={why.data} />
-      {error === undefined || error === null ? null : <ErrorCard error={error} task={data} />}
-      {attempts.length === 0 ? null : (
-        <Card
-          title="Attempts"
-          wide
-          note={attempts.length > 1 ? "choose one to see its output" : undefined}
-        >
-          <Attempts attempts={attempts} chosen={attempt?.attempt} onChoose={setChosen} />
-        </Card>
-      )}
+      <Head job={job} task={task.data} why={why.data} />
+      <TaskDetails job={job} task={task.data} why={why.data} isReplica={isReplica} />
+      {isReplica || isPast ? null : <Reproduce id={id} />}
+    </div>
+  );
+}
+
+/** The cards below the head. A job of one task shows them too. */
+export function TaskDetails(props: {
+  readonly job: string;
+  readonly task: AnyView<"task">;
+  readonly why?: AnyView<"why"> | undefined;
+  readonly isReplica?: boolean;
+}) {
+  const { job, task, why, isReplica } = props;
+  const [chosen, setChosen] = useState<number>();
+  const isPast = useIsPast();
+  const { attempts = [] } = task;
+  const attempt = attempts.find((one) => one.attempt === chosen) ?? attempts.at(-1);
+  const error = task.error ?? attempt?.error;
+  return (
+    <>
+      {error === undefined || error === null ? null : <ErrorCard error={error} task={task} />}
       <div className="columns">
-        {saysMore(why.data) ? (
+        {saysMore(why) ? (
           <Card title="Why">
-            <Why why={why.data} />
+            <Why why={why} />
           </Card>
         ) : null}
-        {isReplica ? null : <Values task={data} />}
+        {isReplica ? null : <Values task={task} />}
       </div>
-      {isReplica ? null : <Waited job={job} task={number} />}
       {attempt ? (
-        <Card title="Output" wide>
-          <LogView
-            job={job}
-            task={number}
-            attempt={attempt.attempt}
-            isLive={attempt.state === "running" || attempt.state === "assigned"}
-          />
-        </Card>
+        <>
+          <Card
+            title="Attempts"
+            wide
+            note={attempts.length > 1 ? "choose one to see its output" : undefined}
+          >
+            <Attempts attempts={attempts} chosen={attempt.attempt} onChoose={setChosen} />
+          </Card>
+          <Card title="Output" wide>
+            <LogView
+              job={job}
+              task={task.task}
+              attempt={attempt.attempt}
+              isLive={attempt.state === "running" || attempt.state === "assigned"}
+            />
+          </Card>
+        </>
       ) : null}
-      {isReplica || isPast ? null : <Reproduce id={id} />}
+      {isReplica ? null : <Waited job={job} task={task.task} />}
       {isPast ? <OnlyNow what="Attempts, the error, the result and the output" /> : null}
-    </div>
+    </>
   );
 }
 
@@ -115,7 +130,7 @@ function Head(props: {
   const { job, task, why } = props;
   const view = useJob(job).data;
   const version = view && versionOfJob(view);
-  const { progress = null, worker = null } = task;
+  const { worker = null } = task;
   return (
     <header className="job-head">
       <p className="crumbs">
@@ -164,13 +179,18 @@ function Head(props: {
       </div>
       {why ? <p className="sentence small">{why.verdict}</p> : null}
       {task.command === undefined ? null : <Command text={task.command} />}
-      {progress === null ? null : (
-        <p className="progress">
-          <progress max={100} value={progress.percent} aria-label="Progress" />{" "}
-          {Math.round(progress.percent)} % <bdi dir="auto">{progress.message ?? ""}</bdi>
-        </p>
-      )}
+      <TaskProgress task={task} />
     </header>
+  );
+}
+
+export function TaskProgress({ task: { progress = null } }: { readonly task: AnyView<"task"> }) {
+  if (progress === null) return null;
+  return (
+    <p className="progress">
+      <progress max={100} value={progress.percent} aria-label="Progress" />{" "}
+      {Math.round(progress.percent)} % <bdi dir="auto">{progress.message ?? ""}</bdi>
+    </p>
   );
 }
 
@@ -284,8 +304,10 @@ function Values({ task }: { readonly task: AnyView<"task"> }) {
   if (isPast && task.input === undefined) return null;
   return (
     <Card title={isPast ? "Its input" : "Input and result"}>
-      <Value name="Input" value={task.input} isOfCommand={task.command !== undefined} />
-      {isPast ? null : <Value name="Result" value={task.result} />}
+      <div className="columns">
+        <Value name="Input" value={task.input} isOfCommand={task.command !== undefined} />
+        {isPast ? null : <Value name="Result" value={task.result} />}
+      </div>
     </Card>
   );
 }
@@ -300,7 +322,7 @@ function Value(props: {
     value === undefined ? "" : JSON.stringify(plainParsed(structuredClone(value)), null, 2);
   const text = (isOfCommand && placeholderText(json)) || json;
   return (
-    <>
+    <div className="task-value">
       <h3>
         {name} {text === "" ? null : <Copy text={text} label={`Copy the ${name.toLowerCase()}`} />}
       </h3>
@@ -311,6 +333,6 @@ function Value(props: {
           {text}
         </pre>
       )}
-    </>
+    </div>
   );
 }

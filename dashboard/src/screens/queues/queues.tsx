@@ -1,27 +1,44 @@
-// The Queues screen: each queue's backlog, share, limits and pause switch.
+// The Queues screen: each queue's backlog, rates, failures, share, limits and pause switch.
 
 import { useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
-import { useState } from "react";
-import type { QueueView } from "../../../src/client/index.ts";
-import { rateText } from "../../../src/protocol/data/rate.ts";
-import { isTerm } from "../../../src/protocol/filter-fields.ts";
-import { servicesQueue } from "../../../src/protocol/model.ts";
-import { count } from "../../../src/protocol/text.ts";
-import { client } from "../api/client.ts";
-import { useIsPast } from "../api/moment.ts";
-import { useQueues } from "../api/queries.ts";
-import { Allowed } from "../ui/allowed.tsx";
-import { useCli } from "../ui/cli.tsx";
-import { Dialog } from "../ui/dialog.tsx";
-import { wholePercents } from "../ui/format.ts";
-import { Command, Empty, Fact, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
-import { State } from "../ui/states.tsx";
+import { useState, type ReactNode } from "react";
+import type { QueueView } from "../../../../src/client/index.ts";
+import { rateText } from "../../../../src/protocol/data/rate.ts";
+import type { QueueActivity } from "../../../../src/protocol/summary-text.ts";
+import { isTerm } from "../../../../src/protocol/filter-fields.ts";
+import { servicesQueue } from "../../../../src/protocol/model.ts";
+import { count } from "../../../../src/protocol/text.ts";
+import { client } from "../../api/client.ts";
+import { useIsPast } from "../../api/moment.ts";
+import { useQueues } from "../../api/queries.ts";
+import { useQueueActivity, type Span } from "../../api/summaries.ts";
+import { Allowed } from "../../ui/allowed.tsx";
+import { useCli } from "../../ui/cli.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
+import { wholePercents } from "../../ui/format.ts";
+import {
+  Command,
+  Empty,
+  Fact,
+  Loading,
+  messageOf,
+  Name,
+  OnlyNow,
+  Trouble,
+} from "../../ui/parts.tsx";
+import { Spans } from "../../ui/spans.tsx";
+import { State } from "../../ui/states.tsx";
+import { ActivityOnRequest, Charts, EndedJobs, JobCount } from "./queue-activity.tsx";
 
 export function Queues() {
   const queues = useQueues();
+  const [span, setSpan] = useState<Span>("15m");
+  const summed = useQueueActivity(span);
+  const isPast = useIsPast();
   useCli([
     { does: "This list", command: "skein queue list" },
+    { does: "Rates, failures and backlog of one", command: "skein queue get NAME" },
     { does: "Pause one", command: "skein queue pause NAME" },
     { does: "Its share of the cluster", command: "skein queue set NAME --weight 2" },
     { does: "Limit its starts", command: "skein queue set NAME --rate 100/1m" },
@@ -33,17 +50,35 @@ export function Queues() {
   // Only queues with work get a share.
   const fair = wholePercents(items.map((queue) => (isBusy(queue) ? queue.weight : 0)));
   const now = wholePercents(items.map(({ assigned }) => assigned));
+  const activities = new Map(isPast ? [] : summed.data?.items.map((one) => [one.queue, one]));
+  const isCut = !isPast && Boolean(summed.data?.partial);
   return (
     <div className="page">
-      <h1>Queues</h1>
+      <div className="head-line">
+        <h1>Queues</h1>
+        <span className="grow" />
+        {isPast ? null : <Spans span={span} onChoose={setSpan} />}
+      </div>
+      {isPast ? <OnlyNow what="Rates and ended jobs" /> : null}
+      {summed.error && !summed.data && !isPast ? (
+        <Trouble error={summed.error} what="The rates" />
+      ) : null}
       {items.length === 0 ? (
         <Empty why="There is no queue yet. One appears with the first job that names it.">
           <Command text="skein run --queue nightly -- echo hi" />
         </Empty>
       ) : (
-        <ul className="cards">
+        <ul className="queues">
           {items.map((queue, at) => (
-            <QueueCard key={queue.name} queue={queue} fair={fair[at] ?? 0} now={now[at] ?? 0} />
+            <QueueCard
+              key={queue.name}
+              queue={queue}
+              fair={fair[at] ?? 0}
+              now={now[at] ?? 0}
+              activity={activities.get(queue.name)}
+            >
+              {isCut ? <ActivityOnRequest queue={queue.name} span={span} /> : null}
+            </QueueCard>
           ))}
         </ul>
       )}
@@ -59,8 +94,11 @@ function QueueCard(props: {
   /** In percent: `fair` by weight among the busy queues, and `now` of all assigned tasks. */
   readonly fair: number;
   readonly now: number;
+  readonly activity: QueueActivity | undefined;
+  /** Shown in place of a missing activity. */
+  readonly children: ReactNode;
 }) {
-  const { queue, fair, now } = props;
+  const { queue, fair, now, activity } = props;
   const isPast = useIsPast();
   return (
     <li className="card">
@@ -81,27 +119,38 @@ function QueueCard(props: {
           {queue.pausedReason ?? "No reason was given."}
         </p>
       ) : null}
-      <dl className="facts big">
-        <Fact name="Waiting">{count(queue.waiting)}</Fact>
-        <Fact name="Running">
-          {count(queue.assigned)}
-          {queue.runningMax > 0 ? <small> of {count(queue.runningMax)}</small> : null}
-        </Fact>
-        <Fact name="Jobs">{count(queue.jobs)}</Fact>
-      </dl>
-      {isBusy(queue) ? (
-        <>
-          <Share name="fair share" percent={fair} tone="idle" />
-          <Share name={isPast ? "had then" : "has now"} percent={now} tone="run" />
-        </>
-      ) : (
-        <p className="note">{queue.paused ? "Paused: it has no share." : "Nothing to run."}</p>
-      )}
-      <p className="note">
-        weight {queue.weight / 1_000}
-        {queue.queuedMax > 0 ? `, at most ${count(queue.queuedMax)} waiting` : ""}
-        {queue.rate ? `, starts at most ${rateText(queue.rate)}` : ""}
-      </p>
+      <div className="standing">
+        <dl className="facts big">
+          <Fact name="Tasks waiting">{count(queue.waiting)}</Fact>
+          <Fact name="Tasks running">
+            {count(queue.assigned)}
+            {queue.runningMax > 0 ? <small> of {count(queue.runningMax)}</small> : null}
+          </Fact>
+          <JobCount
+            name="Unfinished jobs"
+            queue={queue.name}
+            state="unfinished"
+            jobs={queue.jobs}
+          />
+          {activity ? <EndedJobs activity={activity} /> : null}
+        </dl>
+        <div className="shares">
+          {isBusy(queue) ? (
+            <>
+              <Share name="fair share" percent={fair} tone="idle" />
+              <Share name={isPast ? "had then" : "has now"} percent={now} tone="run" />
+            </>
+          ) : (
+            <p className="note">{queue.paused ? "Paused: it has no share." : "Nothing to run."}</p>
+          )}
+          <p className="note">
+            weight {queue.weight / 1_000}
+            {queue.queuedMax > 0 ? `, at most ${count(queue.queuedMax)} waiting` : ""}
+            {queue.rate ? `, starts at most ${rateText(queue.rate)}` : ""}
+          </p>
+        </div>
+      </div>
+      {activity ? <Charts activity={activity} /> : props.children}
     </li>
   );
 }

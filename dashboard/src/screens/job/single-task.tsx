@@ -1,0 +1,39 @@
+// The summary of a job of one task: what the screen of that task shows.
+
+import { Link } from "@tanstack/react-router";
+import type { JobView } from "../../../../src/client/index.ts";
+import { useIsPast } from "../../api/moment.ts";
+import { useTask } from "../../api/queries.ts";
+import { Card, Loading, Trouble } from "../../ui/parts.tsx";
+import { TaskDetails, TaskProgress } from "../task/task.tsx";
+import { AskingCard } from "./asking.tsx";
+import { Reason } from "./job-summary.tsx";
+
+export function SingleTask({ job }: { readonly job: JobView }) {
+  const { data: task, error } = useTask(job.id, 0);
+  const isPast = useIsPast();
+  if (error && !task) return <Trouble error={error} what="Its task" />;
+  if (!task) return <Loading what="its task" />;
+  // The state of a moment does not know whether an assigned task had started.
+  const runs = !task.asleep && task.state === (isPast ? "assigned" : "running");
+  const waits = job.ended === null && !task.asks && !runs;
+  return (
+    <div className="stack">
+      <TaskProgress task={task} />
+      {job.asks ? <AskingCard job={job.id} asks={job.asks} /> : null}
+      {waits ? (
+        <Card title="Why it waits" wide>
+          <Reason job={job.id} task={0} />
+        </Card>
+      ) : null}
+      <TaskDetails key={job.id} job={job.id} task={task} />
+      {isPast ? null : (
+        <p className="note">
+          <Link to="/jobs/$job" params={{ job: job.id }} search={{ tab: "graph" }}>
+            Graph and other views
+          </Link>
+        </p>
+      )}
+    </div>
+  );
+}

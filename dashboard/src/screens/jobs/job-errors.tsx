@@ -1,0 +1,75 @@
+// The errors of the listed jobs, in groups. A group leads to its jobs, and can be retried as a whole.
+
+import { Link } from "@tanstack/react-router";
+import { useState } from "react";
+import { failureText } from "../../../../src/protocol/summary-text.ts";
+import { count, plural } from "../../../../src/protocol/text.ts";
+import { useAccess } from "../../api/access.ts";
+import { withValues } from "../../api/filter.ts";
+import { useJobErrors } from "../../api/summaries.ts";
+import { Ago, Trouble } from "../../ui/parts.tsx";
+import { ConfirmFilter } from "./bulk-filter.tsx";
+
+/** More groups would push the list out of sight. */
+const fewMax = 3;
+
+export function JobErrors(props: {
+  /** The filter as it was typed, and the one by which the jobs are counted. */
+  readonly filter: string;
+  readonly scope: string;
+  readonly failed: number;
+}) {
+  const { filter, scope, failed } = props;
+  const { data, error } = useJobErrors(scope, failed);
+  const { maySubmit } = useAccess();
+  const [showsAll, setShowsAll] = useState(false);
+  const [retried, setRetried] = useState<string>();
+  if (error && !data) return <Trouble error={error} what="The errors" />;
+  if (!data || data.groups.length === 0) return null;
+  const { groups, total, partial } = data;
+  return (
+    <section className="job-errors" aria-label="Errors of these jobs">
+      <header className="head-line">
+        <h2>
+          {plural(total, "job")} failed, with {plural(groups.length, "kind")} of error
+        </h2>
+        {groups.length > fewMax ? (
+          <button type="button" className="as-link" onClick={() => setShowsAll(!showsAll)}>
+            {showsAll ? "Show fewer" : "Show all"}
+          </button>
+        ) : null}
+        {partial === null ? null : <span className="partial">{partial}</span>}
+      </header>
+      <ul>
+        {groups.slice(0, showsAll ? undefined : fewMax).map((one) => {
+          const text = failureText(one);
+          return (
+            <li key={one.group}>
+              <b className="num">{count(one.count)} ×</b>
+              <Link to="/jobs" search={{ filter: ofGroup(filter, one.group) }} title={text}>
+                <code>{text}</code>
+              </Link>
+              <span className="note">
+                last <Ago at={one.newest.at} />
+              </span>
+              {maySubmit ? (
+                <button
+                  type="button"
+                  aria-label={`Retry the jobs with ${text}`}
+                  onClick={() => setRetried(ofGroup(scope, one.group))}
+                >
+                  Retry
+                </button>
+              ) : null}
+            </li>
+          );
+        })}
+      </ul>
+      {retried === undefined ? null : (
+        <ConfirmFilter verb="retry" filter={retried} onClose={() => setRetried(undefined)} />
+      )}
+    </section>
+  );
+}
+
+const ofGroup = (filter: string, group: string): string => withValues(filter, "error", [group]);

@@ -1,0 +1,154 @@
+// skein job list|errors
+
+import type { Command } from "commander";
+import type { JobView, Page } from "../../client/index.ts";
+import { shellWord } from "../../protocol/command-line.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { anyLabel, isTerm } from "../../protocol/filter-fields.ts";
+import { jobStates } from "../../protocol/model.ts";
+import { refusesParameter } from "../../protocol/old-messages.ts";
+import { plural } from "../../protocol/text.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
+import {
+  filterOption,
+  filterQuery,
+  labelOption,
+  printPage,
+  sayPart,
+  take,
+} from "../invocation/lists.ts";
+import type { FilterOptions } from "../invocation/lists.ts";
+import {
+  clusterOptions,
+  described,
+  jsonOption,
+  readOptions,
+  someOf,
+  wholeNumber,
+} from "../invocation/options.ts";
+
+const filterHelp = "terms: state:failed !queue:night label.team=x label.*=x error:GROUP created>2h";
+
+function narrowing(command: Command): Command {
+  const ofQueue = command.option("--queue <name>", "jobs in this queue");
+  return filterOption(labelOption(ofQueue, "jobs with this label"), filterHelp);
+}
+
+interface ListOptions extends ReadOptions, FilterOptions {
+  readonly limit: number;
+  readonly oldest?: boolean;
+  readonly children?: boolean;
+}
+
+export function defineList(list: Command, cli: Cli): void {
+  described(list, "List jobs, newest first.", [
+    "skein job list --state running",
+    "skein job list A-1207",
+    "skein job list --state failed --json | jq -r '.items[].id' > ids.txt",
+    "skein job list --filter 'state:failed,cancelled !queue:night created>2h'",
+  ]);
+  jsonOption(list)
+    .argument("[value]", "jobs that have a label with exactly this value")
+    .option("--state <state>", jobStates.join(", "), someOf(...jobStates));
+  readOptions(
+    narrowing(list)
+      .option("--children", "also list the jobs that tasks have submitted")
+      .option("--oldest", "list the oldest first")
+      .option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
+  ).action(async (value: string | undefined, options: ListOptions) => {
+    const { limit } = options;
+    const terms = [filterQuery(options).filter, value !== undefined && isTerm(anyLabel, value)];
+    const filter = terms.filter(Boolean).join(" ");
+    const jobs = lister(await cli.reader(options), options, value !== undefined, cli);
+    const page = await jobs(filter);
+    if (options.json) return printPage(cli, page, "jobs", limit);
+    if (page.total === 0) {
+      const none = options.at ? "No jobs." : "No jobs yet. Try: skein run -- echo hi";
+      const sought = value === undefined ? "" : ` One of its labels must be exactly "${value}".`;
+      cli.say(filter === "" ? none : `No job matches.${sought}`);
+      return sayPart(cli, page, "jobs", limit);
+    }
+    const folds = !options.children && value === undefined;
+    const shown = folds ? await withoutChildren(page, filter, jobs) : page;
+    const { jobTable } = await import("../text/job-table.ts");
+    cli.print(jobTable(shown.items, cli.out, cli.now()));
+    sayPart(cli, shown, "jobs", limit);
+    const folded = page.total - shown.total;
+    if (folded > 0) cli.say(cli.err.dim(`and ${plural(folded, "child", "children")}: --children`));
+  });
+}
+
+type Lister = (filter: string) => Promise<Page<JobView>>;
+
+/** Lists with inputs and errors. The past has none, and a master before 0.7.0 refuses the parameter. */
+function lister(client: Reader, options: ListOptions, seeksValue: boolean, cli: Cli): Lister {
+  const order = options.oldest && { sort: "created" as const };
+  let hasPreviews = options.at === undefined;
+  const jobs: Lister = async (filter) => {
+    const query = { ...(filter !== "" && { filter }), ...order };
+    const preview = hasPreviews && { preview: "true" as const };
+    try {
+      return await take(options.limit, (part) =>
+        client.jobs({ ...query, ...preview, ...part }, { signal: cli.io.signal }),
+      );
+    } catch (error) {
+      if (!hasPreviews || !refusesParameter(error)) throw error;
+      // Such a master would answer that no job has the value.
+      if (seeksValue) throw cannotSeekValue(error);
+      hasPreviews = false;
+      return jobs(filter);
+    }
+  };
+  return jobs;
+}
+
+function cannotSeekValue(cause: unknown): SkeinError {
+  const message = "A master is older than 0.7.0, so it finds a label only by its name.";
+  return new SkeinError("not_yet", message, { hint: "Write --label NAME=VALUE.", cause });
+}
+
+/**
+ * Lists again without children, since one flow could fill the page. If only children match, they were asked
+ * for. An older master never gets the filter, because it has no children.
+ */
+async function withoutChildren(
+  page: Page<JobView>,
+  filter: string,
+  jobs: Lister,
+): Promise<Page<JobView>> {
+  if (!page.items.some(({ childOf }) => childOf)) return page;
+  const others = await jobs(`${filter} child:false`.trimStart());
+  return others.total > 0 ? others : page;
+}
+
+export function defineErrors(errors: Command, cli: Cli): void {
+  const about =
+    "Group the failed jobs by their errors.\n" +
+    "Errors that differ only by numbers, ids and quoted names are one group.";
+  described(errors, about, [
+    "skein job errors",
+    "skein job errors --queue mail --filter 'ended>2h'",
+  ]);
+  clusterOptions(narrowing(jsonOption(errors))).action(
+    async (options: ClusterOptions & FilterOptions) => {
+      const client = await cli.client(options);
+      const query = filterQuery(options);
+      const view = await client.jobErrors(query, { signal: cli.io.signal });
+      const [largest] = view.groups;
+      if (options.json) cli.json(view);
+      else if (!largest) cli.say(query.filter ? "No failed job matches." : "No job has failed.");
+      else {
+        const { errorTable } = await import("../text/job-table.ts");
+        cli.print(errorTable(view, cli.out, cli.now()));
+        const filter = shellWord(`${query.filter ?? ""} ${largest.filter}`.trimStart());
+        cli.sayNext(
+          `${plural(view.total, "job")} failed. For the largest group:`,
+          ["list", `skein job list --filter ${filter}`],
+          ["retry", `skein job retry --filter ${filter}`],
+        );
+      }
+      if (view.partial !== null) cli.say(cli.err.dim(view.partial));
+    },
+  );
+}

@@ -1,0 +1,93 @@
+// The tables of `skein job list` and `skein job errors`.
+
+import type { JobErrorsView, JobView } from "../../client/index.ts";
+import { jobTitle } from "../../protocol/command-line.ts";
+import { errorOf, failureText, inputOf, isSingle } from "../../protocol/summary-text.ts";
+import { ago, between, count, labelText, shortId } from "../../protocol/text.ts";
+import { doneTasks } from "./job-text.ts";
+import { state, table, truncate, type Column } from "./render.ts";
+import { ownText, widthOf, type Style } from "./style.ts";
+
+/** With less room than this beside the other columns, labels and inputs get a line of their own. */
+const detailsMin = 48;
+
+/** In a terminal, what does not fit stands below its job. A pipe gets one line for each job. */
+export function jobTable(jobs: readonly JobView[], style: Style, now: number): string {
+  const main = mainColumns(jobs, style, now);
+  const used = (column: Column<JobView>) => jobs.some((job) => column.cell(job) !== "");
+  const details = detailColumns.filter(used);
+  const error = { title: "ERROR", cell: (job: JobView) => paintedError(job, style) };
+  if (style.width === Infinity) {
+    return table([...main, ...details, ...[error].filter(used)], jobs, style);
+  }
+  const room = style.width - widthOfAll(main, jobs);
+  const isBeside = room >= Math.min(detailsMin, widthOfAll(details, jobs) + 2);
+  const [head = "", ...rows] = table(isBeside ? [...main, ...details] : main, jobs, style).split(
+    "\n",
+  );
+  const lines = jobs.flatMap((job, i) => {
+    const told = isBeside
+      ? ""
+      : details
+          .map(({ cell }) => cell(job))
+          .join("  ")
+          .trim();
+    const below = [told && style.dim(told), error.cell(job)].filter((text) => text !== "");
+    return [
+      rows[i],
+      ...below.map((text) => truncate(`  ${ownText(text, style)}`, style.width, style)),
+    ];
+  });
+  return `${[head, ...lines].join("\n")}\n`;
+}
+
+function mainColumns(jobs: readonly JobView[], style: Style, now: number): Column<JobView>[] {
+  const done = (job: JobView) => `${count(doneTasks(job))}/${count(job.tasks)}`;
+  const failed = ({ counts }: JobView) =>
+    counts.failed > 0 ? style.red(count(counts.failed)) : "";
+  const progress: Column<JobView>[] = [
+    { title: "DONE", cell: (job) => (isSingle(job) ? "" : done(job)), align: "right" },
+    { title: "FAILED", cell: (job) => (isSingle(job) ? "" : failed(job)), align: "right" },
+  ];
+  return [
+    { title: "JOB", cell: (job) => shortId(job.id) },
+    { title: "STATE", cell: (job) => state(job.asks ? "held" : job.state, style) },
+    { title: "TASK", cell: jobTitle, shrinks: true },
+    { title: "QUEUE", cell: (job) => job.queue, shrinks: true },
+    ...(jobs.every(isSingle) ? [] : progress),
+    { title: "TOOK", cell: (job) => between(job.started, job.ended, now), align: "right" },
+    { title: "CREATED", cell: (job) => ago(job.created, now), align: "right" },
+  ];
+}
+
+const detailColumns: readonly Column<JobView>[] = [
+  { title: "LABELS", cell: (job) => labelText(job.labels), shrinks: true },
+  { title: "INPUT", cell: (job) => inputOf(job) ?? "", shrinks: true },
+];
+
+/** A job that has not ended may still get over its error. */
+function paintedError(job: JobView, style: Style): string {
+  const text = errorOf(job);
+  if (text === undefined) return "";
+  return job.ended === null ? style.yellow(text) : style.red(text);
+}
+
+/** The width of a table in which nothing is cut. */
+function widthOfAll(columns: readonly Column<JobView>[], jobs: readonly JobView[]): number {
+  const widest = ({ title, cell }: Column<JobView>) =>
+    jobs.reduce((most, job) => Math.max(most, widthOf(cell(job))), title.length);
+  return columns.reduce((sum, column) => sum + widest(column) + 2, -2);
+}
+
+export function errorTable({ groups }: JobErrorsView, style: Style, now: number): string {
+  return table<JobErrorsView["groups"][number]>(
+    [
+      { title: "JOBS", cell: (group) => count(group.count), align: "right" },
+      { title: "FILTER", cell: (group) => group.filter },
+      { title: "LAST", cell: (group) => ago(group.newest.at, now), align: "right" },
+      { title: "ERROR", cell: failureText, shrinks: true },
+    ],
+    groups,
+    style,
+  );
+}

@@ -1,0 +1,69 @@
+// How the dashboard and the command line show small jobs and the activity of queues.
+
+import type { JobFailure, QueueActivityView } from "./summary-views.ts";
+import { count } from "./text.ts";
+import type { JobView } from "./views.ts";
+import { visibleText, withoutColours } from "./visible-text.ts";
+import { placeholderText } from "./data/command-input.ts";
+
+/** A job of one task has no progress to show. Its labels, input and error tell it from others. */
+export function isSingle(job: Pick<JobView, "tasks" | "open" | "gang">): boolean {
+  return job.tasks === 1 && !job.open && job.gang === undefined;
+}
+
+/** The input of a job of one task, from a list with previews. */
+export function inputOf(job: JobView): string | undefined {
+  const { inputText, kind } = job;
+  if (inputText === undefined || !isSingle(job)) return undefined;
+  return (kind === "command" ? placeholderText(inputText) : undefined) ?? inputText;
+}
+
+/** One line, such as "TypeError: x is not a function". */
+export function failureText({ name, message }: Pick<JobFailure, "name" | "message">): string {
+  const parts = name === null || name === "Error" ? [message || "Error"] : [name, message];
+  return visibleText(withoutColours(parts.filter((part) => part !== "").join(": ")));
+}
+
+/** The error of a job from a list with previews. A job of many tasks also names the task. */
+export function errorOf(job: JobView): string | undefined {
+  const { error } = job;
+  if (!error) return undefined;
+  return isSingle(job) ? failureText(error) : `task ${count(error.task)}: ${failureText(error)}`;
+}
+
+export type QueueActivity = QueueActivityView["items"][number];
+
+export interface Pace {
+  /** Jobs a second in each step. */
+  readonly points: readonly number[];
+  /** Jobs a second in the last two steps, because the last one may have only just begun. */
+  readonly now: number;
+  readonly total: number;
+}
+
+/** `now` is the master's wall clock. */
+export function paceOf(
+  activity: QueueActivity,
+  column: "submitted" | "succeeded" | "failed",
+  now: number,
+): Pace {
+  const { from, stepMs, [column]: jobs } = activity;
+  const last = jobs.length - 1;
+  // The last step is not over. One job in its first second is no peak.
+  const lastMs = Math.min(stepMs, Math.max(stepMs / 2, now - from - last * stepMs));
+  const sum = (some: readonly number[]) => some.reduce((a, b) => a + b, 0);
+  return {
+    points: jobs.map((n, step) => (n * 1_000) / (step === last ? lastMs : stepMs)),
+    now: (sum(jobs.slice(-2)) * 1_000) / (stepMs + lastMs),
+    total: sum(jobs),
+  };
+}
+
+/** "1,200/s", "6/min", "2.5/h". The unit is the shortest in which a job comes. */
+export function paceText(perSecond: number): string {
+  if (perSecond === 0) return "0/s";
+  const [seconds, unit] =
+    perSecond >= 1 ? [1, "s"] : perSecond >= 1 / 60 ? [60, "min"] : [3_600, "h"];
+  const jobs = perSecond * seconds;
+  return `${count(Number(jobs.toFixed(jobs < 10 ? 1 : 0)))}/${unit}`;
+}
