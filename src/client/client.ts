@@ -10,7 +10,7 @@ import { Caller, type CallerOptions } from "./calls.ts";
 import { clusterCalls, type ClusterClient } from "./cluster-calls.ts";
 import { dataCalls, payloadCalls, type DataClient, type PayloadClient } from "./data-calls.ts";
 import type { FirstCall } from "./first-calls.ts";
-import { groupCalls, type GroupClient } from "./group-calls.ts";
+import { groupCalls, type GroupClient } from "./submit-groups.ts";
 import { jobCalls, streamCalls, submitCalls, type JobClient } from "./job-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
 import type { MomentReads, PastReads } from "./past-types.ts";

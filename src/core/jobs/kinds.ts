@@ -55,7 +55,7 @@ function isSame(a: unknown, b: unknown, skipped?: ReadonlySet<string>): boolean 
   const [x, y] = [a as Record<string, unknown>, b as Record<string, unknown>];
   const names = Object.keys(y);
   let at = 0;
-  for (const name in x) {
+  for (const name of Object.keys(x)) {
     if (x[name] === undefined || skipped?.has(name)) continue;
     while (skipped?.has(names[at] ?? "")) at++;
     if (name !== names[at++] || !isSame(x[name], y[name])) return false;
