@@ -3,10 +3,11 @@
 import { encode } from "@msgpack/msgpack";
 import { expect, test } from "vitest";
 import { Cluster } from "../src/core/cluster.fixture.ts";
+import { limits } from "../src/protocol/limits.ts";
 import type { MasterRun } from "../src/protocol/messages.ts";
 import { runProtocol } from "../src/protocol/run-message.ts";
 import { decodeFrame, FrameError } from "../src/worker/sessions/frames.ts";
-import { orderMessages } from "../src/master/workers/orders.ts";
+import { orderBytes, orderMessages } from "../src/master/workers/orders.ts";
 
 const code = { kind: "function", bundle: "a".repeat(64) } as const;
 const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
@@ -38,6 +39,26 @@ test("a message describes each kind once, and means what an older worker is told
     ],
   });
 });
+
+test.each([runProtocol - 1, runProtocol])(
+  "long commands are cut and weighed by their size in protocol %i",
+  (protocol) => {
+    const cluster = new Cluster();
+    cluster.worker("w1", { cpu: 4_000 }, { protocol });
+    const argv = ["echo", "語".repeat(3_000)];
+    const spec = { code: { kind: "command", argv, env: {}, stdin: "none" } } as const;
+    const starts = Array.from({ length: 300 }, () => {
+      return { job: cluster.submit({ spec }).number, first: 0, count: 1, attempt: 1, fence: 9 };
+    });
+    const messages = orderMessages(cluster.state, cluster.workerOf(1), starts, {});
+    expect(messages).toHaveLength(protocol === runProtocol ? 1 : 3);
+    for (const message of messages) {
+      const { length } = encode(message);
+      expect(length).toBeLessThan(1.1 * limits.batchBytesMax);
+      expect(length).toBeLessThan(1.1 * orderBytes(message));
+    }
+  },
+);
 
 test.each<[string, (run: MasterRun) => object]>([
   ["a missing kind", () => ({ kinds: [] })],

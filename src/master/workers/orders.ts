@@ -8,7 +8,7 @@ import type { Job, Kind, State, Worker } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobKind, MasterRun, MasterStart } from "../../protocol/messages.ts";
-import type { RunExtras, RunRecord } from "../../protocol/messages.ts";
+import type { Round, RunExtras, RunRecord } from "../../protocol/messages.ts";
 import { expandRun, runProtocol } from "../../protocol/run-message.ts";
 import { roundOf } from "./rounds.ts";
 import type { Code, Serves } from "../../protocol/model.ts";
@@ -49,22 +49,26 @@ export function orderMessages(
   starts: readonly AssignedRange[],
   { unseal, token }: OrderSecrets,
 ): readonly (MasterRun | MasterStart)[] {
-  const build = info.protocol >= runProtocol ? runMessages : startMessages;
-  return build(state, starts, unseal, token);
+  if (info.protocol < runProtocol) return startMessages(state, starts, unseal, token);
+  return runMessages(state, starts, { unseal, token, isExpanded: false });
 }
 
-export function startMessages(...args: Parameters<typeof runMessages>): MasterStart[] {
-  return runMessages(...args).map((run) =>
+export function startMessages(
+  state: State,
+  starts: readonly AssignedRange[],
+  unseal?: Unseal,
+  token?: string,
+): MasterStart[] {
+  return runMessages(state, starts, { unseal, token, isExpanded: true }).map((run) =>
     expandRun(run, { kind: JSON.parse, labels: JSON.parse }),
   );
 }
 
-/** Each message has up to about 1 MiB. */
+/** Each message has up to about 1 MiB as it is sent. One that is expanded repeats the kind for each job. */
 function runMessages(
   state: State,
   starts: readonly AssignedRange[],
-  unseal = cannotOpen,
-  clusterToken = "",
+  { unseal = cannotOpen, token = "", isExpanded }: OrderSecrets & { readonly isExpanded: boolean },
 ): MasterRun[] {
   const messages: MasterRun[] = [];
   const kinds = new Map<string, number>();
@@ -81,14 +85,13 @@ function runMessages(
     const job = state.jobs.get(start.job);
     if (!job) continue;
     const text = kindText(state, job, unseal);
-    const common = extrasOf(job, start, clusterToken);
+    const common = extrasOf(job, start, token);
     const { number, id, labels } = job;
     for (const { first, count, inputs } of piecesOf(job, start)) {
       let kind = kinds.get(text);
-      if (kind === undefined) {
-        kinds.set(text, (kind = kinds.size));
-        bytes += text.length;
-      }
+      const isRepeated = isExpanded && records.at(-1)?.[1] !== number;
+      if (kind === undefined || isRepeated) bytes += Buffer.byteLength(text);
+      if (kind === undefined) kinds.set(text, (kind = kinds.size));
       const { attempt, fence } = start;
       const suspect = suspectPerSlot(job, first);
       const extras = suspect === undefined ? common : { ...common, suspectPerSlot: suspect };
@@ -113,10 +116,23 @@ function runMessages(
   return messages;
 }
 
-/** About how many bytes a record takes in a frame. */
-export function bytesOf(record: RunRecord): number {
+/** About how many bytes a message takes in a frame. */
+export function orderBytes(message: MasterRun | MasterStart): number {
+  if (message.kind === "run") {
+    const kinds = message.kinds.reduce((sum, text) => sum + Buffer.byteLength(text), 0);
+    return message.records.reduce((sum, record) => sum + bytesOf(record), kinds);
+  }
+  const jobs = Buffer.byteLength(JSON.stringify(message.jobs));
+  return message.ranges.reduce((sum, { inputs, round }) => sum + rangeBytes(inputs, round), jobs);
+}
+
+function bytesOf(record: RunRecord): number {
   const [, , , labels, , , , , inputs, extras] = record;
-  return recordBytes + labels.length + inputs.length + (extras?.round?.hosts.join().length ?? 0);
+  return Buffer.byteLength(labels) + rangeBytes(inputs, extras?.round);
+}
+
+function rangeBytes(inputs: Uint8Array, round: Round | undefined): number {
+  return recordBytes + inputs.length + (round?.hosts.join().length ?? 0);
 }
 
 function kindText(state: State, job: Job, unseal: Unseal): string {

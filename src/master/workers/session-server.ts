@@ -8,7 +8,7 @@ import type { Log } from "../../lib/log.ts";
 import { may } from "../../protocol/access/may.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SentMessage, WorkerMessage } from "../../protocol/messages.ts";
-import { bytesOf } from "./orders.ts";
+import { orderBytes } from "./orders.ts";
 import type { WorkerConnection } from "./session-ports.ts";
 import type { WorkerSessions } from "./sessions.ts";
 import { bearerOf } from "../access/bearer.ts";
@@ -127,15 +127,7 @@ function storedBy(message: WorkerMessage, { isBlob }: SessionServerOptions): rea
 }
 
 function weight(message: SentMessage): number {
-  if (message.kind === "run") {
-    const kinds = message.kinds.reduce((sum, text) => sum + text.length, 256);
-    return message.records.reduce((sum, record) => sum + bytesOf(record), kinds);
-  }
-  if (message.kind === "start")
-    return message.ranges.reduce(
-      (sum, range) => sum + range.inputs.length,
-      1_024 * message.jobs.length,
-    );
+  if (message.kind === "run" || message.kind === "start") return orderBytes(message);
   if (message.kind === "free") return 256 + message.hashes.length;
   if (message.kind === "fetch") return 512 * (message.peers.length + 1);
   return message.kind === "verdict" ? 64 * (message.kill.length + 1) : 256;

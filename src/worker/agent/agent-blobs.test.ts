@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { blob, BlobWorld } from "../data/blobs.fixture.ts";
+import { uploadsMax } from "../slots/executor.ts";
 import { endsIn, jobOf, namesIn, rangeOf, startOf, World } from "./agent.fixture.ts";
 
 /** The worker has one blob, which a result names. No input can be fetched. */
@@ -45,6 +46,20 @@ test.for([1, 2])("while a result is copied, a task of job %i runs and is reporte
   secured?.();
   world.turn();
   expect([endsIn(world.reports()).at(-1), world.agent.attempts.held]).toEqual(["1/0#1 0", 0]);
+});
+
+test("a job does not wait in a slot that is full of another job's results", () => {
+  const world = keeping();
+  world.tell(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, uploadsMax), rangeOf(2, 0, 1)));
+  world.turn();
+  const [first] = world.slots;
+  // A real slot does not exit before its outcomes.
+  if (first) first.stop = () => {};
+  for (let i = 0; i < uploadsMax; i++) {
+    first?.runUntilCopy();
+    world.turn();
+  }
+  expect(world.slots.map(({ queue }) => queue.map(({ job }) => job.number))).toEqual([[], [2]]);
 });
 
 test("an input that is away ends the attempt with no_input, and names the blob (B10)", () => {

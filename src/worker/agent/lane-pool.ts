@@ -79,7 +79,9 @@ export class LanePool {
   idleLane(job: WorkerJob): Lane | undefined {
     if (!this.hasFreeSlot) return undefined;
     let found: Lane | undefined;
-    for (const lane of this.#idle) if (lane.job.slotKey === job.slotKey) found = lane;
+    for (const lane of this.#idle) {
+      if (lane.job.slotKey === job.slotKey && !lane.wouldHoldUp(job)) found = lane;
+    }
     return found;
   }
 
@@ -91,6 +93,7 @@ export class LanePool {
       if (lane.load > laneFull / 2 || lane.movedAt <= movedSince) continue;
       if (lane.job.slotKey !== job.slotKey || !lane.holds || lane.sleeper) continue;
       if (lane.state !== "ready" || lane.dropping || lane.waiting.length > 0) continue;
+      if (lane.wouldHoldUp(job)) continue;
       if (!found || lane.load < found.load) found = lane;
     }
     return found;

@@ -9,7 +9,7 @@ import type { Round } from "../../protocol/messages.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { ResolvedInput } from "../payloads/inputs.ts";
-import type { Slot, SlotAttempt, SlotOutcome } from "../slots/executor.ts";
+import { type Slot, type SlotAttempt, type SlotOutcome, uploadsMax } from "../slots/executor.ts";
 import type { NeedList } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
 
@@ -73,6 +73,11 @@ export class Lane {
       this.#head = 0;
     }
     return this.#given;
+  }
+
+  /** Whether the slot would make this job wait for the copies of another job's results. */
+  wouldHoldUp(job: WorkerJob): boolean {
+    return this.copying.length >= uploadsMax && this.copying.some(({ owner }) => owner !== job);
   }
 
   /** Asks the slot for the attempts that have not started. Many recalls at once share one request. */

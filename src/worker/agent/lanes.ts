@@ -68,6 +68,7 @@ export class SlotLanes {
         onReady: () => this.#ready(lane),
         onOutcomes: (outcomes) => this.#outcomes(lane, outcomes),
         onCopying: (given) => this.#ran(lane, given),
+        onMixedOutput: () => lane.drop(),
         onDropped: (attempts) => this.#dropped(lane, attempts),
         onStarted: (given) => this.#started(lane, given),
         onProgress: (given, percent, message) => options.events.progress(given, percent, message),

@@ -61,6 +61,9 @@ export class Reports {
   readonly #clock: Clock;
   readonly #spool: Spool;
   readonly #pending = new Map<JobNumber, OutcomeItem[]>();
+  /** The entry of `#pending` that was used last. Most outcomes follow one of the same job. */
+  #lastJob: JobNumber | undefined;
+  #lastItems: OutcomeItem[] = [];
   readonly #returned = new RangeList();
   #kept: Kept[] = [];
   #bytes = 0;
@@ -75,9 +78,12 @@ export class Reports {
   }
 
   ended(job: JobNumber, item: OutcomeItem): void {
+    if (job === this.#lastJob) return void this.#lastItems.push(item);
     const pending = this.#pending.get(job);
+    this.#lastJob = job;
+    this.#lastItems = pending ?? [item];
     if (pending) pending.push(item);
-    else this.#pending.set(job, [item]);
+    else this.#pending.set(job, this.#lastItems);
   }
 
   /** Attempts that never started and never will here. */
@@ -137,6 +143,8 @@ export class Reports {
       }
     }
     this.#pending.clear();
+    this.#lastJob = undefined;
+    this.#lastItems = [];
     this.#keepDrafts(drafts, this.#returned.take());
     this.#watch();
   }

@@ -40,6 +40,8 @@ export interface SlotHandlers {
   readonly onOutcomes: (outcomes: readonly SlotOutcome[]) => void;
   /** The attempt has run, and its outcome waits for a copy of its result. The slot can run another. */
   readonly onCopying?: (given: SlotAttempt) => void;
+  /** The slot cannot tell the output of its jobs apart. It asks for a `drop`, and then runs one job at a time. */
+  readonly onMixedOutput?: () => void;
   /** Attempts that the slot gives back without starting them. */
   readonly onDropped: (attempts: readonly SlotAttempt[]) => void;
   /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */
@@ -83,3 +85,6 @@ export interface Slot {
 export interface Executor {
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot;
 }
+
+/** A slot starts nothing while this many results wait to be stored. More could fill the disk. */
+export const uploadsMax = 4;

@@ -25,6 +25,8 @@ const acts = {
   fills: () => { for (const all = []; ; ) all.push(new Array(1e6).fill(1.5)); },
 };
 export const t = task("t", (act, ctx) => acts[act](ctx), { setup: async () => void setups++ });
+const block = (ms) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+export const slow = task("slow", () => block(20), { setup: () => block(1_500) });
 export const u = task("u", () => 1, { setup: () => { if (setups++ === 0) throw new Error("no database"); } });
 `;
 
@@ -137,6 +139,11 @@ describe("a shared slot", () => {
     await trial.until(() => trial.exit !== undefined);
     expect(reasons(trial)).toEqual(["succeeded", "succeeded", "slot_died", "slot_died"]);
     expect([trial.takes.at(-1), trial.exit]).toEqual([false, expect.stringContaining("blocked")]);
+  });
+
+  test("is not killed for the time for which a setup has blocked it", async () => {
+    await using trial = await ready(sharing({ job: { task: "slow" }, executor: { clock: fast } }));
+    expect((await trial.one()).reason).toBe("succeeded");
   });
 
   test("is recycled without a deadline", async () => {

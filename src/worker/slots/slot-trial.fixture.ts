@@ -63,6 +63,8 @@ export class Trial {
   readonly payloads = new Map<string, Buffer>();
   exit: string | undefined;
   ready = false;
+  /** The slot has asked for a drop, because it cannot tell the output of its jobs apart. */
+  isMixed = false;
   slot: ProcessSlot;
 
   constructor(options: TrialOptions) {
@@ -106,6 +108,10 @@ export class Trial {
       onDropped: (attempts) => {
         this.dropped.push(...attempts);
         for (const { task } of attempts) this.events.push(`dropped ${task}`);
+      },
+      onMixedOutput: () => {
+        this.isMixed = true;
+        this.slot.drop();
       },
       onStarted: ({ task }) => this.started.push(task),
       onProgress: ({ task }, percent, message) => this.progress.push({ task, percent, message }),

@@ -56,24 +56,30 @@ export function attemptsIn(message: SlotGive, told: SlotJob | undefined): Runner
   const { buffer, byteOffset, length } = message.inputs;
   const lines = Buffer.from(buffer, byteOffset, length).toString("utf8").split("\n");
   const jobs = told ? jobsOf(message, told) : [];
-  const isAmongJobs = jobs[0] !== jobs.at(-1);
-  return jobs.map((job, i) => ({
-    seq: message.first + i,
-    job,
-    isAmongJobs,
-    task: message.tasks[i] ?? 0,
-    attempt: message.attempts[i] ?? 0,
-    fence: message.fences[i] ?? 0,
-    input: lines[i] ?? "",
-    pass: message.passes?.[i],
-    startedAt: 0,
-    abort: undefined,
-    onAbort: undefined,
-    trace: undefined,
-    round: message.round,
-    member: undefined,
-    skein: undefined,
-  }));
+  const isAmongJobs = jobs.length > 1;
+  const attempts: RunnerAttempt[] = [];
+  for (const [job, count] of jobs) {
+    for (let i = attempts.length, end = i + count; i < end; i++) {
+      attempts.push({
+        seq: message.first + i,
+        job,
+        isAmongJobs,
+        task: message.tasks[i] ?? 0,
+        attempt: message.attempts[i] ?? 0,
+        fence: message.fences[i] ?? 0,
+        input: lines[i] ?? "",
+        pass: message.passes?.[i],
+        startedAt: 0,
+        abort: undefined,
+        onAbort: undefined,
+        trace: undefined,
+        round: message.round,
+        member: undefined,
+        skein: undefined,
+      });
+    }
+  }
+  return attempts;
 }
 
 /** The attempt's way to the masters. `skeinOf(host, attempt).client()` is a client with its pass. */

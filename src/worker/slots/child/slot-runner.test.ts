@@ -3,10 +3,10 @@ import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { SlotFrameReader } from "../shared/frames.ts";
 import { cell, phase, decodeRows, RowBuffer } from "../shared/rows.ts";
-import { FunctionPerformer } from "./slot-function.ts";
+import { FunctionPerformer, type PreparedTasks } from "./slot-function.ts";
 import { SlotOutbox } from "./slot-outbox.ts";
 import { Runner } from "./slot-runner.ts";
 import type { FromSlot, SlotJob } from "../shared/wire.ts";
@@ -59,6 +59,24 @@ test("a slot obeys the drop of a worker before 0.7.0, which names no jobs in its
   expect((await rows(3)).map(({ seq }) => seq)).toEqual([1, 3, 4]);
 });
 
+test("the outcomes of jobs that yield to each other still share their messages", async () => {
+  const { runner, rows, said, buffer } = slot("nothing");
+  stageOf();
+  const tasks = Array.from({ length: 200 }, (_, i) => i);
+  const jobs = JSON.stringify(tasks.map((i) => [1, String(i), "t", {}, [], null]));
+  const writes = vi.spyOn(said, "write");
+  // This process has no file for rows, and no time passes, so only the yields could cause a write.
+  vi.spyOn(buffer, "save").mockReturnValue(true);
+  const now = vi.spyOn(performance, "now").mockReturnValue(1);
+  onTestFinished(() => now.mockRestore());
+  runner.give({
+    ...{ kind: "give", first: 1, tasks, attempts: tasks, fences: tasks, jobs },
+    inputs: Buffer.from('"async"\n'.repeat(200)),
+  });
+  await rows(200);
+  expect(writes.mock.calls.length).toBeLessThan(10);
+});
+
 function stageOf(): Stage {
   const ran: unknown[] = [];
   let began: () => void = () => {};
@@ -78,19 +96,26 @@ function slot(awaited: string) {
   writeFileSync(
     file,
     `export const t = { [Symbol.for("skein.task")]: true, name: "t", ${setup} ${input}
-      run: (value) => { stage.ran.push(value); return value; } };`,
+      run: (value) => { stage.ran.push(value); return value === "async" ? Promise.resolve(value) : value; } };`,
   );
   const said = new PassThrough();
   const buffer = new RowBuffer();
+  const prepared: PreparedTasks = new Map();
   // The outbox only writes to the socket.
   const outbox = new SlotOutbox(said as unknown as Socket, buffer);
   const runner = new Runner(outbox, buffer, {
     wake: () => {},
     between: () => {},
-    performerOf: (job, of) => new FunctionPerformer(job, file, of, new Map()),
+    performerOf: (job, of) => new FunctionPerformer(job, file, of, prepared),
   });
   runner.serve(job(file));
-  return { runner, cells: buffer.cells, rows: (count: number) => rowsOf(said, count) };
+  return {
+    runner,
+    said,
+    buffer,
+    cells: buffer.cells,
+    rows: (count: number) => rowsOf(said, count),
+  };
 }
 
 function job(file: string): SlotJob {

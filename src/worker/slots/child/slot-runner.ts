@@ -2,7 +2,8 @@
 //
 // - Every attempt leaves as a row, a value, outputs, or in `dropped`.
 // - The outcomes of one job are saved before the next job starts, so a crash is never blamed on another job.
-// - A synchronous attempt needs no promise, timer, or message of its own.
+// - The loop yields between two jobs, so the promises that one has left behind do not run as the other.
+// - Within a job, a synchronous attempt needs no promise, timer, or message of its own.
 // - The loop yields at least every 5 ms unless user code blocks it, so drops and cancels are seen between
 //   short tasks.
 
@@ -54,6 +55,8 @@ export class Runner implements AttemptHost {
   /** The job of the attempt that started last, and what runs it. */
   #job: SlotJob | undefined;
   #performer: AttemptPerformer | undefined;
+  /** The id of the job that may start without a handover. */
+  #admitted: string | undefined;
   #queue: RunnerAttempt[] = [];
   #head = 0;
   #running: RunnerAttempt | undefined;
@@ -221,10 +224,12 @@ export class Runner implements AttemptHost {
       if (this.#closed) break;
       const attempt = this.#queue[this.#head];
       if (!attempt) break;
+      if (attempt.job.job !== (this.#admitted ??= attempt.job.job)) {
+        this.#handOver(attempt.job.job);
+        break;
+      }
       if (this.outbox.holdsOutput) {
-        // The next task may block this thread or crash it, while the last outcome waits behind that output.
-        Atomics.store(this.#cells, cell.seq, 0);
-        this.#runSoon((go) => this.outbox.onceWritten(go));
+        this.#runOnceWritten();
         break;
       }
       if (this.#now >= this.#turnEndsAt) {
@@ -250,17 +255,29 @@ export class Runner implements AttemptHost {
     this.#betweenAt = this.#now + betweenMs;
   }
 
+  /** Lets the last job finish what it has left, and gets its outcomes out of this process. */
+  #handOver(job: string): void {
+    this.#admitted = job;
+    this.outbox.save();
+    if (this.outbox.backlog > 0) this.#runOnceWritten();
+    else this.#runSoon();
+  }
+
+  /** The next task may block this thread or crash it, while an outcome waits for room in the pipe. */
+  #runOnceWritten(): void {
+    Atomics.store(this.#cells, cell.seq, 0);
+    this.#runSoon((go) => this.outbox.onceWritten(go));
+  }
+
   #start(attempt: RunnerAttempt): void {
     if (attempt.job !== this.#job) {
-      if (attempt.job.job !== this.#job?.job) this.outbox.save();
       this.#job = attempt.job;
       this.#performer = this.#performerOf(attempt.job, this);
-      this.#now = performance.now();
     }
     this.#running = attempt;
     attempt.startedAt = this.#now;
-    // Reset the phase, in case the previous attempt ended during setup.
-    this.enter(phase.run);
+    // The previous attempt may have ended during setup. Only this thread writes the cell, so a plain read is enough.
+    if (this.#cells[cell.phase] !== phase.run) this.enter(phase.run);
     if (this.#rows.watch(attempt.seq)) this.#wake();
     if (attempt.round) void this.#startMember(attempt, attempt.round);
     else this.#performer?.perform(attempt);
@@ -300,7 +317,8 @@ export class Runner implements AttemptHost {
     this.#flushScheduled = true;
     setImmediate(() => {
       this.#flushScheduled = false;
-      this.outbox.flush();
+      // If the loop is about to go on, the rows share a message with those of the next job.
+      if (!this.#runScheduled) this.outbox.flush();
     });
   }
 }

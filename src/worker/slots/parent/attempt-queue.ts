@@ -69,6 +69,8 @@ export class AttemptQueue {
   #ended = 0;
   /** The moving average of run times. Undefined until an attempt has ended. */
   #micros: number | undefined;
+  /** The names of the tasks that have run here. */
+  readonly #tried = new Set<string>();
   /** The attempt that ended last. Late output is attributed to it. */
   last: SentAttempt | undefined;
 
@@ -94,6 +96,12 @@ export class AttemptQueue {
   get head(): SentAttempt | undefined {
     while (this.#sent[this.#sentHead]?.done) this.#sentHead++;
     return this.#sent[this.#sentHead];
+  }
+
+  /** Whether the process has unfinished attempts of several jobs. */
+  get isMixed(): boolean {
+    const id = this.head?.job.id;
+    return this.#findOpen(({ job }) => job.id !== id) !== undefined;
   }
 
   give(attempts: readonly SlotAttempt[]): void {
@@ -125,14 +133,13 @@ export class AttemptQueue {
 
   /**
    * The attempts to send now, or none if the process has enough. With `isOneJob`, the process never has
-   * attempts of two jobs.
+   * attempts of two jobs. Neither has it while a task runs for the first time, which shows how that task prints.
    */
   next(isOneJob = false): readonly SentAttempt[] {
     const window = this.#window();
     // Refill half a window at a time. One message per attempt would cost more than short tasks do.
     if (this.heldCount === 0 || this.#open > window / 2) return [];
-    const only = isOneJob ? (this.head ?? this.#held[this.#heldHead])?.job.id : undefined;
-    const count = this.#countThatFits(window - this.#open, only);
+    const count = this.#countThatFits(window - this.#open, isOneJob);
     const taken = this.#held.slice(this.#heldHead, this.#heldHead + count);
     this.#heldHead += count;
     if (this.#heldHead === this.#held.length) {
@@ -151,6 +158,7 @@ export class AttemptQueue {
     this.#open--;
     this.#ended++;
     if (micros !== undefined) {
+      if (entry.job !== this.last?.job) this.#tried.add(entry.job.task);
       this.last = entry;
       // Favor recent runs, because the first runs of cold code are not typical. One long run among many
       // short ones must not shrink the window for long.
@@ -185,12 +193,16 @@ export class AttemptQueue {
     return Math.min(windowMax, Math.max(1, Math.floor(windowMicros / Math.max(1, this.#micros))));
   }
 
-  #countThatFits(countMax: number, only: string | undefined): number {
+  #countThatFits(countMax: number, isOneJob: boolean): number {
+    const first = (this.head ?? this.#held[this.#heldHead])?.job;
+    if (!first) return 0;
+    const mayMix = !isOneJob && this.#tried.has(first.task);
     let bytes = 0;
     let count = 0;
     while (count < countMax) {
       const attempt = this.#held[this.#heldHead + count];
-      if (!attempt || (only !== undefined && attempt.job.id !== only)) break;
+      if (!attempt) break;
+      if (attempt.job.id !== first.id && !(mayMix && this.#tried.has(attempt.job.task))) break;
       bytes += attempt.input.length + 1;
       if (count > 0 && bytes > frameBytesMax) break;
       count++;

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason } from "../../../protocol/model.ts";

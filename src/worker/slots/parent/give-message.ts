@@ -61,13 +61,13 @@ function copyLine(input: Uint8Array, into: Uint8Array, offset: number): void {
 
 function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
   const jobs: GivenJob[] = [];
-  let count = 0;
-  sent.forEach(({ job }, i) => {
-    count++;
-    if (sent[i + 1]?.job.id === job.id) return;
-    jobs.push([count, job.id, job.task, job.labels, job.finalErrors, job.traceparent ?? null]);
-    count = 0;
-  });
+  let at = 0;
+  for (let job = sent[0]?.job; job; job = sent[at]?.job) {
+    const { id, task, labels, finalErrors, traceparent = null } = job;
+    const from = at;
+    while (sent[at]?.job.id === id) at++;
+    jobs.push([at - from, id, task, labels, finalErrors, traceparent]);
+  }
   return jobs;
 }
 

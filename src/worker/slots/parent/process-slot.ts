@@ -10,6 +10,7 @@
 
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
+import { uploadsMax } from "../executor.ts";
 import type { Row } from "../shared/rows.ts";
 import type { FromSlot, SlotCode } from "../shared/wire.ts";
 import { AttemptQueue, cancelVerdict, type SentAttempt } from "./attempt-queue.ts";
@@ -22,9 +23,6 @@ import type { ChildExit } from "./slot-child.ts";
 import { SlotKiller } from "./slot-killer.ts";
 import { SlotProcess, stopMs, type Stream } from "./slot-process.ts";
 import type { Passes, SlotSupport } from "./slot-support.ts";
-
-/** The limit on results waiting for upload. More could fill the disk while no master takes them. */
-const uploadsMax = 4;
 
 export class ProcessSlot implements Slot {
   readonly id: number;
@@ -229,7 +227,10 @@ export class ProcessSlot implements Slot {
   /** Output that bypassed the capture is attributed to the running attempt, or to the last one. */
   #onRaw(stream: Stream, bytes: Uint8Array): void {
     const entry = this.#queue.head ?? this.#queue.last;
-    this.#printsRaw ||= entry !== undefined;
+    if (entry && !this.#printsRaw) {
+      this.#printsRaw = true;
+      if (this.#queue.isMixed) this.#handlers.onMixedOutput?.();
+    }
     if (entry) return this.#print(entry, stream, bytes);
     const text = Buffer.from(bytes).toString("utf8").trimEnd();
     this.#support.log.debug("a slot printed before it had work", { slot: this.id, text });

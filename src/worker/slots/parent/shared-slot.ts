@@ -204,12 +204,13 @@ export class SharedSlot implements Slot {
       case "interrupted":
         return this.#open.forEach((entry) => (entry.interrupted = true));
       case "pong":
-        this.#loop.answered();
-        return this.#sayTaking();
+        return this.#onResponsive();
       case "preparing":
         return this.#timeouts.preparing(message.name, message.phase);
       case "prepared":
-        return this.#timeouts.prepared(message.name, message.isReady);
+        this.#timeouts.prepared(message.name, message.isReady);
+        // The time for which a module or a `setup` has blocked the loop does not count against the attempts.
+        return this.#onResponsive();
       case "unfit":
       case "leaving":
         return this.#retire(message.reason);
@@ -326,6 +327,11 @@ export class SharedSlot implements Slot {
 
   get #isBlocked(): boolean {
     return this.#loop.silentMs >= limits.blockedMs;
+  }
+
+  #onResponsive(): void {
+    this.#loop.answered();
+    this.#sayTaking();
   }
 
   #onTick(): boolean {

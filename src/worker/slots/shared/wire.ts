@@ -58,11 +58,11 @@ export type GivenJob = readonly [
   traceparent: string | null,
 ];
 
-/** The job of each attempt in a message. `last` is the last `job` message. */
-export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): SlotJob[] {
-  if (jobs === undefined) return tasks.map(() => last);
+/** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
+export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, number][] {
+  if (jobs === undefined) return [[last, tasks.length]];
   const { code, worker } = last;
-  const all: SlotJob[] = [];
+  const all: [SlotJob, number][] = [];
   // The worker wrote this text.
   for (const [count, id, name, labels, finalErrors, trace] of JSON.parse(jobs) as GivenJob[]) {
     const traceparent = trace ?? undefined;
@@ -76,7 +76,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): SlotJob[] {
       worker,
       traceparent,
     } as const;
-    for (let i = 0; i < count; i++) all.push(job);
+    all.push([job, count]);
   }
   return all;
 }
