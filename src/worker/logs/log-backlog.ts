@@ -55,6 +55,11 @@ export interface PushBody {
   readonly done: () => void;
 }
 
+export interface FilesBody extends PushBody {
+  /** A scan has found one of its logs, which is therefore pushed from its beginning. */
+  readonly hasAgain: boolean;
+}
+
 const scanFilesMax = 500;
 const filePattern = /^(\d{1,10})\.(\d{1,10})\.(?:log|parts)$/;
 
@@ -125,11 +130,12 @@ export class LogBacklog implements LogSink {
   }
 
   /** Undefined when there is nothing to push now. */
-  async next(bytesMax: number = limits.logPushBytesMax): Promise<PushBody | undefined> {
+  async next(bytesMax: number = limits.logPushBytesMax): Promise<FilesBody | undefined> {
     if (this.#waiting.size === 0) await this.#continueScan();
     const pieces: Uint8Array[] = [];
     const done: (() => void)[] = [];
     let room = bytesMax;
+    let hasAgain = false;
     // With only a few logs, each gets a larger share so that the body is full.
     const share = Math.max(pieceBytesMax, Math.floor(room / this.#waiting.size) - 128);
     for (const [key, log] of [...firsts(this.#waiting)]) {
@@ -143,9 +149,10 @@ export class LogBacklog implements LogSink {
       pieces.push(cut.piece);
       done.push(() => this.#pushed(key, log, cut.to, cut.place, cut.ends));
       room -= cut.piece.length;
+      hasAgain ||= log.again;
     }
     if (pieces.length === 0) return undefined;
-    return { bytes: Buffer.concat(pieces), done: () => done.forEach((fire) => fire()) };
+    return { bytes: Buffer.concat(pieces), done: () => done.forEach((fire) => fire()), hasAgain };
   }
 
   async #cut(log: Waiting, room: number) {

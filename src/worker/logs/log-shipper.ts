@@ -6,6 +6,8 @@
 //   one standby.
 // - Short logs go first, as they lie in their segments. A long log has its beginning there too, so the output
 //   in files goes only with a body that leaves nothing behind in the segments.
+// - A file that a scan has found repeats that beginning. A master drops only what it had before a body, so such a
+//   file goes in a body of its own, right after the short logs.
 // - Approximate progress is saved to disk, so a restarted worker pushes the rest.
 
 import { readFile } from "node:fs/promises";
@@ -42,6 +44,8 @@ const shortRoomBytes = limits.logPushBytesMax / 4;
 interface Body extends PushBody {
   /** More output is waiting that did not fit. */
   readonly isFull: boolean;
+  /** It goes next, so that a steady flow of short logs cannot hold it up. */
+  readonly following?: Body | undefined;
 }
 
 export class LogShipper {
@@ -154,7 +158,7 @@ export class LogShipper {
     }
     this.#tries = 0;
     if (stored === 0) this.#o.log.warn("the masters rejected task output", { why: refused });
-    this.#body = undefined;
+    this.#body = body.following;
     body.done();
     if (this.#o.clock.now() - this.#notedAt > noteMs) await this.#note();
     const { length } = body.bytes;
@@ -172,15 +176,17 @@ export class LogShipper {
     const room = limits.logPushBytesMax - (cut?.bytes.length ?? 0);
     const appends = this.#appends.all;
     const short = await segments.piecesFrom(this.#place, room);
-    const long = short.isAll ? cut : undefined;
+    const isApart = cut?.hasAgain && short.bytes.length > 0;
+    const long = short.isAll && !isApart ? cut : undefined;
+    const following = short.isAll && isApart ? { ...cut, isFull: true } : undefined;
     const done = () => {
       this.#place = short.next;
       if (short.isAll) this.#appends.pushed = appends;
       long?.done();
     };
     const bytes = long ? Buffer.concat([short.bytes, long.bytes]) : short.bytes;
-    const isFull = !short.isAll || bytes.length > limits.logPushBytesMax / 2;
-    if (bytes.length > 0) return { bytes, done, isFull };
+    const isFull = isApart || !short.isAll || bytes.length > limits.logPushBytesMax / 2;
+    if (bytes.length > 0) return { bytes, done, isFull, following };
     done();
     return undefined;
   }
