@@ -224,7 +224,15 @@ function fittingIn(state: State, terms: readonly Term[], states: readonly JobSta
 
 /** Whether a job in the state matches the terms, none of which is about `state`. */
 export function fitsTerms(job: Job, terms: readonly Term[]): boolean {
-  return holds(terms, (field) => valueOf(job, field));
+  return terms.every((term) =>
+    lacksLabel(job, term) ? term.not : holds([term], (field) => valueOf(job, field)),
+  );
+}
+
+/** Rules out most jobs without parsing their labels, which would hold up the loop when millions wait. */
+function lacksLabel({ labels }: Job, term: Term): boolean {
+  if (term.kind !== "is" || !term.field.startsWith(labelPrefix)) return false;
+  return !term.values.some((value) => labels.includes(JSON.stringify(value)));
 }
 
 function valueOf(job: Job, field: string): FieldValue {

@@ -69,6 +69,15 @@ test("a label's value finds jobs without the label's name", async () => {
   expect(await listed("!label.*=b,c,d,e")).toEqual([jobs["f"], jobs["a"]]);
 });
 
+test("a waiting job is found by its label's value, whatever that looks like, and not by its name", async () => {
+  const value = 'ä "b"\\';
+  const odd = await world.submit([null], {}, { labels: { a: value }, delayMs: 3_600_000 });
+  const waiting = (filter: string) => listed(`${filter} queue:default state:waiting`);
+  expect(await waiting(`label.a=x,${JSON.stringify(value)}`)).toEqual([odd]);
+  expect(await waiting(`!label.a=${JSON.stringify(value)}`)).toEqual([jobs["f"]]);
+  expect([await waiting("label.*=a"), await waiting("!label.*=a")]).toEqual([[jobs["f"]], [odd]]);
+});
+
 test.each(["", "queue:mail", "label.*=a", "state:failed,waiting", "asks:false", "asks:true"])(
   "the counts for the filter '%s' are the totals of its lists",
   async (filter) => {
