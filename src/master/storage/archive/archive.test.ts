@@ -47,7 +47,7 @@ describe.each([
 type Step =
   | { kind: "batch"; events: ArchiveEvent[] }
   | { kind: "reopen" }
-  | { kind: "prune"; bytesMax: number; rowsMax?: number }
+  | { kind: "prune"; bytesMax: number; retiredBytesMin?: number; rowsMax?: number }
   | { kind: "jobs"; query: JobsQuery }
   | { kind: "results"; job: number; from: number; count: number; bytesMax: number }
   | { kind: "task"; job: number; task: number }
@@ -102,6 +102,7 @@ const stepsArbitrary = fc.array(
       arbitrary: fc.record({
         kind: fc.constant("prune" as const),
         bytesMax: fc.integer({ min: 0, max: 3000 }),
+        retiredBytesMin: fc.constantFrom(0, 0, 500, 1_500),
       }),
     },
     {

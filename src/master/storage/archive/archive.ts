@@ -414,6 +414,8 @@ export interface PruneQuery {
   readonly endedBefore?: number;
   /** Deletes further retired jobs, earliest end first, until the archive is no larger than this. */
   readonly bytesMax?: number;
+  /** Retired jobs keep this much room, even if the other jobs then take the archive above `bytesMax`. */
+  readonly retiredBytesMin?: number;
 }
 
 export interface Pruned {

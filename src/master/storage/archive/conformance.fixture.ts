@@ -394,6 +394,15 @@ export const archiveCases: readonly ArchiveCase[] = [
     },
   },
   {
+    name: "a worker's attempts include one that was added just before the read",
+    async run({ open }) {
+      const archive = await open();
+      archive.add(1, 10, [jobEvent(1), outcomesEvent(1, 0, [outcome(0)])]);
+      const { items } = await archive.endedAttempts({ of: { worker: "w1" }, terms: [], limit: 9 });
+      equal(items.length, 1);
+    },
+  },
+  {
     name: "pruning takes retired jobs, those that ended first, with all that belongs to them",
     async run({ open }) {
       const archive = await open();

@@ -34,7 +34,7 @@ import type {
 import type { JobsPage, JobsQuery, Pruned, PruneQuery, RecordedBlock } from "./archive.ts";
 import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRecord } from "./archive.ts";
 import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
-import { bytesOfJob, decodeJob, encodeJob, type JobFacts } from "./job-json.ts";
+import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob, type JobFacts } from "./job-json.ts";
 import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
 import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
 import { isTrait, traitsOf } from "./job-traits.ts";
@@ -148,7 +148,8 @@ export class MemoryArchive implements Archive {
         const { id, queue, labels, task, by } = decodeJob(json);
         const fixed = { number, id, queue, labels, task, by, created: facts.created };
         const row = { ...fixed, state: null, ended: null, endedIndex: null, retired: false, json };
-        this.#jobs.set(number, { row, facts, bytes: bytesOfJob(facts) });
+        const bytes = bytesOfJob(facts) + (event.allNew ? 0 : bytesOfOldJob(facts));
+        this.#jobs.set(number, { row, facts, bytes });
         this.#happened.push({ queue, wall, what: "submitted" });
         return;
       }
@@ -397,15 +398,18 @@ export class MemoryArchive implements Archive {
     return activityOf(query, steps, new Map(await Promise.all(totals)));
   }
 
-  async prune({ endedBefore, bytesMax, rowsMax }: PruneQuery): Promise<Pruned> {
+  async prune(query: PruneQuery): Promise<Pruned> {
+    const { endedBefore, bytesMax = Infinity, retiredBytesMin = 0, rowsMax } = query;
     if (rowsMax !== undefined) this.#timeline.prune(rowsMax);
     const [jobs, bytes] = [this.#jobs.size, this.#bytes()];
     const retired = [...this.#jobs.values()]
       .filter(({ row }) => row.retired)
       .sort((a, b) => (a.row.ended ?? 0) - (b.row.ended ?? 0) || a.row.number - b.row.number);
+    const unretired = [...this.#jobs.values()].filter(({ row }) => !row.retired);
+    const floor = unretired.reduce((sum, job) => sum + job.bytes, retiredBytesMin);
     for (const { row } of retired) {
       const old = endedBefore !== undefined && (row.ended ?? 0) < endedBefore;
-      const much = bytesMax !== undefined && this.#bytes() > bytesMax;
+      const much = this.#bytes() > Math.max(bytesMax, floor);
       if (!old && !much) break;
       this.#drop(row.number);
       this.#disk.pruned.add(row.number);

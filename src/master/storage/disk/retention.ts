@@ -27,6 +27,11 @@ export interface RetentionOptions {
 const everyMs = 10 * 60_000;
 /** A busy cluster adds a gigabyte of jobs in ten minutes, so jobs are pruned more often than the rest. */
 const jobsEveryMs = 5_000;
+/**
+ * The share of the archive's size that retired jobs always keep. A large running job cannot be pruned, and would
+ * otherwise push out every other job before its result is read.
+ */
+const retiredShare = 1 / 4;
 /** An upload becomes an orphan when it has been neither named nor requested for this long. */
 const orphanMs = 60 * 60_000;
 /** The most hashes in one entry. */
@@ -76,7 +81,9 @@ export class MasterRetention {
   async #prune(more: Pick<PruneQuery, "rowsMax">): Promise<void> {
     const { archive, archiveBytesMax: bytesMax, retentionClock } = this.#options;
     const endedBefore = retentionClock.wall() - limits.archiveMs;
-    const { jobs, bytes } = await archive.prune({ endedBefore, bytesMax, ...more });
+    const retiredBytesMin = bytesMax * retiredShare;
+    const query = { endedBefore, bytesMax, retiredBytesMin, ...more };
+    const { jobs, bytes } = await archive.prune(query);
     this.#pruned.jobs += jobs;
     this.#pruned.bytes += bytes;
   }

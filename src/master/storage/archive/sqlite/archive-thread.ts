@@ -108,15 +108,14 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     return timeline.after(after, limit, added);
   },
   timeline: (query) => readable().store.timeline.page(query),
-  endedAttempts: (query) => readable().reads.endedAttempts(query),
+  endedAttempts: (query) => withJobsWritten().reads.endedAttempts(query),
   job: (ref) =>
     typeof ref === "number"
       ? readable().store.jobs.byNumber(ref)
       : withJobsWritten().store.jobs.byPrefix(ref),
   async jobs(query) {
     const { lists, store } = await withAllJobs();
-    const { numbers, total } = await lists.page(query);
-    return { items: numbers.flatMap((number) => store.jobs.byNumber(number)), total };
+    return lists.page(query, (numbers) => numbers.flatMap((job) => store.jobs.byNumber(job)));
   },
   endedBy: (worker, ids) => withJobsWritten().store.jobs.endedBy(worker, ids),
   jobCounts: async (terms) => (await withAllJobs()).lists.counts(terms),
@@ -127,9 +126,9 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   async jobErrors(terms, lookMax) {
     const { lists, reads } = await withAllJobs();
     const query = { terms, limit: lookMax, order: "newest", states: ["failed"] } as const;
-    const { numbers, total } = await lists.page(query);
-    const groups = errorGroupsOf(lists.errors(numbers), (job) => reads.failures(job));
-    return { groups, looked: numbers.length, total };
+    const { items, total } = await lists.page(query, (numbers) => lists.errors(numbers));
+    const groups = errorGroupsOf(items, (job) => reads.failures(job));
+    return { groups, looked: items.length, total };
   },
   async queueActivity(query) {
     const { lists, store } = await withAllJobs();

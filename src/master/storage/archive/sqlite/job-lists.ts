@@ -13,8 +13,8 @@ import { JobFilter } from "./job-filter.ts";
 import { spanJobs, type JobHashes, type Span } from "./job-hashes.ts";
 import { storedStates } from "./job-row.ts";
 
-export interface NumbersPage {
-  readonly numbers: readonly number[];
+export interface Page<Item> {
+  readonly items: readonly Item[];
   readonly total: number;
 }
 
@@ -38,7 +38,14 @@ export class JobLists {
     this.#pause = pause;
   }
 
-  async page({ limit, order, beyond, states, terms }: JobsQuery): Promise<NumbersPage> {
+  /**
+   * `read` gets jobs as soon as they are found. After a pause they may be pruned, and callers take a page that is
+   * not full for the last one.
+   */
+  async page<Item>(
+    { limit, order, beyond, states, terms }: JobsQuery,
+    read: (numbers: readonly number[]) => readonly Item[],
+  ): Promise<Page<Item>> {
     const filter = new JobFilter(terms);
     const wanted = [...new Set(states ?? storedStates)].map((state) => storedStates.indexOf(state));
     const totalOf = (counts: Counts) =>
@@ -53,18 +60,18 @@ export class JobLists {
     );
     if (filter.inSpan === undefined) {
       const total = totalOf(this.#ofGroups(filter));
-      return { numbers: total > 0 ? select({ $from: from, $limit: limit }).flat() : [], total };
+      return { items: total > 0 ? read(select({ $from: from, $limit: limit }).flat()) : [], total };
     }
-    let numbers: number[] = [];
+    let items: Item[] = [];
     let total = 0;
     await this.#eachSpan(terms, filter, isNewest, (span, counts) => {
       total += totalOf(counts);
       const isPassed = isNewest ? span * spanJobs >= from : (span + 1) * spanJobs <= from;
-      if (totalOf(counts) === 0 || isPassed || numbers.length >= limit) return;
-      const more = select({ $span: span, $from: from, $limit: limit - numbers.length });
-      numbers = [...numbers, ...more.flat()];
+      if (totalOf(counts) === 0 || isPassed || items.length >= limit) return;
+      const more = select({ $span: span, $from: from, $limit: limit - items.length });
+      items = [...items, ...read(more.flat())];
     });
-    return { numbers, total };
+    return { items, total };
   }
 
   async counts(terms: readonly Term[]): Promise<JobCounts> {

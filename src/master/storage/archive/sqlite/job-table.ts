@@ -10,7 +10,7 @@ import type { JobSpec, Labels } from "../../../../protocol/model.ts";
 import type { Agreed, InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
 import type { OutcomesRecorded, PruneQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
-import { encodeJob, type JobFacts } from "../job-json.ts";
+import { bytesOfOldJob, encodeJob, type JobFacts } from "../job-json.ts";
 import { ownOfStored, ownTraits } from "../job-traits.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-maker.ts";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
@@ -37,7 +37,7 @@ type GroupsOfKind = Readonly<Record<"child" | "other", string>>;
 // oxfmt-ignore
 type Doomed = [
   number: number, group: number, kind: number | null, state: number, ended: number, bytes: number,
-  spilled: number,
+  spilled: number, retired: number,
 ];
 
 /** A first part or block of up to this size is stored in the job's row. Larger ones would slow down scans. */
@@ -61,6 +61,8 @@ export class JobTable implements JobsKnown {
   #highestWritten = 0;
   /** The size of all jobs and their kinds. */
   bytes = 0;
+  /** The part of `bytes` that cannot be pruned, without kinds. */
+  #unretiredBytes = 0;
   /** The latest end of a pruned job. */
   prunedUntil = 0;
   /** The old jobs below this number have their narrow rows. */
@@ -79,7 +81,9 @@ export class JobTable implements JobsKnown {
 
   create({ job, facts, allNew }: JobAdded, wall: number): void {
     if (allNew) this.#old.giveUp();
-    if (!this.#change(job)) this.#create(job, facts, wall);
+    if (this.#change(job)) return;
+    const row = this.#create(job, facts, wall);
+    if (!allNew) this.#grow(row, bytesOfOldJob(facts));
   }
 
   /** Returns false if the part does not belong in the job's row. */
@@ -136,8 +140,10 @@ export class JobTable implements JobsKnown {
 
   retire(job: number): void {
     const row = job > this.#old.highest ? this.#changed.get(job) : this.#change(job);
-    if (row) row.retired = 1;
+    if (row) this.#setRetired(row, 1);
     else {
+      const found = this.#statements.unretired.get(job) as Doomed | undefined;
+      this.#unretiredBytes -= found?.[5] ?? 0;
       this.#forget(job);
       this.#statements.retire.run(job);
     }
@@ -147,7 +153,7 @@ export class JobTable implements JobsKnown {
   reopen({ number, tasks, hasEnded }: Agreed["jobs"][number], index: number): void {
     const row = this.#change(number);
     if (!row) return;
-    row.retired = 0;
+    this.#setRetired(row, 0);
     if (tasks === 0) row.input = null;
     if ((row.block_index ?? 0) > index) row.block = row.worker = null;
     if (hasEnded) return;
@@ -181,6 +187,7 @@ export class JobTable implements JobsKnown {
     const row = this.#add(number, ownTraits(facts.own).child ? groups.child : groups.other, facts);
     this.#setKind(row, facts.spec);
     this.bytes += row.bytes;
+    this.#unretiredBytes += row.bytes;
     this.#changed.set(number, row);
     this.#ports.onState(this.#groups.get(row.job_group).value[0], 0, wall);
     return row;
@@ -210,7 +217,13 @@ export class JobTable implements JobsKnown {
     this.hashes.changed(row);
   }
 
+  #setRetired(row: Row, retired: 0 | 1): void {
+    this.#unretiredBytes += (row.retired - retired) * row.bytes;
+    row.retired = retired;
+  }
+
   #grow(row: Row, bytes: number): void {
+    if (!row.retired) this.#unretiredBytes += bytes;
     row.bytes += bytes;
     this.bytes += bytes;
   }
@@ -244,6 +257,7 @@ export class JobTable implements JobsKnown {
   commit(): void {
     this.flush();
     this.#statements.setMeta.run(this.bytes, "bytes");
+    this.#statements.setMeta.run(this.#unretiredBytes, "unretired_bytes");
     this.#statements.setMeta.run(this.prunedUntil, "pruned_until");
     this.#statements.setMeta.run(this.#oldFrom, "old_from");
     this.#writtenBefore = this.#written;
@@ -256,6 +270,7 @@ export class JobTable implements JobsKnown {
     for (const rows of [this.#changed, this.#written, this.#writtenBefore]) rows.clear();
     for (const part of [this.hashes, this.#kinds, this.#groups, this.#old]) part.drop();
     this.bytes = number("SELECT value FROM meta WHERE key = 'bytes'");
+    this.#unretiredBytes = number("SELECT value FROM meta WHERE key = 'unretired_bytes'");
     this.prunedUntil = number("SELECT value FROM meta WHERE key = 'pruned_until'");
     this.#oldFrom = number("SELECT value FROM meta WHERE key = 'old_from'");
     this.#highest = this.#highestWritten = number("SELECT max(number) FROM job_rows");
@@ -294,6 +309,7 @@ export class JobTable implements JobsKnown {
       progress: "",
     });
     Object.assign(row, { retired, ended, ended_index, bytes, failures, spilled: 1 });
+    if (!retired) this.#unretiredBytes += bytes;
     this.#setState(row, old.state);
     return row;
   }
@@ -355,7 +371,9 @@ export class JobTable implements JobsKnown {
   // ── deleting ─────────────────────────────────────────────────────────────────────────────
 
   /** Deletes up to `count` of the flushed retired jobs that ended first, and returns their numbers. */
-  prune({ endedBefore = 0, bytesMax = Infinity }: PruneQuery, count: number): number[] {
+  prune(query: PruneQuery, count: number): number[] {
+    const { endedBefore = 0, retiredBytesMin = 0 } = query;
+    const bytesMax = Math.max(query.bytesMax ?? Infinity, this.#unretiredBytes + retiredBytesMin);
     const before = this.bytes > bytesMax ? Number.MAX_SAFE_INTEGER : endedBefore;
     const gone: number[] = [];
     for (const job of this.#statements.oldest.all(before, count) as Doomed[]) {
@@ -378,11 +396,12 @@ export class JobTable implements JobsKnown {
   }
 
   /** Takes a job out of everything but the table of jobs. Its rows in other tables are left to `deleted`. */
-  #release([number, group, kindId, state, , bytes, spilled]: Doomed): number {
+  #release([number, group, kindId, state, , bytes, spilled, retired]: Doomed): number {
     this.#groups.count(this.#groups.get(group), state, -1);
     const kind = kindId === null ? undefined : this.#kinds.get(kindId);
     if (kind && this.#kinds.count(kind, 0, -1)) this.bytes -= kind.text.length;
     this.bytes -= bytes;
+    if (!retired) this.#unretiredBytes -= bytes;
     this.#old.remove(number);
     this.hashes.remove(number);
     this.#forget(number);
@@ -417,7 +436,7 @@ function toJobRow(
 
 function prepareAll({ db }: ArchiveConnection) {
   const doomed = (where: string) => {
-    const columns = "number, job_group, kind, state, ended, bytes, spilled";
+    const columns = "number, job_group, kind, state, ended, bytes, spilled, retired";
     const statement = db.prepare(`SELECT ${columns} FROM job_rows WHERE ${where}`);
     statement.setReturnArrays(true);
     return statement;
@@ -442,6 +461,7 @@ function prepareAll({ db }: ArchiveConnection) {
         "AND iif(worker = $worker, progress ->> 1, 0) = 1 ORDER BY span DESC",
     ),
     oldest: doomed("retired = 1 AND ended < ? ORDER BY ended, number LIMIT ?"),
+    unretired: doomed("number = ? AND retired = 0"),
     from: doomed("number >= ?"),
     remove: db.prepare("DELETE FROM job_rows WHERE number IN (SELECT value FROM json_each(?))"),
     leave: db.prepare("INSERT OR IGNORE INTO deleted VALUES (?)"),

@@ -127,7 +127,8 @@ export const narrowTables = `
     n0 INTEGER NOT NULL, n1 INTEGER NOT NULL, n2 INTEGER NOT NULL, n3 INTEGER NOT NULL,
     PRIMARY KEY (ms, step, queue)
   ) STRICT, WITHOUT ROWID;
-  INSERT INTO meta (key, value) VALUES ('pruned_until', 0), ('old_from', 0), ('narrow_at', -1);
+  INSERT INTO meta (key, value) VALUES ('pruned_until', 0), ('old_from', 0), ('narrow_at', -1),
+    ('unretired_bytes', 0);
 `;
 
 export const narrowLayout = layouts.length + 1;
@@ -146,6 +147,6 @@ export const narrowAnew = `
   DELETE FROM job_groups;
   DELETE FROM hashes;
   DELETE FROM spans;
-  UPDATE meta SET value = 0 WHERE key = 'old_from';
+  UPDATE meta SET value = 0 WHERE key IN ('old_from', 'unretired_bytes');
   UPDATE meta SET value = (SELECT value FROM meta WHERE key = 'watermark') WHERE key = 'narrow_at';
 `;

@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseFilter } from "../../../../protocol/filter.ts";
 import type { ArchiveEvent } from "../archive.ts";
 import { outcome, outcomesEvent } from "../conformance.fixture.ts";
@@ -24,6 +24,7 @@ beforeEach(() => {
   open();
 });
 afterEach(() => {
+  vi.restoreAllMocks();
   connection.db.close();
   rmSync(dir, { recursive: true, force: true });
 });
@@ -66,9 +67,9 @@ async function listed(filter: string): Promise<readonly number[]> {
   store.jobs.flush();
   const lists = new JobLists(connection, store.jobs.hashes, async () => {});
   const terms = parseFilter("jobs", filter, 0);
-  const { numbers, total } = await lists.page({ limit: 100, order: "oldest", terms });
-  expect(total).toBe(numbers.length);
-  return numbers;
+  const { items, total } = await lists.page({ limit: 100, order: "oldest", terms }, (all) => all);
+  expect(total).toBe(items.length);
+  return items;
 }
 
 function pruneAll(endedBefore: number): void {
@@ -103,6 +104,42 @@ test("pruning leaves nothing of its jobs, and a job that outlives its span is st
     0, 0, 0, 0, 0,
   ]);
   expect(store.extent).toEqual({ bytes: 0, prunedUntil: 30 });
+});
+
+test("a running job that fills the archive leaves the newest retired jobs their room, until it retires", async () => {
+  const large = { ...input(1), bytes: Buffer.alloc(50_000, 10) };
+  add(jobEvent(1), large);
+  for (const job of [2, 3, 4, 5]) add(...wholeLife(job));
+  store.commit();
+  restart();
+  const query = { bytesMax: 4_000, retiredBytesMin: 1_000 };
+  store.jobs.prune(query, 100);
+  expect(await listed("")).toEqual([1, 3, 4, 5]);
+  add(endEvent(1, "succeeded"));
+  store.commit();
+  add({ kind: "retired", job: 1 });
+  store.jobs.prune(query, 100);
+  expect(await listed("")).toEqual([]);
+});
+
+test("a page stays full when its first jobs are pruned during a pause", async () => {
+  for (const job of [1, 2, 65_536, 65_537]) add(...wholeLife(job));
+  store.commit();
+  let now = 0;
+  vi.spyOn(performance, "now").mockImplementation(() => (now += 1_000));
+  const lists = new JobLists(connection, store.jobs.hashes, async () => pruneAll(15));
+  const query = { limit: 3, order: "oldest", terms: parseFilter("jobs", "!label.a=b", 0) } as const;
+  const { items } = await lists.page(query, (all) => all.flatMap((n) => store.jobs.byNumber(n)));
+  expect([items.map(({ number }) => number), store.jobs.byNumber(1)]).toEqual([[1, 2, 65_536], []]);
+});
+
+test("jobs that are also written for old versions count for about the room that they take", () => {
+  const empty = store.fileBytes();
+  for (let job = 1; job <= 1_000; job++) add(...wholeLife(job, { allNew: false }));
+  store.commit();
+  const timeline = "SELECT total(pgsize) FROM dbstat WHERE name LIKE 'timeline%'";
+  const taken = store.fileBytes() - empty - Number(single(connection.db, timeline));
+  expect(taken / store.extent.bytes).toBeCloseTo(1, 0);
 });
 
 test("a label is found only by its own name, whatever its name and value look like", async () => {
