@@ -4,6 +4,7 @@ import { apply } from "../../../core/apply.ts";
 import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
 import { present } from "../../../core/invariants.ts";
+import { spelledOut } from "../../../core/jobs/new-job.ts";
 import { createState, type State } from "../../../core/state.ts";
 import { openBatch, type BatchPosition } from "../../../core/turn.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
@@ -41,7 +42,7 @@ function fold(state: State, batch: Batch, visitor: Visitor): void {
   const effects: Effect[] = [];
   openBatch(state, batch);
   for (const entry of batch.entries) {
-    visitor.entry?.(state, entry, stored);
+    visitor.entry?.(state, spelledOut(state, entry), stored);
     apply(state, entry, effects);
   }
   visitor.batch?.(state, stored, effects);
