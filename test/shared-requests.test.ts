@@ -1,6 +1,7 @@
 // The real SDK shares its submits and waits, against the real API.
 
 import { hash } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createClient, type Transport, type TransportRequest } from "../src/client/index.ts";
 import { SubmitGroups } from "../src/client/submit-groups.ts";
@@ -11,7 +12,9 @@ import { running, succeed, viewOf, w1 } from "../src/master/api/jobs/flow-world.
 import { passOf, stall } from "../src/master/api/tokens/holders.fixture.ts";
 import { SkeinError, toProblem } from "../src/protocol/errors.ts";
 import { limits } from "../src/protocol/limits.ts";
+import { defer } from "../src/sdk/deferred.ts";
 import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
+import { takeSeat } from "../src/sdk/flows/seats.ts";
 import { defineCommand, type Task } from "../src/sdk/index.ts";
 import { openNodeTransport, type NodeTransport } from "../src/sdk/node-transport.ts";
 import { SharedRequests } from "../src/sdk/sharing/shared-requests.ts";
@@ -44,12 +47,15 @@ const sentTo = (route: string) => sent.filter((request) => routeOf(request) === 
 const waitedFor = () => world.master.hub.size;
 
 /** `instead` may answer a request in place of the master. */
-function program(instead?: (request: TransportRequest) => ReturnType<Transport> | undefined) {
+function program(
+  instead?: (request: TransportRequest) => ReturnType<Transport> | undefined,
+  retryMs?: number,
+) {
   const transport: Transport = (request) => {
     sent.push(request);
     return instead?.(request) ?? node.transport(request);
   };
-  const client = createClient({ masters: [urlOf(world)], token, transport, SubmitGroups });
+  const client = createClient({ masters: [urlOf(world)], token, transport, retryMs, SubmitGroups });
   new SharedRequests().add({ client });
   return new Skein(client, async () => {});
 }
@@ -167,6 +173,91 @@ test("an abort cancels only its own job, before and after the group is answered"
   expect([await runs[2], await more[1]]).toEqual([2, 3]);
 });
 
+test("an abort does not make a neighbour take its own job for an older one", async () => {
+  const skein = program();
+  const stop = new AbortController();
+  const journal = stall(world, "append");
+  const aborted = skein.submit(echo, 0, { signal: stop.signal }).catch(String);
+  const neighbour = skein.submit(echo, 1, { key: "mine" });
+  await expect.poll(() => journal.calls).toBe(1);
+  stop.abort(new Error("enough"));
+  journal.release();
+  expect([await aborted, (await neighbour).isNew]).toEqual(["Error: enough", true]);
+});
+
+test("the retry of a group leaves out a member that has aborted", async () => {
+  const stop = new AbortController();
+  const skein = program(({ url }) => {
+    if (!url.includes(":submit")) return refusing(new SkeinError("forbidden", "No."));
+    if (stop.signal.aborted) return undefined;
+    stop.abort(new Error("enough"));
+    return Promise.reject(new Error("the connection was cut"));
+  });
+  const aborted = skein.submit(echo, 0, { signal: stop.signal }).catch(String);
+  const { id } = await skein.submit(echo, 1);
+  expect([await aborted, jobs().map((job) => job.id)]).toEqual(["Error: enough", [id]]);
+});
+
+test("the own fields of its members do not make a group too large", async () => {
+  const skein = program(() => refusing(new SkeinError("forbidden", "No.")));
+  const labels = Object.fromEntries(upTo(16).map((i) => [`label${i}`, "語".repeat(250)]));
+  await Promise.allSettled(upTo(200).map((i) => skein.submit(echo, i, { labels })));
+  const sizes = sentTo("POST /v1/jobs:submit").map(({ body }) => Buffer.byteLength(String(body)));
+  expect(sizes.length).toBeGreaterThan(2);
+  expect(Math.max(...sizes)).toBeLessThan(limits.groupBytesMax);
+});
+
+test("a submit in the queue does not get the error of a group that gives up", async () => {
+  const down = defer<void>();
+  const unknown = new SkeinError("outcome_unknown", "It is unknown.");
+  const fail = () => down.promise.then(() => refusing(unknown));
+  const skein = program(() => (sent.length <= 4 ? fail() : undefined), 0);
+  const early: Promise<unknown>[] = [];
+  for (const group of upTo(4)) {
+    early.push(...upTo(2).map((i) => skein.submit(echo, i).catch(codeOf)));
+    await expect.poll(() => sent.length, { interval: 1 }).toBe(group + 1);
+  }
+  const late = skein.submit(echo, "late");
+  await setImmediate();
+  down.resolve();
+  expect(new Set(await Promise.all(early))).toEqual(new Set(["outcome_unknown"]));
+  expect((await late).isNew).toBe(true);
+});
+
+test("a wait does not get the error of a request that began before it", async () => {
+  const id = await world.submit([1]);
+  await finish([id]);
+  const cut = defer<never>();
+  const skein = program(() => (sent.length === 1 ? cut.promise : undefined), 0);
+  const early = skein.job(id).wait().catch(codeOf);
+  await expect.poll(() => sent.length, { interval: 1 }).toBe(1);
+  const late = skein.job(id).wait();
+  cut.reject(new Error("the connection was cut"));
+  expect([await early, (await late).state]).toEqual(["unreachable", "succeeded"]);
+});
+
+test("a wait on a dead connection does not use up the time for retries", async () => {
+  const id = await world.submit([1]);
+  await finish([id]);
+  const now = performance.now.bind(performance);
+  using clock = vi.spyOn(performance, "now");
+  const skein = program(({ silenceMs }) => {
+    if (sent.length > 1) return undefined;
+    clock.mockImplementation(() => now() + silenceMs);
+    return Promise.reject(new Error("no byte"));
+  });
+  const lines = skein.client.waitJobs({ jobs: [id] }, { waitMs: 25_000 });
+  expect((await lines.next()).value?.[0]).toMatchObject({ kind: "opened" });
+  await lines.return();
+});
+
+test("Prefer: wait does not change the format of a group's answer", async () => {
+  const submits = [{ body: `${JSON.stringify({ spec: commandSpec })}\n1\n` }];
+  const headers = { prefer: "wait=1" };
+  const { json } = await world.post("/v1/jobs:submit", { submits }, { headers });
+  expect(json).toMatchObject({ items: [{ job: { tasks: 1 } }] });
+});
+
 test("waits that begin one after the other share a connection, and survive when it breaks", async () => {
   const skein = program();
   const results: Promise<unknown>[] = [];
@@ -281,11 +372,52 @@ test("200 parents in one process share a few connections, and each sleeps for it
   const children = jobs().slice(1);
   expect(new Set(children.map(({ spec }) => spec.childOf?.task))).toEqual(new Set(upTo(200)));
 
-  // The last parent carries the wait of all. The others go on when it ends.
+  // The last parent carries the wait of all. The others go on when it ends, and need not ask again.
+  let waits = 0;
+  world.api.server.on("request", ({ url }) => (waits += Number(url?.includes(":wait"))));
   parents[199]?.over.abort(new SkeinError("attempt_over", "It was cancelled."));
   await expect(results.pop()).rejects.toMatchObject({ code: "attempt_over" });
   await Promise.all(children.map((child) => world.work(w1, child.id)));
   expect(await Promise.all(results)).toEqual(upTo(199));
+  expect(waits).toBe(0);
+});
+
+async function twoAttempts() {
+  await world.register("w1", { cpu: 1_000_000_000 });
+  const id = await world.submit([1, 2]);
+  await running(world, id, 1);
+  const { number } = await viewOf(world, id);
+  return Promise.all([attemptOf(number, 0), attemptOf(number, 1)]);
+}
+
+test("a child is new although the attempt that carries its group has ended", async () => {
+  const [carrier, other] = await twoAttempts();
+  const journal = stall(world, "append");
+  const lost = carrier.skein.submit(echo, 0).catch(codeOf);
+  const child = other.skein.submit(echo, 1, { key: "mine" });
+  await expect.poll(() => jobs().length).toBe(3);
+  carrier.over.abort(new SkeinError("attempt_over", "It was cancelled."));
+  journal.release();
+  expect([await lost, (await child).isNew]).toEqual(["attempt_over", true]);
+});
+
+test("a stream that a task has dropped gives its seat back once, when the attempt ends", async () => {
+  const freeSeats = () => {
+    const taken = upTo(limits.slotConnectionsMax).flatMap(() => takeSeat() ?? []);
+    for (const leave of taken) leave();
+    return taken.length;
+  };
+  const [{ skein, over }] = await twoAttempts();
+  const all = freeSeats();
+  const { id } = await skein.submit(echo, 1);
+  await world.work(w1, id);
+  const stream = skein.client.outcomes(id, { follow: true });
+  await stream.next();
+  expect(freeSeats()).toBe(all - 1);
+  over.abort(new SkeinError("attempt_over", "It has ended."));
+  expect(freeSeats()).toBe(all);
+  await stream.return();
+  expect(freeSeats()).toBe(all);
 });
 
 test("a member can do no more with its pass than it could alone", async () => {

@@ -97,9 +97,12 @@ export interface GroupOptions extends CallOptions {
 
 /** Both calls yield the lines that have arrived together. They throw if the response is cut off. */
 export interface GroupClient {
-  /** Submits small jobs, and tells of each when it is stored and when it ends. Give each a key. */
+  /**
+   * Submits small jobs, and tells of each when it is stored and when it ends. Give each a key.
+   * A function gives the body anew for each try.
+   */
   submitGroup(
-    body: RouteBody<"submitJobs">,
+    body: RouteBody<"submitJobs"> | (() => RouteBody<"submitJobs">),
     options?: GroupOptions,
   ): AsyncGenerator<readonly JobLine[], void, undefined>;
   /** Tells of each of these jobs when it has ended. */
@@ -115,7 +118,7 @@ const silenceMs = 15_000;
 export function groupCalls(caller: Caller): GroupClient {
   async function* linesOf(
     name: "submitJobs" | "waitJobs",
-    json: object,
+    json: () => object,
     options: GroupOptions = {},
   ) {
     const { waitMs = 0 } = options;
@@ -123,7 +126,10 @@ export function groupCalls(caller: Caller): GroupClient {
       method: addresses[name][0],
       path: pathOf(name, {}, { wait: waitMs }),
       headers: jsonHeaders,
-      body: JSON.stringify(json),
+      get body() {
+        return JSON.stringify(json());
+      },
+      waitMs,
       silenceMs: silenceMs + waitMs,
       streams: true,
     };
@@ -139,7 +145,8 @@ export function groupCalls(caller: Caller): GroupClient {
     }
   }
   return {
-    submitGroup: (body, options) => linesOf("submitJobs", body, options),
-    waitJobs: (body, options) => linesOf("waitJobs", body, options),
+    submitGroup: (body, options) =>
+      linesOf("submitJobs", typeof body === "function" ? body : () => body, options),
+    waitJobs: (body, options) => linesOf("waitJobs", () => body, options),
   };
 }

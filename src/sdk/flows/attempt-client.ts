@@ -5,6 +5,7 @@
 // - All calls fail once the attempt is over, also those that would cancel a child. The core decides what
 //   becomes of children (F3), and a next attempt claims them (F2).
 
+import { Caller, type CallerOptions } from "../../client/calls.ts";
 import {
   createClient,
   type Client,
@@ -12,7 +13,7 @@ import {
   type WholeClient,
 } from "../../client/index.ts";
 import { IdempotencyKeys, newClientId } from "../../client/keys.ts";
-import { SubmitGroups } from "../../client/submit-groups.ts";
+import { groupCalls, SubmitGroups } from "../../client/submit-groups.ts";
 import { abortReason, onAbort, onceWaiting } from "../../client/wait.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { parseToken } from "../../protocol/access/token.ts";
@@ -39,24 +40,25 @@ const requests = new SharedRequests(keys);
 export async function openForAttempt(parent: Parent): Promise<Skein> {
   const { url, token, over } = parent;
   const sayWaiting = onceWaiting((text) => console.error(`[skein] ${text}`));
-  const plain = createClient({
+  const options: CallerOptions = {
     masters: [url],
     // The worker knows the way to the leader, which this process may not be able to dial.
     accepts: () => false,
     token,
     transport: (await transportFor(token)).transport,
-    lifetime: over,
     onRefused: (error) => {
+      if (over.aborted) return;
       if (error.code === "attempt_over" || error.details.ended) parent.onGivenUp(error);
       sayWaiting(error);
       if (error.details.waits) parent.onWaits();
     },
-    SubmitGroups,
-  });
+  };
+  const plain = createClient({ ...options, lifetime: over, SubmitGroups });
   const isParent = submitsChildren(plain);
   const client = isParent ? forChildren(plain, parent) : plain;
   const traceparent = isParent ? parent.traceparent : undefined;
-  requests.add({ client, pass: token, over, traceparent });
+  const lasting = groupCalls(new Caller(options));
+  requests.add({ client, pass: token, over, lasting, traceparent });
   makeFilesWith(client, parent.makeFile);
   over.throwIfAborted();
   const skein = new Skein(client, async () => {}, { parent });
@@ -74,7 +76,9 @@ function transportFor(token: string): Promise<NodeTransport> {
 }
 
 function forChildren(client: WholeClient, parent: Parent): WholeClient {
-  const seats = new Seats(client, async (job, signal) => sharingOf(wrapped)?.ended(job, signal));
+  const seats = new Seats(client, parent.over, async (job, signal) =>
+    sharingOf(wrapped)?.ended(job, signal),
+  );
   const files = new PutFiles(client, parent);
   const send = async (submit: Submit, options: SubmitOptions) => {
     const leave = options.waitMs ? takeSeat() : undefined;

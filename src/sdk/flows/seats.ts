@@ -10,6 +10,7 @@ import { onAbort } from "../../client/wait.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isEndState } from "../../protocol/model.ts";
 import { Semaphore } from "../data/semaphore.ts";
+import { onGone } from "../sharing/sharer.ts";
 import type { Sharing } from "../sharing/sharing.ts";
 
 type Leave = () => void;
@@ -21,11 +22,14 @@ const pollMs = 250;
 /** The seats belong to the slot, as the connections do. The other half is for submits and shared waits. */
 const slot = { free: limits.slotConnectionsMax / 2, queue: new Set<() => void>() };
 
-/** Returns undefined if all seats are taken. */
+/** Returns undefined if all seats are taken. Leaving a second time does nothing. */
 export function takeSeat(): Leave | undefined {
   if (slot.free === 0) return undefined;
   slot.free--;
+  let hasLeft = false;
   return () => {
+    if (hasLeft) return;
+    hasLeft = true;
     slot.free++;
     const [next] = slot.queue;
     next?.();
@@ -35,9 +39,11 @@ export function takeSeat(): Leave | undefined {
 export class Seats {
   readonly #client: Client;
   readonly #ended: Sharing["ended"];
+  readonly #over: AbortSignal;
 
-  constructor(client: Client, ended: Sharing["ended"]) {
+  constructor(client: Client, over: AbortSignal, ended: Sharing["ended"]) {
     this.#client = client;
+    this.#over = over;
     this.#ended = ended;
   }
 
@@ -62,9 +68,12 @@ export class Seats {
     let leave = follow ? (takeSeat() ?? (await this.#seatOrEnd(job, signal))) : needsNoSeat;
     const tryAgain = async () => takeSeat() ?? this.#poll(job, signal);
     while (!leave) leave = await polls.run(slot, signal, tryAgain);
+    // A task may drop a stream without closing it, and then `finally` never runs.
+    const forget = onGone({ over: this.#over }, signal, leave);
     try {
       yield* open();
     } finally {
+      forget?.();
       leave();
     }
   }

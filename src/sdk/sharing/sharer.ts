@@ -2,6 +2,7 @@
 // carries a request for all, in which the others show their own passes.
 
 import type { WholeClient } from "../../client/index.ts";
+import type { GroupClient } from "../../client/submit-groups.ts";
 import { onAbort } from "../../client/wait.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
@@ -10,13 +11,15 @@ export interface Sharer {
   /** Only the client of an attempt has these. `over` aborts when the attempt ends. */
   readonly pass?: string;
   readonly over?: AbortSignal;
+  /** Has the attempt's pass, but its requests outlive the attempt. So they can carry those of others. */
+  readonly lasting?: GroupClient;
   /** The trace context of submits that have none. */
   readonly traceparent?: string | undefined;
 }
 
 /** Calls `act` when a caller aborts or its attempt ends. Returns a function that unsubscribes. */
 export function onGone(
-  { over }: Sharer,
+  { over }: Pick<Sharer, "over">,
   signal: AbortSignal | undefined,
   act: () => void,
 ): (() => void) | undefined {

@@ -2,6 +2,8 @@
 //
 // - Whatever a group does not confirm is sent again alone, with the same key and the same bytes, so it creates no
 //   second job (K8).
+// - A caller that leaves does not cut the request of the others. Sent again, they would find their own jobs, and
+//   take them for older ones.
 // - A member is confirmed before its job ends. So a caller who waits does not use up the window of keys.
 // - Only a request with a seat waits for its jobs. The callers of the others wait together (waits.ts). A submit
 //   thus always finds a connection.
@@ -23,7 +25,7 @@ const seatsMax = 8;
 const unansweredMax = 4;
 /** For fewer members, a second request costs more than it gains. */
 const splitAt = 48;
-/** A character may take three bytes, and the own fields of the members are not counted. */
+/** A character may take three bytes. The last quarter is for the names of fields and for idempotency keys. */
 const groupCharsMax = limits.groupBytesMax / 4;
 const linesCharsMax = 2 * limits.inlineBytesMax;
 
@@ -34,13 +36,17 @@ interface Submitting {
   readonly requestKey: string | undefined;
 }
 
-interface Member extends Submitting, SplitSpec {
+interface Member extends Submitting, Pick<SplitSpec, "common"> {
   /** The JSON of `common`. */
   readonly base: string;
+  /** Its spec has only the own fields. */
+  readonly head: object;
   readonly lines: string;
+  /** What it adds to the body of a group, at most. */
+  readonly chars: number;
   /** Undefined means that it must go alone. */
   readonly answer: Deferred<Receipt | undefined>;
-  /** Set once it is sent. Aborts the request of its group, unless that has been answered. */
+  /** Set once it is sent. Aborts the unanswered request of its group, if all members have aborted. */
   recall: (() => void) | undefined;
 }
 
@@ -75,7 +81,6 @@ export class SharedSubmits {
     this.#soon();
     const forget = onGone(sharer, signal, () => {
       this.#queue.delete(member);
-      // The group might otherwise be retried, and create the job long after the abort.
       if (signal?.aborted) member.recall?.();
       member.answer.resolve(undefined);
     });
@@ -123,7 +128,7 @@ export class SharedSubmits {
     const members: Member[] = [];
     let chars = 0;
     for (const member of this.#queue) {
-      chars += member.lines.length + member.base.length;
+      chars += member.chars;
       if (members.length === most || chars > groupCharsMax) break;
       members.push(member);
       this.#queue.delete(member);
@@ -133,35 +138,43 @@ export class SharedSubmits {
 
   async #sendGroup(members: readonly Member[]): Promise<void> {
     const [{ sharer }] = members as [Member]; // a group is never empty
-    // The response ends with the attempt that carries it, so it does not wait for the jobs of others.
-    const mayWait = this.#seats > 0 && members.every((member) => member.sharer === sharer);
+    // A response that waits must end with its attempt. One for several attempts must not, so it does not wait.
+    const isOwn = members.every((member) => member.sharer === sharer);
+    const carrier = isOwn ? sharer.client : (sharer.lasting ?? sharer.client);
+    const mayWait = isOwn && this.#seats > 0;
     const waitMs = mayWait
       ? members.find(({ options }) => options.waitMs)?.options.waitMs
       : undefined;
     const endings: Endings | undefined = waitMs ? new Map() : undefined;
-    const stop = members.some(({ options }) => options.signal) ? new AbortController() : undefined;
+    const stop = members.every(({ options }) => options.signal) ? new AbortController() : undefined;
     let isAnswered = false;
     const answered = () => {
       if (!isAnswered) this.#unanswered--;
       isAnswered = true;
       this.#soon();
     };
-    const recall = () => void (isAnswered || stop?.abort());
+    const recall = () => {
+      if (!isAnswered && members.every(hasAborted)) stop?.abort();
+    };
+    let sent = members;
+    // A retry would otherwise create a job long after its caller has aborted.
+    const body = () => bodyOf((sent = members.filter((member) => !hasAborted(member))), sharer);
     for (const member of members) member.recall = recall;
     this.#unanswered++;
     if (endings) this.#seats--;
     try {
       // Each attempt has its own reasons to wait or to give up, which only its own calls can hear.
       const options = { waitMs, signal: stop?.signal, retryMs: sharer.pass ? 0 : undefined };
-      for await (const lines of sharer.client.submitGroup(bodyOf(members, sharer), options)) {
+      for await (const lines of carrier.submitGroup(body, options)) {
         answered();
-        for (const line of lines) hear(line, members, endings);
+        for (const line of lines) hear(line, sent, endings);
       }
     } catch (error) {
       this.#older.note(error);
       if (!isAnswered && !stop?.signal.aborted && hasGivenUp(sharer, error)) {
-        // Those in the queue would otherwise wait for a cluster that is down, one group after the other.
-        for (const { answer } of [...members, ...this.#queue]) answer.reject(error);
+        for (const { answer } of members) answer.reject(error);
+        // Each in the queue gets its own retries and its own error, and need not wait for one group after the other.
+        for (const { answer } of this.#queue) answer.resolve(undefined);
         this.#queue.clear();
       }
     } finally {
@@ -173,13 +186,21 @@ export class SharedSubmits {
   }
 }
 
+function hasAborted({ options }: Member): boolean {
+  return options.signal?.aborted === true;
+}
+
 /** Returns undefined for a submit that is too large for a group. */
 function toMember({ sharer, submit, options, requestKey }: Submitting): Member | undefined {
-  const { head, lines } = submit;
+  const { lines } = submit;
   if (typeof lines !== "string" || lines.length > linesCharsMax) return undefined;
-  const { common, own } = splitSpec(head.spec);
+  const { common, own } = splitSpec(submit.head.spec);
   const base = JSON.stringify(common);
   if (base.length > limits.groupSpecCharsMax) return undefined;
+  const head = { ...submit.head, spec: own };
+  const rest = JSON.stringify([head, options.traceparent ?? sharer.traceparent, sharer.pass]);
+  const chars = base.length + lines.length + rest.length;
+  if (chars > groupCharsMax) return undefined;
   const answer = defer<Receipt | undefined>();
   return {
     sharer,
@@ -187,9 +208,10 @@ function toMember({ sharer, submit, options, requestKey }: Submitting): Member |
     options,
     requestKey,
     common,
-    own,
     base,
+    head,
     lines,
+    chars,
     answer,
     recall: undefined,
   };
@@ -198,12 +220,12 @@ function toMember({ sharer, submit, options, requestKey }: Submitting): Member |
 function bodyOf(all: readonly Member[], carrier: Sharer): RouteBody<"submitJobs"> {
   const specs: unknown[] = [];
   const places = new Map<string, number>();
-  const members = all.map(({ sharer, submit, options, requestKey, common, own, base, lines }) => {
+  const members = all.map(({ sharer, options, requestKey, common, base, head, lines }) => {
     let place = places.get(base);
     if (place === undefined) places.set(base, (place = specs.push(common) - 1));
     return {
       base: place,
-      head: { ...submit.head, spec: own },
+      head,
       lines,
       idempotencyKey: requestKey,
       traceparent: options.traceparent ?? sharer.traceparent,

@@ -21,6 +21,7 @@ const barrenMs = 1_000;
 interface Waiter {
   readonly sharer: Sharer;
   readonly job: string;
+  readonly since: number;
   readonly resolve: (line: EndedLine | undefined) => void;
   readonly reject: (error: Error) => void;
   among: Set<Waiter>;
@@ -51,7 +52,7 @@ export class SharedWaits {
     if (signal?.aborted) throw abortReason(signal);
     if (this.#older.areKnown || sharer.over?.aborted || !jobIdPattern.test(job)) return undefined;
     const { promise, resolve, reject } = defer<EndedLine | undefined>();
-    const waiter = { sharer, job, resolve, reject, among: this.#unasked };
+    const waiter = { sharer, job, since: performance.now(), resolve, reject, among: this.#unasked };
     this.#unasked.add(waiter);
     const others = this.#byJob.get(job);
     if (others) others.push(waiter);
@@ -101,7 +102,7 @@ export class SharedWaits {
   async #ask(opened: () => void): Promise<void> {
     const stream: Stream = { name: undefined, waiters: new Set(), isTakenOver: false };
     const asked = this.#move(this.#unasked, stream.waiters, limits.waitJobsMax);
-    // The attempt that began to wait last is likely to last longest.
+    // Its pass only opens the stream, which goes on for the others when its attempt ends.
     const carrier = asked.at(-1)?.sharer;
     if (!carrier) return opened();
     const jobs = asked.map(({ job, sharer }) =>
@@ -113,7 +114,7 @@ export class SharedWaits {
     const began = performance.now();
     let failure: unknown;
     try {
-      for await (const lines of carrier.client.waitJobs(
+      for await (const lines of (carrier.lasting ?? carrier.client).waitJobs(
         { jobs, takeOver: before?.name },
         options,
       )) {
@@ -126,7 +127,7 @@ export class SharedWaits {
     } catch (error) {
       failure = error;
     }
-    if (stream.name === undefined && !signal.aborted) this.#fail(stream, carrier, failure);
+    if (stream.name === undefined && !signal.aborted) this.#fail(stream, carrier, began, failure);
     if (this.#stream === stream) this.#stream = undefined;
     // Only the first line of the next request tells whether it has taken this stream over.
     if (stream.name === undefined) opened();
@@ -161,12 +162,15 @@ export class SharedWaits {
   }
 
   /** A request has not opened. That is the fault of its carrier or of the masters, and not of other attempts. */
-  #fail({ waiters }: Stream, carrier: Sharer, error: unknown): void {
+  #fail({ waiters }: Stream, carrier: Sharer, began: number, error: unknown): void {
     this.#older.note(error);
+    const isDown = hasGivenUp(carrier, error);
     for (const waiter of [...waiters, ...this.#unasked]) {
       if (waiter.sharer !== carrier && !this.#older.areKnown) continue;
+      // One that came later has not had its own time for retries.
+      if (isDown && waiter.since > began) continue;
       this.#remove(waiter);
-      if (hasGivenUp(carrier, error)) waiter.reject(error);
+      if (isDown) waiter.reject(error);
       else waiter.resolve(undefined);
     }
   }

@@ -169,7 +169,10 @@ function ownQuery(route: Route, request: FastifyRequest, reply: FastifyReply): u
   return { ...query, wait: ms };
 }
 
-function takesWait({ query }: Route): boolean {
+function takesWait(route: Route): boolean {
+  // Here `wait` changes the format of the answer, which a preference must not do.
+  if (route === routes.submitJobs) return false;
+  const { query } = route;
   return query instanceof z.ZodObject && "wait" in query.shape;
 }
 
