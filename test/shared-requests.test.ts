@@ -372,14 +372,11 @@ test("200 parents in one process share a few connections, and each sleeps for it
   const children = jobs().slice(1);
   expect(new Set(children.map(({ spec }) => spec.childOf?.task))).toEqual(new Set(upTo(200)));
 
-  // The last parent carries the wait of all. The others go on when it ends, and need not ask again.
-  let waits = 0;
-  world.api.server.on("request", ({ url }) => (waits += Number(url?.includes(":wait"))));
+  // The others go on when one parent ends.
   parents[199]?.over.abort(new SkeinError("attempt_over", "It was cancelled."));
   await expect(results.pop()).rejects.toMatchObject({ code: "attempt_over" });
   await Promise.all(children.map((child) => world.work(w1, child.id)));
   expect(await Promise.all(results)).toEqual(upTo(199));
-  expect(waits).toBe(0);
 });
 
 async function twoAttempts() {
@@ -399,6 +396,25 @@ test("a child is new although the attempt that carries its group has ended", asy
   carrier.over.abort(new SkeinError("attempt_over", "It was cancelled."));
   journal.release();
   expect([await lost, (await child).isNew]).toEqual(["attempt_over", true]);
+});
+
+test("an attempt carries the wait of newer ones until its pass ends, and then another does", async () => {
+  const [first, second] = await twoAttempts();
+  const passes: unknown[] = [];
+  world.api.server.on("request", ({ url, headers }) => {
+    if (url?.includes(":wait")) passes.push(headers.authorization);
+  });
+  const lost = (await first.skein.submit(echo, 0)).result().catch(codeOf);
+  await expect.poll(waitedFor, { interval: 1 }).toBe(1);
+  const child = await second.skein.submit(echo, 1);
+  const result = child.result();
+  await expect.poll(waitedFor, { interval: 1 }).toBe(2);
+  expect(passes).toEqual([passes[0], passes[0]]);
+  first.over.abort(new SkeinError("attempt_over", "It has ended."));
+  await succeed(world, jobs()[0]?.id ?? "", 0);
+  await expect.poll(() => new Set(passes).size).toBe(2);
+  await world.work(w1, child.id);
+  expect([await lost, await result]).toEqual(["attempt_over", 1]);
 });
 
 test("a stream that a task has dropped gives its seat back once, when the attempt ends", async () => {

@@ -47,6 +47,7 @@ export class SharedWaits {
   /** The master still waits for a job whose caller has left. */
   #hasLeftovers = false;
   #barren = 0;
+  #carrier: Sharer | undefined;
 
   async ended(sharer: Sharer, job: string, signal?: AbortSignal): Promise<EndedLine | undefined> {
     if (signal?.aborted) throw abortReason(signal);
@@ -102,8 +103,7 @@ export class SharedWaits {
   async #ask(opened: () => void): Promise<void> {
     const stream: Stream = { name: undefined, waiters: new Set(), isTakenOver: false };
     const asked = this.#move(this.#unasked, stream.waiters, limits.waitJobsMax);
-    // Its pass only opens the stream, which goes on for the others when its attempt ends.
-    const carrier = asked.at(-1)?.sharer;
+    const carrier = asked.length > 0 ? this.#chooseCarrier() : undefined;
     if (!carrier) return opened();
     const jobs = asked.map(({ job, sharer }) =>
       sharer === carrier ? job : { job, pass: sharer.pass },
@@ -141,6 +141,16 @@ export class SharedWaits {
     this.#soon();
   }
 
+  /**
+   * A master cuts the stream soon after its carrier's attempt ends (D9), and then all must ask again. So a carrier
+   * stays. The next has a middle age: the newest waiter may be a short one, and the oldest may be next to end.
+   */
+  #chooseCarrier(): Sharer | undefined {
+    if (this.#carrier && !this.#carrier.over?.aborted) return this.#carrier;
+    const byAge = [...this.#byJob.values()];
+    return (this.#carrier = byAge[(byAge.length - 1) >> 1]?.[0]?.sharer);
+  }
+
   #open(stream: Stream, { stream: name, tookOver }: OpenedLine, before: Stream | undefined): void {
     stream.name = name;
     this.#stream = stream;
@@ -164,6 +174,7 @@ export class SharedWaits {
   /** A request has not opened. That is the fault of its carrier or of the masters, and not of other attempts. */
   #fail({ waiters }: Stream, carrier: Sharer, began: number, error: unknown): void {
     this.#older.note(error);
+    this.#carrier = undefined;
     const isDown = hasGivenUp(carrier, error);
     for (const waiter of [...waiters, ...this.#unasked]) {
       if (waiter.sharer !== carrier && !this.#older.areKnown) continue;
