@@ -82,7 +82,9 @@ export class SharedWaits {
 
   /** An open response would keep the program from exiting. */
   #closeIfUnused(): void {
-    if (!this.#hasLeftovers || this.#byJob.size > 0) return;
+    if (this.#byJob.size > 0) return;
+    this.#carrier = undefined;
+    if (!this.#hasLeftovers) return;
     this.#hasLeftovers = false;
     this.#stop.abort();
     this.#stop = new AbortController();
