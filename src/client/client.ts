@@ -10,8 +10,14 @@ import { Caller, type CallerOptions } from "./calls.ts";
 import { clusterCalls, type ClusterClient } from "./cluster-calls.ts";
 import { dataCalls, payloadCalls, type DataClient, type PayloadClient } from "./data-calls.ts";
 import type { FirstCall } from "./first-calls.ts";
-import { groupCalls, type GroupClient } from "./submit-groups.ts";
-import { jobCalls, streamCalls, submitCalls, type JobClient } from "./job-calls.ts";
+import {
+  jobCalls,
+  streamCalls,
+  submitCalls,
+  type JobClient,
+  groupCalls,
+  type GroupClient,
+} from "./job-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
 import type { MomentReads, PastReads } from "./past-types.ts";
 import { scheduleCalls, type ScheduleClient } from "./schedule-calls.ts";

@@ -1,5 +1,6 @@
 // The calls that submit jobs, and that read and change jobs and their tasks.
 
+import type { JobLine } from "../protocol/job-lines.ts";
 import type { SubmitInput } from "../protocol/job-spec.ts";
 import type { FoundRecord } from "../protocol/log-record.ts";
 import type { ErrorGroupsView, GridView, JobGraphView } from "../protocol/picture-views.ts";
@@ -13,7 +14,7 @@ import type { LogsOptions, OutcomesOptions, PartOptions } from "./call-options.t
 import type { SubmitOptions, WhyOptions } from "./call-options.ts";
 import type { Caller, CallOptions } from "./calls.ts";
 import type { IdempotencyKeys } from "./keys.ts";
-import { outcomesType, pathOf } from "./paths.ts";
+import { outcomesType, pathOf, addresses } from "./paths.ts";
 import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.ts";
 import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
 import type { TransportResponse } from "./transport.ts";
@@ -267,4 +268,67 @@ export function streamCalls(caller: Caller) {
       );
     },
   } satisfies Partial<JobClient>;
+}
+
+// ── calls that many submits or waits share ───────────────────────────────────────────────
+
+export interface GroupOptions extends CallOptions {
+  /** How long the master waits for the jobs to end, in milliseconds. Defaults to 0. */
+  readonly waitMs?: number | undefined;
+}
+
+/** Both calls yield the lines that have arrived together. They throw if the response is cut off. */
+export interface GroupClient {
+  /**
+   * Submits small jobs, and tells of each when it is stored and when it ends. Give each a key.
+   * A function gives the body anew for each try.
+   */
+  submitGroup(
+    body: RouteBody<"submitJobs"> | (() => RouteBody<"submitJobs">),
+    options?: GroupOptions,
+  ): AsyncGenerator<readonly JobLine[], void, undefined>;
+  /** Tells of each of these jobs when it has ended. */
+  waitJobs(
+    body: RouteBody<"waitJobs">,
+    options?: GroupOptions,
+  ): AsyncGenerator<readonly JobLine[], void, undefined>;
+}
+
+const jsonHeaders = { "content-type": "application/json" };
+const silenceMs = 15_000;
+
+export function groupCalls(caller: Caller): GroupClient {
+  async function* linesOf(
+    name: "submitJobs" | "waitJobs",
+    json: () => object,
+    options: GroupOptions = {},
+  ) {
+    const { waitMs = 0 } = options;
+    const request = {
+      method: addresses[name][0],
+      path: pathOf(name, {}, { wait: waitMs }),
+      headers: jsonHeaders,
+      get body() {
+        return JSON.stringify(json());
+      },
+      waitMs,
+      silenceMs: silenceMs + waitMs,
+      streams: true,
+    };
+    const { body } = await caller.call(request, options, async (response) => response);
+    const decoder = new TextDecoder();
+    let rest = "";
+    for await (const chunk of body) {
+      const text = rest + decoder.decode(chunk, { stream: true });
+      const end = text.lastIndexOf("\n");
+      rest = text.slice(end + 1);
+      // Responses are trusted and not validated.
+      if (end >= 0) yield JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as JobLine[];
+    }
+  }
+  return {
+    submitGroup: (body, options) =>
+      linesOf("submitJobs", typeof body === "function" ? body : () => body, options),
+    waitJobs: (body, options) => linesOf("waitJobs", () => body, options),
+  };
 }

@@ -1,15 +1,11 @@
 // Lets the small submits of a busy client share requests. A few submits at a time go out alone and at once.
-// These groups answer with whole views, and 0.6.0 understands them. The SDK's own are in sdk/sharing, and
-// use the calls at the end of this file.
+// These groups answer with whole views, and 0.6.0 understands them. The SDK's own are in sdk/sharing.
 //
 // A group is tried only once. Whatever it does not confirm is sent again alone, with the same key and the same
 // bytes, so it creates no second job (K8). Retries, redirects and errors thus stay those of a single submit.
 
 import { SkeinError } from "../protocol/errors.ts";
-import type { JobLine } from "../protocol/job-lines.ts";
 import type { Answer, AskRequest, AskRoute, RouteBody } from "./ask.ts";
-import type { Caller, CallOptions } from "./calls.ts";
-import { addresses, pathOf } from "./paths.ts";
 
 /** Further submits are grouped while this many are unanswered. */
 const aloneMax = 8;
@@ -86,67 +82,4 @@ function toGrouped({ lines, key, headers }: AskRequest<"submit">): Grouped | und
     // Bytes that are not UTF-8 would change on their way through JSON.
     return undefined;
   }
-}
-
-// ── calls that answer with lines, while the jobs end ─────────────────────────────────────
-
-export interface GroupOptions extends CallOptions {
-  /** How long the master waits for the jobs to end, in milliseconds. Defaults to 0. */
-  readonly waitMs?: number | undefined;
-}
-
-/** Both calls yield the lines that have arrived together. They throw if the response is cut off. */
-export interface GroupClient {
-  /**
-   * Submits small jobs, and tells of each when it is stored and when it ends. Give each a key.
-   * A function gives the body anew for each try.
-   */
-  submitGroup(
-    body: RouteBody<"submitJobs"> | (() => RouteBody<"submitJobs">),
-    options?: GroupOptions,
-  ): AsyncGenerator<readonly JobLine[], void, undefined>;
-  /** Tells of each of these jobs when it has ended. */
-  waitJobs(
-    body: RouteBody<"waitJobs">,
-    options?: GroupOptions,
-  ): AsyncGenerator<readonly JobLine[], void, undefined>;
-}
-
-const jsonHeaders = { "content-type": "application/json" };
-const silenceMs = 15_000;
-
-export function groupCalls(caller: Caller): GroupClient {
-  async function* linesOf(
-    name: "submitJobs" | "waitJobs",
-    json: () => object,
-    options: GroupOptions = {},
-  ) {
-    const { waitMs = 0 } = options;
-    const request = {
-      method: addresses[name][0],
-      path: pathOf(name, {}, { wait: waitMs }),
-      headers: jsonHeaders,
-      get body() {
-        return JSON.stringify(json());
-      },
-      waitMs,
-      silenceMs: silenceMs + waitMs,
-      streams: true,
-    };
-    const { body } = await caller.call(request, options, async (response) => response);
-    const decoder = new TextDecoder();
-    let rest = "";
-    for await (const chunk of body) {
-      const text = rest + decoder.decode(chunk, { stream: true });
-      const end = text.lastIndexOf("\n");
-      rest = text.slice(end + 1);
-      // Responses are trusted and not validated.
-      if (end >= 0) yield JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as JobLine[];
-    }
-  }
-  return {
-    submitGroup: (body, options) =>
-      linesOf("submitJobs", typeof body === "function" ? body : () => body, options),
-    waitJobs: (body, options) => linesOf("waitJobs", () => body, options),
-  };
 }

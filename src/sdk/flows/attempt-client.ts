@@ -12,8 +12,9 @@ import {
   type SubmittedView,
   type WholeClient,
 } from "../../client/index.ts";
+import { groupCalls } from "../../client/job-calls.ts";
 import { IdempotencyKeys, newClientId } from "../../client/keys.ts";
-import { groupCalls, SubmitGroups } from "../../client/submit-groups.ts";
+import { SubmitGroups } from "../../client/submit-groups.ts";
 import { abortReason, onAbort, onceWaiting } from "../../client/wait.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { parseToken } from "../../protocol/access/token.ts";

@@ -2,7 +2,7 @@
 // carries a request for all, in which the others show their own passes.
 
 import type { WholeClient } from "../../client/index.ts";
-import type { GroupClient } from "../../client/submit-groups.ts";
+import type { GroupClient } from "../../client/job-calls.ts";
 import { onAbort } from "../../client/wait.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 

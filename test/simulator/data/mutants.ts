@@ -124,6 +124,6 @@ export const placeMutants: readonly Mutant[] = [
     "src/lib/conservative-clock.ts",
     "this.#isNew = earlier === undefined;",
     "this.#isNew = true;",
-    1_500_015,
+    1_500_046,
   ),
 ];
