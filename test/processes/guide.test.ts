@@ -11,7 +11,7 @@ test("the programs in the guide compile and run as they stand there", async () =
   expect(await project.compile()).toBe("");
   await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2 });
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
-  expect(await project.run("duplicates.ts", env)).toBe("14 files, 14 different ones\n");
+  expect(await project.run("duplicates.ts", env)).toBe("15 files, 15 different ones\n");
   expect(await project.run("follow.ts", env)).toBe("0 Gans\n1 swan\n");
   expect(await project.run("go-on.ts", env)).toBe("failed 1\n3 true\n");
   expect(await project.run("flow.ts", env)).toBe("dear Gans\n");
