@@ -50,6 +50,17 @@ test("tasks that each keep as much get a new slot before one of them reaches the
   }
 });
 
+test("a model that is larger than the heap's limit does not cost a slot for each few tasks", () => {
+  // A task without a memory limit gets that of V8's heap, which native memory may exceed.
+  const { process, room } = trial(1_000);
+  process.kept = 1_500;
+  for (let task = 0; task < 100; task++) {
+    expect(room.isUsedUp()).toBe(false);
+    process.kept += 1;
+  }
+  expect(process.collections).toBe(1);
+});
+
 test("tasks that leave garbage alone do not pay for a collection each", () => {
   const { process, room } = trial(1_000);
   process.kept = 490;

@@ -45,8 +45,10 @@ export class MemoryRoom {
       this.#line = kept + remainder * limits.leftBehindShare;
     }
     const resident = this.#memory.resident();
-    // Near the limit, the usual step would pass the limit before the next look.
-    const step = Math.min(this.#limit * growthShare, (this.#limit - resident) / 4);
+    const left = this.#limit - resident;
+    const usual = this.#limit * growthShare;
+    // Near the limit, the usual step would pass it before the next look. Beyond it, it is only the heap's limit.
+    const step = left > 0 ? Math.min(usual, left / 4) : usual;
     this.#collectAt = Math.max(this.#line, resident + step);
     return kept > this.#line;
   }
