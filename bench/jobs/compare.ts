@@ -20,6 +20,8 @@ export interface Plan {
   /** Multiplies the sizes that are not times. */
   readonly scale: number;
   readonly withPeers: boolean;
+  /** False leaves out graphile-worker, which no ratio needs. */
+  readonly withGraphile: boolean;
 }
 
 export type Turn = Run & ReturnType<typeof usageOf>;
@@ -35,7 +37,7 @@ export async function compare(wanted: Shape, plan: Plan): Promise<Row[]> {
     console.error(`skipped: ${shape.absent}`);
     return [];
   }
-  const systems = plan.withPeers ? systemNames : systemNames.slice(0, 1);
+  const systems = systemNames.slice(0, plan.withPeers ? (plan.withGraphile ? 3 : 2) : 1);
   const entrants = systems.map((system) => entrantOf(system, shape));
   return [rowOf(shape, await inTurns(entrants, shape, plan))];
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- jobs [--main | --only NAMES] [--seconds 20] [--warm 5] [--rounds 5] [--no-peers] [--save]`
+ * `npm run bench -- jobs [--main | --only NAMES] [--seconds 20] [--warm 5] [--rounds 5] [--no-peers | --no-graphile] [--save]`
  *
  * Many small jobs as a web application sends them, beside BullMQ and graphile-worker. All sync every commit to disk.
  * A peer is left out if its server is not installed.
@@ -24,6 +24,7 @@ const [flag, text] = [{ type: "boolean" }, { type: "string" }] as const;
 const options = {
   ...suiteOptions,
   main: flag,
+  "no-graphile": flag,
   cpu: flag,
   seconds: text,
   warm: text,
@@ -52,6 +53,7 @@ export async function runJobs(args: readonly string[]): Promise<void> {
     warmSeconds: numberOf("warm"),
     scale: quick ? 0.01 : 1,
     withPeers: !values["no-peers"],
+    withGraphile: !values["no-graphile"],
   };
   const named = values.only?.split(",") ?? (values.main ? mainShapes : undefined);
   if (cpu) return printCpu(named ?? ["stream"], plan, profile);
