@@ -63,14 +63,15 @@ export async function inTurns(entrants: readonly Entrant[], shape: Shape, plan: 
       if ("absent" in side) results[at] = side;
       else if (Array.isArray(turns)) sides.push([side, turns]);
     }
-    for (const [side] of sides) await turnOf(side, jobs && Math.ceil(jobs / 10), plan.warmSeconds);
-    const hasRoom = () => sides.every(([side]) => side.room > 1.5 * side.rate * plan.seconds);
+    for (const [side] of sides) await turnOf(side, undefined, plan.warmSeconds);
+    const hasRoom = () =>
+      sides.every(([side]) => side.room > (jobs ?? 1.5 * side.rate * plan.seconds));
     do {
       const first = round++ % sides.length;
       for (const [side, turns] of [...sides.slice(first), ...sides.slice(0, first)]) {
         turns.push(await turnOf(side, jobs, plan.seconds));
       }
-    } while (round < plan.rounds && jobs === undefined && hasRoom());
+    } while (round < plan.rounds && hasRoom());
   }
   return results;
 }

@@ -7,7 +7,7 @@ export interface Shape extends Load {
   readonly goal?: { readonly atLeast: number; readonly target: number };
   /** Every fsync of every server takes this much longer. */
   readonly syncMs?: number;
-  /** A round is this many jobs on new servers, instead of a time. */
+  /** A round is this many jobs, instead of a time. */
   readonly jobs?: number;
 }
 

@@ -58,13 +58,14 @@ export async function openSkeinCaller(address: Address, setup: Setup): Promise<C
 }
 
 function senderOf(skein: Skein, { work, atOnce, withoutKeys }: Setup): Caller["send"] {
-  const own = (n: number) => ({
+  const own = (n: number, more?: SubmitOptions) => ({
     key: withoutKeys ? undefined : app.keyOf(n),
     labels: app.labelsOf(n),
+    ...more,
   });
   const submits = (twenty: readonly Task<app.Input, number>[], more?: SubmitOptions) => {
     return async (n: number) =>
-      (await skein.submit(app.pick(twenty, n), app.inputOf(n), { ...own(n), ...more })).id;
+      (await skein.submit(app.pick(twenty, n), app.inputOf(n), own(n, more))).id;
   };
   switch (work) {
     case "answer":
