@@ -325,9 +325,12 @@ export type RunRecord = readonly [
   extras: RunExtras | null,
 ];
 
-/** The fields that most records lack. All but `traceparent` belong to the range. */
+/** The fields that most records lack. All but `traceparent` and `results` belong to the range. */
 export type RunExtras = Pick<JobDescriptor, "traceparent"> &
-  Omit<StartRange, keyof AttemptRange | "fence" | "inputs">;
+  Omit<StartRange, keyof AttemptRange | "fence" | "inputs"> & { readonly results?: KnownResults };
+
+/** The JSON of all results of some jobs, in task order. The record's one input may refer to them. */
+export type KnownResults = readonly (readonly [job: string, values: readonly Uint8Array[]])[];
 
 /** Give back up to `count` attempts of this job that have not started, the last sent first. */
 export interface MasterRecall {

@@ -1,7 +1,15 @@
 // Expands a `run` message into the `start` that it stands for. A worker does so when it reads a frame, and a
 // master does so for workers that are too old to read `run`.
 
-import type { JobDescriptor, JobKind, MasterRun, MasterStart, StartRange } from "./messages.ts";
+import type {
+  JobDescriptor,
+  JobKind,
+  KnownResults,
+  MasterRun,
+  MasterStart,
+  RunExtras,
+  StartRange,
+} from "./messages.ts";
 import type { Labels } from "./model.ts";
 
 /** The first version of the session protocol whose workers read `run`. */
@@ -11,6 +19,8 @@ export const runProtocol = 5;
 export interface RunTexts {
   kind(text: string): JobKind;
   labels(text: string): Labels;
+  /** Puts results into the input that refers to them. Without it, they are fetched. */
+  readonly withResults?: (input: Uint8Array, results: KnownResults) => Uint8Array;
 }
 
 /** @throws RangeError if a record names a kind that the message lacks. */
@@ -21,12 +31,18 @@ export function expandRun({ term, kinds, records }: MasterRun, texts: RunTexts):
   for (const [index, job, id, labels, first, count, attempt, fence, inputs, extras] of records) {
     const kind = parsed[index];
     if (!kind) throw new RangeError(`job ${job} has kind ${index} of ${parsed.length}`);
-    const range = { job, first, count, attempt, fence, inputs };
-    const { traceparent, ...ofRange } = extras ?? {};
-    ranges.push(extras ? { ...ofRange, ...range } : range);
+    const range: StartRange = { job, first, count, attempt, fence, inputs };
+    ranges.push(extras ? withExtras(range, extras, texts) : range);
     if (jobs.at(-1)?.number === job) continue;
     const own = { number: job, id, labels: texts.labels(labels) };
+    const traceparent = extras?.traceparent;
     jobs.push(Object.assign(own, kind, traceparent !== undefined && { traceparent }));
   }
   return { kind: "start", term, jobs, ranges };
+}
+
+function withExtras(range: StartRange, extras: RunExtras, texts: RunTexts): StartRange {
+  const { traceparent: _, results, ...ofRange } = extras;
+  const inputs = (results && texts.withResults?.(range.inputs, results)) ?? range.inputs;
+  return Object.assign(ofRange, range, { inputs });
 }

@@ -108,6 +108,13 @@ function workerId(state: State, number: number): string {
   return state.workers.get(number)?.info.id ?? "";
 }
 
+/** Call this before orders are sent, because they may bring results of the same batch. */
+export function keepOutcomes({ index, effects }: FedBatch, hub: Hub): void {
+  effects.forEach((effect, n) => {
+    if (effect.kind === "outcomes") hub.keep(effect.job, { index, n }, effect.block);
+  });
+}
+
 /** Notifies followers. Call this after `feedArchive`, so that they find the batch in the archive. */
 export function notifyHub(state: State, batch: FedBatch, hub: Hub): void {
   hub.batch(batch.effects);

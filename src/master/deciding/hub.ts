@@ -63,13 +63,13 @@ export class Hub {
   }
 
   block(job: JobNumber, at: Position, block: Uint8Array): void {
-    const isSmall = block.length <= recentBlockBytesMax;
-    if (isSmall && outcomeCount(block) <= limits.smallJobTasksMax) this.#keep(job, at, block);
     const listeners = this.#listeners.get(job);
     if (listeners) for (const listener of listeners) listener.onBlock?.(at, block);
   }
 
-  #keep(job: JobNumber, { index, n }: Position, block: Uint8Array): void {
+  /** Keeps the block for a while, if it is small. */
+  keep(job: JobNumber, { index, n }: Position, block: Uint8Array): void {
+    if (block.length > recentBlockBytesMax || outcomeCount(block) > limits.smallJobTasksMax) return;
     this.#recentBytes += block.length + bytesPerBlock;
     if (this.#recentBytes > recentBytesMax) this.#age();
     // The block may be a view into a whole report or batch, which must not stay alive.

@@ -6,7 +6,7 @@ import type { State } from "../../core/state.ts";
 import { EngineUnavailable } from "../../journal/unavailable.ts";
 import { asError } from "../../lib/as-error.ts";
 import type { Master } from "../wiring/parts.ts";
-import { feedArchive, notifyHub } from "./feed.ts";
+import { feedArchive, keepOutcomes, notifyHub } from "./feed.ts";
 import type { Durable } from "./loop/loop-ports.ts";
 import { addressesOf } from "../workers/greeting.ts";
 
@@ -59,6 +59,7 @@ export function perform(
       if (state.trimIndex > 0) trim(master, state.trimIndex, halt);
     }
     if (rare.some(({ kind }) => kind === "tokensEnded")) sessions.tokensChanged(state);
+    keepOutcomes(durable, master.hub);
     if (loop.leads) sessions.perform(state, durable.effects, durable.recalls);
     if (rare.some(({ kind }) => kind === "masters")) sessions.mastersChanged(addressesOf(state));
     if (rare.length > 0) services?.term?.performed(state, rare);

@@ -406,6 +406,7 @@ function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessi
       return { key, wall: systemClock.wall(), listens: Boolean(tls), ...(tls && { pin: tls.pin }) };
     },
     unseal: (name, sealed) => unseal(token, name, sealed),
+    recent: (job) => parts().hub.recent(job),
     token,
     probe: portProbe(wiring),
     workAt: (replica) => parts().services.term?.workAt(replica),

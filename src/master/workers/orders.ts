@@ -12,6 +12,7 @@ import type { Round, RunExtras, RunRecord } from "../../protocol/messages.ts";
 import { expandRun, runProtocol } from "../../protocol/run-message.ts";
 import { roundOf } from "./rounds.ts";
 import type { Code, Serves } from "../../protocol/model.ts";
+import { upstreamResults, type RecentBlocks } from "./upstream-results.ts";
 
 export interface AssignedRange {
   readonly job: number;
@@ -29,6 +30,8 @@ export interface OrderSecrets {
   readonly unseal?: Unseal | undefined;
   /** The cluster's own token, from which the secrets of gangs are derived. */
   readonly token?: string | undefined;
+  /** Without it, workers fetch all results that inputs refer to. */
+  readonly recent?: RecentBlocks | undefined;
 }
 
 /** A check that fails asks for each host, so it must not have many. */
@@ -47,10 +50,10 @@ export function orderMessages(
   state: State,
   { info }: Worker,
   starts: readonly AssignedRange[],
-  { unseal, token }: OrderSecrets,
+  { unseal, token, recent }: OrderSecrets,
 ): readonly (MasterRun | MasterStart)[] {
   if (info.protocol < runProtocol) return startMessages(state, starts, unseal, token);
-  return runMessages(state, starts, { unseal, token, isExpanded: false });
+  return runMessages(state, starts, { unseal, token, recent, isExpanded: false });
 }
 
 export function startMessages(
@@ -68,7 +71,12 @@ export function startMessages(
 function runMessages(
   state: State,
   starts: readonly AssignedRange[],
-  { unseal = cannotOpen, token = "", isExpanded }: OrderSecrets & { readonly isExpanded: boolean },
+  {
+    unseal = cannotOpen,
+    token = "",
+    recent,
+    isExpanded,
+  }: OrderSecrets & { readonly isExpanded: boolean },
 ): MasterRun[] {
   const messages: MasterRun[] = [];
   const kinds = new Map<string, number>();
@@ -94,7 +102,9 @@ function runMessages(
       if (kind === undefined) kinds.set(text, (kind = kinds.size));
       const { attempt, fence } = start;
       const suspect = suspectPerSlot(job, first);
-      const extras = suspect === undefined ? common : { ...common, suspectPerSlot: suspect };
+      const results = recent && upstreamResults(state, job, inputs, recent);
+      let extras = suspect === undefined ? common : { ...common, suspectPerSlot: suspect };
+      if (results) extras = { results, ...extras };
       const record = [
         kind,
         number,
@@ -128,7 +138,10 @@ export function orderBytes(message: MasterRun | MasterStart): number {
 
 function bytesOf(record: RunRecord): number {
   const [, , , labels, , , , , inputs, extras] = record;
-  return Buffer.byteLength(labels) + rangeBytes(inputs, extras?.round);
+  let bytes = Buffer.byteLength(labels) + rangeBytes(inputs, extras?.round);
+  for (const [id, values] of extras?.results ?? [])
+    bytes += values.reduce((sum, { length }) => sum + length + 4, id.length + 8);
+  return bytes;
 }
 
 function rangeBytes(inputs: Uint8Array, round: Round | undefined): number {

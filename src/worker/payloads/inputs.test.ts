@@ -8,8 +8,9 @@ import { Dialer } from "../../lib/tls/dialer.ts";
 import { limits } from "../../protocol/limits.ts";
 import { jobOf } from "../agent/agent.fixture.ts";
 import { FakeMaster } from "../sessions/master.fixture.ts";
+import { spliced } from "../sessions/splice.ts";
 import { Bundles } from "./bundles.ts";
-import { InputResolver, type ResolvedInput, spliced } from "./inputs.ts";
+import { InputResolver, type ResolvedInput } from "./inputs.ts";
 import { MasterHttp } from "./master-http.ts";
 
 let master: FakeMaster;

@@ -22,6 +22,14 @@ import {
 } from "../../protocol/lines.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { StdinPiece } from "../../protocol/model.ts";
+import {
+  inputCount,
+  joined,
+  referenceIn,
+  spliced,
+  tooLarge,
+  type Count,
+} from "../sessions/splice.ts";
 import { busyController } from "./busy-signal.ts";
 import { GoneError, type MasterHttp, type MasterRequest } from "./master-http.ts";
 import { NoInputError, type WantedFile } from "./task-files.ts";
@@ -65,9 +73,6 @@ const newline = 10;
 type Body = Dispatcher.ResponseData["body"];
 type Read = (body: Body) => Promise<Uint8Array>;
 type Load = (signal: AbortSignal) => Promise<Uint8Array>;
-
-/** Counts bytes towards the limit of one input; throws past it. */
-type Count = (bytes: number) => void;
 
 interface Cached {
   readonly bytes: Promise<Uint8Array>;
@@ -265,88 +270,12 @@ function sizeOf(line: Uint8Array): number {
   return "stored" in reference ? reference.stored.size : line.length;
 }
 
-function inputCount(): Count {
-  let all = 0;
-  return (bytes) => {
-    all += bytes;
-    if (all > limits.inputBytesMax) throw tooLarge();
-  };
-}
-
-function tooLarge(): SkeinError {
-  const most = limits.inputBytesMax / 2 ** 20;
-  return new SkeinError(
-    "too_large",
-    `the input has more than ${most} MiB, with the results that are put into it: ` +
-      "split it over several tasks",
-  );
-}
-
 /** In the place of a result that it does not have, the master says why. */
 function checkResult(job: string, line: Uint8Array): void {
   const note: object = isReferenceLine(line) ? referenceIn(line) : {};
   const { task, error } = note as { task?: number; error?: { message: string } }; // see the results route
   if (task === undefined) return;
   throw new GoneError(`${job}/${task} has no result${error ? `: ${error.message}` : ""}`);
-}
-
-function referenceIn(line: Uint8Array): ReferenceLine {
-  try {
-    return JSON.parse(new TextDecoder().decode(line.subarray(1))) as ReferenceLine;
-  } catch (error) {
-    throw new GoneError("a reference is not JSON", { cause: error });
-  }
-}
-
-/** The value as JSON, with `parts[n]` wherever it holds {"$skein": n}. */
-export function spliced(value: unknown, parts: readonly Uint8Array[]): Uint8Array {
-  const chunks: Uint8Array[] = [];
-  const count = inputCount();
-  let text = "";
-  const part = (n: number): void => {
-    const bytes = parts[n];
-    if (!bytes) throw new GoneError(`the input names reference ${n} of ${parts.length}`);
-    count(text.length + bytes.length);
-    chunks.push(new TextEncoder().encode(text), bytes);
-    text = "";
-  };
-  const write = (item: unknown): void => {
-    if (typeof item !== "object" || item === null) {
-      text += JSON.stringify(item) ?? "null";
-    } else if (Array.isArray(item)) {
-      text += "[";
-      item.forEach((element, i) => {
-        if (i > 0) text += ",";
-        write(element);
-      });
-      text += "]";
-    } else {
-      const entries = Object.entries(item);
-      const [only] = entries;
-      if (entries.length === 1 && only?.[0] === "$skein" && typeof only[1] === "number") {
-        return part(only[1]);
-      }
-      text += "{";
-      entries.forEach(([name, element], i) => {
-        text += `${i > 0 ? "," : ""}${JSON.stringify(name)}:`;
-        write(element);
-      });
-      text += "}";
-    }
-  };
-  write(value);
-  chunks.push(new TextEncoder().encode(text));
-  return Buffer.concat(chunks);
-}
-
-function joined(values: readonly Uint8Array[]): Uint8Array {
-  const chunks: Uint8Array[] = [Buffer.from("[")];
-  values.forEach((value, i) => {
-    if (i > 0) chunks.push(Buffer.from(","));
-    chunks.push(value);
-  });
-  chunks.push(Buffer.from("]"));
-  return Buffer.concat(chunks);
 }
 
 async function bytesIn(body: Body): Promise<Uint8Array> {

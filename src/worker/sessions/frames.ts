@@ -21,6 +21,7 @@ import type {
 } from "../../protocol/messages.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { expandRun, type RunTexts } from "../../protocol/run-message.ts";
+import { withResults } from "./splice.ts";
 
 /** The bytes are not a valid frame. */
 export class FrameError extends Error {
@@ -77,6 +78,7 @@ const runTexts: RunTexts = {
     return kind;
   },
   labels: (text) => parse(text, labels) as Labels,
+  withResults,
 };
 
 /** The check justifies the caller's cast. */
@@ -210,7 +212,10 @@ const descriptor = fields({ ...kindChecks, number: isCount, id: jobId, labels })
 /** A kind must not replace what was checked in the record. */
 const isAbsent: Check = (value) => value === undefined;
 const jobKind = fields({ ...kindChecks, number: isAbsent, id: isAbsent, labels: isAbsent });
-const extras = fields({ ...rangeExtras, traceparent: maybe(isString) });
+const results = listOf(
+  (value) => Array.isArray(value) && jobId(value[0]) && listOf(isBytes)(value[1]),
+);
+const extras = fields({ ...rangeExtras, traceparent: maybe(isString), results: maybe(results) });
 const runRecord: Check = (value) => {
   if (!Array.isArray(value)) return false;
   const [kind, job, id, own, first, count, attempt, fence, inputs, more] = value as unknown[];
