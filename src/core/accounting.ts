@@ -141,6 +141,7 @@ export function unbookAll(state: State, worker: Worker): void {
 function activate(state: State, worker: Worker, job: Job, count: number): void {
   use(state, worker, job, count);
   worker.active.set(job.number, (worker.active.get(job.number) ?? 0) + count);
+  if (!isShared(job)) worker.alone.add(job.number);
   worker.activeCount += count;
 }
 
@@ -149,9 +150,10 @@ function deactivate(state: State, worker: Worker, job: Job, count: number): void
   if (active < count)
     broken(`worker ${worker.info.id} holds ${active} of job ${job.id}, not ${count}`);
   use(state, worker, job, -count);
-  if (active === count) worker.active.delete(job.number);
-  else worker.active.set(job.number, active - count);
   worker.activeCount -= count;
+  if (active > count) return void worker.active.set(job.number, active - count);
+  worker.active.delete(job.number);
+  worker.alone.delete(job.number);
 }
 
 /** Many small jobs may be ahead, so this stops at the last run that it needs. */

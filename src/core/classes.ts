@@ -8,7 +8,7 @@ import type { WorkerNumber } from "../protocol/ids.ts";
 import { drillQueue, taskState, type Needs } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { insertJob, makeLine, removeJob } from "./job-line.ts";
-import { isCrowded, parentKeyOf } from "./flows/crowds.ts";
+import { isCrowded } from "./flows/crowds.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
 import { sharingOf } from "./sharing.ts";
 import type { Amount, Job, JobSettings, State, TaskClass } from "./state.ts";
@@ -98,8 +98,8 @@ function dropClass(state: State, own: TaskClass): void {
 export function readyChanged(state: State, job: Job, change: number, now: number): void {
   if (change === 0) return;
   if (change === now) {
-    const key = parentKeyOf(job);
-    job.apartKey = state.classes.has(key) || isCrowded(state, job, key) ? key : null;
+    const key = job.parentKey;
+    job.apartKey = state.classes.has(key) || isCrowded(state, job) ? key : null;
   }
   changeClass(state, job, change, now);
   if (now === 0) job.apartKey = null;
@@ -125,18 +125,18 @@ function changeClass(state: State, job: Job, change: number, now: number): void 
   }
 }
 
-/** Moves the ready jobs with this `parentKeyOf` into a class of their own, unless they have it. */
+/** Moves the ready jobs with this `parentKey` into a class of their own, unless they have it. */
 export function setApart(state: State, key: string): void {
   const common = state.classes.get(key.slice(0, key.indexOf("\n")));
   if (!common || state.classes.has(key)) return;
   const { headSince, reserved } = common;
   const jobs = common.jobs.slice(common.head).map((one) => present(state.jobs.get(one), "job"));
-  if (!jobs.some((job) => parentKeyOf(job) === key)) return;
+  if (!jobs.some((job) => job.parentKey === key)) return;
   const readyOf = (job: Job) => job.tasks.counts[taskState.ready] ?? 0;
   // A line changes cheaply only at its ends, so all jobs leave it and come back.
   for (const job of jobs.toReversed()) changeClass(state, job, -readyOf(job), 0);
   for (const job of jobs) {
-    if (parentKeyOf(job) === key) job.apartKey = key;
+    if (job.parentKey === key) job.apartKey = key;
     changeClass(state, job, readyOf(job), readyOf(job));
     classOf(state, job).headSince = headSince;
   }

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { JobSpec } from "../protocol/model.ts";
 import { Cluster, lines } from "./cluster.fixture.ts";
 import { digestOf } from "./digest.ts";
+import { FlowCluster } from "./flows/flows.fixture.ts";
 import { safetyLevel } from "./masters/feature-level.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
 
@@ -69,6 +70,21 @@ describe("attempts that share slots", () => {
     cluster.submit();
     cluster.ask({ kind: "part", job: wide.number, part: 1, input: lines(1) });
     expect(cluster.letters(wide)).toBe("Sr");
+  });
+
+  test("let short children go ahead, however many parents sleep in the slot", () => {
+    const cluster = new FlowCluster();
+    cluster.state.featureLevel = safetyLevel;
+    const worker = cluster.join("w");
+    const spec = { task: "parent", perSlot: 200 };
+    const parents = Array.from({ length: 100 }, () => cluster.submit({ spec }));
+    const children = parents.map((parent) => cluster.child(parent));
+    for (const [i, parent] of parents.slice(0, 20).entries()) {
+      cluster.report(worker, children[i] ?? parent, [{ task: 0, micros: 100 }]);
+      cluster.end(parent);
+    }
+    const sent = children.slice(20).filter((child) => cluster.letters(child) === "a");
+    expect(sent.length).toBeGreaterThan(8);
   });
 
   test("divide the places of one slot by the weights of their queues", () => {

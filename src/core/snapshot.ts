@@ -13,6 +13,7 @@ import { pairUp } from "./jobs/new-job.ts";
 import { featureLevels } from "./masters/feature-level.ts";
 import { levelOf, specLevel } from "./masters/level-table.ts";
 import { pairs, plain, type Loose, type Plain } from "./plain.ts";
+import { isShared } from "./sharing.ts";
 import { slotsMaxOf } from "./workers/register.ts";
 import { armNames } from "./data/names.ts";
 import { isAway } from "./workers/worker.ts";
@@ -255,7 +256,9 @@ function deriveSlots(state: State, worker: Worker): void {
   worker.slotsMax = slotsMaxOf(state, worker.info);
   for (const number of worker.active.keys()) {
     const job = state.jobs.get(number);
-    if (job) useSlots(worker, job, awakeOn(worker, job));
+    if (!job) continue;
+    useSlots(worker, job, awakeOn(worker, job));
+    if (!isShared(job)) worker.alone.add(number);
   }
   for (const { job: number, count } of worker.ahead) {
     const job = state.jobs.get(number);

@@ -96,7 +96,7 @@ export interface State {
   readonly passedOver: Set<string>;
   /** Derived: lost and gone workers, in the order they left. */
   readonly away: Set<WorkerNumber>;
-  /** Derived: `parentKeyOf` → worker → the number of such attempts that sleep there. */
+  /** Derived: `parentKey` → worker → the number of such attempts that sleep there. */
   readonly asleep: Map<string, Map<WorkerNumber, number>>;
   /** Derived: the families whose task has ended. */
   readonly orphans: Set<Family>;
@@ -157,6 +157,8 @@ export interface Totals {
 /** A spec without the two fields that differ between most jobs. */
 export type JobSettings = Omit<JobSpec, "labels" | "delayMs">;
 
+export type JobKeys = Pick<Job, "classKey" | "shareKey" | "parentKey">;
+
 /** What many jobs have in common (see jobs/kinds.ts). */
 export interface Kind {
   /** 0 if the journal has the whole spec of each of its jobs. */
@@ -164,8 +166,9 @@ export interface Kind {
   /** The JSON of `spec`. */
   readonly key: string;
   readonly spec: JobSettings;
-  readonly classKey: string;
-  readonly shareKey: string;
+  readonly keys: JobKeys;
+  /** Derived: the keys of its jobs that are children, by their place in a flow. */
+  readonly childKeys: JobKeys[];
   readonly amounts: readonly Amount[];
   /** The payloads of a job that uses only its bundle. */
   readonly payloads: ReadonlyMap<PayloadHash, number>;
@@ -186,8 +189,8 @@ export interface Kinds {
   /** Derived: the kinds with a number, and those without one, by their keys. */
   readonly byKey: Map<string, Kind>;
   readonly unnumbered: Map<string, Kind>;
-  /** Derived: task name → the numbered kind that the leader found last. */
-  readonly lately: Map<string, Kind>;
+  /** Derived: task name → the spec for which the leader last found a numbered kind, and that kind's number. */
+  readonly lately: Map<string, { readonly spec: JobSettings; readonly number: number }>;
 }
 
 /** Its read-only collections may be shared with other jobs. Change them through lean.ts. */
@@ -203,6 +206,8 @@ export interface Job {
   readonly classKey: string;
   /** Derived: equal for jobs whose attempts can share a slot. It is empty without `perSlot`. */
   readonly shareKey: string;
+  /** Derived: equal for jobs that are alike as parents (see flows/crowds.ts). */
+  readonly parentKey: string;
   /** Derived: while its ready tasks are in a class of their own, that class's key (see classes.ts). */
   apartKey: string | null;
   /** Amounts as sorted pairs, ready for arithmetic. */
@@ -425,6 +430,8 @@ export interface Worker {
   ahead: { job: JobNumber; count: number }[];
   aheadCount: number;
   activeCount: number;
+  /** Derived: the jobs in `active` that share no slots. Thousands of others may wait or sleep beside them. */
+  readonly alone: Set<JobNumber>;
   /** Derived: queue → its attempts among those ahead. */
   readonly aheadIn: Map<string, number>;
   /** Derived: the most slots that may have awake attempts here (S8), and how many have. */
@@ -451,6 +458,7 @@ export interface RecentEnds {
 /** The derived fields of a worker that has no attempts. */
 export function idleWorker() {
   return {
+    alone: new Set<JobNumber>(),
     aheadIn: new Map<string, number>(),
     slotsUsed: 0,
     sharing: new Map<string, never>(),

@@ -47,6 +47,9 @@ export function checkWorker(state: State, worker: Worker, counted: Counted): voi
     for (const [amount, each] of job.amounts)
       used.set(amount, (used.get(amount) ?? 0) + each * count);
   }
+  const alone = [...worker.active.keys()].filter((job) => !state.jobs.get(job)?.spec.perSlot);
+  const areAlone = alone.every((job) => worker.alone.has(job));
+  holds(areAlone && alone.length === worker.alone.size, `${name} has other jobs alone`);
   same(worker.slotsUsed, slots, `${name} slotsUsed`);
   const mayHaveWoken = () => [...state.jobs.values()].some(({ flow }) => flow?.hasSlept);
   holds(slots <= worker.slotsMax || mayHaveWoken(), `capacity: ${name} uses ${slots} slots`);

@@ -28,13 +28,12 @@ export function attemptOver({ task, attempt }: AttemptName): Refusal {
 export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent): JobSpec {
   const { task, inherits } = parent;
   const depth = (job.spec.childOf?.depth ?? 0) + 1;
-  return {
-    ...spec,
+  return Object.assign({}, spec, {
     queue: inherits.queue ? job.spec.queue : spec.queue,
     priority: inherits.priority ? job.spec.priority : spec.priority,
     labels: { flow: labelsOf(job)["flow"] ?? job.id, ...spec.labels },
     childOf: { job: job.id, task, depth, keeps: keeperOf(state, job, task) !== undefined },
-  };
+  });
 }
 
 /** Refuses a child that could hang its parent, or that breaks a limit. */

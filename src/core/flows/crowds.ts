@@ -7,7 +7,8 @@ import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
 
 /** Equal for jobs that are alike. It begins with the class key and a line break, which no class key has. */
-export function parentKeyOf({ classKey, spec: { task, code } }: Job): string {
+export function parentKeyOf({ classKey, spec }: Pick<Job, "classKey" | "spec">): string {
+  const { task, code } = spec;
   return `${classKey}\n${task}${code.kind === "command" ? ` ${programOf(code.argv)}` : ""}`;
 }
 
@@ -27,7 +28,7 @@ function programOf(argv: readonly string[]): string {
 /** The number of attempts like the job's that sleep on a worker. */
 export function asleepOn(state: State, job: Job, worker: WorkerNumber): number {
   if (state.asleep.size === 0) return 0;
-  return state.asleep.get(parentKeyOf(job))?.get(worker) ?? 0;
+  return state.asleep.get(job.parentKey)?.get(worker) ?? 0;
 }
 
 /** Whether so many tasks like the job's sleep on the worker that it gets no more of them. */
@@ -43,9 +44,9 @@ export function asleepMaxOn(job: Job, worker: Worker): number {
   return Math.min(limits.asleepMax, Math.ceil(byMemory)) * perSlotOf(job);
 }
 
-/** Whether any worker has enough sleeping tasks like the job's. `key` is its `parentKeyOf`. */
-export function isCrowded(state: State, job: Job, key: string): boolean {
-  for (const [number, count] of state.asleep.get(key) ?? []) {
+/** Whether any worker has enough sleeping tasks like the job's. */
+export function isCrowded(state: State, job: Job): boolean {
+  for (const [number, count] of state.asleep.get(job.parentKey) ?? []) {
     const worker = state.workers.get(number);
     if (worker && count >= asleepMaxOn(job, worker)) return true;
   }

@@ -10,7 +10,7 @@ import { present } from "../invariants.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { sumKin } from "../sums.ts";
 import type { Family } from "./flow.ts";
-import { asleepMaxOn, parentKeyOf } from "./crowds.ts";
+import { asleepMaxOn } from "./crowds.ts";
 import { familyAbove, flowOf } from "./families.ts";
 
 export function isAsleep(job: Job, task: number): boolean {
@@ -105,7 +105,7 @@ function wakeUp(state: State, job: Job, task: number): void {
 /** Keeps the derived counts of sleeping attempts: by job, by jobs that are alike, and by queue. */
 export function countAsleep(state: State, job: Job, task: number, change: 1 | -1): void {
   const worker = present(state.workers.get(workerOf(job.tasks, task)), "worker of a parent");
-  const key = parentKeyOf(job);
+  const key = job.parentKey;
   const alike = state.asleep.get(key) ?? new Map<WorkerNumber, number>();
   for (const counts of [flowOf(job).asleepOn, alike]) {
     const count = (counts.get(worker.number) ?? 0) + change;

@@ -44,8 +44,11 @@ function tooManyKeys(): Refusal {
   });
 }
 
+const surrogate = /[\ud800-\udfff]/;
+
 /** Versions before 0.7.0 stored half a surrogate pair as U+FFFD. The fingerprint tells such keys apart. */
 function storedWrongly(state: State, key: string, fingerprint: string) {
+  if (!surrogate.test(key)) return undefined;
   const found = state.userKeys.get(key.replaceAll(/\p{Cs}/gu, "\ufffd"));
   return found?.fingerprint === fingerprint ? found : undefined;
 }
@@ -58,10 +61,10 @@ function sameJob(found: KeyAnswer, { fingerprint }: RequestKey): Found {
 
 export function rememberKey(state: State, key: RequestKey, job: number, skipped = false): void {
   const { fingerprint } = key;
-  const answer: KeyAnswer = skipped ? { job, fingerprint, skipped } : { job, fingerprint };
   if (key.kind === "user") {
     const expires = state.time + limits.userKeyMs;
-    state.userKeys.set(key.key, { ...answer, expires });
+    const answer = skipped ? { job, fingerprint, skipped, expires } : { job, fingerprint, expires };
+    state.userKeys.set(key.key, answer);
     addTimer(state.timers, { at: expires, kind: "key", key: key.key });
     return;
   }
@@ -73,7 +76,7 @@ export function rememberKey(state: State, key: RequestKey, job: number, skipped 
     addTimer(state.timers, { at, kind: "keys", client: key.client });
   }
   client.seenTime = state.time;
-  client.recent.set(key.n, answer);
+  client.recent.set(key.n, skipped ? { job, fingerprint, skipped } : { job, fingerprint });
   if (key.n <= client.highest) return;
   const before = client.highest;
   client.highest = key.n;

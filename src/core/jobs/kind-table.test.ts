@@ -57,6 +57,25 @@ describe("kinds", () => {
       expect(wholeSpec(cluster.submit({ spec: one }))).toEqual({ ...plainSpec, ...one });
   });
 
+  test("a job that differs from the one before it in one setting gets that setting", () => {
+    const cluster = new Cluster();
+    cluster.state.featureLevel = safetyLevel;
+    const concurrency = { key: "k", limit: 2 };
+    const changes: Partial<JobSpec>[] = [
+      { priority: 1 },
+      { queue: "other" },
+      { by: "ada" },
+      { perSlot: 2 },
+      { concurrency: { ...concurrency, limit: 3 } },
+      { concurrency: null },
+      { timeouts: { queuedMs: 0, runMs: 1, silenceMs: 0 } },
+    ];
+    for (const change of changes) {
+      for (let i = 0; i < 2; i++) cluster.submit({ spec: { concurrency } });
+      expect(cluster.submit({ spec: { concurrency, ...change } }).spec).toMatchObject(change);
+    }
+  });
+
   test("a snapshot gives back every job as it was", () => {
     const cluster = newest();
     for (const spec of ownFields) cluster.submit({ spec });

@@ -6,12 +6,13 @@ import type { JobSpec } from "../../protocol/model.ts";
 import { classKeyOf, sortedAmounts } from "../classes.ts";
 import { bytesOfKind } from "../columns.ts";
 import type { KindAdded } from "../entry.ts";
+import { parentKeyOf } from "../flows/crowds.ts";
 import { broken } from "../invariants.ts";
 import { specVersion } from "../masters/level-table.ts";
 import { shareKeyOf } from "../sharing.ts";
-import type { JobSettings, Kind, State } from "../state.ts";
+import type { JobKeys, JobSettings, Kind, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { commonOf, labelsText, rareOf, isOfKind } from "./kinds.ts";
+import { commonOf, labelsText, rareOf, isCopyOf } from "./kinds.ts";
 
 /** A larger kind, such as a long command line, is seldom used twice. It leaves with its last job. Replays depend on this. */
 const unusedCharsMax = 4_096;
@@ -20,12 +21,11 @@ const unusedCharsMax = 4_096;
 export function ensureKind(turn: Turn, whole: JobSpec): number {
   const { byKey, lately, next } = turn.state.kinds;
   const last = lately.get(whole.task);
-  // Comparing takes a tenth of the time of building the key.
-  if (last && isOfKind(whole, last.spec)) return last.number;
+  if (last && isCopyOf(whole, last.spec)) return last.number;
   const spec = commonOf(whole);
   const known = byKey.get(JSON.stringify(spec));
   if (known) {
-    lately.set(spec.task, known);
+    lately.set(spec.task, { spec: whole, number: known.number });
     return known.number;
   }
   emit(turn, { kind: "kindAdded", v: specVersion("kindAdded", spec), number: next, spec });
@@ -65,8 +65,8 @@ function createKind(number: number, key: string): Kind {
     number,
     key,
     spec,
-    classKey: classKeyOf(spec),
-    shareKey: shareKeyOf(spec),
+    keys: createKeys(spec),
+    childKeys: [],
     amounts: sortedAmounts(spec.needs),
     payloads: new Map(spec.code.kind === "function" ? [[spec.code.bundle, 1]] : []),
     jobs: 0,
@@ -74,6 +74,18 @@ function createKind(number: number, key: string): Kind {
     runCount: 0,
     sleeps: false,
   };
+}
+
+function createKeys(spec: JobSettings): JobKeys {
+  const classKey = classKeyOf(spec);
+  return { classKey, shareKey: shareKeyOf(spec), parentKey: parentKeyOf({ classKey, spec }) };
+}
+
+/** `spec` is the kind's with a job's own fields. Of those, only a child's place changes the keys. */
+export function keysOf(kind: Kind, spec: JobSettings): JobKeys {
+  const { childOf } = spec;
+  if (!childOf) return kind.keys;
+  return (kind.childKeys[2 * childOf.depth + Number(childOf.keeps)] ??= createKeys(spec));
 }
 
 export function holdKind({ kinds }: State, kind: Kind): void {

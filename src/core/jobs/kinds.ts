@@ -27,41 +27,41 @@ export function commonOf(spec: JobSpec): JobSettings {
   return Object.assign(common, { concurrency, after: nothing, parent: null, retryOf: null });
 }
 
-/** Whether `commonOf(spec)` would equal `common`. */
-export function isOfKind(spec: JobSpec, common: JobSettings): boolean {
-  const { concurrency } = spec;
-  if (!isSame(concurrency && { ...concurrency, key: "" }, common.concurrency)) return false;
-  return isSame(spec, common, ownNames);
+/**
+ * Whether both specs are copies of one, apart from their own fields. Then they have the same kind. The API keeps one
+ * validated spec for each task, so this usually saves building the kind's key.
+ */
+export function isCopyOf(a: JobSettings, b: JobSettings): boolean {
+  const [one, other] = [a.concurrency, b.concurrency];
+  // A job with a rate is rare, and slow anyway.
+  if (one?.limit !== other?.limit || one?.rate !== other?.rate) return false;
+  return commonNames.every((name) => a[name] === b[name]);
 }
 
-const ownNames: ReadonlySet<string> = new Set([
-  "labels",
-  "delayMs",
-  "traceparent",
-  "after",
-  "unique",
-  "overlap",
-  "childOf",
-  "scheduled",
-  "parent",
-  "retryOf",
-  "concurrency",
-] satisfies (keyof JobSpec)[]);
-
-/** Compares plain data. Fields in another order count as different, because their JSON is. */
-function isSame(a: unknown, b: unknown, skipped?: ReadonlySet<string>): boolean {
-  if (a === b) return true;
-  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
-  const [x, y] = [a as Record<string, unknown>, b as Record<string, unknown>];
-  const names = Object.keys(y);
-  let at = 0;
-  for (const name of Object.keys(x)) {
-    if (x[name] === undefined || skipped?.has(name)) continue;
-    while (skipped?.has(names[at] ?? "")) at++;
-    if (name !== names[at++] || !isSame(x[name], y[name])) return false;
-  }
-  return names.slice(at).every((name) => skipped?.has(name));
-}
+// The compiler demands that a new field of the spec is listed here, or among the own ones.
+const commonNames = Object.keys({
+  task: 0,
+  code: 0,
+  queue: 0,
+  priority: 0,
+  needs: 0,
+  timeouts: 0,
+  retry: 0,
+  onFailure: 0,
+  fenced: 0,
+  encoding: 0,
+  ifClientGone: 0,
+  namespace: 0,
+  group: 0,
+  by: 0,
+  scratch: 0,
+  serves: 0,
+  gang: 0,
+  perSlot: 0,
+} satisfies Record<
+  Exclude<keyof JobSettings, keyof RareFields | "concurrency">,
+  0
+>) as (keyof JobSettings)[];
 
 export function rareOf(spec: JobSettings): RareFields | null {
   const { traceparent, after, unique, childOf, scheduled, parent, retryOf, concurrency } = spec;
@@ -84,7 +84,8 @@ export function withRare(common: JobSettings, rare: RareFields | null): JobSetti
   if (rare === null) return common;
   const { key = "", ...fields } = rare;
   const concurrency = common.concurrency && { ...common.concurrency, key };
-  return { ...common, ...fields, concurrency };
+  // On Node 20, a spread that gains a field gets a shape of its own, which slows every reader of a spec.
+  return Object.assign({}, common, fields, { concurrency });
 }
 
 /** Labels as a job keeps them. One string takes less memory than an object and its values. */

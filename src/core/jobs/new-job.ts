@@ -1,7 +1,6 @@
 // Adds a job to the state, from either of the two entries that begin one.
 
 import { createJobColumns, bytesOfJob } from "../columns.ts";
-import { classKeyOf } from "../classes.ts";
 import { inheritData } from "../data/job-data.ts";
 import { useBundle } from "../data/payload-uses.ts";
 import type { Effect } from "../effect.ts";
@@ -12,13 +11,12 @@ import { broken, present } from "../invariants.ts";
 import { noDeaths, noJobs, noNumbers, setOf, withJob } from "../lean.ts";
 import { keyChanged } from "../open-jobs.ts";
 import { holdKeyRate } from "../rates/rates.ts";
-import { shareKeyOf } from "../sharing.ts";
 import type { Job, JobSettings, State } from "../state.ts";
 import { sumDependent, sumKey } from "../sums.ts";
 import { beginDelay } from "../wall-waits.ts";
 import { noteRetirable } from "./end-job.ts";
 import { rememberKey } from "./keys.ts";
-import { holdKind, kindNumbered, takeApart } from "./kind-table.ts";
+import { holdKind, keysOf, kindNumbered, takeApart } from "./kind-table.ts";
 import { labelsOf, withRare } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
 
@@ -78,6 +76,7 @@ export function newJob(
   { time, wall }: Pick<State, "time" | "wall">,
 ): Job {
   const spec = withRare(kind.spec, rare);
+  const { classKey, shareKey, parentKey } = keysOf(kind, spec);
   return {
     number,
     id,
@@ -85,8 +84,9 @@ export function newJob(
     spec,
     labels,
     delayMs,
-    classKey: spec.childOf ? classKeyOf(spec) : kind.classKey,
-    shareKey: spec.childOf ? shareKeyOf(spec) : kind.shareKey,
+    classKey,
+    shareKey,
+    parentKey,
     apartKey: null,
     amounts: kind.amounts,
     createdTime: time,

@@ -46,6 +46,7 @@ export function levelRaise(
 
 /** Refuses a job or a schedule whose spec some master cannot read. */
 export function checkSpecLevel(state: State, spec: JobSpec): Refusal | undefined {
+  if (state.featureLevel >= featureLevels[1]) return undefined;
   const level = specLevel(spec);
   return checkLevel(state, level, level === dataLevel ? "scratch jobs" : "the options of this job");
 }

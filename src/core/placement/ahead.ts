@@ -54,8 +54,13 @@ export function mayGoAhead(state: State, job: Job): boolean {
 
 /** Whether a short attempt runs on the worker whose end makes room for the job. A wait behind long ones is in vain. */
 export function hasShortBefore(state: State, job: Job, worker: Worker): boolean {
+  if (hasShortAmong(state, job, worker, worker.alone)) return true;
+  return worker.sharing.size > 0 && hasShortAmong(state, job, worker, worker.active.keys());
+}
+
+function hasShortAmong(state: State, job: Job, worker: Worker, active: Iterable<number>): boolean {
   let looks: number = limits.headTasksMax;
-  for (const number of worker.active.keys()) {
+  for (const number of active) {
     const other = present(state.jobs.get(number), "job of an active attempt");
     const isAlike = other.classKey === job.classKey;
     if (isShort(other) && (isAlike || wouldFit(other, job, worker))) return true;
