@@ -22,9 +22,10 @@ export function isFragile(text: string): boolean {
 
 interface Cursor {
   readonly bytes: Uint8Array;
-  readonly pos: number;
+  pos: number;
 }
 interface EncoderInside extends Cursor, Pick<Encoder, "encode" | "encodeSharedRef"> {
+  ensureBufferSizeToWrite(bytes: number): void;
   encodeString(text: string): void;
   encodeNumber(value: number): void;
   encodeNumberAsFloat(value: number): void;
@@ -41,11 +42,29 @@ const OpenDecoder = Decoder as unknown as new (options?: DecoderOptions) => Deco
 /** For what Skein stores. Its output is not for other programs, which may reject WTF-8. */
 export class ExactEncoder extends OpenEncoder {
   override encodeString(text: string): void {
+    if (text.length < 256 && this.#encodeAscii(text)) return;
     super.encodeString(text);
     if (text.length <= exactUnitsMax || !halfPair.test(text)) return;
     // U+FFFD takes three bytes too, so the length is right already.
     const exact = toWtf8(text);
     this.bytes.set(exact, this.pos - exact.length);
+  }
+
+  /** Writes the same bytes in one pass instead of three. Ids, labels and hashes are most of a small job. */
+  #encodeAscii(text: string): boolean {
+    const { length } = text;
+    this.ensureBufferSizeToWrite(2 + length);
+    const { bytes } = this;
+    let at = this.pos;
+    if (length >= 32) bytes[at++] = 0xd9;
+    bytes[at++] = length >= 32 ? length : 0xa0 + length;
+    for (let i = 0; i < length; i++) {
+      const unit = text.charCodeAt(i);
+      if (unit > 0x7f) return false;
+      bytes[at++] = unit;
+    }
+    this.pos = at;
+    return true;
   }
 
   override encodeNumber(value: number): void {

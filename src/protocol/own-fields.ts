@@ -24,3 +24,13 @@ export function splitSpec(spec: Fields): SplitSpec {
   }
   return { common, own };
 }
+
+/** Whether `splitSpec` would return these two for `{ ...common, ...own }`. */
+export function areSplit(common: Fields, own: Fields): boolean {
+  let count = 0;
+  for (const name of ownFieldNames) {
+    if (common[name] !== (own[name] === undefined ? undefined : null)) return false;
+    if (common[name] === null) count++;
+  }
+  return count === Object.keys(own).length;
+}

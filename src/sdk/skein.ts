@@ -1,23 +1,17 @@
 // The SDK's main class, with `submit`, `run`, `map` and `call`. It owns its connections and any laptop cluster.
 
 import { EventEmitter } from "node:events";
-import type {
-  CallOptions,
-  Client,
-  JobSpecInput,
-  ScheduleChangedView,
-  WholeClient,
-} from "../client/index.ts";
+import type { CallOptions, Client, ScheduleChangedView, WholeClient } from "../client/index.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { StoredPayload } from "../protocol/model.ts";
 import { isDetached } from "./aliases.ts";
-import { bundleTask } from "./bundling/bundle.ts";
 import { filesOf } from "./data/files.ts";
 import type { KeepOptions } from "./data/names.ts";
 import type { CommandOutputs, SaveOutputsOptions } from "./data/save-files.ts";
 import type { PutOptions } from "./data/put.ts";
+import { codeOf, type TaskCode } from "./submit/task-code.ts";
 import type { Task } from "./task.ts";
 import { submitsChildren, type Parent } from "./submit/parent.ts";
 import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
@@ -35,7 +29,7 @@ import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
 import { PartBuilder } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
 import { traced } from "./submit/trace-submit.ts";
-import { Uploads, type Payloads } from "./submit/uploads.ts";
+import { Uploads } from "./submit/uploads.ts";
 import { wholeIds } from "./submit/whole-ids.ts";
 import type { Cores } from "./units.ts";
 
@@ -57,6 +51,8 @@ export interface MapOptions<Output, Cpu = number> extends SubmitOptions<Cpu> {
 type AnyTask = Task<never, unknown>;
 type InputOf<T> = T extends Task<infer Input, unknown> ? Input : unknown;
 type OutputOf<T> = T extends Task<never, infer Output> ? Output : unknown;
+
+type MorePlan = Partial<Pick<JobPlan, "dependencies" | "onJob" | "traceparent">>;
 
 interface Setting {
   /** `connect` had no address, and started a cluster. */
@@ -380,7 +376,8 @@ export class Skein implements AsyncDisposable {
 
   #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions<Cores>, waitMs?: number) {
     const submitting = traced(task.name, options.queue, async (traceparent) => {
-      const plan = await this.#plan(task, options, { traceparent });
+      const planning = this.#plan(task, options, { traceparent });
+      const plan = planning instanceof Promise ? await planning : planning;
       const builder = this.#builder(task, options);
       const late = builder.add(input === undefined ? noInputFor(task) : input);
       if (late) await late;
@@ -415,12 +412,19 @@ export class Skein implements AsyncDisposable {
     return !job.skipped && (job.isNew !== false || !mayExist);
   }
 
-  async #plan(
-    task: Task<never, unknown>,
+  /** Returns a promise only until the task's code is bundled. */
+  #plan(task: AnyTask, options: SubmitOptions<Cores>, more: MorePlan): JobPlan | Promise<JobPlan> {
+    const found = codeOf(task, this.#parent);
+    if (!(found instanceof Promise)) return this.#planWith(found, task, options, more);
+    return found.then((code) => this.#planWith(code, task, options, more));
+  }
+
+  #planWith(
+    { code, bundle }: TaskCode,
+    task: AnyTask,
     options: SubmitOptions<Cores>,
-    more: Partial<Pick<JobPlan, "dependencies" | "onJob" | "traceparent">>,
-  ): Promise<JobPlan> {
-    const { code, bundle } = await codeOf(task, this.#parent);
+    more: MorePlan,
+  ): JobPlan {
     const spec = toSpec(task, code, options);
     if (spec.delayMs) this.#onLater?.("A job has a delay");
     const { dependencies = [], onJob, traceparent } = more;
@@ -465,27 +469,4 @@ export class Skein implements AsyncDisposable {
  */
 export function noInputFor({ command }: Task<never, unknown>): "{}" | null {
   return command?.argv.some((argument) => argument.includes("{}")) ? "{}" : null;
-}
-
-const noBundle: Payloads = new Map();
-
-async function codeOf(
-  task: Task<never, unknown>,
-  parent: Parent | undefined,
-): Promise<{ readonly code: JobSpecInput["code"]; readonly bundle: Payloads }> {
-  if (task.command) {
-    const { argv, env, stdin, fill, cwd, pieces, files } = task.command;
-    // Omit unused fields, which older masters would reject.
-    const more = {
-      ...(fill && { fill }),
-      ...(cwd !== undefined && { cwd }),
-      ...(pieces && { pieces: [...pieces] }),
-      ...(files && { files: [...files] }),
-    };
-    return { code: { kind: "command", argv: [...argv], env, stdin, ...more }, bundle: noBundle };
-  }
-  if (parent)
-    return { code: { kind: "function", bundle: parent.bundleOf(task) }, bundle: noBundle };
-  const { hash, bytes } = await bundleTask(task);
-  return { code: { kind: "function", bundle: hash }, bundle: new Map([[hash, bytes]]) };
 }

@@ -47,7 +47,10 @@ export function parseToken(text: string): TokenParts | undefined {
   const [, body, numbers] = shape.exec(text) ?? [];
   if (body === undefined) return undefined;
   const base64 = body.replaceAll("-", "+").replaceAll("_", "/");
-  const bytes = Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
+  // Each attempt with children has a pass of its own, so this is a hot path.
+  const chars = atob(base64);
+  const bytes = new Uint8Array(chars.length);
+  for (let i = 0; i < chars.length; i++) bytes[i] = chars.charCodeAt(i);
   const pin = toHex(bytes.subarray(secretBytes));
   const parts = { secret: bytes.slice(0, secretBytes), pin: pin === noPin ? undefined : pin };
   if (numbers === undefined) return parts;
@@ -56,5 +59,7 @@ export function parseToken(text: string): TokenParts | undefined {
 }
 
 function toHex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  let hex = "";
+  for (const byte of bytes) hex += (byte < 16 ? "0" : "") + byte.toString(16);
+  return hex;
 }

@@ -5,7 +5,9 @@ export class Cancels {
   readonly #cancel: (job: string) => Promise<void>;
   readonly #jobs = new WeakMap<AbortSignal, Set<string>>();
   readonly #underWay = new Set<Promise<void>>();
-  readonly #closed = new AbortController();
+  /** Most connections never get a signal, and each attempt with children has its own. */
+  #closed: AbortController | undefined;
+  #isClosed = false;
 
   constructor(cancel: (job: string) => Promise<void>) {
     this.#cancel = cancel;
@@ -22,7 +24,8 @@ export class Cancels {
 
   /** Stops listening and waits for pending cancellations. */
   async close(): Promise<void> {
-    this.#closed.abort();
+    this.#isClosed = true;
+    this.#closed?.abort();
     await Promise.all(this.#underWay);
   }
 
@@ -32,6 +35,8 @@ export class Cancels {
     const jobs = new Set<string>();
     this.#jobs.set(signal, jobs);
     const cancelAll = () => jobs.forEach((job) => this.#start(job));
+    if (this.#isClosed) return jobs;
+    this.#closed ??= new AbortController();
     signal.addEventListener("abort", cancelAll, { once: true, signal: this.#closed.signal });
     return jobs;
   }

@@ -81,8 +81,8 @@ export class JobWriter {
   /** The parts in flight, oldest first. These promises never reject. */
   #inFlight: Promise<void>[] = [];
   #last: Promise<void> = Promise.resolve();
-  /** Aborted with the first failure. */
-  readonly #failed = new AbortController();
+  /** Aborted with the first failure. A job in one request needs none. */
+  #failing: AbortController | undefined;
   #stopLooking = () => {};
   /** The code of the key's existing job, if it differs from ours only in how it was packed. */
   #packedBefore: JobSpecInput["code"] | undefined;
@@ -101,6 +101,10 @@ export class JobWriter {
   /** Aborted when the job accepts no more inputs, so that callers can stop waiting for the next one. */
   get failed(): AbortSignal {
     return this.#failed.signal;
+  }
+
+  get #failed(): AbortController {
+    return (this.#failing ??= new AbortController());
   }
 
   /** Sends a part, opening the job before the first one; resolves when there is room for the next. */

@@ -84,9 +84,8 @@ export function parseBody<Body>(schema: z.ZodType<Body>, value: unknown): Body {
 function lacksProto(given: unknown, kept: unknown): boolean {
   if (given === kept || !(given instanceof Object) || !(kept instanceof Object)) return false;
   if (Object.hasOwn(given, "__proto__")) return true;
-  for (const key in given) {
-    if (lacksProto(Reflect.get(given, key), Reflect.get(kept, key))) return true;
-  }
+  const [all, some] = [given, kept] as [Record<string, unknown>, Record<string, unknown>];
+  for (const key in all) if (lacksProto(all[key], some[key])) return true;
   return false;
 }
 
@@ -121,6 +120,9 @@ export function parseJson(bytes: Uint8Array): unknown {
 function isDeeper(value: unknown, levels: number): boolean {
   if (typeof value !== "object" || value === null) return false;
   if (levels === 0) return true;
-  const inner: readonly unknown[] = Array.isArray(value) ? value : Object.values(value);
-  return inner.some((one) => isDeeper(one, levels - 1));
+  if (Array.isArray(value)) return value.some((one) => isDeeper(one, levels - 1));
+  // This takes a third of the time of `Object.values`.
+  for (const key in value)
+    if (isDeeper((value as Record<string, unknown>)[key], levels - 1)) return true;
+  return false;
 }

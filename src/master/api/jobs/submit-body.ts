@@ -35,6 +35,8 @@ export interface SubmitBody {
   readonly lines: Uint8Array;
 }
 
+type Common = Pick<SubmitHead, "spec" | "inherits">;
+
 const newline = 10;
 const headSchema = submitSchema.omit({ inputs: true });
 const { labels, delayMs, after, concurrency, unique } = jobSpecSchema.shape;
@@ -56,7 +58,7 @@ const commonsMax = 1_024;
  * Validated specs, by submitter and the JSON of their common part. All submits of one task definition thus share
  * the objects inside their specs, which must not be modified.
  */
-const commons = new Map<string, Pick<SubmitHead, "spec" | "inherits">>();
+const commons = new Map<string, Common>();
 
 export function readSubmit(bytes: Uint8Array, isLines: boolean, by: string): SubmitBody {
   const { head, lines } = isLines ? fromLines(bytes) : fromJson(bytes);
@@ -65,7 +67,22 @@ export function readSubmit(bytes: Uint8Array, isLines: boolean, by: string): Sub
 
 /** `head` is parsed JSON that is not validated yet. */
 export function toSubmitBody(head: unknown, lines: Uint8Array, by: string): SubmitBody {
-  const body = { head: headOf(head, by), lines };
+  return withLines(headOf(head, by), lines);
+}
+
+/** Like `toSubmitBody`, for a head whose spec has only own fields. Returns undefined if it needs the whole check. */
+export function toMemberBody(
+  commonText: string,
+  head: unknown,
+  lines: Uint8Array,
+  by: string,
+): SubmitBody | undefined {
+  const known = commons.get(nameOf(commonText, by));
+  return known && withLines(withOwn(known, head), lines);
+}
+
+function withLines(head: SubmitHead, lines: Uint8Array): SubmitBody {
+  const body = { head, lines };
   // The first part keeps a command's files from being freed, so there must be one.
   if (body.head.open && body.lines.length === 0 && piecesOf(body.head.spec.code).length > 0) {
     throw new SkeinError(
@@ -110,12 +127,18 @@ export function inputLines(inputs: readonly unknown[], body: Uint8Array): string
 function headOf(value: unknown, by: string): SubmitHead {
   if (!isObject(value) || !isObject(value["spec"])) return parseHead(value, by);
   const { common, own } = splitSpec(value["spec"]);
-  const text = JSON.stringify(common);
-  // JSON never contains a newline, so no spec can pose as that of another name.
-  const name = by === ownTokenName ? text : `${by}\n${text}`;
+  const name = nameOf(JSON.stringify(common), by);
   const known = commons.get(name);
-  if (!known) return remember(name, parseHead(value, by));
-  const parsed = parseBody(ownHeadSchema, { ...value, spec: own });
+  return known ? withOwn(known, { ...value, spec: own }) : remember(name, parseHead(value, by));
+}
+
+/** JSON never contains a newline, so no spec can pose as that of another name. */
+function nameOf(commonText: string, by: string): string {
+  return by === ownTokenName ? commonText : `${by}\n${commonText}`;
+}
+
+function withOwn(known: Common, head: unknown): SubmitHead {
+  const parsed = parseBody(ownHeadSchema, head);
   const { key, open, payloads, outlive = false } = parsed;
   const spec = Object.assign({ ...known.spec }, parsed.spec);
   return { spec, key, open, payloads, inherits: known.inherits, outlive };
@@ -171,6 +194,7 @@ function remember(name: string, head: SubmitHead): SubmitHead {
   const { spec, inherits } = head;
   if (name.length > limits.groupSpecCharsMax || piecesOf(spec.code).length > 0) return head;
   if (commons.size >= commonsMax) commons.clear();
-  commons.set(name, { spec, inherits });
+  // V8 keeps zod's result as a dictionary. Parsed JSON has one shape for all tasks, and is copied ten times faster.
+  commons.set(name, { spec: JSON.parse(JSON.stringify(spec)) as JobSpec, inherits });
   return head;
 }

@@ -6,19 +6,25 @@ import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { SkeinError, toProblem, type ErrorCode } from "../../../protocol/errors.ts";
 import type { AcceptedLine } from "../../../protocol/job-lines.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { areSplit } from "../../../protocol/own-fields.ts";
 import type { answered, ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { JsonText } from "../http/handler.ts";
 import { isObject } from "../http/validation.ts";
 import { EndStream } from "./end-stream.ts";
 import { seeJob } from "./lookup.ts";
 import { memberBearers } from "./member-passes.ts";
-import { readSubmit, toSubmitBody } from "./submit-body.ts";
+import { readSubmit, toMemberBody, toSubmitBody, type SubmitBody } from "./submit-body.ts";
 import { answerOf, submit, type AcceptedJob, type Submission } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 /** Reads one member. It throws what is wrong with it. */
 type Member = () => Submission;
-type Fields = Readonly<Record<string, unknown>>;
+
+/** A spec that members build on, and its JSON. */
+interface Base {
+  readonly spec: Readonly<Record<string, unknown>>;
+  readonly text: string;
+}
 
 const ofCluster: ReadonlySet<ErrorCode> = new Set([
   "not_leading",
@@ -66,27 +72,36 @@ function membersOf(context: ApiContext, call: Call<"submitJobs">): Member[] {
   return members.map((member) => () => {
     const { idempotencyKey, traceparent, waits = true } = member;
     const bearer = bearerFor(member.pass);
-    const whole = wholeHead(bases[member.base], member.head);
-    const bytes = Buffer.from(`${JSON.stringify(whole)}\n${member.lines}`);
-    const { head, lines } = toSubmitBody(whole, bytes.subarray(bytes.indexOf(10) + 1), bearer.name);
+    const { head, lines, bytes } = readMember(bases[member.base], member, bearer.name);
     return { head, lines, bearer, bytes, idempotencyKey, traceparent, waits: mayWait && waits };
   });
 }
 
-function checkBase(spec: unknown, i: number): Fields {
+function checkBase(spec: unknown, i: number): Base {
   if (!isObject(spec)) throw new SkeinError("invalid", `The body: specs.${i} must be an object.`);
   const most = limits.groupSpecCharsMax;
-  if (JSON.stringify(spec).length <= most) return spec;
+  const text = JSON.stringify(spec);
+  if (text.length <= most) return { spec, text };
   throw new SkeinError("too_large", `The body: specs.${i} has more than ${most} characters.`, {
     hint: "Submit its jobs with POST /v1/jobs.",
   });
 }
 
-function wholeHead(base: Fields | undefined, head: unknown = {}): Fields {
+function readMember(
+  base: Base | undefined,
+  { head = {}, lines: text }: { readonly head?: unknown; readonly lines: string },
+  by: string,
+): SubmitBody & Pick<Submission, "bytes"> {
   if (!base) throw new SkeinError("invalid", "The base of this member is not a place in specs.");
   const own = isObject(head) ? (head["spec"] ?? {}) : undefined;
-  if (isObject(head) && isObject(own)) return { ...head, spec: { ...base, ...own } };
-  throw new SkeinError("invalid", "The head of a member, and its spec, must be objects.");
+  if (!isObject(head) || !isObject(own))
+    throw new SkeinError("invalid", "The head of a member, and its spec, must be objects.");
+  const whole = { ...head, spec: { ...base.spec, ...own } };
+  const bytes = Buffer.from(`${JSON.stringify(whole)}\n${text}`);
+  const lines = bytes.subarray(bytes.indexOf(10) + 1);
+  const isSplit = head["spec"] === own && areSplit(base.spec, own);
+  const known = isSplit ? toMemberBody(base.text, head, lines, by) : undefined;
+  return { bytes, head: (known ?? toSubmitBody(whole, lines, by)).head, lines };
 }
 
 /** The response begins when all members are decided, so that its position includes them all (L5). */

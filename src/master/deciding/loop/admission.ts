@@ -1,6 +1,7 @@
 // Checks that the payloads a request names are on this master's disk (A1) or on workers (B4). The check runs in
 // the loop, right before the decision, because a payload may have been freed since the API checked it.
 
+import type { PartInput } from "../../../core/jobs/create.ts";
 import type { ReportedBlock } from "../../../core/jobs/report.ts";
 import type { Request } from "../../../core/machine.ts";
 import { refuse, type Refusal } from "../../../core/refusal.ts";
@@ -56,12 +57,18 @@ const nothing: readonly string[] = [];
 
 function namedBy(request: Request): readonly string[] {
   if (request.kind === "report") return request.blocks.flatMap(namedByBlock);
-  if (request.kind === "submit") return request.parts.flatMap((part) => part.payloads);
+  if (request.kind === "submit") return namedByParts(request.parts);
   if (request.kind === "part") return request.input.payloads;
   if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
   if (request.kind === "setService") return filesOf(request.change.code);
   if (request.kind === "setSchedule") return request.settings.input.payloads;
   return request.kind === "keep" || request.kind === "save" ? request.payloads : nothing;
+}
+
+function namedByParts(parts: readonly PartInput[]): readonly string[] {
+  return parts.length === 1
+    ? (parts[0]?.payloads ?? nothing)
+    : parts.flatMap((part) => part.payloads);
 }
 
 /** The stored values of a block, and the files inside its values. */
@@ -73,8 +80,15 @@ function missing(hash: string): Refusal {
   return refuse("payload_missing", `The payload ${hash} is not stored here.`);
 }
 
+/** What each turn has freed with its first `seen` effects. A turn may admit a thousand submits. */
+const freedSoFar = new WeakMap<Turn, { seen: number; readonly hashes: Set<string> }>();
+
 function isFreedIn(turn: Turn, hash: string): boolean {
-  return turn.effects.some(
-    (effect) => effect.kind === "payloadsFreed" && effect.hashes.includes(hash),
-  );
+  let freed = freedSoFar.get(turn);
+  if (!freed) freedSoFar.set(turn, (freed = { seen: 0, hashes: new Set() }));
+  for (; freed.seen < turn.effects.length; freed.seen++) {
+    const effect = turn.effects[freed.seen];
+    if (effect?.kind === "payloadsFreed") for (const one of effect.hashes) freed.hashes.add(one);
+  }
+  return freed.hashes.has(hash);
 }

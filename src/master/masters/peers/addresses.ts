@@ -18,8 +18,7 @@ export function otherMasters(
 
 /** The live standbys on other machines than this master's. Their addresses tell machines apart. */
 export function farStandbys({ peers, identity }: Pick<Master, "peers" | "identity">): Standby[] {
-  const own = hostOf(identity);
-  return peers.live().filter((standby) => hostOf(standby) !== own);
+  return peers.live().filter((standby) => hostOf(standby) !== hostOf(identity));
 }
 
 export function hostOf({

@@ -57,7 +57,7 @@ export class Standbys {
   }
 
   live(): readonly Standby[] {
-    if (this.#ports.leads() === 0) return [];
+    if (this.#byId.size === 0 || this.#ports.leads() === 0) return [];
     const oldest = this.#ports.clock.now() - limits.suspectAfterMs;
     return [...this.#byId.values()]
       .flatMap(({ standby, heardAt }) => (standby && heardAt >= oldest ? [standby] : []))

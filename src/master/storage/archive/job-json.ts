@@ -74,8 +74,8 @@ export interface JobJson extends JobRecord {
 export function factsOf(job: Job): JobFacts {
   const { id, kind, labels, delayMs, createdWall: created } = job;
   const rare = job.spec === kind.spec ? null : rareOf(job.spec);
-  const own =
-    rare || delayMs > 0 ? JSON.stringify({ ...rare, ...(delayMs > 0 && { delayMs }) }) : "{}";
+  const delay = delayMs > 0 ? `"delayMs":${delayMs}` : "";
+  const own = rare ? `${JSON.stringify(rare).slice(0, -1)}${delay && ","}${delay}}` : `{${delay}}`;
   return { id, spec: kind.key, own, labels, created, progress: JSON.stringify(progressOf(job)) };
 }
 

@@ -86,7 +86,8 @@ export class SlotSkein {
 
   /** Call this when the task has returned. It rejects if the task must not count as succeeded. */
   async settle(): Promise<void> {
-    this.#returned.abort();
+    // Without a reason, Node would make an error with a stack.
+    this.#returned.abort("returned");
     do {
       if (this.#changes > 0) await new Promise<void>((resolve) => (this.#onQuiet = resolve));
       // Node reports an unhandled rejection only now. It must fail this attempt, and not the next one.

@@ -214,8 +214,9 @@ function startProcess(options: SlotChildOptions): Piped {
   const thread = runnableFile(new URL("../slot-thread.ts", import.meta.url));
   const [heap, memory] =
     heapMiB === undefined ? [[], []] : [[`--max-old-space-size=${heapMiB}`], [String(heapMiB)]];
-  // Attempts that wait survive the young generation anyway, so a large one would only take memory.
-  const [young, mode] = options.isShared ? [["--max-semi-space-size=2"], ["shared"]] : [[], []];
+  // Attempts that wait survive the young generation anyway, so a large one mostly takes memory. With less than
+  // this, busy attempts spend a quarter of their time on collecting garbage.
+  const [young, mode] = options.isShared ? [["--max-semi-space-size=8"], ["shared"]] : [[], []];
   const flags = ["--enable-source-maps", ...heap, ...young];
   const node = [process.execPath, ...flags, main, thread, ...memory, ...mode];
   const [program = "", ...args] = [...sandbox, ...node];

@@ -1,0 +1,46 @@
+// Finds the `code` of a task's spec, and the bundle that a master may ask for.
+
+import type { JobSpecInput } from "../../client/index.ts";
+import { bundleTask } from "../bundling/bundle.ts";
+import type { Task } from "../task.ts";
+import type { Parent } from "./parent.ts";
+import type { Payloads } from "./uploads.ts";
+
+export interface TaskCode {
+  readonly code: JobSpecInput["code"];
+  readonly bundle: Payloads;
+}
+
+const noBundle: Payloads = new Map();
+const bundled = new WeakMap<Task<never, unknown>, TaskCode>();
+
+/** Returns a promise only while the task has no bundle. */
+export function codeOf(
+  task: Task<never, unknown>,
+  parent: Parent | undefined,
+): TaskCode | Promise<TaskCode> {
+  if (task.command) {
+    const { argv, env, stdin, fill, cwd, pieces, files } = task.command;
+    // Omit unused fields, which older masters would reject.
+    const more = {
+      ...(fill && { fill }),
+      ...(cwd !== undefined && { cwd }),
+      ...(pieces && { pieces: [...pieces] }),
+      ...(files && { files: [...files] }),
+    };
+    return { code: { kind: "command", argv: [...argv], env, stdin, ...more }, bundle: noBundle };
+  }
+  if (parent)
+    return { code: { kind: "function", bundle: parent.bundleOf(task) }, bundle: noBundle };
+  return bundled.get(task) ?? bundle(task);
+}
+
+async function bundle(task: Task<never, unknown>): Promise<TaskCode> {
+  const { hash, bytes } = await bundleTask(task);
+  const found: TaskCode = {
+    code: { kind: "function", bundle: hash },
+    bundle: new Map([[hash, bytes]]),
+  };
+  bundled.set(task, found);
+  return found;
+}
