@@ -62,6 +62,6 @@ test.each(["the same worker", "the next worker"])(
       const records = [...new LogRecordReader().push(bytes)];
       return Buffer.concat(records.map((record) => record.bytes)).toString();
     };
-    await expect.poll(text, { interval: 20, timeout: 4_000 }).toBe(`begun\n${long}`);
+    await expect.poll(text, { interval: 20 }).toBe(`begun\n${long}`);
   },
 );

@@ -427,7 +427,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await errorsOn(page).getByText("3 jobs failed, with 2 kinds of error").waitFor();
     await errorsOn(page).getByRole("link").first().click();
     await errorsOn(page).getByText("2 jobs failed, with 1 kind of error").waitFor();
-    expect(await rows.count()).toBe(2);
+    await expect.poll(() => rows.count()).toBe(2);
     await errorsOn(page).getByRole("button", { name: "Retry" }).click();
     await page.getByRole("button", { name: "Retry 2 jobs" }).click();
     await page.getByText("2 done, 0 failed.").waitFor();

@@ -6,7 +6,7 @@ import { Trial, type TrialOptions } from "./slot-trial.fixture.ts";
 
 /** Each input is the name of what the attempt does. "wait" lasts until an attempt does "go". */
 const module = `
-let setups = 0, go;
+let setups = 0, dials = 0, go;
 const gone = new Promise((resolve) => (go = resolve));
 const aborted = ({ signal }) => new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
 const callbacks = [];
@@ -27,7 +27,7 @@ const acts = {
 export const t = task("t", (act, ctx) => acts[act](ctx), { setup: async () => void setups++ });
 const block = (ms) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 export const slow = task("slow", () => block(20), { setup: () => block(1_500) });
-export const u = task("u", () => 1, { setup: () => { if (setups++ === 0) throw new Error("no database"); } });
+export const u = task("u", () => 1, { setup: async () => { await gone; if (dials++ === 0) throw new Error("no database"); } });
 `;
 
 /** A clock on which the 30 s of a block or a retirement pass in about one. */
@@ -66,10 +66,12 @@ describe("a shared slot", () => {
 
   test("fails all who waited for a setup that throws, and runs it again for the next", async () => {
     await using trial = await ready(sharing({ job: { task: "u" } }));
-    expect((await trial.run(1, 2)).map(({ value }) => value.message)).toEqual([
-      "no database",
-      "no database",
-    ]);
+    trial.give(1, 2);
+    // A slot may start them in different turns. It starts attempts in order, so both wait before this one runs.
+    trial.giveJobs(["go"], () => ({ task: "t" }));
+    await trial.until(() => trial.ends.length === 3);
+    const waiters = trial.ends.filter(({ task }) => task < 2);
+    expect(waiters.map(({ value }) => value.message)).toEqual(["no database", "no database"]);
     expect((await trial.one()).reason).toBe("succeeded");
   });
 
