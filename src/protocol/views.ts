@@ -69,6 +69,8 @@ export const jobSchema = z.object({
   delayMs: z.int().optional(),
   due: z.string().optional(),
   unique: z.string().optional(),
+  /** The most attempts that share one process. Absent if each has its own. */
+  perSlot: z.int().optional(),
   /** The schedule that made this job. */
   schedule: z.string().optional(),
   /** Set for a gang. `round` is 0 until it has started. */

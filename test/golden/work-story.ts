@@ -1,4 +1,4 @@
-// The part of the golden journal that tells of flows, rates, schedules, gangs and saves.
+// The part of the golden journal that tells of flows, rates, schedules, gangs, saves and shared slots.
 
 import { lines, plainSpec } from "../../src/core/cluster.fixture.ts";
 import type { Entry } from "../../src/core/entry.ts";
@@ -30,6 +30,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   cluster.host("workhorse", 4, { labels });
   tellOfFlows(cluster);
   tellOfGangs(cluster);
+  tellOfSharing(cluster);
   tellOfSchedules(cluster);
 }
 
@@ -58,6 +59,14 @@ function tellOfGangs(cluster: GangCluster): void {
   cluster.ask({ kind: "save", job: gang.number, task: 0, attempt: 1, ...saved });
   cluster.endAll(gang, error);
   cluster.endAll(gang);
+}
+
+/** A shared slot dies with two attempts. It leaves one of them running again, as a suspect. */
+function tellOfSharing(cluster: GangCluster): void {
+  const job = cluster.submit({ spec: { ...here, perSlot: 200 }, tasks: 3 });
+  cluster.end(job, 0, 0);
+  for (const task of [1, 2]) cluster.end(job, endReasons.slotDied.code, task);
+  cluster.end(job, 0, 1);
 }
 
 /** It leaves a sleeping parent, a task that asks, a rate and a schedule in the state. */

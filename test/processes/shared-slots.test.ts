@@ -19,6 +19,7 @@ afterAll(async () => {
 test("200 attempts run at once in one process on one cpu, each with its own log", async () => {
   const job = await skein.map(gather, Array<number>(200).fill(200));
   expect(new Set(await job.results()).size).toBe(1);
+  expect((await skein.client.job(job.id)).perSlot).toBe(200);
   let log = "";
   for await (const { bytes } of job.logs(77)) log += Buffer.from(bytes).toString();
   expect(log).toBe("task 77\n");

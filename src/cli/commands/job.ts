@@ -127,6 +127,7 @@ function jobPage(job: JobView, cli: Cli): string {
       ["tasks", `${count(job.tasks)}: ${jobCountsText(job, style)}`],
       ["held", asks && `${heldText(asks.tasks)}, until ${asks.until}`],
       ["attempts", `${count(job.attempts)} assigned${lost}`],
+      ["per slot", job.perSlot === undefined ? undefined : `up to ${count(job.perSlot)} attempts`],
       ["run time", `${duration(job.runMs)} across all attempts`],
       ["created", `${job.created} (${ago(job.created, now)})`],
       ["delay", job.delayMs === undefined ? undefined : duration(job.delayMs)],

@@ -16,6 +16,7 @@ const build = fakeJob({
   asleep: 1,
   children: 1_240,
   unique: "ci/main",
+  perSlot: 200,
   schedule: "nightly",
 });
 const upload = fakeJob({

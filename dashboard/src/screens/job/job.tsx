@@ -234,6 +234,9 @@ function JobHead({ job }: { readonly job: JobView }) {
           </Link>
         </Fact>
         <Fact name="Priority">{job.priority}</Fact>
+        {job.perSlot === undefined ? null : (
+          <Fact name="Per slot">up to {count(job.perSlot)} attempts</Fact>
+        )}
         <Fact name="Submitted">
           <Ago at={job.created} /> by <Name text={whom(job.by)} />
         </Fact>

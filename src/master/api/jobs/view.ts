@@ -13,7 +13,7 @@ export function jobView(job: Job): JobView {
   return Object.assign(
     jobRecord(job),
     commandOf(job.spec.code),
-    originOf(job.spec),
+    optionsOf(job.spec),
     delayOf(job, job.createdWall),
     waitingOf(job),
   );
@@ -40,7 +40,7 @@ export function viewOfRow(row: JobRow): JobView {
   return {
     ...record,
     ...commandOf(spec.code),
-    ...originOf(spec),
+    ...optionsOf(spec),
     ...delayOf(spec, row.created),
     retired: row.retired,
   };
@@ -54,11 +54,12 @@ export function specOfRow(row: JobRow): JobSpec {
   return decodeJob(row.json).spec;
 }
 
-function originOf({ childOf, unique, scheduled }: Job["spec"]): Partial<JobView> {
+function optionsOf({ childOf, unique, scheduled, perSlot }: Job["spec"]): Partial<JobView> {
   const view: Partial<JobView> = {};
   if (childOf) view.childOf = { job: childOf.job, task: childOf.task };
   if (unique !== undefined) view.unique = unique;
   if (scheduled) view.schedule = scheduled.name;
+  if (perSlot !== undefined) view.perSlot = perSlot;
   return view;
 }
 
