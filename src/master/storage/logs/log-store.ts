@@ -21,6 +21,8 @@ import type {
   LogUsage,
 } from "./log-calls.ts";
 
+const pageBytes = 16_384;
+
 export interface LogStore extends AsyncDisposable {
   /** The number of bytes waiting to be written. */
   readonly waitingBytes: number;
@@ -91,7 +93,8 @@ class ThreadLogStore implements LogStore {
     this.waitingBytes += body.length;
     try {
       const added = await this.#thread.call("add", body, this.#wall());
-      this.#sinceLook += body.length;
+      // A small push still writes a whole page, and a segment's size includes its write-ahead log.
+      this.#sinceLook += Math.max(body.length, pageBytes);
       if (this.#sinceLook > (this.#o.segmentBytes ?? limits.logSegmentBytes)) await this.prune();
       return added;
     } finally {
