@@ -30,6 +30,8 @@ export class JobLoad {
   sent = 0;
   audited = 0;
   keysSentAgain = 0;
+  /** The audited attempts that ended with their worker or their shared slot. */
+  readonly killed = { workers: 0, slots: 0 };
   readonly wrong: string[] = [];
   readonly #sender: Skein;
   readonly #auditor: Skein;
@@ -135,6 +137,9 @@ export class JobLoad {
       if (handle && handle.id !== job.id) throw new Error(`its caller got the id ${handle.id}`);
       if (handle) await this.#checkEnd(n, handle.result());
       if (is("traced", n)) await this.#checkOneOutcome(job.id);
+      this.killed.workers += job.attemptsLost;
+      if (is("shared", n) && job.attempts - job.attemptsLost > 1)
+        await this.#countSlotDeaths(job.id);
       if (!this.#isKeyed(n)) return;
       const again = await this.#keyed(this.#auditor, n);
       if (again.id !== job.id || again.isNew) throw new Error(`its key now gives ${again.id}`);
@@ -157,6 +162,11 @@ export class JobLoad {
     const outcomes: unknown[] = [];
     for await (const outcome of this.#auditor.job(id).outcomes()) outcomes.push(outcome);
     if (outcomes.length !== 1) throw new Error(`it has ${outcomes.length} outcomes`);
+  }
+
+  async #countSlotDeaths(id: string): Promise<void> {
+    const { items } = await this.#auditor.client.jobAttempts(id);
+    this.killed.slots += items.filter(({ reason }) => reason === "slot_died").length;
   }
 
   #failUnseen(): void {

@@ -9,6 +9,7 @@ import type { Sample } from "./growth.ts";
 export async function sampleOf(
   cluster: ProcessCluster,
   workers: readonly string[],
+  journalBytes: number,
 ): Promise<Sample> {
   const sample: Record<string, Sample[string]> = {};
   for (const { id, child, own } of cluster.masters) {
@@ -20,7 +21,10 @@ export async function sampleOf(
     // A worker that has just started may have no slot yet.
     if (id === workers[0]) sample[`the largest slot of ${id}`] = await ofLargest(slots);
   }
-  return { ...sample, "the journal": await ofFolder(cluster.dir, ["masters", "workers"]) };
+  // The journal's file never shrinks after a late trim, so only its used pages count.
+  sample["the journal"] = { "MiB on disk": journalBytes / 2 ** 20 };
+  sample["other files"] = await ofFolder(cluster.dir, ["masters", "workers", "journal.db"]);
+  return sample;
 }
 
 async function ofLargest(pids: readonly number[]) {

@@ -5,18 +5,20 @@
  */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { SkeinError } from "skein";
 import type { Client } from "skein/client";
 import { inputOf } from "../../../bench/application.ts";
 import { makeTemporaryDirectory } from "../../../bench/peers/cleanup.ts";
 import { Random } from "../../simulator/random.ts";
 import { readLedger } from "../ledger.ts";
 import { descendantsOf, describeProcess, ProcessCluster, until } from "../process-cluster.ts";
-import { tryKill } from "../tools.ts";
+import { hasEnded, tryKill } from "../tools.ts";
 import { growthOf, samplesLeast, type Sample } from "./growth.ts";
 import { JobLoad, optionsOf } from "./job-load.ts";
 import { describeSample, ofFolder, sampleOf } from "./sample.ts";
-import { every, taskOf } from "./soak-tasks.ts";
+import { taskOf } from "./soak-tasks.ts";
 
 const workers = ["w1", "w2", "w3"];
 const ledger = join(makeTemporaryDirectory("soak"), "ledger");
@@ -35,11 +37,17 @@ interface Soak {
 // The master m1 and the worker w1 are never killed, because a restart would hide a leak. m1 still leads at times.
 const faults: Readonly<Record<string, (soak: Soak) => Promise<void>>> = {
   async "leader killed"({ cluster, client, random }) {
-    if ((await cluster.leader()).id === "m1") {
-      await client.stepDown({ to: random.pick(["m2", "m3"]) });
-    }
-    const leader = await cluster.leader();
-    if (leader.id !== "m1") await leader.restart();
+    let leader = await cluster.leader();
+    await until(async () => {
+      if (leader.id !== "m1") return true;
+      await client.stepDown({ to: random.pick(["m2", "m3"]) }).catch((error: unknown) => {
+        // A master that was killed lately may not stand by yet.
+        if (!(error instanceof SkeinError && error.code === "conflict")) throw error;
+      });
+      leader = await cluster.leader();
+      return false;
+    });
+    await leader.restart();
   },
   async "worker killed"({ cluster, random }) {
     const id = random.pick(workers.slice(1));
@@ -61,18 +69,18 @@ const faults: Readonly<Record<string, (soak: Soak) => Promise<void>>> = {
   },
 };
 
-/** The archive and the logs have room for about `keptJobs`. */
+/** An empty segment of a master takes 150 KiB, and the filter of a worker's segment 256 KiB. */
+const limits = {
+  timelineKeptRows: 1_000,
+  logsBytesMax: 3 * 2 ** 20,
+  logSegmentBytes: 2 * 2 ** 20,
+  logsWorkerBytesMax: 2 ** 20,
+  logWorkerSegmentBytes: 2 ** 16,
+};
+
+/** The archive has room for about `keptJobs`. */
 async function startCluster(keptJobs: number): Promise<ProcessCluster> {
-  const logBytes = Math.ceil((keptJobs / every.printing) * 64);
-  const limits = {
-    timelineKeptRows: 1_000,
-    logsBytesMax: logBytes,
-    logSegmentBytes: Math.ceil(logBytes / 8),
-    logsWorkerBytesMax: 3 * 2 ** 20,
-    logWorkerSegmentBytes: 2 ** 20,
-  };
   const env = () => ({
-    NODE_OPTIONS: `--import=${new URL("./small-limits.mjs", import.meta.url).href}`,
     TEST_LIMITS: JSON.stringify(limits),
     TEST_LEDGER: ledger,
     SKEIN_SNAPSHOT_BATCHES: "2000",
@@ -80,7 +88,15 @@ async function startCluster(keptJobs: number): Promise<ProcessCluster> {
   });
   const archiveMiB = Math.max(archiveMiBLeast, Math.ceil((keptJobs * 400) / 2 ** 20));
   const masterArgs = ["--history", `${historyMiB}MiB`, "--archive", `${archiveMiB}MiB`];
-  return ProcessCluster.start({ masters: 3, workers: workers.length, cpus: 2, masterArgs, env });
+  const cli = () => fileURLToPath(new URL("./small-limits.mjs", import.meta.url));
+  return ProcessCluster.start({
+    masters: 3,
+    workers: workers.length,
+    cpus: 2,
+    masterArgs,
+    env,
+    cli,
+  });
 }
 
 /** The rate at which the soak's jobs from 64 callers have all ended, without faults and without the audit. */
@@ -125,11 +141,17 @@ async function soak(minutes: number, rate: number, random: Random): Promise<stri
   await load.stop();
   const jobs = `${load.audited} of ${load.sent} jobs were audited`;
   console.log(`${jobs}, at ${reached} a second. ${load.keysSentAgain} keys were sent three times.`);
+  const { killed } = load;
+  console.log(
+    `${killed.workers} attempts died with a worker, and ${killed.slots} with a shared slot.`,
+  );
+  const isInVain = minutes >= judgedMinutes && Math.min(killed.workers, killed.slots) === 0;
+  const missed = isInVain ? ["the kills of workers or of shared slots hit no attempt"] : [];
   const slow = reached < 0.8 * rate ? [`only ${reached} jobs a second could be sent`] : [];
   const runs = readLedger(ledger);
   const twice = runs.length - new Set(runs.map(({ task, attempt }) => `${task} ${attempt}`)).size;
   const doubled = twice > 0 ? [`${twice} attempts started more than once`] : [];
-  return [...load.wrong, ...doubled, ...cluster.errors, ...watched, ...slow];
+  return [...load.wrong, ...doubled, ...cluster.errors, ...watched, ...slow, ...missed];
 }
 
 /** Returns what is wrong with the use of memory and disk. */
@@ -145,7 +167,8 @@ async function strikeAndWatch(soak: Soak, minutes: number): Promise<string[]> {
     const name = random.pick(left.length > 0 ? left : (left = Object.keys(faults)));
     left = left.filter((other) => other !== name);
     await sleep(random.between(500, 5_000));
-    const sample = await sampleOf(cluster, workers);
+    checkAllLive(cluster);
+    const sample = await sampleOf(cluster, workers, (await client.status()).journal.bytes);
     const [oldest] = (await client.jobs({ sort: "created", limit: 1 })).items;
     if (oldest && oldest.number > 1) samples.push(sample);
     if (passed() >= printed) {
@@ -167,6 +190,15 @@ async function strikeAndWatch(soak: Soak, minutes: number): Promise<string[]> {
   if (minutes < judgedMinutes || load.wrong.length > 0) return [];
   if (samples.length < samplesLeast) return ["retention began too late to judge the growth"];
   return [...growthOf(samples), ...(await overfullHistories(cluster))];
+}
+
+/** The others would carry on without a process that has crashed, and its memory would look flat. */
+function checkAllLive(cluster: ProcessCluster): void {
+  const ended = [
+    ...cluster.masters.filter(({ lives }) => !lives).map(({ id }) => id),
+    ...workers.filter((id) => hasEnded(cluster.worker(id))),
+  ];
+  if (ended.length > 0) throw new Error(`${ended.join(" and ")} ended without being killed`);
 }
 
 /** At a low rate the history may still be filling at the end. So it need not be flat, but must keep its limit. */
