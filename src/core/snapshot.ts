@@ -6,6 +6,7 @@ import { awakeOn, countAhead, useSlots } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
+import { noteUnderway } from "./jobs/underway.ts";
 import { decodeJob, encodeJob } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
@@ -87,6 +88,7 @@ export function encodeState(state: State): Plain {
     nameTimers: _nameTimers,
     copiesWanted: _copiesWanted,
     unsettled: _unsettled,
+    underway: _underway,
     sweeping: _sweeping,
     retirable: _retirable,
     classesOf: _classesOf,
@@ -241,6 +243,7 @@ export function decodeState(data: Plain): State {
 function restoreJob(state: State, job: Job): void {
   state.jobs.set(job.number, job);
   state.jobNumbers.set(job.id, job.number);
+  noteUnderway(state, job);
   holdKind(state, job.kind);
   noteKindRuns(job.kind, job.runMicros, job.runCount);
   sumAnew(job);

@@ -82,6 +82,8 @@ export interface State {
   copiesWanted: number;
   /** Derived: jobs whose waiting tasks may now be able to start or end → the next task to check. */
   readonly unsettled: Map<JobNumber, number>;
+  /** Derived: unfinished jobs that are open or have run columns. No other job runs, backs off or asks. */
+  readonly underway: Set<Job>;
   /** Derived: jobs whose sweep is under way. */
   readonly sweeping: Set<JobNumber>;
   /** Derived: finished jobs that nothing needs anymore, in the order they became retirable. */
@@ -583,6 +585,7 @@ function createDerived() {
     nameTimers: createTimers(),
     copiesWanted: 0,
     unsettled: new Map(),
+    underway: new Set(),
     sweeping: new Set(),
     retirable: new Set(),
     classesOf: new Map(),

@@ -33,6 +33,7 @@ import { keyChanged } from "./open-jobs.ts";
 import { sumPart, sumKey } from "./sums.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
 import { beginBackoff, endBackoff } from "./wall-waits.ts";
+import { noteUnderway } from "./jobs/underway.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -312,6 +313,7 @@ function runOf(state: State, job: Job): RunColumns {
   state.bytes -= bytesOfColumns(job);
   const run = runColumns(ownColumns(job));
   state.bytes += bytesOfColumns(job);
+  noteUnderway(state, job);
   return run;
 }
 

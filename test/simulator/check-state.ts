@@ -137,6 +137,11 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
   const over = !job.open && unended === 0;
   holds((job.ended !== "") === over, `job ${job.number}: ended "${job.ended}", ${unended} are not`);
   holds(state.finished.has(job.number) === over, `job ${job.number} in finished`);
+  const isUnderway = !over && (job.open || job.tasks.run !== null);
+  holds(state.underway.has(job) === isUnderway, `job ${job.number} in underway`);
+  // The status and the lists look only there for these.
+  const hasBegun = job.startedWall !== 0 || (counts[taskState.backoff] ?? 0) > 0;
+  holds(over || isUnderway || !hasBegun, `job ${job.number} has begun and is not under way`);
   const isNeeded = job.tasks.held > 0 || job.dependents.size > 0 || hasFamily(state, job);
   const retirable = over && !isNeeded;
   holds(state.retirable.has(job.number) === retirable, `job ${job.number} in retirable`);

@@ -33,6 +33,7 @@ import { labelsText, rareOf } from "./kinds.ts";
 import { ensureQueue } from "./queue.ts";
 import { refuseVersion, stopJob } from "./stop.ts";
 import { useStored } from "../data/payload-uses.ts";
+import { noteUnderway } from "./underway.ts";
 
 export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";
@@ -376,6 +377,7 @@ export function close(turn: Turn, request: CloseRequest): Answer {
 export function applyJobClosed(state: State, entry: JobClosed, effects: Effect[]): void {
   const job = jobNumbered(state, entry.job);
   job.open = false;
+  noteUnderway(state, job);
   state.touched.jobs.add(job.number);
   if (job.pairedWith.length > 0 || job.gang) state.unsettled.set(job.number, 0);
   for (const dependent of job.dependents) state.unsettled.set(dependent, 0);

@@ -24,6 +24,7 @@ import type { Job, State } from "../state.ts";
 import { sumDependent, sumKey } from "../sums.ts";
 import { releaseKind } from "./kind-table.ts";
 import { keepForArchive } from "../data/payloads.ts";
+import { noteUnderway } from "./underway.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
@@ -34,6 +35,7 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   else job.ended = "succeeded";
   job.endedTime = state.time;
   job.endedWall = state.wall;
+  noteUnderway(state, job);
   state.finished.add(job.number);
   state.finishedTasks += job.tasks.count;
   state.unsettled.delete(job.number);

@@ -21,6 +21,7 @@ import { rememberKey } from "./keys.ts";
 import { holdKind, kindNumbered, takeApart } from "./kind-table.ts";
 import { labelsOf, withRare } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
+import { noteUnderway } from "./underway.ts";
 
 /** A spec as the state holds it. */
 export interface HeldSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
@@ -34,7 +35,7 @@ export function applyJobAdded(state: State, entry: JobAdded, effects: Effect[]):
 }
 
 export function applyJobCreated(state: State, entry: JobCreated, effects: Effect[]): void {
-  addJob(state, entry, takeApart(state, entry.spec), effects).open = entry.open;
+  addJob(state, entry, takeApart(state, entry.spec), effects);
 }
 
 /** For readers of the journal: turns `jobAdded` into the entry that has the whole spec. Its kind must be in the state. */
@@ -49,12 +50,14 @@ export function spelledOut(state: State, entry: Entry): Entry {
 function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, effects: Effect[]) {
   const job = newJob(entry.job, entry.id, split, state);
   const { spec } = job;
+  if (entry.kind === "jobCreated") job.open = entry.open;
   job.waitsFor = setOf(entry.waitsFor);
   if (entry.pairedWith.length > 0) job.pairedWith = entry.pairedWith;
   if (spec.gang) job.gang = createGang();
   holdKind(state, job.kind);
   state.jobs.set(job.number, job);
   state.jobNumbers.set(job.id, job.number);
+  noteUnderway(state, job);
   state.nextJob = job.number + 1;
   state.bytes += bytesOfJob(job);
   if (!spec.serves) state.totals.submitted++;
@@ -67,7 +70,6 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
   if (job.wakeTime > state.time) beginDelay(state, job);
   state.touched.jobs.add(job.number);
   effects.push({ kind: "jobCreated", job: job.number });
-  return job;
 }
 
 /** An open job without tasks. All jobs are made here, so that V8 gives them one shape. */

@@ -17,6 +17,7 @@ import { endTask, noteReady, wake } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { wholeIfGang } from "../gangs/gang.ts";
 import { endJobIfDone } from "./end-job.ts";
+import { noteUnderway } from "./underway.ts";
 
 const noValue = new Uint8Array(0);
 
@@ -82,6 +83,7 @@ export function applyJobStopping(state: State, entry: JobStopping, effects: Effe
   const why = { reason: entry.reason, ...saying(entry.said) };
   job.stopping = { ...why, next: 0 };
   job.open = false;
+  noteUnderway(state, job);
   state.sweeping.add(job.number);
   state.unsettled.delete(job.number);
   state.touched.jobs.add(job.number);

@@ -1,6 +1,6 @@
 // Bulk changes, attempt lists, tasks across jobs, and the details of one worker or queue.
 
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { propose } from "../deciding/loop/propose.ts";
 import { ApiWorld, settled, type Answered } from "./api-world.fixture.ts";
@@ -107,6 +107,27 @@ test("a flood is listed to its end, cancelled while it goes on, and retried once
   await world.post(`/v1/jobs/${await submit()}/cancel`, {});
   expect((await world.post("/v1/jobs:retry", { filter, upTo })).json["done"]).toBe(matched);
 }, 120_000);
+
+test("what a dashboard or a scraper polls does not visit the jobs that only wait", async () => {
+  const worker = await world.register();
+  const again = await world.submit([1], {}, { retry: { attempts: 2, backoffMs: 3_600_000 } });
+  await settled();
+  await world.work(worker, again, () => ({ ...failing, code: endReasons.error.code }));
+  await world.submit([1, 2], {}, { delayMs: 3_600_000 });
+  await world.submit([1, 2, 3], {}, gpu);
+  await world.submit([], { open: true });
+  using visits = vi.spyOn(
+    world.master.loop.peek(({ jobs }) => jobs),
+    "values",
+  );
+  const { tasks } = (await world.get("/v1/status")).json;
+  expect(tasks).toMatchObject({ waiting: 2, ready: 3, backoff: 1, assigned: 0 });
+  const { states } = (await world.get("/v1/jobs:counts")).json;
+  expect(states).toMatchObject({ open: 1, waiting: 2, running: 1 });
+  expect(items(await list("/v1/jobs", { filter: "state:running" }))).toMatchObject([{ id: again }]);
+  for (const path of ["/metrics", "/v1/overview"]) expect((await world.get(path)).status).toBe(200);
+  expect(visits).not.toHaveBeenCalled();
+});
 
 describe("attempts", () => {
   const names = (answer: Answered) =>

@@ -6,7 +6,7 @@ import { regularWorkers } from "../../../core/on-worker.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { clientProtocol } from "../../../protocol/messages.ts";
-import { drillQueue, servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
+import type { TaskCounts } from "../../../protocol/model.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import { lasting, plural } from "../../../protocol/text.ts";
@@ -17,6 +17,7 @@ import type { Master } from "../../wiring/parts.ts";
 import {
   cpus,
   inQueues,
+  isJobQueue,
   oldestWait,
   openVersions,
   sleepingTasks,
@@ -131,19 +132,16 @@ export function jobCounts(state: State): StatusView["jobs"] {
   return { unfinished, finished: state.totals.submitted - unfinished };
 }
 
-/** Counts the tasks of all jobs ever submitted: ended tasks from the totals, the rest from unfinished jobs. */
+/** Counts the tasks of all jobs ever submitted, without visiting the jobs that only wait. */
 function countTasks(state: State): TaskCounts {
   const { succeeded, failed, cancelled } = state.totals;
-  const sum = { waiting: 0, ready: 0, backoff: 0, assigned: 0, succeeded, failed, cancelled };
-  for (const job of state.jobs.values()) {
-    if (job.ended !== "" || job.spec.serves || job.spec.queue === drillQueue) continue;
-    const counts = countsOf(job);
-    sum.waiting += counts.waiting;
-    sum.ready += counts.ready;
-    sum.backoff += counts.backoff;
-    sum.assigned += counts.assigned;
-  }
-  return sum;
+  const { waiting: unassigned, assigned } = inQueues(state);
+  let [ready, backoff] = [0, 0];
+  for (const own of state.classes.values()) if (isJobQueue(own.queue)) ready += own.ready;
+  for (const job of state.underway)
+    if (isJobQueue(job.spec.queue)) backoff += countsOf(job).backoff;
+  const waiting = unassigned - ready - backoff;
+  return { waiting, ready, backoff, assigned, succeeded, failed, cancelled };
 }
 
 // ── the verdict ──────────────────────────────────────────────────────────────────────────
@@ -165,9 +163,7 @@ export function healthy(state: State, time: number): string {
   const parts = [plural(workers.length, "worker"), `${plural(running, "task")} running`];
   if (asleep > 0) parts.push(`${asleep} asleep`);
   if (waiting > 0) parts.push(`${waiting} waiting`);
-  const isAnyReady = [...state.classes.values()].some(
-    ({ queue }) => queue !== servicesQueue && queue !== drillQueue,
-  );
+  const isAnyReady = [...state.classes.values()].some(({ queue }) => isJobQueue(queue));
   if (isAnyReady) parts.push(`oldest wait ${lasting(waited)}`);
   if (state.services.size > 0) parts.push(plural(state.services.size, "service"));
   return `Healthy: ${parts.join(", ")}.`;

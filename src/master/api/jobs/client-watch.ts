@@ -101,10 +101,9 @@ export class ClientWatch {
 
 function openJobs(state: State): Map<number, "close" | "cancel"> {
   const open = new Map<number, "close" | "cancel">();
-  for (const job of state.jobs.values()) {
+  for (const job of state.underway) {
     // The job of a service's version has no client, and stays open for as long as the version is kept.
-    if (job.open && job.ended === "" && !job.spec.serves)
-      open.set(job.number, job.spec.ifClientGone);
+    if (job.open && !job.spec.serves) open.set(job.number, job.spec.ifClientGone);
   }
   return open;
 }

@@ -2,6 +2,7 @@
 // Only the state knows whether an unfinished job is open, waiting or running.
 
 import { labelsOf } from "../../../core/jobs/kinds.ts";
+import { findUnderway } from "../../../core/jobs/underway.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
@@ -217,9 +218,11 @@ function liveJobs(
 
 /** The unfinished jobs that match, oldest first. */
 function fittingIn(state: State, terms: readonly Term[], states: readonly JobState[]): Job[] {
-  return [...state.jobs.values()].filter(
-    (job) => job.ended === "" && states.includes(jobStateOf(job)) && fitsTerms(job, terms),
-  );
+  const fits = (job: Job) =>
+    job.ended === "" && states.includes(jobStateOf(job)) && fitsTerms(job, terms);
+  return states.includes("waiting")
+    ? [...state.jobs.values()].filter(fits)
+    : findUnderway(state, fits);
 }
 
 /** Whether a job in the state matches the terms, none of which is about `state`. */

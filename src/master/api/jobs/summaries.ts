@@ -44,7 +44,7 @@ function liveCounts(state: State, terms: readonly Term[], withWaiting: boolean) 
     failed: 0,
     cancelled: 0,
   };
-  for (const job of state.jobs.values()) {
+  for (const job of withWaiting ? state.jobs.values() : state.underway) {
     const now = jobStateOf(job);
     if (job.ended === "" && (withWaiting || now !== "waiting") && fitsTerms(job, terms))
       counts[now]++;

@@ -106,7 +106,11 @@ function sampleOf(state: State, wall: number): SeriesSample {
  * Nor does a drill.
  */
 export function jobQueues({ queues }: State): Queue[] {
-  return [...queues.values()].filter(({ name }) => name !== servicesQueue && name !== drillQueue);
+  return [...queues.values()].filter(({ name }) => isJobQueue(name));
+}
+
+export function isJobQueue(name: string): boolean {
+  return name !== servicesQueue && name !== drillQueue;
 }
 
 export function inQueues(state: State): { readonly waiting: number; readonly assigned: number } {

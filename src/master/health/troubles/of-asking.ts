@@ -1,6 +1,7 @@
 // Names the tasks that ask what to do, for `skein status`, the overview and the gauges.
 
 import { asksOf, isAsking } from "../../../core/flows/asks.ts";
+import { findUnderway } from "../../../core/jobs/underway.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { shortId } from "../../../protocol/text.ts";
@@ -26,9 +27,7 @@ export function askingTasks(state: State): StatusView["asks"] {
 }
 
 function askingJobs(state: State): Job[] {
-  const jobs: Job[] = [];
-  for (const job of state.jobs.values()) if (asksOf(job)) jobs.push(job);
-  return jobs;
+  return findUnderway(state, (job) => asksOf(job) !== undefined);
 }
 
 function problemOf(job: Job): { text: string; hint: string; link: string } {

@@ -1,7 +1,6 @@
 // Finds queues that fill much faster than they empty, and who fills them. That may be meant, so it is a line of
-// the status and never a trouble (X13). It visits all jobs, so only a request may call it.
+// the status and never a trouble (X13). It visits thousands of jobs, so only a request may call it.
 
-import { countsOf } from "../../../core/explain/job-status.ts";
 import type { Job, Queue, State } from "../../../core/state.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
@@ -16,6 +15,8 @@ const floodMs = 600_000;
 const paceMs = 10_000;
 /** A queue that will be empty in this time is only busy. */
 const soonMs = 60_000;
+/** The most jobs of a queue that are examined. */
+const looksMax = 20_000;
 
 export function floodProblems(state: State, wall: number): Problem[] {
   return [...state.queues.values()]
@@ -23,33 +24,49 @@ export function floodProblems(state: State, wall: number): Problem[] {
     .flatMap((queue) => floodOf(state, queue, wall) ?? []);
 }
 
-function floodOf(state: State, { name }: Queue, wall: number): Problem | undefined {
-  const waiting: Job[] = [];
+function floodOf(state: State, queue: Queue, wall: number): Problem | undefined {
+  const { name } = queue;
+  const { waiting, unseen } = newestReady(state, queue, wall);
+  if (waiting.length < floodJobs) return undefined;
   let [ended, firstEnd] = [0, wall];
-  for (const job of state.jobs.values()) {
-    if (job.spec.queue !== name) continue;
-    if (job.ended === "") {
-      // The children of a flow are one piece of work, and a job with a delay is meant to wait.
-      const isNew = wall - job.createdWall <= floodMs && !job.spec.childOf;
-      if (isNew && job.startedWall === 0 && countsOf(job).ready > 0) waiting.push(job);
-    } else if (wall - job.endedWall <= paceMs) {
-      [ended, firstEnd] = [ended + 1, Math.min(firstEnd, job.endedWall)];
-    }
+  for (const number of state.finished) {
+    const job = state.jobs.get(number);
+    if (job?.spec.queue !== name || wall - job.endedWall > paceMs) continue;
+    [ended, firstEnd] = [ended + 1, Math.min(firstEnd, job.endedWall)];
   }
-  const [oldest] = waiting;
-  if (!oldest || waiting.length < floodJobs) return undefined;
   // The ends of the first moment say nothing of a pace.
-  if (ended > 0 && (waiting.length / ended) * Math.max(1_000, wall - firstEnd) < soonMs)
+  if (ended > 0 && ((waiting.length + unseen) / ended) * Math.max(1_000, wall - firstEnd) < soonMs)
     return undefined;
+  const firstCame = waiting.reduce((first, job) => Math.min(first, job.createdWall), wall);
   const [by, count] = busiest(waiting);
   const filter = `${isTerm("queue", name)} ${isTerm("by", by)}`;
   const who = count === waiting.length ? "all" : String(count);
-  const came = `${waiting.length} of its waiting jobs came in the last ${lasting(Math.max(1_000, wall - oldest.createdWall))}`;
+  const came = `${unseen > 0 ? "at least " : ""}${waiting.length} of its waiting jobs came in the last ${lasting(Math.max(1_000, wall - firstCame))}`;
   return warn(
     `Queue "${name}" fills fast: ${came}, ${who} from ${whom(by)}. If that is a mistake, stop the program and run \`skein job cancel --filter ${shellWord(filter)}\`.`,
     null,
     "/queues",
   );
+}
+
+/** The jobs that came lately, are ready and have never started. `unseen` counts those beyond `looksMax`. */
+function newestReady(state: State, queue: Queue, wall: number) {
+  const waiting: Job[] = [];
+  let [looks, unseen] = [looksMax, 0];
+  for (const { jobs, head, depth } of state.classesOf.get(queue) ?? []) {
+    // The children of a flow are one piece of work. A job with a delay is meant to wait, and is in no class yet.
+    if (depth > 0) continue;
+    for (let at = jobs.length - 1; at >= head; at--) {
+      const job = state.jobs.get(jobs[at] ?? 0);
+      if (!job || wall - job.createdWall > floodMs) break;
+      if (looks-- <= 0) {
+        unseen += at - head + 1;
+        break;
+      }
+      if (job.startedWall === 0) waiting.push(job);
+    }
+  }
+  return { waiting, unseen };
 }
 
 function busiest(jobs: readonly Job[]): [by: string, count: number] {

@@ -1,0 +1,15 @@
+// Keeps the set of the jobs that are under way. Millions of other jobs may only wait, and whatever runs periodically
+// must not visit those.
+
+import type { Job, State } from "../state.ts";
+
+/** Call this when a job is added, closes, gets its run columns, or ends. */
+export function noteUnderway({ underway }: State, job: Job): void {
+  if (job.ended === "" && (job.open || job.tasks.run !== null)) underway.add(job);
+  else underway.delete(job);
+}
+
+/** The jobs under way that fit, oldest first. The set's own order differs after a snapshot is loaded. */
+export function findUnderway({ underway }: State, fits: (job: Job) => boolean): Job[] {
+  return [...underway].filter(fits).toSorted((a, b) => a.number - b.number);
+}
