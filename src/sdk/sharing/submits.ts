@@ -8,6 +8,7 @@
 // - Only a request with a seat waits for its jobs. The callers of the others wait together (waits.ts). A submit
 //   thus always finds a connection.
 
+import { setImmediate as endOfTurn } from "node:timers/promises";
 import type { RouteBody } from "../../client/ask.ts";
 import type { Client, JobLine, LinesSubmit, SubmitOptions } from "../../client/index.ts";
 import type { IdempotencyKeys } from "../../client/keys.ts";
@@ -58,6 +59,8 @@ export class SharedSubmits {
   readonly #older = new OlderMasters();
   readonly #queue = new Set<Member>();
   #isDue = false;
+  /** Set while a group waits to be written. */
+  #written: Promise<void> | undefined;
   #unanswered = 0;
   #seats = seatsMax;
 
@@ -78,6 +81,7 @@ export class SharedSubmits {
     const member = isGone || this.#older.areKnown ? undefined : toMember(submitting);
     if (!member) return this.#alone(submitting);
     this.#queue.add(member);
+    if (this.#queue.size === splitAt / 2) this.#flushEarly();
     this.#soon();
     const forget = onGone(sharer, signal, () => {
       this.#queue.delete(member);
@@ -112,11 +116,26 @@ export class SharedSubmits {
     this.#isDue = true;
     setImmediate(() => {
       this.#isDue = false;
-      while (this.#queue.size > 0 && this.#unanswered < unansweredMax) {
-        const members = this.#take();
-        if (members.length === 1 && this.#seats > 0) members[0]?.answer.resolve(undefined);
-        else void this.#sendGroup(members);
-      }
+      this.#flush();
+    });
+  }
+
+  readonly #flush = (): void => {
+    while (this.#queue.size > 0 && this.#unanswered < unansweredMax) {
+      const members = this.#take();
+      if (members.length === 1 && this.#seats > 0) members[0]?.answer.resolve(undefined);
+      else void this.#sendGroup(members);
+    }
+  };
+
+  /**
+   * undici writes a request at the end of the event loop's turn. The callers of another group must not run before
+   * that, or the master would idle meanwhile, and then get both groups at once.
+   */
+  #flushEarly(): void {
+    process.nextTick(() => {
+      this.#flush();
+      this.#written ??= endOfTurn().then(() => void (this.#written = undefined));
     });
   }
 
@@ -166,6 +185,7 @@ export class SharedSubmits {
       // Each attempt has its own reasons to wait or to give up, which only its own calls can hear.
       const options = { waitMs, signal: stop?.signal, retryMs: sharer.pass ? 0 : undefined };
       for await (const lines of carrier.submitGroup(body, options)) {
+        if (this.#written) await endOfTurn();
         answered();
         for (const line of lines) hear(line, sent, endings);
       }
