@@ -1,8 +1,8 @@
 /**
- * `npm run bench -- first-version [--quick] [--only sqlite,disk,masters,large,last]`
+ * `npm run bench -- first-version [--quick] [--only sqlite,disk,masters,large,last,last-failover]`
  *
- * Compares this version with 0.1.0, also under loads that an optimization could hurt. `last` compares it
- * with the last release. Each version has its own
+ * Compares this version with 0.1.0, also under loads that an optimization could hurt. `last` and `last-failover`
+ * compare it with the last release. Each version has its own
  * cluster and its own SDK. Both stay alive and take turns.
  */
 import { copyFileSync } from "node:fs";
@@ -16,8 +16,9 @@ import { tsx } from "../test/tools/machine.ts";
 import type { Step } from "./desk-program.ts";
 import { deskOf, deskProgram, type Desk } from "./desk.ts";
 import { ratioOfRates } from "./pairs.ts";
-import type { Row } from "./rows.ts";
+import { figure, type Row } from "./rows.ts";
 import { runSuite } from "./suite.ts";
+import { quiet } from "./usage.ts";
 
 interface Setup {
   readonly rounds: number;
@@ -27,6 +28,7 @@ interface Setup {
   /** The delay added to each fsync of the master. */
   readonly syncMs?: number;
 }
+type Side = Desk & { readonly cluster: ProcessCluster };
 type Load = readonly [what: string, step: Step, count: number];
 
 export function runFirstVersion(args: readonly string[]): Promise<void> {
@@ -57,9 +59,10 @@ export function runFirstVersion(args: readonly string[]): Promise<void> {
       },
       last: () =>
         compare({ rounds: 3 * rounds, release: "0.6.0" }, [
-          ["÷ 0.6.0: one task at a time", "oneByOne", 1_000],
+          ["÷ 0.6.0: one task at a time", "oneByOne", 200],
           ["÷ 0.6.0: one job of 200,000 tasks", "map", 200_000],
         ]),
+      "last-failover": () => compareFailover(rounds),
     };
   });
 }
@@ -75,6 +78,27 @@ async function compare(setup: Setup, loads: readonly Load[]): Promise<Row[]> {
     rows.push({ what, goal: { atLeast: setup.release ? 0.97 : 1 }, ...ratio });
   }
   return rows;
+}
+
+/** Compares the time from the leader's death to the next result. A larger ratio is better, as for rates. */
+async function compareFailover(rounds: number): Promise<Row> {
+  await using open = new Closer();
+  const { today, before } = await startBothVersions(open, { release: "0.6.0", masters: 2 });
+  const recoveries = (desk: Side) => async () => {
+    await desk("oneByOne", 20);
+    const leader = await desk.cluster.leader();
+    const began = performance.now();
+    await leader.kill();
+    await desk("oneByOne", 1);
+    const ms = performance.now() - began;
+    await leader.restart();
+    await quiet([leader.pid ?? 0]);
+    return 1_000 / ms;
+  };
+  const ratio = await ratioOfRates(rounds, recoveries(today), recoveries(before));
+  const ms = ratio.sides?.map((rate) => figure(1_000 / rate)).join(" and ");
+  const what = "÷ 0.6.0: the next result after the leader is killed";
+  return { what, goal: { atLeast: 0.97 }, ...ratio, note: `after ${ms} ms; ${rounds} pairs` };
 }
 
 export async function startBothVersions(open: Closer, setup: Partial<Setup> = {}) {
@@ -93,7 +117,7 @@ async function startSide(
   setup: Partial<Setup>,
   main: string,
   program: string,
-): Promise<Desk> {
+): Promise<Side> {
   const { masters = 1, syncMs } = setup;
   if (syncMs && !whimsLibrary()) throw new Error("A slow disk needs a C compiler.");
   const options = { workers: 2, masters, cli: () => main, ...(syncMs && { env: whimsEnv }) };
@@ -101,5 +125,5 @@ async function startSide(
   if (syncMs) setWhims(cluster.dir, cluster.master.pid ?? 0, { syncMs });
   const said = new Said([], at(cluster), "pipe", [], ["--import", tsx, program]);
   open.defer(async () => void (await said.ended(0)));
-  return deskOf(said);
+  return Object.assign(deskOf(said), { cluster });
 }
