@@ -92,7 +92,7 @@ async function compareFailover(rounds: number): Promise<Row> {
     await desk("oneByOne", 1);
     const ms = performance.now() - began;
     await leader.restart();
-    await quiet([leader.pid ?? 0]);
+    await quiet([leader.child.pid ?? 0]);
     return 1_000 / ms;
   };
   const ratio = await ratioOfRates(rounds, recoveries(today), recoveries(before));
