@@ -103,7 +103,8 @@ export class JobLoad {
   }
 
   async #audit(): Promise<void> {
-    const limit = Math.min(500, Math.ceil(this.#pace.rate / 2));
+    // A page takes several round trips, so with small ones the audit falls behind and faults become rare.
+    const limit = Math.min(1_000, 2 * this.#pace.rate);
     for (let cursor: string | undefined; this.wrong.length === 0;) {
       const isOver = !this.#isSending;
       if (isOver) await Promise.all(this.#unseen.values());

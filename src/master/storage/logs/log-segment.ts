@@ -10,6 +10,7 @@ import { existsSync, rmSync, statSync, truncateSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { sqliteCode, sqliteCodes } from "../../../lib/files/sqlite-code.ts";
+import { collectInSteps } from "../../../lib/garbage.ts";
 import type { LogPiece } from "../../../protocol/log-push.ts";
 import { cutRecords, logStart, pieceFlags } from "../../../protocol/log-push.ts";
 import { type Bundle, bundlesSchema, LogBundles, type NumberedPiece } from "./log-bundles.ts";
@@ -306,6 +307,8 @@ export class LogSegment {
       if (suffix !== "-shm" && existsSync(file)) truncateSync(file);
       rmSync(file, { force: true });
     }
+    // This thread allocates so little that V8 would leave hundreds of segments open. A failure only leaves it to V8.
+    collectInSteps().catch(() => {});
   }
 }
 

@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -178,6 +178,21 @@ describe("segments", () => {
     expect(read(0, 5)).toBeNull();
     segments.add(piece(much), 3_000);
     expect(read()?.bytes).toHaveLength(much.length);
+  });
+
+  test.runIf(process.platform === "linux")("that are removed do not stay open", async () => {
+    const removedAndOpen = () =>
+      readdirSync("/proc/self/fd").filter((fd) => {
+        try {
+          const file = readlinkSync(`/proc/self/fd/${fd}`);
+          return file.startsWith(dir) && file.endsWith("(deleted)");
+        } catch {
+          return false; // The listing's own descriptor is closed by now.
+        }
+      });
+    for (let task = 0; task < 6; task++) segments.add(piece(much, { task }), 1_000);
+    expect(segments.prune({ before: 0, bytesMax: 0 }).segments).toBeGreaterThan(1);
+    await expect.poll(removedAndOpen, { timeout: 5_000 }).toEqual([]);
   });
 
   test("that are damaged are set aside, and the others are read", () => {
