@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { trimmedAway } from "../../../journal/chain.ts";
 import { createLog } from "../../../lib/log.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
 import { propose } from "../../deciding/loop/propose.ts";
@@ -124,6 +125,22 @@ test("a quiet cluster makes a snapshot when its history wants one, and lets old 
   );
   keeper.appended(durable);
   expect(await letGo).toBe(index);
+});
+
+test("a snapshot that a trim overtakes is begun again at once, and is no error", async () => {
+  const { journal } = world;
+  await world.submit([1]);
+  const { index } = await journal.head();
+  const readAfter = journal.readAfter.bind(journal);
+  journal.readAfter = async (at) => {
+    journal.readAfter = readAfter;
+    journal.trimmed = async () => index;
+    throw trimmedAway(at + 1, index);
+  };
+  const bytes = new Uint8Array(1);
+  keeper.appended({ index, bytes, wall: 0, effects: [], recalls: [], elected: false });
+  await expect.poll(() => keeper.newest).toBeGreaterThanOrEqual(index);
+  expect(logged).not.toContain("no snapshot could be made");
 });
 
 test("a standby makes snapshots, and appends nothing", async () => {
