@@ -212,7 +212,7 @@ export const mutants: readonly Mutant[] = [
   ),
   {
     name: "what comes behind a registration is dropped",
-    seed: 4,
+    seed: 3,
     patches: [
       {
         file: "src/master/workers/sessions.ts",
