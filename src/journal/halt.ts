@@ -1,6 +1,8 @@
 // A halt is a journal error that no retry can fix, so the master must stop (J5). Recoverable outcomes are
 // values (`AppendResult`) or `EngineUnavailable`.
 
+import type { Log } from "../lib/log.ts";
+
 export type HaltKind =
   /** An index that must exist is missing. */
   | "gap"
@@ -48,4 +50,22 @@ export function haltFromText(kind: HaltKind, message: string): JournalHalt {
   const halt = new JournalHalt(kind, { what: "", why: "", todo: "" });
   halt.message = message;
   return halt;
+}
+
+/** Repeats a long read whenever a trim overtakes it. `read` gets the highest index that is trimmed away. */
+export async function despiteTrims<T>(
+  { journal, log }: { readonly journal: { trimmed(): Promise<number> }; readonly log: Log },
+  read: (trimmed: number) => Promise<T>,
+): Promise<T> {
+  for (;;) {
+    const before = await journal.trimmed();
+    try {
+      return await read(before);
+    } catch (error) {
+      // A trim during the read is not fatal: this or another master then has a newer snapshot.
+      const overtaken = error instanceof JournalHalt && error.kind === "trimmed";
+      if (!overtaken || (await journal.trimmed()) <= before) throw error;
+      log.info("the journal was trimmed while it was read; starting over", { before });
+    }
+  }
 }

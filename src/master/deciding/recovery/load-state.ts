@@ -2,7 +2,7 @@
 // batches to the archive and the history.
 
 import { createState, type State } from "../../../core/state.ts";
-import { JournalHalt } from "../../../journal/halt.ts";
+import { despiteTrims, JournalHalt } from "../../../journal/halt.ts";
 import { zeroHash, type Journal } from "../../../journal/journal.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { PayloadStore } from "../../../payloads/payload-store.ts";
@@ -25,18 +25,8 @@ export interface LoadStateOptions {
   readonly incarnation: string;
 }
 
-export async function loadState(options: LoadStateOptions): Promise<LoadedState> {
-  for (;;) {
-    const before = await options.journal.trimmed();
-    try {
-      return await loadOnce(options, before);
-    } catch (error) {
-      // A trim during the read is not fatal: this or another master then has a newer snapshot.
-      const overtaken = error instanceof JournalHalt && error.kind === "trimmed";
-      if (!overtaken || (await options.journal.trimmed()) <= before) throw error;
-      options.log.info("the journal was trimmed while it was read; starting over", { before });
-    }
-  }
+export function loadState(options: LoadStateOptions): Promise<LoadedState> {
+  return despiteTrims(options, (trimmed) => loadOnce(options, trimmed));
 }
 
 async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<LoadedState> {

@@ -127,7 +127,7 @@ test("a quiet cluster makes a snapshot when its history wants one, and lets old 
   expect(await letGo).toBe(index);
 });
 
-test("a snapshot that a trim overtakes is begun again at once, and is no error", async () => {
+test("the keeper starts a snapshot over if the journal is trimmed meanwhile", async () => {
   const { journal } = world;
   await world.submit([1]);
   const { index } = await journal.head();

@@ -16,7 +16,7 @@
 
 import { join } from "node:path";
 import type { State } from "../../../core/state.ts";
-import { JournalHalt } from "../../../journal/halt.ts";
+import { despiteTrims } from "../../../journal/halt.ts";
 import { readBytesDefault, type Journal, type StoredBatch } from "../../../journal/journal.ts";
 import type { Log } from "../../../lib/log.ts";
 import { ThreadCaller } from "../../../lib/thread-calls.ts";
@@ -139,7 +139,8 @@ export class SnapshotKeeper implements AsyncDisposable {
     this.#triedAt = index;
     this.#bytes = 0;
     this.#batches = 0;
-    this.#making = this.#makeDespiteTrims(index)
+    // The leader does not wait for every standby, so it may trim the batches that one is reading.
+    this.#making = despiteTrims(this.#options, () => this.#make(index))
       .catch((error: unknown) => this.#options.log.error("no snapshot could be made", { error }))
       .finally(() => {
         this.#making = undefined;
@@ -170,22 +171,10 @@ export class SnapshotKeeper implements AsyncDisposable {
     await this.#making;
   }
 
-  /** The leader does not wait for every standby, so it may trim the batches that one is reading. */
-  async #makeDespiteTrims(upTo: number): Promise<void> {
-    while (!this.#closed) {
-      try {
-        return await this.#make(upTo);
-      } catch (error) {
-        if (!(error instanceof JournalHalt && error.kind === "trimmed")) throw error;
-        this.#options.log.info("a trim has overtaken the snapshot, which is begun again");
-      }
-    }
-  }
-
   async #make(upTo: number): Promise<void> {
     const { journal, archive, log } = this.#options;
     const loop = this.#loop;
-    if (!loop) return;
+    if (!loop || this.#closed) return;
     const thread = startSnapshotThread("snapshot");
     let madeIndex = 0;
     try {
