@@ -86,7 +86,7 @@ export default defineConfig({
     execArgv: ["--max-semi-space-size=64"],
     // Node imports `dist` directly, which is faster than through Vite.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
-    setupFiles: ["test/seed.ts"],
+    setupFiles: ["test/each-file.ts"],
     sequence: { sequencer: SlowFirst },
     // These timeouts only catch hangs. A busy machine makes a healthy test many times slower.
     testTimeout: 300_000,
