@@ -57,7 +57,7 @@ type Endings = Map<string, Deferred<EndedLine | undefined>>;
 export class SharedSubmits {
   readonly #keys: IdempotencyKeys;
   readonly #older = new OlderMasters();
-  readonly #queue = new Set<Member>();
+  #queue = new Set<Member>();
   #isDue = false;
   /** Set while a group waits to be written. */
   #written: Promise<void> | undefined;
@@ -126,6 +126,8 @@ export class SharedSubmits {
       if (members.length === 1 && this.#seats > 0) members[0]?.answer.resolve(undefined);
       else void this.#sendGroup(members);
     }
+    // The discarded tables of a long-lived set keep its members alive until a full garbage collection.
+    if (this.#queue.size === 0) this.#queue = new Set();
   };
 
   /**

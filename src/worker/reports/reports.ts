@@ -60,7 +60,7 @@ interface Draft {
 export class Reports {
   readonly #clock: Clock;
   readonly #spool: Spool;
-  readonly #pending = new Map<JobNumber, OutcomeItem[]>();
+  #pending = new Map<JobNumber, OutcomeItem[]>();
   /** The entry of `#pending` that was used last. Most outcomes follow one of the same job. */
   #lastJob: JobNumber | undefined;
   #lastItems: OutcomeItem[] = [];
@@ -142,7 +142,8 @@ export class Reports {
         bytes += size;
       }
     }
-    this.#pending.clear();
+    // A cleared map leaves its old table behind, which keeps every outcome alive until a full garbage collection.
+    this.#pending = new Map();
     this.#lastJob = undefined;
     this.#lastItems = [];
     this.#keepDrafts(drafts, this.#returned.take());
