@@ -3,7 +3,7 @@
  * can start.
  */
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
-import type { ChildProcess } from "node:child_process";
+import { execFileSync, type ChildProcess } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -47,13 +47,17 @@ test("a leader stopped inside a commit is killed by who stands; stopped for a mo
     const leader = await settled(cluster);
     const before = lines.length;
     await stopInCommit(leader, probe.db);
+    const isTorn = times === 2;
+    if (isTorn) tearHeader(join(cluster.dir, "journal.db-shm"));
     await until(() => hasEnded(leader.child));
     expect(leader.child.signalCode).toBe("SIGKILL");
     expect((await cluster.leader()).id).not.toBe(leader.id);
     await load.passed();
     const killed = await said(lines, before, "it is killed");
-    const stood = await said(lines, before, "stands for election", killed.from);
-    took.push(Date.parse(killed.ts) - Date.parse(stood.ts));
+    if (!isTorn) {
+      const stood = await said(lines, before, "stands for election", killed.from);
+      took.push(Date.parse(killed.ts) - Date.parse(stood.ts));
+    }
     await leader.restart();
   }
   await load.stop();
@@ -84,6 +88,17 @@ async function stopInCommit(leader: MasterProcess, probe: DatabaseSyncInstance):
     if (!mayWrite(probe)) return;
     leader.resume();
   }
+}
+
+/**
+ * A stop can fall between the writes of the two copies of the WAL index's header. Another process changes one
+ * copy, because closing the file here would drop the probe's locks.
+ */
+function tearHeader(index: string): void {
+  execFileSync("dd", [`of=${index}`, "bs=1", "seek=10", "conv=notrunc"], {
+    input: "zz",
+    stdio: "pipe",
+  });
 }
 
 /** Whether all threads have stopped. A thread that is blocked on disk I/O stops only when the I/O completes. */

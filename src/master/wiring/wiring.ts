@@ -289,7 +289,13 @@ function wireLeadership(wiring: Wiring): Leadership {
     log,
     loop,
     identity,
-    look: (done) => lookNow(parts(), done),
+    look: (done) => {
+      const stopChecking = parts().stoppedWriters?.reading();
+      lookNow(parts(), (answered) => {
+        stopChecking?.();
+        done(answered);
+      });
+    },
     headAt: () => parts().tail.headAt,
     live: () => parts().peers.live(),
     leaderCutMs: () => parts().peers.leaderCutMs(),

@@ -97,6 +97,24 @@ test("two looks that are not in succession do not count", () => {
   expect(killed).toEqual([]);
 });
 
+test("one that keeps a standby from reading is killed once it has held the lock in one stop for a lease", () => {
+  writers.reading();
+  stops.set(m1.pid, "b");
+  clock.pass(limits.leaseMs);
+  expect(killed).toEqual([]);
+  clock.pass(twoLooks);
+  expect(killed).toEqual([m1.pid]);
+});
+
+test("a read kills nobody once it has ended, and no stopped master that lacks the lock", () => {
+  writers.reading()();
+  clock.pass(2 * limits.leaseMs);
+  holders = [m3.pid];
+  writers.reading();
+  clock.pass(2 * limits.leaseMs);
+  expect(killed).toEqual([]);
+});
+
 test("one that works is never killed, however long it holds the lock", () => {
   stops.clear();
   writers.campaigning();

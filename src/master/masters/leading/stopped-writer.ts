@@ -7,10 +7,13 @@
 // - It is stopped, not busy: two checks in a row find it in the same stop.
 // - A lease has passed without a batch, and the journal was read between the two checks.
 //
+// A stop can also tear the header of the WAL's index. Then nobody can read, so nobody stands. The proof is then that
+// one stop has held the lock for a lease.
+//
 // Where the kernel does not report lock holders, a further lease without a response from the journal is the
 // proof.
 
-import type { Clock } from "../../../lib/clock.ts";
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { ProcessName } from "../../../lib/own-process.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -47,6 +50,8 @@ export class StoppedWriters {
   #looks = false;
   /** The stop that the last check found. */
   #seen = "";
+  /** The stop that held the lock during a read, and when it was first found. */
+  #blocking: { readonly stop: string; readonly since: number } | undefined;
   #signalled = new Set<string>();
   #told = "";
 
@@ -73,6 +78,25 @@ export class StoppedWriters {
     }
   }
 
+  /** Checks while a standby reads the journal before it stands. SQLite gives up on a torn header only after 10 s. */
+  reading(): CancelTimer {
+    let cancel: CancelTimer;
+    const check = () => {
+      this.#judgeUnread();
+      cancel = this.#ports.clock.after(limits.stoppedLookMs, check);
+    };
+    check();
+    return () => cancel();
+  }
+
+  #judgeUnread(): void {
+    const found = this.#holder();
+    if (!found) return;
+    const now = this.#ports.clock.now();
+    if (this.#blocking?.stop !== found.stop) this.#blocking = { stop: found.stop, since: now };
+    if (now - this.#blocking.since >= limits.leaseMs) this.#kill(found);
+  }
+
   #later(): void {
     this.#ports.clock.after(limits.stoppedLookMs, () => {
       if (!this.#stillStands()) return;
@@ -90,12 +114,17 @@ export class StoppedWriters {
   }
 
   #judge(answered: boolean): void {
-    const ports = this.#ports;
-    const may = answered && ports.ready() && ports.silentMs() >= limits.leaseMs;
-    const holders = may ? ports.lockedBy() : undefined;
-    const found = holders && this.#stopped().find(({ pid }) => holders.includes(pid));
+    const found = answered ? this.#holder() : undefined;
     if (found && found.stop === this.#seen) this.#kill(found);
     this.#seen = found?.stop ?? "";
+  }
+
+  /** The stopped master that holds the lock, if this master has had a lease of silence and could lead. */
+  #holder(): Stopped | undefined {
+    const ports = this.#ports;
+    const may = ports.ready() && ports.silentMs() >= limits.leaseMs;
+    const holders = may ? ports.lockedBy() : undefined;
+    return holders && this.#stopped().find(({ pid }) => holders.includes(pid));
   }
 
   #stopped(): Stopped[] {
