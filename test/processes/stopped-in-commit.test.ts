@@ -43,11 +43,11 @@ test("a leader stopped inside a commit is killed by who stands; stopped for a mo
   expect([master?.leads, master?.term]).toEqual([true, term]);
 
   const took: number[] = [];
-  for (let times = 0; times < 3; times++) {
+  for (let times = 0; times < 4; times++) {
     const leader = await settled(cluster);
     const before = lines.length;
     await stopInCommit(leader, probe.db);
-    const isTorn = times === 2;
+    const isTorn = times === 3;
     if (isTorn) tearHeader(join(cluster.dir, "journal.db-shm"));
     await until(() => hasEnded(leader.child));
     expect(leader.child.signalCode).toBe("SIGKILL");
