@@ -8,7 +8,7 @@
 import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
 import type { Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
-import type { ServedFunction, WorkerInfo } from "./model.ts";
+import type { Manifest, ServedFunction, WorkerInfo } from "./model.ts";
 
 export const protocolVersion = 5;
 export const protocolVersionMin = 1;
@@ -61,6 +61,8 @@ export interface WorkerRegister {
   readonly position?: JournalPosition | null;
   /** Absent if the worker keeps no blobs. */
   readonly data?: DataOffer;
+  /** The manifest of `info.app`. */
+  readonly manifest?: Manifest;
 }
 
 /** Reports finished attempts. `n` counts from 1 per incarnation and stays the same when a report is resent. */

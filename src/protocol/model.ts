@@ -80,6 +80,15 @@ export interface FunctionCode {
   readonly bundle: PayloadHash;
 }
 
+/** A task that the workers of an app have loaded themselves. Each attempt runs the code that its worker has then. */
+export interface AppCode {
+  readonly kind: "app";
+  readonly app: string;
+  /** What the enqueue has set. The rest of both is read from the app's current version for each attempt. */
+  readonly retry?: Partial<Retry> | undefined;
+  readonly timeouts?: Partial<Pick<Timeouts, "runMs" | "silenceMs">> | undefined;
+}
+
 /**
  * A command. `{}` in `argv` is replaced by the input, and `env` is added to a clean environment. Older
  * workers do not support the optional fields, so a job that sets one requires `commandsLabel`.
@@ -130,7 +139,12 @@ export function isHiddenLabel(name: string): boolean {
 /** The longest backoff of a job that names no maximum, unless its first backoff is longer. */
 export const backoffMaxDefaultMs = 60_000;
 
-export type Code = FunctionCode | CommandCode;
+export type Code = FunctionCode | AppCode | CommandCode;
+
+/** The kind of task that views show. A task of an app is a function too. */
+export function shownKind({ kind }: Code): "function" | "command" {
+  return kind === "command" ? kind : "function";
+}
 
 /** A job's settings as submitted, with all defaults filled in. */
 export interface JobSpec {
@@ -177,6 +191,34 @@ export interface JobSpec {
   /** Up to this many attempts run at once in one slot, and `needs` describes that slot. It is at least 2. */
   readonly perSlot?: number | undefined;
 }
+
+// ── apps ─────────────────────────────────────────────────────────────────────────────────
+
+/** One version of an app, as a worker has loaded it. */
+export interface Manifest {
+  readonly app: string;
+  readonly version: string;
+  /** Sorted by name. */
+  readonly tasks: readonly ManifestTask[];
+}
+
+/** An exported task and its policy, with all defaults filled in. */
+export interface ManifestTask extends Pick<JobSpec, PolicyField> {
+  readonly name: string;
+}
+
+type PolicyField =
+  | "queue"
+  | "priority"
+  | "needs"
+  | "timeouts"
+  | "retry"
+  | "onFailure"
+  | "concurrency"
+  | "fenced"
+  | "scratch"
+  | "gang"
+  | "perSlot";
 
 // ── drills ───────────────────────────────────────────────────────────────────────────────
 
@@ -470,6 +512,8 @@ export interface WorkerInfo {
   readonly amounts: Amounts;
   /** The most attempts that it runs at once, however little they need. Absent before 0.7.0. */
   readonly slotsMax?: number;
+  /** The version of an app that it runs. The manifest is stored once, apart from its workers. */
+  readonly app?: { readonly name: string; readonly version: string };
   readonly labels: Labels;
   readonly pool: string;
   readonly namespace: string;

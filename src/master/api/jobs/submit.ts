@@ -224,7 +224,8 @@ async function submitError(
   return new SkeinError(refusal.code, message, {
     hint: "Use another key.",
     job: known.id,
-    ...(code.kind === "function" ? { bundle: code.bundle } : code.files && { files: code.files }),
+    ...(code.kind === "function" && { bundle: code.bundle }),
+    ...(code.kind === "command" && code.files && { files: code.files }),
   });
 }
 

@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { timeAfter } from "../../../core/schedules/calendar.ts";
 import { noSuchSchedule } from "../../../core/schedules/change.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
+import { shownKind } from "../../../protocol/model.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { calendar, warningOf } from "../../controllers/schedules/calendar.ts";
@@ -74,7 +75,7 @@ function scheduleView(schedule: Schedule, wall: number): ScheduleView {
     paused: paused !== null,
     pausedReason: paused || null,
     task,
-    kind: code.kind,
+    kind: shownKind(code),
     queue,
     labels,
     ...commandOf(code),

@@ -9,6 +9,7 @@ import { stoppedText } from "../../../core/explain/stopped.ts";
 import { labelsOf, rareOf, specFrom, type OwnFields } from "../../../core/jobs/kinds.ts";
 import type { Job, JobSettings } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
+import { shownKind } from "../../../protocol/model.ts";
 import type { Dependency, JobSpec, JobState, Labels, TaskCounts } from "../../../protocol/model.ts";
 
 /** A job at one moment. The texts are JSON. */
@@ -140,7 +141,7 @@ function recordOf(
     state,
     reason: rare?.reason ?? null,
     task: spec.task,
-    kind: spec.code.kind,
+    kind: shownKind(spec.code),
     queue: spec.queue,
     priority: spec.priority,
     labels,

@@ -216,6 +216,7 @@ class ProcessExecutor implements SlotExecutor {
       await this.#options.fetchPieces?.(pieces, stdinFile);
       return { ...command, stdinFile };
     }
+    if (code.kind === "app") throw new Error(`this worker does not run the app ${code.app}`);
     const { bundle } = code;
     let file = this.#files.get(bundle);
     if (!file) {
