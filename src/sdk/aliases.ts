@@ -4,49 +4,17 @@
 //   onFailure: "hold"  "ask"        timeouts.idle       timeouts.silence      detached  outlive
 //   ctx.checkpoint     ctx.save     ctx.lastCheckpoint  ctx.saved
 
-import { SkeinError } from "../protocol/errors.ts";
-import type { TaskPolicy } from "./task.ts";
-import { parseDuration, type Cores } from "./units.ts";
+import { eitherName, withOlderNames } from "../protocol/policy/older-names.ts";
+import type { TaskPolicy } from "../protocol/policy/policy.ts";
+import type { Cores } from "../protocol/policy/units.ts";
 
 interface Options extends TaskPolicy<Cores> {
   readonly detached?: boolean | undefined;
   readonly outlive?: boolean | undefined;
 }
 
-type Older<Policy> = Policy & Pick<TaskPolicy, "onFailure">;
-
-/** Returns the value that is given under either name. @throws SkeinError `invalid` if the two differ. */
-export function eitherName<Value>(
-  [name, value]: readonly [string, Value | undefined],
-  [olderName, olderValue]: readonly [string, Value | undefined],
-): Value | undefined {
-  if (value === undefined || olderValue === undefined || value === olderValue) {
-    return value ?? olderValue;
-  }
-  throw new SkeinError("invalid", `${name} and ${olderName} have different values.`, {
-    hint: `They are two names for one setting. Leave out ${olderName}.`,
-  });
-}
-
 export function isDetached({ detached, outlive }: Options): boolean {
   return eitherName(["detached", detached], ["outlive", outlive]) ?? false;
-}
-
-/** Returns the policy with the older names. */
-export function withOlderNames<Policy extends TaskPolicy<Cores>>(given: Policy): Older<Policy> {
-  // The compiler does not narrow `given` by one of its fields.
-  const policy = (
-    given.onFailure === "hold" ? { ...given, onFailure: "ask" } : given
-  ) as Older<Policy>;
-  if (!policy.timeouts || !Object.hasOwn(policy.timeouts, "idle")) return policy;
-  const { idle, ...timeouts } = policy.timeouts;
-  if (idle === undefined) return { ...policy, timeouts };
-  const { silence = idle } = timeouts;
-  eitherName(
-    ["timeouts.idle", parseDuration(idle, "timeouts.idle")],
-    ["timeouts.silence", parseDuration(silence, "timeouts.silence")],
-  );
-  return { ...policy, timeouts: { ...timeouts, silence } };
 }
 
 // ── workers up to 0.6.0: `ctx` and `ctx.skein` are their code, so the bundle translates ─────

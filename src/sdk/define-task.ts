@@ -2,13 +2,15 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
-import { runWithAliases, withOlderNames } from "./aliases.ts";
+import { withOlderNames } from "../protocol/policy/older-names.ts";
+import { runWithAliases } from "./aliases.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
-import { taskMark, withModule, type Task, type TaskPolicy } from "./task.ts";
+import type { TaskPolicy } from "../protocol/policy/policy.ts";
+import { taskMark, withModule, type Task } from "./task.ts";
 import { withCodec } from "./values/task-codec.ts";
 import type { CommandResult, Json } from "./values/types.ts";
-import { parseCores, type Cores } from "./units.ts";
+import { parseCores, type Cores } from "../protocol/policy/units.ts";
 
 /** The options of `defineTask`. That function also takes `input`: a schema, such as one of zod, that checks each input. */
 export interface TaskOptions<

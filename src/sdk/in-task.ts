@@ -8,7 +8,7 @@ export { defineCommand, defineTask } from "./define-task.ts";
 export { isTask } from "./task.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export { StoredFile } from "../files/stored-file.ts";
-export { parseDuration, parseSize } from "./units.ts";
+export { parseDuration, parseSize } from "../protocol/policy/units.ts";
 
 interface Slot {
   readonly loading: boolean;

@@ -21,13 +21,13 @@ export { defineCommand, defineTask } from "./define-task.ts";
 export { isTask } from "./task.ts";
 export type { CommandOptions, TaskOptions } from "./define-task.ts";
 export type {
-  Task,
   TaskConcurrency,
   TaskNeeds,
   TaskPolicy,
   TaskRetry,
   TaskTimeouts,
-} from "./task.ts";
+} from "../protocol/policy/policy.ts";
+export type { Task } from "./task.ts";
 export type { Saved } from "./data/saves.ts";
 export type { Gang, SetupContext, TaskContext, TaskLog } from "./task-context.ts";
 export type { Skein, MapInputs, MapOptions } from "./skein.ts";
@@ -65,8 +65,8 @@ export type {
   Sendable,
 } from "./values/types.ts";
 export { loadTasks } from "./bundling/load-tasks.ts";
-export { parseDuration, parseSize } from "./units.ts";
-export type { Cores, Duration, Size } from "./units.ts";
+export { parseDuration, parseSize } from "../protocol/policy/units.ts";
+export type { Cores, Duration, Size } from "../protocol/policy/units.ts";
 export type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "./standard-schema.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export type { ErrorCode, ErrorDetails } from "../protocol/errors.ts";

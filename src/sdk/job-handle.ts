@@ -29,7 +29,7 @@ import {
 } from "./results/outcomes.ts";
 import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
 import { sharingOf } from "./sharing/sharing.ts";
-import { parseDuration, type Duration } from "./units.ts";
+import { parseDuration, type Duration } from "../protocol/policy/units.ts";
 
 export interface WaitOptions {
   /** Aborts this call. The job goes on. */

@@ -4,10 +4,11 @@ import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Overlap } from "../protocol/model.ts";
-import { checkNames, checkObject, ms, type SubmitOptions } from "./spec.ts";
+import { checkNames, checkObject, ms } from "../protocol/policy/policy-spec.ts";
+import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
-import type { Cores, Duration } from "./units.ts";
+import type { Cores, Duration } from "../protocol/policy/units.ts";
 
 /** When a schedule runs: by a cron expression, or at an interval. */
 export type ScheduleTiming = (

@@ -23,7 +23,8 @@ import type { Calling } from "./services/calling.ts";
 import type { FetchInit } from "./services/fetch.ts";
 import type { Servable, Served, ServeOptions } from "./services/serve.ts";
 import type { Receipt } from "./sharing/sharing.ts";
-import { checkNames, toSpec, type SubmitOptions } from "./spec.ts";
+import { checkNames } from "../protocol/policy/policy-spec.ts";
+import { toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
 import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
 import { PartBuilder } from "./submit/inputs.ts";
@@ -31,7 +32,7 @@ import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-
 import { traced } from "./submit/trace-submit.ts";
 import { Uploads } from "./submit/uploads.ts";
 import { wholeIds } from "./submit/whole-ids.ts";
-import type { Cores } from "./units.ts";
+import type { Cores } from "../protocol/policy/units.ts";
 
 /**
  * The inputs of a map, one per task. They may be promises: the first tasks then run while later inputs are

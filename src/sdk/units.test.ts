@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { defineCommand } from "./define-task.ts";
 import { toSpec } from "./spec.ts";
-import { parseDuration, parseMemoryMiB, parseSize } from "./units.ts";
+import { parseDuration, parseMemoryMiB, parseSize } from "../protocol/policy/units.ts";
 
 describe("a duration", () => {
   it.each([

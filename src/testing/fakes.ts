@@ -12,7 +12,7 @@ import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { eitherName } from "../sdk/aliases.ts";
+import { eitherName } from "../protocol/policy/older-names.ts";
 import type { CommandResult, Saved, TaskContext } from "../sdk/index.ts";
 import { SlotGang } from "../worker/slots/gang/gang.ts";
 

@@ -6,7 +6,7 @@ import { isForProxy } from "../../client/calls.ts";
 import type { BackedUp } from "../../master/storage/backup/backup.ts";
 import type { Gap } from "../../master/storage/backup/blobs.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { parseSize } from "../../sdk/units.ts";
+import { parseSize } from "../../protocol/policy/units.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { gapsText } from "../doctor/backups.ts";

@@ -11,7 +11,7 @@ import type { JobHandle, TaskHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { noInputFor, Skein } from "../../sdk/skein.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
-import type { Cores } from "../../sdk/units.ts";
+import type { Cores } from "../../protocol/policy/units.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
 import { checkAmountNames } from "../submit/amount-names.ts";

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { AnyItem } from "../../client/index.ts";
-import { parseDuration } from "../../sdk/units.ts";
+import { parseDuration } from "../../protocol/policy/units.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { workerStates } from "../../protocol/model.ts";

@@ -9,7 +9,7 @@ import { canExport } from "../../lib/tracing.ts";
 import { version } from "../../lib/version.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
-import { amountOf, parseMemoryMiB } from "../../sdk/units.ts";
+import { amountOf, parseMemoryMiB } from "../../protocol/policy/units.ts";
 import { passEnvName } from "../../worker/slots/shared/kept-environment.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected, pairs } from "../invocation/options.ts";

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
-import { parseSize } from "../../sdk/units.ts";
+import { parseSize } from "../../protocol/policy/units.ts";
 import { usageError } from "../text/errors.ts";
 
 export interface SpaceFlags {

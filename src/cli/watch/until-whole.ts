@@ -8,7 +8,7 @@ import { delay, linkAbortController } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isDrillWorker } from "../../protocol/model.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
-import { parseDuration } from "../../sdk/units.ts";
+import { parseDuration } from "../../protocol/policy/units.ts";
 import { clientOf } from "../connection/connection.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import { take } from "../invocation/lists.ts";

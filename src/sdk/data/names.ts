@@ -10,8 +10,8 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { dataNameProblem } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { StoredPayload } from "../../protocol/model.ts";
-import { checkNames } from "../spec.ts";
-import { parseDuration, type Duration } from "../units.ts";
+import { checkNames } from "../../protocol/policy/policy-spec.ts";
+import { parseDuration, type Duration } from "../../protocol/policy/units.ts";
 import { filesOf } from "./files.ts";
 import { put } from "./put.ts";
 

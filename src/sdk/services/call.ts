@@ -10,8 +10,8 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { callHeaders } from "../../protocol/services/calls.ts";
 import type { Task } from "../task.ts";
-import { checkNames } from "../spec.ts";
-import { parseDuration, type Duration } from "../units.ts";
+import { checkNames } from "../../protocol/policy/policy-spec.ts";
+import { parseDuration, type Duration } from "../../protocol/policy/units.ts";
 import type { GatewayCalls } from "./gateway-calls.ts";
 
 /** The options of `call`. */

@@ -6,11 +6,11 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { checkServiceName } from "../../protocol/services/names.ts";
 import { exposureText } from "../../protocol/services/service-words.ts";
 import { put } from "../data/put.ts";
-import { checkNames } from "../spec.ts";
+import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { commandCode, moduleCode, nameOfModule, type CommandFolder } from "./code.ts";
 import { informGateways, routeUrls, sendChange, untilDone } from "./deploy.ts";
 import { settingNames, toChange, type ServiceSettings } from "./settings.ts";
-import type { Cores } from "../units.ts";
+import type { Cores } from "../../protocol/policy/units.ts";
 
 /** The path or URL of a module, or a program with its arguments. */
 export type Servable = string | URL | readonly [program: string, ...args: string[]];

@@ -5,9 +5,9 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { parseRoute } from "../../protocol/services/names.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
-import type { TaskNeeds } from "../task.ts";
-import { amountsOf, defined, ms } from "../spec.ts";
-import type { Cores, Duration } from "../units.ts";
+import type { TaskNeeds } from "../../protocol/policy/policy.ts";
+import { amountsOf, defined, ms } from "../../protocol/policy/policy-spec.ts";
+import type { Cores, Duration } from "../../protocol/policy/units.ts";
 
 /** The settings of a service. What is left out stays as it was. */
 export interface ServiceSettings<Cpu = number> {

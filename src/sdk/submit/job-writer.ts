@@ -24,7 +24,7 @@ import { sharingOf, type Receipt } from "../sharing/sharing.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
 import type { InputPart } from "./inputs.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
-import type { Cores } from "../units.ts";
+import type { Cores } from "../../protocol/policy/units.ts";
 
 export interface JobPlan {
   readonly spec: JobSpecInput;

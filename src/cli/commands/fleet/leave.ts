@@ -19,7 +19,7 @@ import {
   type Joined,
 } from "../../../sdk/joined.ts";
 import { defaultDataDir, workerFile } from "../../../sdk/locate.ts";
-import { parseDuration } from "../../../sdk/units.ts";
+import { parseDuration } from "../../../protocol/policy/units.ts";
 import { shellWord } from "../../connection/invitation.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";

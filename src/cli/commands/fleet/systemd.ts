@@ -6,7 +6,7 @@ import { Command, InvalidArgumentError } from "commander";
 import { readJoinedMaster } from "../../../lib/joined-master.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { defaultDataDir, workerFile } from "../../../sdk/locate.ts";
-import { parseMemoryMiB } from "../../../sdk/units.ts";
+import { parseMemoryMiB } from "../../../protocol/policy/units.ts";
 import { checkSharedFlags, type ListenFlags } from "../../daemon/listen-flags.ts";
 import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../../daemon/run-worker.ts";
 import { withSkeinCode } from "../../../protocol/errors.ts";

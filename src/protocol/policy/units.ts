@@ -1,8 +1,8 @@
 // The one reader of sizes, and of amounts such as cores. Anything unclear is rejected rather than guessed.
 
-import { notA } from "../protocol/data/duration.ts";
+import { notA } from "../data/duration.ts";
 
-export { parseDuration, type Duration } from "../protocol/data/duration.ts";
+export { parseDuration, type Duration } from "../data/duration.ts";
 
 /** Text such as "512MiB", "512Mi", "8G", "1.5GiB", "200MB", "4096B". */
 export type Size = string;

@@ -1,0 +1,190 @@
+// Turns the settings that users write into the fields of a job's spec. Defaults are left to the spec's schema.
+
+import { parseRate } from "../data/rate.ts";
+import { SkeinError } from "../errors.ts";
+import type { JobSpecInput } from "../job-spec.ts";
+import { limits } from "../limits.ts";
+import type { Concurrency, Labels } from "../model.ts";
+import type { TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
+import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
+
+type Policy = TaskPolicy<Cores> & Pick<TaskPolicy, "onFailure">;
+type Options = Policy & {
+  readonly labels?: Labels | undefined;
+  readonly delay?: Duration | undefined;
+};
+
+export type PolicySpec = {
+  -readonly [Key in Exclude<keyof JobSpecInput, "task" | "code">]?: JobSpecInput[Key];
+};
+
+/**
+ * The options override the policy, field by field. Both must have the older names. The order of the fields must stay,
+ * because an idempotency key compares the text of a request.
+ * @throws SkeinError `invalid` with the name of an invalid field.
+ */
+export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
+  const spec: PolicySpec = {};
+  for (const given of [policy, options]) {
+    checkObject("timeouts", given.timeouts, '{ run: "10m" }');
+    checkObject("retry", given.retry, "{ attempts: 3 }");
+    checkObject("needs", given.needs, "{ cpu: 2 }");
+    checkObject("concurrency", given.concurrency, '{ key: "api", limit: 5 }');
+  }
+  const timeouts = merged(policy.timeouts, options.timeouts);
+  const retry = merged(policy.retry, options.retry);
+  const needs = merged(policy.needs, options.needs);
+  checkNames("timeouts.", timeouts, ["queued", "run", "idle"], ["silence"]);
+  checkNames("retry.", retry, ["attempts", "backoff", "backoffMax", "finalErrors"]);
+  const concurrency = options.concurrency ?? policy.concurrency;
+  const onFailure = options.onFailure ?? policy.onFailure;
+  const fenced = options.fenced ?? policy.fenced;
+  const queue = options.queue ?? policy.queue;
+  const priority = options.priority ?? policy.priority;
+  if (queue !== undefined) spec.queue = queue;
+  if (priority !== undefined) spec.priority = priority;
+  if (options.labels !== undefined) spec.labels = options.labels;
+  if (options.delay !== undefined) spec.delayMs = parseDuration(options.delay, "delay");
+  if (isSet(needs)) spec.needs = toNeeds(needs);
+  if (isSet(timeouts)) {
+    spec.timeouts = defined({
+      queuedMs: ms(timeouts.queued, "timeouts.queued"),
+      runMs: ms(timeouts.run, "timeouts.run"),
+      silenceMs: ms(timeouts.silence, "timeouts.silence"),
+    });
+  }
+  if (isSet(retry)) {
+    spec.retry = defined({
+      attempts: retry.attempts,
+      backoffMs: ms(retry.backoff, "retry.backoff"),
+      backoffMaxMs: ms(retry.backoffMax, "retry.backoffMax"),
+      finalErrors: retry.finalErrors && [...retry.finalErrors],
+    });
+  }
+  if (concurrency !== undefined) spec.concurrency = toConcurrency(concurrency);
+  if (onFailure !== undefined) spec.onFailure = onFailure;
+  if (fenced !== undefined) spec.fenced = fenced;
+  // Older masters would reject the field.
+  if (options.scratch ?? policy.scratch) spec.scratch = true;
+  if (options.gang ?? policy.gang) spec.gang = true;
+  const perSlot = options.perSlot ?? policy.perSlot ?? 1;
+  if (perSlot !== 1) spec.perSlot = checkPerSlot(perSlot);
+  return spec;
+}
+
+function checkPerSlot(perSlot: number): number {
+  if (Number.isInteger(perSlot) && perSlot > 1 && perSlot <= limits.perSlotMax) return perSlot;
+  const given = typeof perSlot === "string" ? JSON.stringify(perSlot) : String(perSlot);
+  throw new SkeinError("invalid", `perSlot: ${given} is not a valid number of attempts.`, {
+    hint: `Write a whole number from 1 to ${limits.perSlotMax}.`,
+  });
+}
+
+const needNames = ["cpu", "memory", "gpu", "custom", "labels"];
+export const policyNames = [
+  "queue",
+  "priority",
+  "needs",
+  "timeouts",
+  "retry",
+  "concurrency",
+  "onFailure",
+  "fenced",
+  "scratch",
+  "gang",
+  "perSlot",
+] satisfies (keyof TaskPolicy)[];
+
+/** An option that is set to undefined does not override the definition. */
+function merged<T extends object>(definition: T | undefined, options: T | undefined): Partial<T> {
+  return options ? { ...definition, ...defined(options) } : (definition ?? {});
+}
+
+/** Rejects unknown names at run time. A misspelled need would otherwise let the task run anywhere. */
+export function checkNames(
+  where: string,
+  given: object,
+  names: readonly string[],
+  olderNames: readonly string[] = [],
+): void {
+  const wrong = Object.keys(given).find(
+    (name) => !names.includes(name) && !olderNames.includes(name),
+  );
+  if (wrong === undefined) return;
+  const known = names.map((name) => `${where}${name}`).join(", ");
+  throw new SkeinError("invalid", `There is no ${where || "option "}${wrong}.`, {
+    hint: `Use one of ${known}.`,
+  });
+}
+
+/** A number has no names to check, so a program without types would otherwise lose its `retry: 3` silently. */
+export function checkObject(what: string, given: unknown, example: string): void {
+  if (!given || (typeof given === "object" && !Array.isArray(given))) return;
+  const kind = Array.isArray(given) ? "an array" : `a ${typeof given}`;
+  throw new SkeinError("invalid", `${what} must be an object, not ${kind}.`, {
+    hint: `Write one such as ${example}.`,
+  });
+}
+
+/** The highest limit that masters accept. */
+const anyNumber = 1_000_000;
+
+function toConcurrency(concurrency: TaskConcurrency | null): Concurrency | null {
+  if (concurrency === null) return null;
+  checkNames("concurrency.", concurrency, ["key", "limit", "rate"]);
+  const { key, limit, rate } = concurrency;
+  if (rate !== undefined) {
+    return { key, limit: limit ?? anyNumber, rate: parseRate(rate, "concurrency.rate") };
+  }
+  if (limit !== undefined) return { key, limit };
+  throw new SkeinError("invalid", `The concurrency key "${key}" has neither a limit nor a rate.`, {
+    hint: 'Add one, as in limit: 20 or rate: "500/1m".',
+  });
+}
+
+function toNeeds(needs: TaskNeeds<Cores>): NonNullable<JobSpecInput["needs"]> {
+  const amounts = amountsOf({ ...needs, cpu: needs.cpu ?? 1 });
+  const { required, preferred } = needs.labels ?? {};
+  return { amounts, ...(required && { required }), ...(preferred && { preferred }) };
+}
+
+/** Returns only the amounts that are given. */
+export function amountsOf(needs: TaskNeeds<Cores>): Record<string, number> {
+  checkNames("needs.", needs, needNames);
+  checkNames("needs.labels.", needs.labels ?? {}, ["required", "preferred"]);
+  const amounts: Record<string, number> = {};
+  if (needs.cpu !== undefined) amounts["cpu"] = thousandths(parseCores(needs.cpu), "needs.cpu");
+  if (needs.memory !== undefined) {
+    const mib = parseMemoryMiB(needs.memory, "needs.memory");
+    amounts["memory"] = thousandths(mib, "needs.memory");
+  }
+  if (needs.gpu !== undefined) amounts["gpu"] = thousandths(needs.gpu, "needs.gpu");
+  for (const [name, amount] of Object.entries(needs.custom ?? {})) {
+    amounts[name] = thousandths(amount, `needs.custom.${name}`);
+  }
+  return amounts;
+}
+
+/** Amounts travel as whole thousandths, rounded up: a task never gets less than it asked for. */
+function thousandths(amount: number, what: string): number {
+  if (Number.isFinite(amount) && amount >= 0) return Math.ceil(amount * 1_000 - 1e-6);
+  throw new SkeinError("invalid", `${what}: ${String(amount)} is not a valid amount.`, {
+    hint: "Write a number that is not negative.",
+  });
+}
+
+export function ms(value: Duration | undefined, what: string): number | undefined {
+  return value === undefined ? undefined : parseDuration(value, what);
+}
+
+function isSet(fields: object): boolean {
+  return Object.values(fields).some((value) => value !== undefined);
+}
+
+type Defined<T> = { [Key in keyof T]?: Exclude<T[Key], undefined> };
+
+export function defined<T extends object>(fields: T): Defined<T> {
+  const set = Object.entries(fields).filter(([, value]) => value !== undefined);
+  // Object.fromEntries loses the types of the keys.
+  return Object.fromEntries(set) as Defined<T>;
+}

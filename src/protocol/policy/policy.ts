@@ -1,0 +1,101 @@
+// The settings of a task as users write them, in a definition, a submit or the JSON of an enqueue.
+
+import type { Duration, Size } from "./units.ts";
+
+/** The resources that one attempt uses, and the workers that may run it. Skein takes `TaskNeeds<Cores>`. */
+export interface TaskNeeds<Cpu = number> {
+  /** Cores, which may be a fraction such as 0.5 or "500m". Defaults to 1. */
+  readonly cpu?: Cpu | undefined;
+  /** "512MiB", "2GiB", or a number of MiB. A function always gets at least 100 MiB, since Node needs some. */
+  readonly memory?: Size | number | undefined;
+  /** The number of GPUs. */
+  readonly gpu?: number | undefined;
+  /** Custom resources that workers offer, such as { license: 1 }. */
+  readonly custom?: Readonly<Record<string, number>> | undefined;
+  /** The labels that a worker must have, and those that make a worker preferred. */
+  readonly labels?:
+    | {
+        /** The worker must have these. */
+        readonly required?: Readonly<Record<string, string>> | undefined;
+        /** Workers with these labels are preferred. */
+        readonly preferred?: Readonly<Record<string, string>> | undefined;
+      }
+    | undefined;
+}
+
+/** The time limits of a task. By default it has none. */
+export interface TaskTimeouts {
+  /** The longest time that a ready task may wait to start. */
+  readonly queued?: Duration | undefined;
+  /** The longest run time of one attempt. */
+  readonly run?: Duration | undefined;
+  /** The longest time that an attempt may run without output or progress. */
+  readonly idle?: Duration | undefined;
+  /** The older name of `idle`. */
+  readonly silence?: Duration | undefined;
+}
+
+/** How often and how soon a failed task runs again. */
+export interface TaskRetry {
+  /** The total number of attempts. Defaults to 1, which means no retry. Losing a worker never counts. */
+  readonly attempts?: number | undefined;
+  /** The delay before the second attempt, which doubles with each failure up to `backoffMax`. Defaults to "1s". */
+  readonly backoff?: Duration | undefined;
+  /** The longest delay. Defaults to "1m", or to `backoff` if that is longer. */
+  readonly backoffMax?: Duration | undefined;
+  /** Names of errors that are never retried. */
+  readonly finalErrors?: readonly string[] | undefined;
+}
+
+/** A limit that all jobs with the same key share. */
+export interface TaskConcurrency {
+  /** Any name, such as that of the API that the tasks call. */
+  readonly key: string;
+  /** At most this many attempts run at once. It may be left out if there is a rate. */
+  readonly limit?: number | undefined;
+  /** At most this many attempts start in a period, evenly spread: "500/1m". Retries count. */
+  readonly rate?: string | undefined;
+}
+
+/** Programs from before rates read the limit as a number. `TaskConcurrency` still checks what is written. */
+interface LimitAsNumber {
+  // oxlint-disable-next-line typescript/no-explicit-any -- No other type takes undefined and reads as a number.
+  readonly limit?: any;
+}
+
+/** Programs of earlier releases read `onFailure` as one of three words, so only what Skein takes has the fourth. */
+type Hold<Cpu> = Cpu extends string ? "hold" : never;
+
+/** The settings for running a task. A submit can override each of them. Skein takes `TaskPolicy<Cores>`. */
+export interface TaskPolicy<Cpu = number> {
+  /** The queue in which its tasks wait. Defaults to "default". */
+  readonly queue?: string | undefined;
+  /** Higher goes first inside a queue; -1000 to 1000. */
+  readonly priority?: number | undefined;
+  /** The cpu, memory and other resources of one attempt, and the labels of its worker. */
+  readonly needs?: TaskNeeds<Cpu> | undefined;
+  /** How long a task may wait, run, or be idle. */
+  readonly timeouts?: TaskTimeouts | undefined;
+  /** How often and how soon a failed task runs again. By default it does not. */
+  readonly retry?: TaskRetry | undefined;
+  /** Limits the attempts of all jobs that use the same key. */
+  readonly concurrency?: (TaskConcurrency & LimitAsNumber) | undefined;
+  /**
+   * What happens when a task has failed for good. "continue" (the default) lets the others go on, and "stop"
+   * cancels them. With "hold", the task waits up to 7 days for somebody to retry or cancel it. "ask" is the older
+   * name of "hold".
+   */
+  readonly onFailure?: "continue" | "stop" | Hold<Cpu> | "ask" | undefined;
+  /** All tasks of the job start together and restart together. A task's number is its rank. */
+  readonly gang?: boolean | undefined;
+  /** Only the latest attempt's outcome counts. */
+  readonly fenced?: boolean | undefined;
+  /** Stores one copy of large results instead of two. That is faster, but they are lost with their machine. */
+  readonly scratch?: boolean | undefined;
+  /**
+   * Up to this many attempts run at once in one process, and share what `setup` returned. BullMQ calls this
+   * `concurrency`. `needs` then describes the process. If it dies, its attempts run again, even without retries.
+   * Defaults to 1. Commands and gangs cannot have it.
+   */
+  readonly perSlot?: number | undefined;
+}
