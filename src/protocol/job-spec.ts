@@ -145,6 +145,8 @@ export const jobSpecSchema = z.strictObject({
   gang: z.boolean().optional(),
   /** Up to this many attempts of a function run at once in one process, which `needs` then describes. */
   perSlot: z.int().min(2, "at least 2; leave it out for 1").max(limits.perSlotMax).optional(),
+  /** The tenants of one queue and priority take turns. A child inherits the tenant of its parent. */
+  tenant: z.string().min(1).max(255).optional(),
 } satisfies Partial<Record<keyof JobSpec, z.ZodType>>);
 
 export type JobSpecInput = z.input<typeof jobSpecSchema>;

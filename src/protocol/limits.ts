@@ -622,6 +622,35 @@ export const limits = {
    * @user
    */
   errorBytesMax: 8 * kib,
+  /**
+   * The own fields of an error that are kept, such as `code` and `status`. Together they have at most 2 KiB.
+   * @reached Later fields are left out, and the error is marked as cut.
+   * @user
+   */
+  errorFieldsMax: 16,
+  /**
+   * The characters of one such field. A longer text is usually a whole response or a query.
+   * @reached The field is left out, and the error is marked as cut.
+   * @user
+   */
+  errorFieldCharsMax: 256,
+  /**
+   * The longest wait that `ctx.retryAfter` asks for. A wrong header must not stop a task or a key for years.
+   * @reached The task runs again after this time.
+   * @user
+   */
+  retryAfterMaxMs: 86_400_000,
+  /**
+   * How often `ctx.retryAfter` retries one task without using an attempt. A service may refuse it forever.
+   * @reached The task still waits as it was told, but each further time counts as a failure.
+   * @user
+   */
+  retriesLaterMax: 100,
+  /**
+   * The concurrency keys that are paused at once. A pause outlives its jobs, so their limit does not bound it.
+   * @reached Only the task that was told to retry later waits.
+   */
+  pausedKeysMax: 100_000,
 
   // Logs
 

@@ -190,6 +190,8 @@ export interface JobSpec {
   readonly scheduled?: { readonly name: string; readonly wall: number } | undefined;
   /** Up to this many attempts run at once in one slot, and `needs` describes that slot. It is at least 2. */
   readonly perSlot?: number | undefined;
+  /** The tenants of one queue and priority take turns. */
+  readonly tenant?: string | undefined;
 }
 
 // ── apps ─────────────────────────────────────────────────────────────────────────────────
@@ -417,6 +419,7 @@ export const endReasons = {
   startsOver: end(71, "starts_over", "cancelled", true, false, "a child's inputs had changed"),
   roundOver: end(72, "round_over", "cancelled", true, false, "another member of its gang ended"),
   slotDied: end(73, "slot_died", "failed", true, false, "the process that it shared died"),
+  retryLater: end(80, "retry_later", "failed", true, false, "it was told to retry later"),
 } as const satisfies Record<string, EndReason>;
 
 const byCode = new Map<number, EndReason>(
@@ -436,6 +439,8 @@ export interface TaskError {
   readonly hint?: string;
   /** With `no_input` and `payload_gone`: the payload that was missing. */
   readonly hash?: PayloadHash;
+  /** The error's own short strings, numbers and booleans, such as `code` and `status`. Absent without any. */
+  readonly fields?: Readonly<Record<string, string | number | boolean>>;
   /** For commands. */
   readonly exitCode?: number;
   readonly signal?: string;

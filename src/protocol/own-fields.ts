@@ -1,7 +1,14 @@
 // Splits a submitted spec into what many submits have in common, and the fields that usually differ. A client
 // sends the common part once for a group, and a master validates it once.
 
-export const ownFieldNames = ["labels", "delayMs", "after", "concurrency", "unique"] as const;
+export const ownFieldNames = [
+  "labels",
+  "delayMs",
+  "after",
+  "concurrency",
+  "unique",
+  "tenant",
+] as const;
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -69,6 +69,7 @@ export const jobSchema = z.object({
   delayMs: z.int().optional(),
   due: z.string().optional(),
   unique: z.string().optional(),
+  tenant: z.string().optional(),
   /** The most attempts that share one process. Absent if each has its own. */
   perSlot: z.int().optional(),
   /** The schedule that made this job. */

@@ -34,6 +34,11 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
    * nothing, and returns the earlier job with `isNew: false`.
    */
   readonly overlap?: Overlap | undefined;
+  /**
+   * Whose work this is, such as a customer's id. The tenants of one queue and priority take turns, so one with
+   * many jobs does not hold up the others. A child inherits the tenant of its parent.
+   */
+  readonly tenant?: string | undefined;
   /** Inside a task: the job is not its child, so it goes on if the task fails. The task cannot wait for it. */
   readonly detached?: boolean | undefined;
   /** The older name of `detached`. */
@@ -66,7 +71,7 @@ export function toSpec(
  * These options have the same name and value in the SDK, on the command line and in the spec. Add a new one at the
  * end, because an idempotency key compares the text of a request.
  */
-const plainNames = ["unique", "overlap"] as const;
+const plainNames = ["unique", "overlap", "tenant"] as const;
 
 export type PlainOptions = Pick<SubmitOptions, (typeof plainNames)[number]>;
 

@@ -138,6 +138,7 @@ function jobPage(job: JobView, cli: Cli): string {
       ["labels", labelText(job.labels)],
       ["after", after],
       ["unique", job.unique],
+      ["tenant", job.tenant],
       ["schedule", job.schedule],
       ["parent", job.parent ?? undefined],
       ["child of", childOf && `${shortId(childOf.job)}/${childOf.task}`],

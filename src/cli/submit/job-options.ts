@@ -96,6 +96,7 @@ export function jobOptions(command: Command): Command {
         "if one has not ended: follow (default) or replace it, or skip this one",
       ).argParser(oneOf(...overlaps)),
     )
+    .addOption(option("--tenant <name>", "whose work this is; the tenants of a queue take turns"))
     .addOption(option("--scratch", "store one copy of large results instead of two"))
     .addOption(option("--label <k=v...>", "labels of the job").argParser(pairs))
     .addOption(

@@ -28,7 +28,8 @@ export function attemptOver({ task, attempt }: AttemptName): Refusal {
 export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent): JobSpec {
   const { task, inherits } = parent;
   const depth = (job.spec.childOf?.depth ?? 0) + 1;
-  return Object.assign({}, spec, {
+  const tenant = spec.tenant ?? job.spec.tenant;
+  return Object.assign({}, spec, tenant !== undefined && { tenant }, {
     queue: inherits.queue ? job.spec.queue : spec.queue,
     priority: inherits.priority ? job.spec.priority : spec.priority,
     labels: { flow: labelsOf(job)["flow"] ?? job.id, ...spec.labels },

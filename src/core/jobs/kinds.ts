@@ -17,6 +17,7 @@ export function commonOf(spec: JobSpec): JobSettings {
     labels: _labels,
     delayMs: _delayMs,
     traceparent: _traceparent,
+    tenant: _tenant,
     unique: _unique,
     overlap: _overlap,
     childOf: _childOf,
@@ -66,12 +67,14 @@ const commonNames = Object.keys({
 export function rareOf(spec: JobSettings): RareFields | null {
   const { traceparent, after, unique, childOf, scheduled, parent, retryOf, concurrency } = spec;
   const some = traceparent ?? unique ?? childOf ?? scheduled ?? parent ?? retryOf ?? concurrency;
-  if (some === null && after.length === 0 && spec.overlap === undefined) return null;
+  if ((spec.tenant ?? some) === null && after.length === 0 && spec.overlap === undefined)
+    return null;
   return {
     ...(traceparent !== undefined && { traceparent }),
     ...(after.length > 0 && { after }),
     ...(unique !== undefined && { unique }),
     ...(spec.overlap !== undefined && { overlap: spec.overlap }),
+    ...(spec.tenant !== undefined && { tenant: spec.tenant }),
     ...(childOf && { childOf }),
     ...(scheduled && { scheduled }),
     ...(parent !== null && { parent }),

@@ -10,6 +10,7 @@ export interface RareFields extends Partial<Pick<JobSpec, RareName>> {
 type RareName =
   | "traceparent"
   | "after"
+  | "tenant"
   | "unique"
   | "overlap"
   | "childOf"

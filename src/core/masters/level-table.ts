@@ -126,6 +126,7 @@ const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) =
   gang: 5,
   scheduled: 5,
   perSlot: 7,
+  tenant: 7,
 };
 
 /** The level from which on this version of an entry may be written. */

@@ -39,7 +39,7 @@ type Common = Pick<SubmitHead, "spec" | "inherits">;
 
 const newline = 10;
 const headSchema = submitSchema.omit({ inputs: true });
-const { labels, delayMs, after, concurrency, unique } = jobSpecSchema.shape;
+const { labels, delayMs, after, concurrency, unique, tenant } = jobSpecSchema.shape;
 /** A head whose spec has only own fields. They get no defaults, because the common part has those. */
 const ownHeadSchema = z.compile(
   headSchema.extend({
@@ -49,6 +49,7 @@ const ownHeadSchema = z.compile(
       after: after.unwrap().optional(),
       concurrency: concurrency.unwrap().optional(),
       unique,
+      tenant,
     } satisfies Record<(typeof ownFieldNames)[number], z.ZodType>),
   }),
 );

@@ -54,10 +54,11 @@ export function specOfRow(row: JobRow): JobSpec {
   return decodeJob(row.json).spec;
 }
 
-function optionsOf({ childOf, unique, scheduled, perSlot }: Job["spec"]): Partial<JobView> {
+function optionsOf({ childOf, unique, scheduled, tenant, perSlot }: Job["spec"]): Partial<JobView> {
   const view: Partial<JobView> = {};
   if (childOf) view.childOf = { job: childOf.job, task: childOf.task };
   if (unique !== undefined) view.unique = unique;
+  if (tenant !== undefined) view.tenant = tenant;
   if (scheduled) view.schedule = scheduled.name;
   if (perSlot !== undefined) view.perSlot = perSlot;
   return view;

@@ -108,11 +108,18 @@ export const listCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "jobs are found by parent, unique name and schedule, and children can be left out",
+    name: "jobs are found by parent, unique name, tenant and schedule, and children can be left out",
     async run({ open }) {
       await using archive = await open();
       const child = (job: string) => ({ childOf: { job, task: 0 } });
-      const specs = [{}, child("a"), child("a"), child("b"), { unique: "ci main" }, {}];
+      const specs = [
+        {},
+        child("a"),
+        child("a"),
+        child("b"),
+        { unique: "ci main" },
+        { tenant: "b" },
+      ];
       for (const [at, own] of [...specs, { scheduled: { name: "nightly", wall: 1 } }].entries()) {
         const queue = at % 2 === 0 ? "film" : "night";
         const labels = at < 2 ? { parent: "b" } : {};
@@ -131,6 +138,7 @@ export const listCases: readonly ArchiveCase[] = [
       deepEqual(await numbers("!child:true queue:night"), [[6], 1]);
       deepEqual(await numbers("!child:true label.parent=b"), [[1], 1]);
       deepEqual(await numbers('unique:"ci main"'), [[5], 1]);
+      deepEqual(await numbers("tenant:b"), [[6], 1]);
       deepEqual(await numbers("schedule:nightly !child:true"), [[7], 1]);
       archive.add(9, 3, [{ kind: "retired", job: 3 }]);
       await archive.prune({ endedBefore: 10 });

@@ -11,7 +11,9 @@ export interface TestJob {
   readonly by?: string;
   readonly priority?: number;
   readonly labels?: Labels;
-  readonly own?: Partial<Pick<JobSpec, "unique" | "scheduled"> & { readonly childOf: object }>;
+  readonly own?: Partial<
+    Pick<JobSpec, "unique" | "tenant" | "scheduled"> & { readonly childOf: object }
+  >;
   readonly created?: number;
   readonly tasks?: number;
   readonly failed?: number;

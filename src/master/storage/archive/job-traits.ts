@@ -4,7 +4,7 @@
 import type { JobSpec } from "../../../protocol/model.ts";
 import { decodeJob } from "./job-json.ts";
 
-export const traitFields = ["child", "parent", "unique", "schedule"] as const;
+export const traitFields = ["child", "parent", "unique", "tenant", "schedule"] as const;
 export type Traits = { [Field in (typeof traitFields)[number]]?: string };
 
 export function isTrait(field: string): field is keyof Traits {
@@ -15,16 +15,18 @@ export function isTrait(field: string): field is keyof Traits {
 export function traitsOf({
   childOf,
   unique,
+  tenant,
   scheduled,
-}: Pick<JobSpec, "childOf" | "unique" | "scheduled">): Traits {
+}: Pick<JobSpec, "childOf" | "unique" | "tenant" | "scheduled">): Traits {
   return {
     ...(childOf && { child: "true", parent: childOf.job }),
     ...(unique !== undefined && { unique }),
+    ...(tenant !== undefined && { tenant }),
     ...(scheduled && { schedule: scheduled.name }),
   };
 }
 
-const hasTrait = /"(?:childOf|unique|scheduled)":/;
+const hasTrait = /"(?:childOf|unique|tenant|scheduled)":/;
 
 /** The traits in `JobFacts.own`. Most jobs have none, and their JSON is not parsed. */
 export function ownTraits(own: string): Traits {
@@ -34,6 +36,6 @@ export function ownTraits(own: string): Traits {
 /** As much of `JobFacts.own` as the traits need, from a job's whole JSON. */
 export function ownOfStored(json: string): string {
   if (!hasTrait.test(json)) return "{}";
-  const { childOf, unique, scheduled } = decodeJob(json).spec;
-  return JSON.stringify({ childOf, unique, scheduled });
+  const { childOf, unique, tenant, scheduled } = decodeJob(json).spec;
+  return JSON.stringify({ childOf, unique, tenant, scheduled });
 }

@@ -13,6 +13,7 @@ const groupFields = ["queue", "task", "by", "child"];
 const traitPaths: Readonly<Record<string, string>> = {
   parent: "$.childOf.job",
   unique: "$.unique",
+  tenant: "$.tenant",
   schedule: "$.scheduled.name",
 };
 

@@ -81,8 +81,8 @@ export class JobHashes {
     for (const value of Object.values(JSON.parse(labels) as Labels)) {
       entries.push(hashOfValue(value) * spanJobs + place);
     }
-    const { parent, unique, schedule } = ownTraits(own);
-    for (const value of [parent, unique, schedule]) {
+    const { parent, unique, tenant, schedule } = ownTraits(own);
+    for (const value of [parent, unique, tenant, schedule]) {
       if (value !== undefined) entries.push(hashOfValue(value) * spanJobs + place);
     }
     span.jobs++;

@@ -1,0 +1,52 @@
+// The error that `ctx.retryAfter` returns, and the reader of what a service has said about when to come back.
+
+import { limits } from "../limits.ts";
+import { duration } from "../text.ts";
+import { msOfWords, type Duration } from "./duration.ts";
+import { exactTime } from "./time.ts";
+
+/** A duration, a date, or the text of a `Retry-After` header. A number is milliseconds, and "120" is seconds. */
+export type RetryTime = Duration | Date | null | undefined;
+
+export interface RetryAfterOptions {
+  /** No job with this job's concurrency key starts until then. Without a key, only this task waits. */
+  readonly pauseKey?: boolean | undefined;
+}
+
+/** A task's bundle has its own copy of this file, so `instanceof` would not do. */
+const mark = Symbol.for("skein.retryAfter");
+
+/** Its own fields reach the leader as `error.fields`. */
+export class RetryAfter extends Error {
+  /** Undefined if the time could not be read. The task then waits for its usual backoff. */
+  readonly afterMs: number | undefined;
+  readonly pauseKey: boolean;
+
+  constructor(when: RetryTime, options: RetryAfterOptions | undefined, now: number) {
+    const ms = msUntil(when, now);
+    const afterMs = Number.isNaN(ms)
+      ? undefined
+      : Math.ceil(Math.min(Math.max(ms, 0), limits.retryAfterMaxMs));
+    super(`retry ${afterMs === undefined ? "after the usual backoff" : `in ${duration(afterMs)}`}`);
+    this.name = "RetryAfter";
+    this.afterMs = afterMs;
+    this.pauseKey = options?.pauseKey === true;
+    Object.defineProperty(this, mark, { value: true });
+  }
+}
+
+export function isRetryAfter(thrown: unknown): thrown is RetryAfter {
+  return typeof thrown === "object" && thrown !== null && mark in thrown;
+}
+
+/** NaN if the time cannot be read. It comes from another service, so it is never refused. */
+function msUntil(when: RetryTime, now: number): number {
+  if (typeof when === "number") return when;
+  if (when instanceof Date) return when.getTime() - now;
+  const text = typeof when === "string" ? when.trim() : "";
+  if (/^\d+(?:\.\d+)?$/.test(text)) return Number(text) * 1_000;
+  // `Date.parse` finds a date in almost any text, and takes the oldest form of HTTP as local time.
+  if (/^[A-Z][a-z]{2,8},? [\w -]{6,12} \d\d:\d\d:\d\d (?:GMT|\d{4})$/.test(text))
+    return Date.parse(text.endsWith("GMT") ? text : `${text} GMT`) - now;
+  return msOfWords(text) ?? (exactTime(text) ?? NaN) - now;
+}
