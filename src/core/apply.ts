@@ -40,6 +40,7 @@ import { applyStepSaved } from "./saves/save.ts";
 import type { State } from "./state.ts";
 import { applyTroubleSet } from "./troubles/set-trouble.ts";
 import { unreachable } from "./invariants.ts";
+import { applyAppSet } from "./apps/records.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -85,6 +86,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyWorkerLost(state, entry, effects);
     case "workerHolds":
       return applyWorkerHolds(state, entry);
+    case "appSet":
+      return applyAppSet(state, entry, effects);
     case "workerForgotten":
       return applyWorkerForgotten(state, entry);
     case "braked":

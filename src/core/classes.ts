@@ -38,7 +38,9 @@ function needsOf(spec: JobSettings) {
     Object.keys(labels)
       .toSorted(byText)
       .map((name) => [name, labels[name]]);
-  const all = [sortedAmounts(needs), pairs(needs.required), pairs(needs.preferred)];
+  const all: unknown[] = [sortedAmounts(needs), pairs(needs.required), pairs(needs.preferred)];
+  // Only some workers offer a name.
+  if (spec.code.kind === "app") all.push({ task: spec.task });
   // An open place in a shared slot is room only for attempts that can share it.
   if (perSlot) return [...all, sharingOf(spec)];
   // Gangs are placed in another way, and only on workers that know them.

@@ -16,6 +16,7 @@ import { assert, present } from "./invariants.ts";
 import { tend } from "./services/tend.ts";
 import { createState, type Job, type State, type Worker } from "./state.ts";
 import { expire } from "./timeouts.ts";
+import type { RegisterRequest } from "./workers/register.ts";
 
 export interface Ended {
   readonly task: number;
@@ -89,8 +90,14 @@ export class Cluster {
     more: Partial<WorkerInfo> = {},
     leaving?: { readonly deadlineMs: number },
   ) {
+    const answer = this.register({ id, amounts, ...more }, leaving ? { leaving } : {});
+    if (!answer.ok) throw new Error(answer.message);
+    return answer.worker;
+  }
+
+  register(more: Partial<WorkerInfo> & { readonly id: string }, wish: Partial<RegisterRequest>) {
+    const { id } = more;
     const info: WorkerInfo = {
-      id,
       incarnation: `${id}-1`,
       version: "0.0.0",
       protocol: 1,
@@ -99,18 +106,15 @@ export class Cluster {
       node: "v20",
       platform: "linux",
       address: `${id}:1`,
-      amounts,
+      amounts: { cpu: 1_000 },
       labels: {},
       pool: "default",
       namespace: "default",
       by: "test",
       ...more,
     };
-    const wish = leaving ? { leaving } : {};
     const said = { otherAnswers: false, started: [], ends: [], ...wish };
-    const answer = this.ask({ kind: "register", info, ...said });
-    if (!answer.ok) throw new Error(answer.message);
-    return answer.worker;
+    return this.ask({ kind: "register", info, ...said });
   }
 
   trySubmit({ spec, tasks = 1, key = null, open = false }: Submitted = {}) {

@@ -10,6 +10,7 @@ import type { Job, KeptValue, State, Token, Worker } from "./state.ts";
 import { describeGang } from "./gangs/gang.ts";
 import type { Schedule } from "./schedules/schedule.ts";
 import { sumKey } from "./sums.ts";
+import { describeApp } from "./apps/records.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. A job keeps its own. */
 export interface DigestMemory {
@@ -285,6 +286,7 @@ function describeRest(state: State): string {
     ...storedPaces(state),
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),
+    ...[...state.apps.values()].map(describeApp),
     ...[...state.troubles].map(([key, { since }]) => [key, since]),
   ]);
 }

@@ -18,6 +18,7 @@ import type { RareFields } from "./jobs/rare-fields.ts";
 import type { RequestKey } from "./jobs/request-key.ts";
 import type { StepSaved } from "./saves/entry.ts";
 import type { TroubleSet } from "./troubles/trouble.ts";
+import type { AppSet } from "./apps/app.ts";
 
 export type { RequestKey };
 
@@ -499,6 +500,7 @@ export type Entry =
   | WorkerChanged
   | WorkerLost
   | WorkerHolds
+  | AppSet
   | WorkerForgotten
   | Braked
   | Reserved

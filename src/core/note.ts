@@ -8,6 +8,7 @@ import type { Stopped, Token } from "./state.ts";
 import type { ScheduleNote } from "./schedules/schedule.ts";
 import type { TroubleNote } from "./troubles/trouble.ts";
 import type { LossCause, QueueSettings } from "../protocol/model.ts";
+import type { AppNote } from "./apps/app.ts";
 
 export type Note =
   | {
@@ -38,6 +39,7 @@ export type Note =
       readonly before: QueueFacts | null;
       readonly after: QueueFacts;
     }
+  | AppNote
   | DataNote
   | ServiceNote
   | ScheduleNote

@@ -12,7 +12,7 @@ import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
 import { featureLevels } from "./masters/feature-level.ts";
-import { levelOf, specLevel } from "./masters/level-table.ts";
+import { levelOf, roleLevel, specLevel } from "./masters/level-table.ts";
 import { pairs, plain, type Loose, type Plain } from "./plain.ts";
 import { isShared } from "./sharing.ts";
 import { slotsMaxOf } from "./workers/register.ts";
@@ -30,6 +30,7 @@ import type { Election, Job, State, Worker } from "./state.ts";
 import { isWallDoubted } from "./wall-waits.ts";
 import type { StoredPace } from "./rates/pace-state.ts";
 import type { Schedule } from "./schedules/schedule.ts";
+import { restoreApps, storedApps, type StoredApp } from "./apps/records.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -102,7 +103,9 @@ export function encodeState(state: State): Plain {
     asleep: _asleep,
     orphans: _orphans,
     unique: _unique,
+    definitions: _definitions,
     touched: _touched,
+    apps,
     tokens,
     pin,
     moved,
@@ -132,6 +135,7 @@ export function encodeState(state: State): Plain {
     ...(version >= 2 && { tokens, pin, moved }),
     ...(version >= 3 && { names }),
     ...(version >= 4 && { services }),
+    ...(apps.size > 0 && { apps: storedApps(state) }),
     ...(schedules.size > 0 && { schedules }),
     ...(troubles.size > 0 && { troubles }),
     ...(isWallDoubted(state) && { wallDoubtedUntil }),
@@ -151,7 +155,8 @@ export function encodeState(state: State): Plain {
 function versionFor(state: State): number {
   let version = 1;
   const needs = (level: number) => (version = Math.max(version, level));
-  if (state.tokens.size > 0) needs(levelOf("tokenMade"));
+  for (const { role } of state.tokens.values()) needs(roleLevel(role));
+  if (state.apps.size > 0) needs(levelOf("appSet"));
   if (state.pin !== null) needs(levelOf("keyed"));
   if (state.moved !== null) needs(levelOf("moved"));
   if (state.names.size > 0) needs(levelOf("nameSet"));
@@ -221,6 +226,7 @@ export function decodeState(data: Plain): State {
   fill(state.names, loose["names"] ?? []);
   fill(state.services, loose["services"] ?? [], decodeService);
   restoreSchedules(state, (loose["schedules"] ?? []) as [string, Schedule][]);
+  restoreApps(state, (loose["apps"] ?? []) as StoredApp[]);
   fill(state.troubles, loose["troubles"] ?? []);
   fill(state.kept, loose["kept"]);
   fill(state.workers, loose["workers"], decodeWorker);

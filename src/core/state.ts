@@ -12,6 +12,7 @@ import { createGangs, type Gang, type Gangs } from "./gangs/gang.ts";
 import type { JobSaves } from "./saves/entry.ts";
 import type { KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
+import type { App, Definition } from "./apps/app.ts";
 
 export interface State {
   readonly journalId: string;
@@ -59,6 +60,7 @@ export interface State {
   readonly kept: Map<JobNumber, KeptPayloads>;
   /** Kept values. Use `findName`, which leaves out those that have just expired. */
   readonly names: Map<string, KeptValue>;
+  readonly apps: Map<string, App>;
   readonly services: Map<string, Service>;
   readonly schedules: Map<string, Schedule>;
   /** The open troubles by `troubleKey`, in the order they were recorded. */
@@ -104,6 +106,8 @@ export interface State {
   readonly orphans: Set<Family>;
   /** Derived: the unfinished jobs of each unique name (see flows/unique.ts). */
   readonly unique: Map<string, Set<Job>>;
+  /** Derived: the tasks of all kept versions of apps, by their names. */
+  readonly definitions: Map<string, Definition>;
   /** Derived: the gangs that are ready, and the one that reserves. */
   readonly gangs: Gangs;
   /** Derived: the jobs, workers, tokens, names and schedules that must be rehashed for the digest. */
@@ -573,6 +577,7 @@ export function createState(journalId: string): State {
     payloads: new Map(),
     kept: new Map(),
     names: new Map(),
+    apps: new Map(),
     services: new Map(),
     schedules: new Map(),
     troubles: new Map(),
@@ -604,6 +609,7 @@ function createDerived() {
     asleep: new Map(),
     orphans: new Set(),
     unique: new Map(),
+    definitions: new Map(),
     gangs: createGangs(),
     touched: {
       jobs: new Set(),

@@ -109,7 +109,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   bundle_failed:
     "The module and its imports are bundled into one file before they are sent. An import was not found, the code has an error, or the module threw while loading.",
   unknown_task:
-    "Workers look up a task by name among the exports of its module, and then among the other tasks that its top level defines or imports. A child must be in the bundle of its parent.",
+    "Workers look up a task by name among the exports of its module, and then among the other tasks that its top level defines or imports. A child must be in the bundle of its parent. A job by name needs the current version of an app, or one with a worker, that has the name.",
   bad_input:
     "The input does not match the task's input schema, or it cannot be serialized as JSON.",
   task_failed: "You asked for results, but a task has none because its last attempt failed.",

@@ -352,7 +352,7 @@ export const errorKinds = {
     422,
     2,
     false,
-    "The module does not export this task",
+    "No module or app exports this task",
     "Export the task from the module that defines it.",
   ),
   bad_input: kind(422, 2, false, "An input was refused", "Correct the input."),

@@ -33,6 +33,7 @@ const clusterEventKinds = [
   "user.asked",
   "data.named",
   "data.freed",
+  "app.changed",
   "service.changed",
   "schedule.changed",
   "trouble.began",

@@ -2,9 +2,10 @@ import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SkeinError } from "./errors.ts";
 import { filterFields, type FieldKind, type FilterResource } from "./filter-fields.ts";
-import { filterText, holds, nearest, parseFilter, type Term } from "./filter.ts";
+import { filterText, holds, parseFilter, type Term } from "./filter.ts";
 import { isTerm } from "./filter-fields.ts";
 import { limits } from "./limits.ts";
+import { nearest } from "./text.ts";
 
 const now = Date.parse("2026-11-21T12:00:00Z");
 const parse = (filter: string, resource: FilterResource = "jobs") =>

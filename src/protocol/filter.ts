@@ -24,6 +24,7 @@ import {
   type FilterResource,
 } from "./filter-fields.ts";
 import { limits } from "./limits.ts";
+import { nearest } from "./text.ts";
 
 export type Term = IsTerm | MomentTerm;
 export interface IsTerm {
@@ -231,31 +232,6 @@ function bad(why: string, hint: string): SkeinError {
     hint,
     fields: [{ pointer: "/filter", detail: why }],
   });
-}
-
-/** The closest known word, if at most a third of its letters differ. */
-export function nearest(word: string, known: readonly string[]): string | undefined {
-  const lower = word.toLowerCase().slice(0, 64);
-  const [best] = known
-    .map((name) => ({ name, far: distance(lower, name.toLowerCase()) }))
-    .filter(({ name, far }) => far <= Math.ceil(name.length / 3))
-    .toSorted((a, b) => a.far - b.far);
-  return best?.name;
-}
-
-/** The Levenshtein distance. */
-function distance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, i) => i);
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const same = a[i - 1] === b[j - 1] ? 0 : 1;
-      const [left = 0, above = 0, corner = 0] = [next[j - 1], row[j], row[j - 1]];
-      next.push(Math.min(left + 1, above + 1, corner + same));
-    }
-    row = next;
-  }
-  return row[b.length] ?? 0;
 }
 
 // ── writing and matching ─────────────────────────────────────────────────────────────────

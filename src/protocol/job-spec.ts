@@ -11,16 +11,17 @@ export const rateSchema = z.strictObject({
   perMs: z.int().min(1).max(limits.ratePeriodMaxMs),
 });
 
+export const amountsSchema = z.record(
+  name,
+  z
+    .int()
+    .min(0)
+    .max(10 ** 12),
+);
+
 export const needsSchema = z.strictObject({
   /** Thousandths: {cpu: 1000, memory: 512000 (MiB), gpu: 1000}. */
-  amounts: z
-    .record(
-      name,
-      z
-        .int()
-        .min(0)
-        .max(10 ** 12),
-    )
+  amounts: amountsSchema
     // Otherwise an unlimited number of tasks could run on one worker.
     .refine((all) => Object.values(all).some((amount) => amount > 0), "at least one amount above 0")
     .default({ cpu: 1000 }),
@@ -54,16 +55,23 @@ export const codeSchema = z.discriminatedUnion("kind", [
   }),
 ]);
 
+export const retryFields = {
+  attempts: z.int().min(1).max(1000),
+  backoffMs: milliseconds,
+  backoffMaxMs: milliseconds,
+  finalErrors: z.array(z.string().max(128)).max(64),
+};
+
 /** In its result, `backoffMs` is never above `backoffMaxMs`. */
 const retrySchema = z
   .strictObject({
-    attempts: z.int().min(1).max(1000).default(1),
+    attempts: retryFields.attempts.default(1),
     backoffMs: milliseconds.default(1_000),
     backoffMaxMs: milliseconds.optional().meta({
       default: backoffMaxDefaultMs,
       description: "The longest backoff. If it is left out, it is at least backoffMs.",
     }),
-    finalErrors: z.array(z.string().max(128)).max(64).default([]),
+    finalErrors: retryFields.finalErrors.default([]),
   })
   .transform(({ attempts, backoffMs, backoffMaxMs: given, finalErrors }) => {
     const backoffMaxMs = given ?? Math.max(backoffMs, backoffMaxDefaultMs);

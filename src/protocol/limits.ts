@@ -1599,6 +1599,37 @@ export const limits = {
    */
   roundsAtOnce: 3,
 
+  // Apps
+
+  /**
+   * The tasks that one app exports.
+   * @reached The worker exits and says so.
+   * @user
+   */
+  manifestTasksMax: 1_000,
+  /**
+   * The names and policies of an app's tasks, as JSON. Each version is stored once in the journal.
+   * @reached The worker exits and says so.
+   * @user
+   */
+  manifestBytesMax: 256 * 1_024,
+  /**
+   * The apps that the state keeps.
+   * @reached The one that has had no worker for longest is forgotten. If all have workers, the new worker exits.
+   */
+  appsMax: 100,
+  /**
+   * The versions of an app that are kept beside the current one and those with a worker.
+   * @reached The one that lost its last worker first is forgotten. If it comes back, it counts as new.
+   */
+  oldAppVersionsMax: 5,
+  /**
+   * How long after a new version came an input that one of two live versions refuses is tried again.
+   * @reached The job fails with `bad_input`.
+   * @user
+   */
+  newVersionMs: 15 * 60_000,
+
   // Troubles and incidents
 
   /**

@@ -85,9 +85,12 @@ export interface AppCode {
   readonly kind: "app";
   readonly app: string;
   /** What the enqueue has set. The rest of both is read from the app's current version for each attempt. */
-  readonly retry?: Partial<Retry> | undefined;
-  readonly timeouts?: Partial<Pick<Timeouts, "runMs" | "silenceMs">> | undefined;
+  readonly retry?: Some<Retry> | undefined;
+  readonly timeouts?: Some<Pick<Timeouts, "runMs" | "silenceMs">> | undefined;
 }
+
+/** Any of these fields. One that is undefined counts as absent. */
+export type Some<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | undefined };
 
 /**
  * A command. `{}` in `argv` is replaced by the input, and `env` is added to a clean environment. Older
@@ -208,6 +211,15 @@ export interface Manifest {
 export interface ManifestTask extends Pick<JobSpec, PolicyField> {
   readonly name: string;
 }
+
+/** What a caller has set for a named job. The rest comes from the task's definition, field by field. */
+export type GivenOptions = Some<
+  Omit<JobSpec, "task" | "code" | "by" | "serves" | "needs" | "timeouts" | "retry"> & {
+    needs: Some<Needs>;
+    timeouts: Some<Timeouts>;
+    retry: Some<Retry>;
+  }
+>;
 
 type PolicyField =
   | "queue"
@@ -536,7 +548,15 @@ export interface QueueSettings {
 }
 
 /** What the holder of a token may do. Each of the first four roles includes those before it. */
-export const roles = ["viewer", "submitter", "operator", "admin", "worker", "gateway"] as const;
+export const roles = [
+  "viewer",
+  "submitter",
+  "operator",
+  "admin",
+  "worker",
+  "gateway",
+  "producer",
+] as const;
 export type Role = (typeof roles)[number];
 
 /** An invitation may also be for a master, which then uses the cluster's own token. */

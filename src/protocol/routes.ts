@@ -74,7 +74,7 @@ export const routes = {
   version: {
     method: "GET",
     path: "/v1/version",
-    may: [...may.view, "worker", "gateway"],
+    may: [...may.view, "worker", "gateway", "producer"],
     summary: "Versions",
     answer: versionSchema,
   },

@@ -18,6 +18,7 @@ import { runScript } from "../scenarios/run-script.ts";
 import { packBatches, replay, unpackBatches, untold } from "./golden.ts";
 import { tellOfServices } from "./service-story.ts";
 import { tellOfWork } from "./work-story.ts";
+import { manifestOf } from "../../src/core/apps/apps.fixture.ts";
 
 const folder = new URL(".", import.meta.url);
 const manifest = JSON.parse(
@@ -64,6 +65,8 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
   add(term, { kind: "masterLeft", v: 1, id: "m3" });
   add(term, { kind: "renewed", v: 1 });
+  const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
+  add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;

@@ -4,7 +4,7 @@
 // The compiler demands a row for each new kind, version and field. A new row gets the newest level, and a row
 // never changes.
 
-import type { JobSpec } from "../../protocol/model.ts";
+import type { JobSpec, TokenRole } from "../../protocol/model.ts";
 import type { Entry, EntryKind } from "../entry.ts";
 import { present } from "../invariants.ts";
 import type { JobSettings, State } from "../state.ts";
@@ -55,6 +55,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   workerChanged: { 1: 1 },
   workerLost: { 1: 1, 2: 7 },
   workerHolds: { 1: 7 },
+  appSet: { 1: 7 },
   workerForgotten: { 1: 1 },
   braked: { 1: 1 },
   reserved: { 1: 1 },
@@ -98,7 +99,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 /** Field → the level that a spec needs if the field is set. A function gives the level if it depends on the value. */
 const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) => number)>> = {
   task: 1,
-  code: 1,
+  code: ({ code }) => (code.kind === "app" ? 7 : 1),
   queue: 1,
   priority: 1,
   needs: 1,
@@ -155,8 +156,14 @@ export function entryLevel(entry: Entry): number {
   const own = levelOf(entry.kind, entry.v);
   if (entry.kind === "jobCreated" || entry.kind === "kindAdded")
     return Math.max(own, specLevel(entry.spec));
+  if (entry.kind === "tokenMade" && entry.role === "producer") return roleLevel(entry.role);
   if (entry.kind !== "scheduleChanged" || entry.change.kind !== "set") return own;
   return Math.max(own, specLevel(entry.change.settings.spec));
+}
+
+/** The level that a state with a token of this role needs. */
+export function roleLevel(role: TokenRole): number {
+  return levelOf(role === "producer" ? "appSet" : "tokenMade");
 }
 
 // The cast only restores the type of the keys. Each submit walks this list, so it leaves out the first level.

@@ -18,6 +18,7 @@ import { keyPaceOf } from "../rates/rates.ts";
 import { lacksWhatSleepersKeep } from "../flows/sleep.ts";
 import { openPlaces } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
+import { offers } from "../apps/versions.ts";
 
 export interface WorkerFilter {
   readonly name: string;
@@ -34,6 +35,17 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: false,
     refuses: (_state, job, _own, worker) =>
       isOnSameSide(job, worker) ? undefined : "a drill's workers and tasks keep to themselves",
+  },
+  {
+    name: "app",
+    passing: false,
+    refuses(state, job, _own, worker) {
+      if (hasCode(state, job, worker)) return undefined;
+      const { app } = worker.info;
+      return app
+        ? `no task ${job.spec.task} in version ${app.version} of ${app.name}`
+        : "runs no app";
+    },
   },
   {
     name: "labels",
@@ -131,10 +143,15 @@ export function isEligible(state: State, job: Job, own: TaskClass, worker: Worke
   return !isKept(state, own, worker);
 }
 
-/** Checks state, labels, size and drills. The result is the same for all classes of one shape. */
+/** Checks state, labels, size, drills and apps. The result is the same for all classes of one shape. */
 export function isSuitable(state: State, job: Job, worker: Worker): boolean {
   const fits = isOpen(state, worker) && isLargeEnough(job, worker) && hasLabels(job, worker);
-  return fits && isOnSameSide(job, worker);
+  return fits && isOnSameSide(job, worker) && hasCode(state, job, worker);
+}
+
+/** A named job goes by its name alone, so it survives when its task moves to an app of another name (U5). */
+export function hasCode(state: State, { spec }: Job, worker: Worker): boolean {
+  return spec.code.kind !== "app" || offers(state, worker, spec.task);
 }
 
 /** A drill's workers take only the tasks of drills, and those run nowhere else (X26). */
@@ -185,7 +202,7 @@ export function keeps(state: State, own: TaskClass): boolean {
   return queue !== undefined && queueRoom(queue) > 0 && firstOf(own.open) !== 0;
 }
 
-/** Whether the worker passes the permanent filters: drill, labels and size. */
+/** Whether the worker passes the permanent filters: drill, app, labels and size. */
 export function couldEverRun(state: State, job: Job, worker: Worker): boolean {
   const own = classFor(state, job);
   return workerFilters.every(

@@ -10,7 +10,7 @@ import type { Token, TokenEnd } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Actor } from "../audit.ts";
 import { checkLevel, servicesLevel } from "../masters/feature-level.ts";
-import { levelOf } from "../masters/level-table.ts";
+import { roleLevel } from "../masters/level-table.ts";
 import { checkName, invitationName } from "./token-names.ts";
 import { checkToken, tokensNamed, tokenStatus } from "./token-table.ts";
 
@@ -36,8 +36,8 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   const { hash, role, name = invitationName(hash), connected = false } = request;
   const by = request.actor.name;
   const named = request.name !== undefined;
-  const level = role === "gateway" ? servicesLevel : levelOf("tokenMade");
-  const what = role === "gateway" ? "the tokens of gateways" : "tokens";
+  const level = role === "gateway" ? servicesLevel : roleLevel(role);
+  const what = role === "gateway" || role === "producer" ? `the tokens of ${role}s` : "tokens";
   const refusal = checkLevel(turn.state, level, what) ?? checkShape(request);
   if (refusal) return refusal;
   const { uses = role === "worker" && !named ? 0 : 1 } = request;
@@ -60,9 +60,9 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
 }
 
 function checkShape({ invitation, name, role, uses }: MakeTokenRequest): Refusal | undefined {
-  if (invitation && role === "gateway") {
-    const hint = "Run `skein token create NAME --role gateway`.";
-    return refuse("bad_request", "A gateway does not join by invitation.", { hint });
+  if (invitation && (role === "gateway" || role === "producer")) {
+    const hint = `Run \`skein token create NAME --role ${role}\`.`;
+    return refuse("bad_request", `A ${role} does not join by invitation.`, { hint });
   }
   if (invitation) return undefined;
   if (role === "master") {

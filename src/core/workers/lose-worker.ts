@@ -25,6 +25,7 @@ import { holdsBrake, isMassSilence } from "./brake.ts";
 import { dropIfUnused } from "../jobs/end-job.ts";
 import { noteWorkerLoss, runsAlone } from "../jobs/suspects.ts";
 import { keepsOut, type StartedAttempt } from "./worker.ts";
+import { settleApp } from "../apps/versions.ts";
 
 type TaskPair = readonly [job: number, task: number];
 
@@ -53,6 +54,7 @@ export function lose(turn: Turn, request: LoseWorkerRequest): Answer<{ braked: b
   if (worker.state === "lost" || worker.state === "gone") return { ok: true, braked: false };
   if (request.silent && holdsBrake(turn, worker)) return { ok: true, braked: true };
   loseWorker(turn, worker, request);
+  settleApp(turn, worker.info);
   return { ok: true, braked: false };
 }
 

@@ -2,6 +2,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { drillOf, drillQueue, isDrillWorker, type WorkerInfo } from "../../protocol/model.ts";
+import type { Manifest } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
 import type { Effect } from "../effect.ts";
 import type { WorkerRegistered } from "../entry.ts";
@@ -13,10 +14,13 @@ import { loseWorker } from "./lose-worker.ts";
 import { reportBlocks, type ReportedBlock } from "../jobs/report.ts";
 import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
 import type { StartedAttempt } from "./worker.ts";
+import { announce, checkManifest, settleApp } from "../apps/versions.ts";
 
 export interface RegisterRequest {
   readonly kind: "register";
   readonly info: WorkerInfo;
+  /** The app that the worker runs. It decides `info.app`. */
+  readonly manifest?: Manifest | undefined;
   /** Whether the session of the previously known incarnation still responds. */
   readonly otherAnswers: boolean;
   /** The highest report number that the worker knows to be recorded. The leader may have forgotten it. */
@@ -35,10 +39,12 @@ export interface RegisterRequest {
 
 export function register(turn: Turn, request: RegisterRequest): Answer<{ worker: number }> {
   const { state } = turn;
-  const { info } = request;
+  const { info, manifest } = request;
   if (isDrillWorker(info.id) && !isDrillOpen(state, drillOf(info.id))) {
     return refuse("conflict", `Worker ${info.id} belongs to no drill that is running.`);
   }
+  const refusal = manifest && checkManifest(state, info.id, manifest);
+  if (refusal) return refusal;
   const known = state.workers.get(state.workerNumbers.get(info.id) ?? 0);
   const another = known !== undefined && known.info.incarnation !== info.incarnation;
   const isCordoned = known !== undefined && (known.cordoned || (another && keepsOut(known)));
@@ -57,7 +63,11 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
     }
   }
   const worker = known?.number ?? state.nextWorker;
-  emit(turn, { kind: "workerRegistered", v: 1, worker, info });
+  const before = known?.info;
+  const now = manifest ? announce(turn, info, manifest) : info;
+  emit(turn, { kind: "workerRegistered", v: 1, worker, info: now });
+  if (before && before.app?.name !== now.app?.name) settleApp(turn, before);
+  settleApp(turn, now);
   const { recorded = 0 } = request;
   // An incarnation that was forgotten, or temporarily replaced, continues its own report numbering.
   if ((!known || another) && recorded > 0)

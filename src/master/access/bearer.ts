@@ -67,6 +67,7 @@ export const partyWords: Readonly<Record<Party, string>> = {
   admin: "an admin",
   worker: "a worker",
   gateway: "a gateway",
+  producer: "a producer",
   pass: "the pass of a task or a replica",
   invitation: "an invitation",
   master: "the cluster's own token",
@@ -75,7 +76,8 @@ export const partyWords: Readonly<Record<Party, string>> = {
 function howToBecome(party: Party): string {
   if (party === "master") return "To add a master: `skein invite --role master`.";
   if (party === "pass") return "Inside a task, use `ctx.skein`, or the pass in SKEIN_TOKEN.";
-  if (party === "gateway") return "Make a token for it: `skein token create NAME --role gateway`.";
+  if (party === "gateway" || party === "producer")
+    return `Make a token for it: \`skein token create NAME --role ${party}\`.`;
   if (party === "worker" || party === "invitation") {
     return "Run `skein invite` on a machine of the cluster, and run the line that it prints here.";
   }

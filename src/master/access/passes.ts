@@ -20,6 +20,7 @@ import { readState } from "../deciding/loop/propose.ts";
 import type { Bearer } from "./bearer.ts";
 import type { BearersPorts } from "./bearers.ts";
 import { inTime } from "./journal-end.ts";
+import { parentOf } from "../../core/flows/families.ts";
 
 interface PassesPorts extends BearersPorts {
   readonly held: { hold(state: State, pass: PassAttempt, error: SkeinError): SkeinError };
@@ -70,9 +71,10 @@ export class Passes {
     return { hash: undefined, name, party: "pass", pass };
   }
 
-  #isVouchedFor({ tokens }: State, job: Job): boolean {
+  #isVouchedFor(state: State, job: Job): boolean {
+    const { tokens } = state;
     const { by } = job.spec;
-    if (by === ownTokenName) return true;
+    if (by === ownTokenName || isOfApp(state, job)) return true;
     const wall = this.#ports.clock.wall();
     const vouches = (token: Token | undefined) => vouchesFor(token, by, wall);
     if (vouches(tokens.get(this.#vouchers.get(job) ?? ""))) return true;
@@ -80,6 +82,13 @@ export class Passes {
     if (voucher) this.#vouchers.set(job, voucher.hash);
     return voucher !== undefined;
   }
+}
+
+/** Whether the job's code was chosen by an app, and not by whoever enqueued the job or one above it (U6). */
+function isOfApp(state: State, job: Job): boolean {
+  if (job.spec.code.kind === "app") return true;
+  const parent = parentOf(state, job);
+  return parent !== undefined && isOfApp(state, parent);
 }
 
 function runningAttempt(

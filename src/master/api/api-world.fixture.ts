@@ -19,7 +19,7 @@ import { Dialer } from "../../lib/tls/dialer.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";
 import { protocolVersion } from "../../protocol/messages.ts";
-import { taskState, type WorkerInfo } from "../../protocol/model.ts";
+import { taskState, type Manifest, type WorkerInfo } from "../../protocol/model.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { MemoryArchive } from "../storage/archive/memory-archive.fixture.ts";
 import { openHistory, type History } from "../storage/history/history.ts";
@@ -264,9 +264,13 @@ export class ApiWorld {
 
   // ── a worker ───────────────────────────────────────────────────────────────────────────
 
-  async register(id = "w1", amounts: Record<string, number> = { cpu: 4_000 }): Promise<number> {
+  async register(
+    id = "w1",
+    amounts: Record<string, number> = { cpu: 4_000 },
+    manifest?: Manifest,
+  ): Promise<number> {
     const info = workerInfo(id, amounts);
-    const request = { kind: "register", info, otherAnswers: false, started: [] } as const;
+    const request = { kind: "register", info, manifest, otherAnswers: false, started: [] } as const;
     return (await propose(this.master, request)).worker;
   }
 

@@ -367,13 +367,16 @@ export class WorkerSessions {
     const { info, reports } = message;
     const request = { ...registration(message), otherAnswers, started };
     // The registration may also declare the previous incarnation lost.
-    const least = 1_024 + loop.peek((state) => lossBytes(state, known, info.incarnation));
+    const own = 1_024 + (message.manifest ? JSON.stringify(message.manifest).length : 0);
+    const least = own + loop.peek((state) => lossBytes(state, known, info.incarnation));
     const bytes = request.ends.reduce((sum, block) => sum + block.bytes.length, least);
     loop.request(request, bytes, (answer) => {
       if (session.phase !== "registering") return this.#ousted(info);
       if (!answer.ok) {
         if (answer.code === "not_leading") return;
         if (answer.code === "worker_id_in_use" && other) this.#clones.refuse(session, other);
+        else if (answer.code === "conflict" && message.manifest)
+          this.#refuse(session, answer.code, `${answer.message} ${answer.hint}`);
         else session.connection.close(answer.message);
         return;
       }

@@ -44,9 +44,16 @@ export function withData(messages: readonly SentMessage[]): SentMessage[] {
 }
 
 /** The request that is decided first for a registration. Its reports follow separately. */
-export function registration({ info, reports, recorded, leaving }: WorkerRegister) {
+export function registration({ info, manifest, reports, recorded, leaving }: WorkerRegister) {
   const ends = firstBlocks(reports, limits.partBytesMax);
-  return { kind: "register", info, ends, recorded, ...(leaving ? { leaving } : {}) } as const;
+  return {
+    kind: "register",
+    info,
+    manifest,
+    ends,
+    recorded,
+    ...(leaving ? { leaving } : {}),
+  } as const;
 }
 
 /** The first blocks of the reports, up to a size that fits in a batch beside other decisions. */

@@ -18,7 +18,7 @@ import {
 } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { WorkerLoad, WorkerMessage } from "../../protocol/messages.ts";
-import { endReasons } from "../../protocol/model.ts";
+import { endReasons, type Manifest } from "../../protocol/model.ts";
 import {
   decodeOutcomes,
   decodeStored,
@@ -40,6 +40,7 @@ import {
   wrong,
   type Fields,
 } from "../access/sockets/message-fields.ts";
+import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
 
 interface Life {
   readonly id: WorkerId;
@@ -108,6 +109,7 @@ export class WorkerMessages {
     checkWhole(message, "recorded");
     const info = asFields(message["info"], "info");
     checkInfo(info);
+    if (info["app"] !== undefined) asFields(message["manifest"], "manifest");
     const { id, incarnation } = lifeOf(info);
     if (id !== this.#life?.id || incarnation !== this.#life.incarnation) {
       throw new MessageError("the registration does not match the hello");
@@ -240,8 +242,18 @@ function checkRanges(ranges: readonly unknown[], name: string): void {
   if (tasks > rangeTasksMax) throw new MessageError(`${name} names ${tasks} tasks`);
 }
 
-/** Truncates human-readable text. */
+/** The result has its fields in one order, so that equal manifests have the same text. */
+function parseManifest(manifest: unknown): Manifest {
+  const { data, error } = manifestSchema.safeParse(manifest);
+  if (data) return data;
+  const [issue] = error.issues;
+  throw new MessageError(`manifest.${issue?.path.join(".")} is invalid: ${issue?.message}`);
+}
+
+/** Truncates human-readable text, and parses a manifest. */
 function shortened(message: WorkerMessage): WorkerMessage {
+  if (message.kind === "register" && message.manifest !== undefined)
+    return { ...message, manifest: parseManifest(message.manifest) };
   if (message.kind === "goodbye")
     return { ...message, reason: truncateText(message.reason, textMax) };
   if (message.kind === "logChunk" && message.problem !== undefined) {

@@ -72,6 +72,17 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   return spec;
 }
 
+/**
+ * The options of a named job, for `givenSchema`. Unlike in `policySpec`, a value that equals the default stays, because it
+ * overrides the task's definition. They must have the older names. @throws SkeinError `invalid`
+ */
+export function givenSpec(options: Options): PolicySpec {
+  const spec = policySpec({}, options);
+  const { needs, scratch, gang, perSlot } = options;
+  if (spec.needs && needs) spec.needs = { ...spec.needs, amounts: amountsOf(needs) };
+  return Object.assign(spec, defined({ scratch, gang, perSlot }));
+}
+
 function checkPerSlot(perSlot: number): number {
   if (Number.isInteger(perSlot) && perSlot > 1 && perSlot <= limits.perSlotMax) return perSlot;
   const given = typeof perSlot === "string" ? JSON.stringify(perSlot) : String(perSlot);

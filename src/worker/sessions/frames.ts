@@ -186,6 +186,7 @@ const startRange = fields({
 const hash: Check = (value) => typeof value === "string" && hashPattern.test(value);
 const jobId: Check = (value) => typeof value === "string" && jobIdPattern.test(value);
 const functionCode = fields({ kind: (value) => value === "function", bundle: hash });
+const appCode = fields({ kind: (value) => value === "app", app: isString });
 const commandCode = fields({
   kind: (value) => value === "command",
   argv: (value) => listOf(isString)(value) && Array.isArray(value) && value.length > 0,
@@ -195,7 +196,7 @@ const commandCode = fields({
 
 const kindChecks: Readonly<Record<string, Check>> = {
   task: isString,
-  code: (value) => functionCode(value) || commandCode(value),
+  code: (value) => functionCode(value) || appCode(value) || commandCode(value),
   needs: fields({ amounts: recordOf(isCount), required: labels, preferred: labels }),
   timeouts: fields({ queuedMs: isCount, runMs: isCount, silenceMs: isCount }),
   killGraceMs: isCount,

@@ -32,7 +32,7 @@ export function defineToken(token: Command, cli: Cli): void {
   defineRevoke(token.command("revoke").alias("end"), cli);
 }
 
-const roles = [...tokenRoles, "gateway"];
+const roles = [...tokenRoles, "gateway", "producer"];
 
 interface CreateOptions extends ClusterOptions {
   readonly role: TokenView["role"];

@@ -15,6 +15,7 @@ import { askedWords, dataWords, tokenEndedWords, tokenMadeWords } from "./audit-
 import { scheduleWords } from "./schedule-words.ts";
 import { serviceWords } from "./service-words.ts";
 import { troubleWords } from "./trouble-words.ts";
+import type { AppNote } from "../../../../core/apps/app.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
@@ -74,6 +75,8 @@ export function noteWords(
     case "data.named":
     case "data.freed":
       return { ...nobody, kind, level: "info", ...dataWords(note) };
+    case "app.changed":
+      return { ...nobody, kind, level: "info", text: appText(note) };
     case "service.changed":
       return { ...nobody, kind, ...serviceWords(note), facts: { service: note.record.name } };
     case "schedule.changed":
@@ -223,6 +226,12 @@ function messageOf(error: Uint8Array | null): string {
   } catch {
     return ""; // The worker sent something unparsable. The task's page shows it verbatim.
   }
+}
+
+function appText({ app, version, before, isNew, tasks }: AppNote): string {
+  if (!isNew) return `Version ${version} of the app ${app} is current again, in place of ${before}`;
+  const after = before === "" ? "" : `, in place of ${before}`;
+  return `Version ${version} of the app ${app} came with ${plural(tasks, "task")}${after}`;
 }
 
 // ── what is left out ─────────────────────────────────────────────────────────────────────

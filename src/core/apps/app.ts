@@ -1,0 +1,66 @@
+// What the state knows about apps: their versions, and the definition that each task's name stands for (U1).
+
+import type { AppCode, ManifestTask, Timeouts } from "../../protocol/model.ts";
+
+export interface App {
+  readonly name: string;
+  /** By their names, in the order they were first seen. */
+  readonly versions: Map<string, AppVersion>;
+  current: string;
+}
+
+export interface AppVersion extends NewVersion {
+  readonly seenTime: number;
+  readonly seenWall: number;
+  /** When its last worker left, or 0 while it has one. */
+  leftWall: number;
+  /** Derived: the tasks by their names. */
+  readonly byName: ReadonlyMap<string, ManifestTask>;
+}
+
+export interface NewVersion {
+  /** It is `announced`, with a suffix if a version with other tasks had that name already. */
+  readonly name: string;
+  readonly announced: string;
+  /** The JSON of the manifest's tasks. */
+  readonly tasks: string;
+}
+
+/** What a task's name stands for now. It is replaced whenever an app changes. */
+export interface Definition {
+  readonly app: App;
+  readonly version: AppVersion;
+  readonly task: ManifestTask;
+  /** Its version is current or live. Otherwise only the jobs that exist go by it. */
+  readonly isOffered: boolean;
+  /** The same objects for all jobs without options, so that their kind is found at once. */
+  readonly code: AppCode;
+  readonly timeouts: Timeouts;
+}
+
+/** Says which versions of an app are kept, live and current. An app without versions is removed. */
+export interface AppSet {
+  readonly kind: "appSet";
+  readonly v: 1;
+  readonly app: string;
+  readonly added: NewVersion | null;
+  readonly dropped: readonly string[];
+  readonly live: readonly string[];
+  readonly current: string;
+}
+
+export interface AppNote {
+  readonly about: "app.changed";
+  readonly app: string;
+  /** The version that is current now. */
+  readonly version: string;
+  /** Empty for an app's first version. */
+  readonly before: string;
+  /** The version has not been seen before. */
+  readonly isNew: boolean;
+  readonly tasks: number;
+}
+
+export function isLive({ leftWall }: AppVersion): boolean {
+  return leftWall === 0;
+}

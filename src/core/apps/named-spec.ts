@@ -1,0 +1,123 @@
+// Builds the spec of a named job from its task's definition and the options that the caller gave (U3).
+
+import type { AppCode, GivenOptions, JobSpec, ManifestTask } from "../../protocol/model.ts";
+import type { Needs, Retry } from "../../protocol/model.ts";
+import { listed, nearest } from "../../protocol/text.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import type { State } from "../state.ts";
+import type { Definition } from "./app.ts";
+
+/** What the spec has in place of the policy that `policyOf` reads, so that a deploy makes no new kind. */
+const noRetry: Retry = { attempts: 1, backoffMs: 1_000, backoffMaxMs: 60_000, finalErrors: [] };
+const noLabels = {};
+const nothing: readonly never[] = [];
+
+/** `given` must have been validated. Its fields that no definition has, such as `labels`, are copied. */
+export function namedSpec(
+  state: State,
+  name: string,
+  given: GivenOptions,
+  by: string,
+): Answer<{ spec: JobSpec }> {
+  const definition = state.definitions.get(name);
+  if (!definition?.isOffered) return unknownTask(state, name);
+  const { task } = definition;
+  const { needs, timeouts, retry: _retry, scratch, gang, perSlot, ...plain } = given;
+  const queuedMs = timeouts?.queuedMs;
+  const spec: { -readonly [Field in keyof JobSpec]: JobSpec[Field] } = {
+    task: name,
+    code: codeOf(definition, given),
+    queue: task.queue,
+    priority: task.priority,
+    needs: needs ? needsOf(task, needs) : task.needs,
+    timeouts: queuedMs === undefined ? definition.timeouts : { ...definition.timeouts, queuedMs },
+    retry: noRetry,
+    onFailure: task.onFailure,
+    concurrency: task.concurrency,
+    fenced: task.fenced,
+    delayMs: 0,
+    labels: noLabels,
+    after: nothing,
+    encoding: "json",
+    ifClientGone: "close",
+    namespace: "default",
+    by,
+    parent: null,
+    retryOf: null,
+    group: null,
+  };
+  assignSet(spec, plain);
+  // Otherwise any number of its tasks could run on one worker.
+  if (needs && !Object.values(spec.needs.amounts).some((amount) => amount > 0)) {
+    const hint = "Give it some cpu, such as 0.1.";
+    return refuse("invalid", "A task needs at least one amount above 0.", { hint });
+  }
+  if (scratch ?? task.scratch) spec.scratch = true;
+  if (gang ?? task.gang) spec.gang = true;
+  const places = perSlot ?? task.perSlot ?? 1;
+  if (places === 1) return { ok: true, spec };
+  const obstacle = needs || spec.gang || perSlot ? cannotShare(spec) : undefined;
+  if (obstacle === undefined) spec.perSlot = places;
+  // The definition's `perSlot` may be only the default of its app, which is for tasks that can share.
+  else if (perSlot !== undefined) {
+    const hint = "Leave out one of the two options.";
+    return refuse("invalid", `A task with perSlot cannot ${obstacle}.`, { hint });
+  }
+  return { ok: true, spec };
+}
+
+export function unknownTask(state: State, name: string): Refusal {
+  const early = checkLevel(state, levelOf("appSet"), "jobs by name");
+  if (early) return early;
+  const asked = JSON.stringify(name.slice(0, 128));
+  const old = state.definitions.get(name);
+  if (old) {
+    const message = `The app ${old.app.name} no longer has the task ${asked}. Its version ${old.version.name} had it.`;
+    const hint = "Export the task again, or stop enqueueing it.";
+    return refuse("unknown_task", message, { hint });
+  }
+  const names = [...state.definitions].filter(([, one]) => one.isOffered).map(([known]) => known);
+  if (names.length === 0) {
+    return refuse("unknown_task", `There is no task ${asked}, because no worker has run an app.`, {
+      hint: "Start one first: `skein worker --app ./jobs.js`.",
+    });
+  }
+  const closest = nearest(name, names);
+  const known = closest ? `Did you mean "${closest}"?` : `There are: ${listed(names)}.`;
+  return refuse("unknown_task", `No app has a task ${asked}. ${known}`, {
+    hint: "Deploy the workers of a new task before the programs that enqueue it.",
+  });
+}
+
+function codeOf({ code }: Definition, { retry, timeouts }: GivenOptions): AppCode {
+  if (!retry && !timeouts) return code;
+  const own = {
+    retry: assignSet({}, retry ?? {}),
+    timeouts: assignSet({}, { runMs: timeouts?.runMs, silenceMs: timeouts?.silenceMs }),
+  };
+  const set = Object.entries(own).filter(([, fields]) => Object.keys(fields).length > 0);
+  return Object.assign({}, code, Object.fromEntries(set));
+}
+
+function needsOf({ needs }: ManifestTask, given: NonNullable<GivenOptions["needs"]>): Needs {
+  const { amounts, required = needs.required, preferred = needs.preferred } = given;
+  return { amounts: { ...needs.amounts, ...amounts }, required, preferred };
+}
+
+function cannotShare({ gang, needs }: JobSpec): string | undefined {
+  if (gang) return "be a gang";
+  const other = Object.keys(needs.amounts).find(
+    (name) => name !== "cpu" && name !== "memory" && needs.amounts[name] !== 0,
+  );
+  return other && `need ${other}`;
+}
+
+/** Like `Object.assign`, but an option that is undefined overrides nothing. */
+function assignSet<Target extends object>(target: Target, fields: object): Target {
+  for (const [name, value] of Object.entries(fields)) {
+    if (value !== undefined) Reflect.set(target, name, value);
+  }
+  return target;
+}

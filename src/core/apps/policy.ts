@@ -1,0 +1,46 @@
+// The part of a job's policy that is read for each attempt. For a named job it follows the deploys of its app (U3).
+
+import { limits } from "../../protocol/limits.ts";
+import type { JobSpec, Retry, Some } from "../../protocol/model.ts";
+import type { JobSettings, State } from "../state.ts";
+import { isLive } from "./app.ts";
+
+export type Policy = Pick<JobSpec, "retry" | "timeouts">;
+
+/** Use this in place of `spec.retry`, `spec.timeouts.runMs` and `spec.timeouts.silenceMs`. */
+export function policyOf({ definitions }: State, spec: JobSettings): Policy {
+  const { code } = spec;
+  if (code.kind !== "app") return spec;
+  const { retry, timeouts } = definitions.get(spec.task)?.task ?? spec;
+  return {
+    retry: code.retry ? retryWith(retry, code.retry) : retry,
+    timeouts: {
+      queuedMs: spec.timeouts.queuedMs,
+      runMs: code.timeouts?.runMs ?? timeouts.runMs,
+      silenceMs: code.timeouts?.silenceMs ?? timeouts.silenceMs,
+    },
+  };
+}
+
+/** A first backoff that the enqueue gave is not cut to the definition's longest. */
+function retryWith(defined: Retry, given: Some<Retry>): Retry {
+  const { attempts = defined.attempts, finalErrors = defined.finalErrors } = given;
+  const { backoffMs = defined.backoffMs } = given;
+  const { backoffMaxMs = Math.max(backoffMs, defined.backoffMaxMs) } = given;
+  return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, finalErrors };
+}
+
+/**
+ * Whether a deploy is under way in which another version may accept an input that one has refused (U4). With one
+ * version the refusal would only be repeated, so the job fails at once.
+ */
+export function isBetweenVersions(
+  { definitions }: State,
+  spec: JobSettings,
+  time: number,
+): boolean {
+  const app = spec.code.kind === "app" ? definitions.get(spec.task)?.app : undefined;
+  const versions = [...(app?.versions.values() ?? [])];
+  const live = versions.filter((one) => isLive(one) && one.byName.has(spec.task));
+  return live.length > 1 && live.some(({ seenTime }) => time - seenTime < limits.newVersionMs);
+}

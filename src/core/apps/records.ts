@@ -1,0 +1,104 @@
+// Applies `appSet`, stores apps in snapshots, and derives the definition of each task's name (U2).
+
+import type { ManifestTask } from "../../protocol/model.ts";
+import { byText } from "../classes.ts";
+import type { Effect } from "../effect.ts";
+import type { State } from "../state.ts";
+import { isLive, type App, type AppSet, type AppVersion } from "./app.ts";
+
+type StoredVersion = Omit<AppVersion, "byName">;
+export type StoredApp = Omit<App, "versions"> & { readonly versions: readonly StoredVersion[] };
+
+export function applyAppSet(state: State, entry: AppSet, effects: Effect[]): void {
+  const { app: name, added, current } = entry;
+  const app: App = state.apps.get(name) ?? { name, versions: new Map(), current: "" };
+  for (const dropped of entry.dropped) {
+    state.bytes -= bytesOf(app.versions.get(dropped));
+    app.versions.delete(dropped);
+  }
+  if (added) {
+    const { announced, tasks } = added;
+    const times = { seenTime: state.time, seenWall: state.wall, leftWall: 0 };
+    app.versions.set(added.name, withTasks({ name: added.name, announced, tasks, ...times }));
+    state.bytes += bytesOf(added);
+  }
+  for (const version of app.versions.values()) {
+    if (entry.live.includes(version.name)) version.leftWall = 0;
+    else version.leftWall ||= Math.max(1, state.wall);
+  }
+  const before = app.current;
+  app.current = current;
+  const tasks = app.versions.get(current)?.byName.size;
+  if (tasks === undefined) state.apps.delete(name);
+  else state.apps.set(name, app);
+  deriveDefinitions(state);
+  if (tasks === undefined || current === before) return;
+  const change = { app: name, version: current, before, isNew: added !== null, tasks };
+  effects.push({ kind: "note", note: { about: "app.changed", ...change } });
+}
+
+/** The text, and the objects that are parsed from it. */
+function bytesOf(version: Pick<AppVersion, "tasks"> | undefined): number {
+  return 4 * (version?.tasks.length ?? 0);
+}
+
+function withTasks(version: StoredVersion): AppVersion {
+  const tasks = JSON.parse(version.tasks) as ManifestTask[]; // it is the JSON of a manifest's tasks
+  return { ...version, byName: new Map(tasks.map((task) => [task.name, task])) };
+}
+
+/**
+ * A name goes by a live version before a current one without workers, and by that before any other. Among the
+ * versions of one app the newest wins, and among apps the one that had a worker last.
+ */
+function deriveDefinitions({ apps, definitions }: State): void {
+  const all = [...apps.values()].flatMap((app) =>
+    [...app.versions.values()].map((version, place) => {
+      const rank = isLive(version) ? 2 : Number(version.name === app.current);
+      return { app, version, place, rank };
+    }),
+  );
+  const best = all.toSorted(
+    (a, b) =>
+      b.rank - a.rank ||
+      b.version.leftWall - a.version.leftWall ||
+      byText(a.app.name, b.app.name) ||
+      b.place - a.place,
+  );
+  definitions.clear();
+  for (const { app, version, rank } of best) {
+    const code = { kind: "app", app: app.name } as const;
+    for (const [name, task] of version.byName) {
+      if (definitions.has(name)) continue;
+      const timeouts = { queuedMs: task.timeouts.queuedMs, runMs: 0, silenceMs: 0 };
+      definitions.set(name, { app, version, task, isOffered: rank > 0, code, timeouts });
+    }
+  }
+}
+
+export function storedApps({ apps }: State): StoredApp[] {
+  return [...apps.values()].map(({ name, current, versions }) => ({
+    name,
+    current,
+    versions: [...versions.values()].map(({ byName: _byName, ...kept }) => kept),
+  }));
+}
+
+export function restoreApps(state: State, stored: readonly StoredApp[]): void {
+  for (const { name, current, versions } of stored) {
+    const byName = new Map(versions.map((version) => [version.name, withTasks(version)]));
+    state.apps.set(name, { name, versions: byName, current });
+  }
+  deriveDefinitions(state);
+}
+
+/** For the digest. A manifest is copied verbatim, so only its length counts. */
+export function describeApp({ name, current, versions }: App): unknown[] {
+  const each = [...versions.values()].map((one) => [
+    one.name,
+    one.tasks.length,
+    one.seenTime,
+    one.leftWall,
+  ]);
+  return [name, current, each];
+}

@@ -1,0 +1,111 @@
+// Decides which versions of an app are kept and which one is current, as its workers come and go (U1, U2).
+
+import { limits } from "../../protocol/limits.ts";
+import type { Manifest, WorkerInfo } from "../../protocol/model.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { State, Worker } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { isLive, type App, type AppVersion, type NewVersion } from "./app.ts";
+
+/** Refuses the registration of the worker `id` with this manifest. */
+export function checkManifest(state: State, id: string, manifest: Manifest): Refusal | undefined {
+  const early = checkLevel(state, levelOf("appSet"), "apps");
+  if (early) return early;
+  for (const { name } of manifest.tasks) {
+    const owner = state.definitions.get(name);
+    if (!owner || owner.app.name === manifest.app || !isLive(owner.version)) continue;
+    // The worker itself may have run the other app until now.
+    const other = workersOf(state, owner.app.name).find(
+      (one) => one.info.id !== id && offers(state, one, name),
+    );
+    if (!other) continue;
+    const message = `The task "${name}" of the app ${manifest.app} is also a task of the app ${owner.app.name}, which worker ${other.info.id} runs.`;
+    return refuse("conflict", message, {
+      hint: "Rename one of the two tasks. If both are one app, give them the same name with defineApp.",
+    });
+  }
+  if (state.apps.has(manifest.app) || state.apps.size < limits.appsMax) return undefined;
+  if (longestAway(state)) return undefined;
+  return refuse("conflict", `${limits.appsMax} other apps have workers already.`, {
+    hint: "Stop the workers of one of them. `skein app list` shows them.",
+  });
+}
+
+/** Whether the version that the worker runs has a task of this name. */
+export function offers(state: State, worker: Worker, task: string): boolean {
+  return versionOf(state, worker)?.byName.has(task) === true;
+}
+
+function versionOf({ apps }: State, { info: { app } }: Worker): AppVersion | undefined {
+  return app && apps.get(app.name)?.versions.get(app.version);
+}
+
+/** The app's workers that are neither lost nor gone. */
+export function workersOf(state: State, app: string): Worker[] {
+  return [...state.workers.values()].filter(
+    ({ info, number }) => info.app?.name === app && !state.away.has(number),
+  );
+}
+
+function longestAway({ apps }: State): App | undefined {
+  const leftOf = ({ versions, current }: App) => versions.get(current)?.leftWall ?? 0;
+  const away = [...apps.values()].filter((app) => leftOf(app) > 0);
+  return away.toSorted((a, b) => leftOf(a) - leftOf(b))[0];
+}
+
+/**
+ * Journals the manifest unless it is known, and returns the worker's info with the name under which it is kept.
+ * A policy may depend on the environment, so one version can come with two manifests. A refusal of the second
+ * would stop a deploy, so it counts as a new version.
+ */
+export function announce(turn: Turn, info: WorkerInfo, manifest: Manifest): WorkerInfo {
+  const { app: name, version: announced } = manifest;
+  const tasks = JSON.stringify(manifest.tasks);
+  const app = turn.state.apps.get(name);
+  const versions = [...(app?.versions.values() ?? [])];
+  const known = versions.find((one) => one.announced === announced && one.tasks === tasks);
+  const version = known?.name ?? freeName(app, announced);
+  if (!known) addVersion(turn, name, { name: version, announced, tasks });
+  return { ...info, app: { name, version } };
+}
+
+function freeName(app: App | undefined, announced: string): string {
+  let name = announced;
+  for (let n = 2; app?.versions.has(name); n++) name = `${announced}+${n}`;
+  return name;
+}
+
+function addVersion(turn: Turn, app: string, added: NewVersion): void {
+  const { apps } = turn.state;
+  const old = !apps.has(app) && apps.size >= limits.appsMax && longestAway(turn.state);
+  if (old) {
+    const nothing = { added: null, dropped: [...old.versions.keys()], live: [], current: "" };
+    emit(turn, { kind: "appSet", v: 1, app: old.name, ...nothing });
+  }
+  const before = [...(apps.get(app)?.versions.values() ?? [])];
+  const live = [...before.filter(isLive).map(({ name }) => name), added.name];
+  const dropped = surplusOf(before.filter((one) => !isLive(one)));
+  emit(turn, { kind: "appSet", v: 1, app, added, dropped, live, current: added.name });
+}
+
+/** Of these versions without workers, the names of those that are too many. */
+function surplusOf(away: readonly AppVersion[]): string[] {
+  const leftOf = (one: AppVersion) => one.leftWall || Number.MAX_SAFE_INTEGER;
+  const latestLast = away.toSorted((a, b) => leftOf(a) - leftOf(b));
+  return latestLast.slice(0, -limits.oldAppVersionsMax).map(({ name }) => name);
+}
+
+/** Called when a worker of the app has come or gone. Journals what that changes, if anything. */
+export function settleApp(turn: Turn, { app: ran }: WorkerInfo): void {
+  const app = ran && turn.state.apps.get(ran.name);
+  if (!app) return;
+  const running = new Set(workersOf(turn.state, app.name).map(({ info }) => info.app?.version));
+  const versions = [...app.versions.values()];
+  if (versions.every((one) => isLive(one) === running.has(one.name))) return;
+  const live = versions.map(({ name }) => name).filter((name) => running.has(name));
+  const current = live.at(-1) ?? app.current;
+  const dropped = surplusOf(versions.filter(({ name }) => !running.has(name) && name !== current));
+  emit(turn, { kind: "appSet", v: 1, app: app.name, added: null, dropped, live, current });
+}

@@ -1,0 +1,39 @@
+// The options that a caller gives for a named job. They have no defaults, because the task's definition has those.
+
+import { z } from "zod";
+import { labels, milliseconds } from "../fields.ts";
+import { amountsSchema, jobSpecSchema, retryFields } from "../job-spec.ts";
+import { limits } from "../limits.ts";
+
+const { shape } = jobSpecSchema;
+
+/** Its result is a `GivenOptions`. `givenSpec` in policy/policy-spec.ts makes its input from what users write. */
+export const givenSchema = z
+  .strictObject({
+    queue: shape.queue.unwrap(),
+    priority: shape.priority.unwrap(),
+    needs: z
+      .strictObject({ amounts: amountsSchema, required: labels, preferred: labels })
+      .partial(),
+    timeouts: z
+      .strictObject({ queuedMs: milliseconds, runMs: milliseconds, silenceMs: milliseconds })
+      .partial(),
+    retry: z.strictObject(retryFields).partial(),
+    onFailure: shape.onFailure.unwrap(),
+    concurrency: shape.concurrency.unwrap(),
+    fenced: z.boolean(),
+    delayMs: milliseconds,
+    labels,
+    after: shape.after.unwrap(),
+    encoding: shape.encoding.unwrap(),
+    ifClientGone: shape.ifClientGone.unwrap(),
+    namespace: shape.namespace.unwrap(),
+    scratch: z.boolean(),
+    tenant: shape.tenant,
+    unique: shape.unique,
+    overlap: shape.overlap,
+    gang: z.boolean(),
+    /** With 1, each attempt gets a process of its own, whatever the definition says. */
+    perSlot: z.int().min(1).max(limits.perSlotMax),
+  })
+  .partial();

@@ -1,0 +1,42 @@
+// The schema that validates a worker's manifest and fills in the defaults of its tasks.
+
+import { z } from "zod";
+import { name } from "../fields.ts";
+import { jobSpecSchema } from "../job-spec.ts";
+import { limits } from "../limits.ts";
+
+/** It may be the name of a package, such as @acme/shop. */
+const label = z.string().regex(/^[!-~]{1,214}$/, "1 to 214 ASCII characters, without spaces");
+
+const manifestTaskSchema = jobSpecSchema
+  .pick({
+    queue: true,
+    priority: true,
+    needs: true,
+    timeouts: true,
+    retry: true,
+    onFailure: true,
+    concurrency: true,
+    fenced: true,
+    scratch: true,
+    gang: true,
+    perSlot: true,
+  })
+  .extend({ name });
+
+export const manifestSchema = z.strictObject({
+  app: label,
+  version: label,
+  tasks: z
+    .array(manifestTaskSchema)
+    .min(1)
+    .max(limits.manifestTasksMax)
+    .refine(
+      (all) => new Set(all.map((task) => task.name)).size === all.length,
+      "a name is there twice",
+    )
+    .refine(
+      (all) => JSON.stringify(all).length <= limits.manifestBytesMax,
+      `at most ${limits.manifestBytesMax} bytes`,
+    ),
+});
