@@ -41,6 +41,8 @@ import type { State } from "./state.ts";
 import { applyTroubleSet } from "./troubles/set-trouble.ts";
 import { unreachable } from "./invariants.ts";
 import { applyAppSet } from "./apps/records.ts";
+import { applyJobRetried } from "./ids/caller-ids.ts";
+import { applyJobChanged } from "./ids/change.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -48,6 +50,10 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyKindAdded(state, entry);
     case "jobAdded":
       return applyJobAdded(state, entry, effects);
+    case "jobChanged":
+      return applyJobChanged(state, entry);
+    case "jobRetried":
+      return applyJobRetried(state, entry, effects);
     case "jobCreated":
       return applyJobCreated(state, entry, effects);
     case "partAdded":

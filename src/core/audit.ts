@@ -12,6 +12,7 @@ import type { SetQueueRequest } from "./jobs/queue.ts";
 import type { CancelJobRequest, CancelTaskRequest } from "./jobs/stop.ts";
 import type { CloseRequest } from "./jobs/create.ts";
 import { isDraining, type DrainRequest } from "./workers/worker.ts";
+import type { ChangeJobRequest } from "./ids/change.ts";
 
 /** The holder of the token that a request came with. */
 export interface Actor {
@@ -23,6 +24,7 @@ export interface Actor {
 type Audited =
   | AnswerRequest
   | CancelJobRequest
+  | ChangeJobRequest
   | CancelTaskRequest
   | CloseRequest
   | SetQueueRequest
@@ -71,6 +73,7 @@ function actionOf(
   if (!job) return undefined;
   if (request.kind === "cancelTask") return { what: "cancelTask", on: `${job.id}/${request.task}` };
   if (request.kind === "cancelJob") return { what: "cancelJob", on: job.id };
+  if (request.kind === "changeJob") return { what: "changeJob", on: job.id };
   if (request.kind === "answer") {
     return { what: "answer", on: request.count === 1 ? `${job.id}/${request.first}` : job.id };
   }

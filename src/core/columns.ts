@@ -14,6 +14,8 @@ export const bytesPerJob = 2_048;
 /** The memory of any other job apart from its tasks and labels, and what rare fields add (measured). */
 export const bytesPerLeanJob = 720;
 export const bytesPerRareFields = 600;
+/** A caller's id and its entry in the map of ids, apart from its characters. */
+const bytesPerCallerId = 72;
 /** The arrays of such a job's columns, once it has had an attempt. */
 export const bytesPerRun = 1_800;
 const bytesPerKind = 1_024;
@@ -46,7 +48,8 @@ export function isLean({ kind }: Pick<Job, "kind">): boolean {
 export function bytesOfJob(job: Job): number {
   if (!isLean(job)) return bytesPerJob;
   const rare = bytesPerRareFields + 100 * job.spec.after.length;
-  return bytesPerLeanJob + job.labels.length + (job.spec === job.kind.spec ? 0 : rare);
+  const id = job.callerId === "" ? 0 : bytesPerCallerId + 2 * job.callerId.length;
+  return bytesPerLeanJob + id + job.labels.length + (job.spec === job.kind.spec ? 0 : rare);
 }
 
 /** The memory of a job's columns. */

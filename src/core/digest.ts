@@ -134,7 +134,7 @@ function hashJob(job: Job): readonly [number, number] {
   const isRare = job.stopping ?? job.gang ?? job.saves ?? job.data ?? job.flow;
   const lists = job.waitsFor.size + job.pairedWith.length + job.deaths.size;
   if (!isLean(job) || isRare || lists > 0) return hashOf(describeJob(job));
-  let [a, b] = hashOf(job.id);
+  let [a, b] = hashOf(job.callerId === "" ? job.id : job.id + describeEnqueued(job));
   // prettier-ignore
   const numbers = [
     job.number, job.kind.number, job.createdTime, job.startedWall, job.endedTime, Number(job.open),
@@ -201,10 +201,15 @@ function describeJob(job: Job): string {
     job.runCount,
     [...job.deaths].toSorted(([x], [y]) => x - y),
     ...(job.gang ? [describeGang(job.gang)] : []),
+    ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),
     ...(job.data === null ? [] : [job.data.namesBlobs, job.data.lastBlob]),
     ...(flow ? [flow.children, flow.families.size, flow.hasSlept, flow.asking, flow.askUntil] : []),
   ]);
+}
+
+function describeEnqueued({ callerId, wakeTime, retriedBy = "" }: Job): string {
+  return `${callerId} ${wakeTime} ${retriedBy}`;
 }
 
 function describeWorker(worker: Worker): string {

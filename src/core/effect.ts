@@ -77,6 +77,8 @@ export type Effect =
       readonly error: Uint8Array | null;
     }
   | { readonly kind: "jobEnded"; readonly job: JobNumber }
+  /** The job with the id `by` retries this one, which may have left the state. */
+  | { readonly kind: "retried"; readonly job: JobNumber; readonly by: string }
   | { readonly kind: "retired"; readonly job: JobNumber }
   | { readonly kind: "forgotten"; readonly jobs: readonly JobNumber[] }
   | { readonly kind: "recorded"; readonly worker: WorkerNumber; readonly n: number }

@@ -19,6 +19,7 @@ import type { RequestKey } from "./jobs/request-key.ts";
 import type { StepSaved } from "./saves/entry.ts";
 import type { TroubleSet } from "./troubles/trouble.ts";
 import type { AppSet } from "./apps/app.ts";
+import type { JobChanged, JobRetried } from "./ids/entries.ts";
 
 export type { RequestKey };
 
@@ -105,6 +106,8 @@ export interface JobAdded extends Pick<
   readonly labels: string;
   readonly delayMs: number;
   readonly rare: RareFields | null;
+  /** Empty or absent unless the job was enqueued. */
+  readonly callerId?: string;
 }
 /** A job with its whole spec: a version of a service, or any job below feature level 7. */
 export interface JobCreated {
@@ -359,6 +362,7 @@ export interface Asked {
     | "cancelJob"
     | "cancelTask"
     | "closeJob"
+    | "changeJob"
     | "answer"
     | "setQueue"
     | "pauseQueue"
@@ -481,6 +485,8 @@ export type Entry =
   | DigestTaken
   | KindAdded
   | JobAdded
+  | JobChanged
+  | JobRetried
   | JobCreated
   | PartAdded
   | JobClosed

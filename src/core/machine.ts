@@ -56,12 +56,16 @@ import type { ReplicasIdleRequest, ServingRequest } from "./services/serving.ts"
 import type { State } from "./state.ts";
 import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
+import { mayEnqueue, type MayEnqueueRequest } from "./ids/caller-ids.ts";
+import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
 
 /** A request that came through the API says who sent it. */
 export type Request = Command & { readonly actor?: Actor | undefined };
 
 type Command =
   | SubmitRequest
+  | MayEnqueueRequest
+  | ChangeJobRequest
   | PartRequest
   | CloseRequest
   | WaitRequest
@@ -123,6 +127,8 @@ export function openTurn(
 /** The answer type for each kind of request. */
 export interface Answers {
   readonly submit: ReturnType<typeof submit>;
+  readonly mayEnqueue: Answer;
+  readonly changeJob: Answer;
   readonly part: ReturnType<typeof part>;
   readonly close: Answer;
   readonly wait: ReturnType<typeof wait>;
@@ -180,6 +186,10 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
   switch (request.kind) {
     case "submit":
       return submit(turn, request);
+    case "mayEnqueue":
+      return mayEnqueue(turn.state);
+    case "changeJob":
+      return audited(turn, request, changeJob);
     case "part":
       return compared(turn, request, () => part(turn, request));
     case "close":

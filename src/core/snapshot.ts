@@ -31,6 +31,7 @@ import { isWallDoubted } from "./wall-waits.ts";
 import type { StoredPace } from "./rates/pace-state.ts";
 import type { Schedule } from "./schedules/schedule.ts";
 import { restoreApps, storedApps, type StoredApp } from "./apps/records.ts";
+import { holdCallerId } from "./ids/caller-ids.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -103,6 +104,7 @@ export function encodeState(state: State): Plain {
     asleep: _asleep,
     orphans: _orphans,
     unique: _unique,
+    callerIds: _callerIds,
     definitions: _definitions,
     touched: _touched,
     apps,
@@ -250,6 +252,7 @@ export function decodeState(data: Plain): State {
 function restoreJob(state: State, job: Job): void {
   state.jobs.set(job.number, job);
   state.jobNumbers.set(job.id, job.number);
+  holdCallerId(state, job);
   noteUnderway(state, job);
   holdKind(state, job.kind);
   noteKindRuns(job.kind, job.runMicros, job.runCount);

@@ -108,6 +108,8 @@ export interface State {
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the tasks of all kept versions of apps, by their names. */
   readonly definitions: Map<string, Definition>;
+  /** Derived: task name → caller's id → the job in the state that has it. */
+  readonly callerIds: Map<string, Map<string, JobNumber>>;
   /** Derived: the gangs that are ready, and the one that reserves. */
   readonly gangs: Gangs;
   /** Derived: the jobs, workers, tokens, names and schedules that must be rehashed for the digest. */
@@ -208,7 +210,12 @@ export interface Job {
   readonly spec: JobSettings;
   /** JSON. Read it with `labelsOf`. */
   readonly labels: string;
-  readonly delayMs: number;
+  /** From its creation to the time that it was given last. */
+  delayMs: number;
+  /** Empty unless the job was enqueued. */
+  readonly callerId: string;
+  /** The id of the job that retries this named one, and has taken over its caller's id. */
+  retriedBy?: string;
   readonly classKey: string;
   /** Derived: equal for jobs whose attempts can share a slot. It is empty without `perSlot`. */
   readonly shareKey: string;
@@ -610,6 +617,7 @@ function createDerived() {
     orphans: new Set(),
     unique: new Map(),
     definitions: new Map(),
+    callerIds: new Map(),
     gangs: createGangs(),
     touched: {
       jobs: new Set(),

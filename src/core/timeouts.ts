@@ -21,7 +21,7 @@ import { isRoundOver } from "./gangs/ends.ts";
 import type { Job, Part } from "./state.ts";
 import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "./timers.ts";
 import { emit, type Turn } from "./turn.ts";
-import { hasWallWaits } from "./wall-waits.ts";
+import { delayEndWall, hasWallWaits } from "./wall-waits.ts";
 import { wholeIfGang } from "./gangs/gang.ts";
 
 const timersPerTurn = 5_000;
@@ -106,7 +106,7 @@ function endWaitsByWall(turn: Turn): boolean {
 /** The cluster time at which the job's delay or the task's backoff ends, or 0 if its timer is stale. */
 function endTimeOf(job: Job, task: number | undefined, wall: number): number {
   if (job.ended !== "" || job.stopping !== null) return 0;
-  if (task === undefined) return job.wakeTime;
+  if (task === undefined) return delayEndWall(job) === wall ? job.wakeTime : 0;
   if (job.backoffWalls?.get(task) !== wall) return 0;
   return dueOf(job, task);
 }

@@ -39,6 +39,7 @@ export const filterFields = {
     child: flag,
     asks: flag,
     unique: text,
+    callerId: text,
     tenant: text,
     schedule: text,
     /** The group of a failed job's first failure, as `GET /v1/jobs:errors` names it. */

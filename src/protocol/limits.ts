@@ -195,6 +195,36 @@ export const limits = {
    */
   groupBytesMax: 1 * mib,
   /**
+   * The jobs of one request to enqueue.
+   * @reached `invalid`. The producer sends another request.
+   * @user
+   */
+  enqueueJobsMax: 1_000,
+  /**
+   * The body of a request to enqueue.
+   * @reached `too_large`. The producer sends another request.
+   * @user
+   */
+  enqueueBytesMax: 4 * mib,
+  /**
+   * The input of an enqueued job, as JSON. It is journaled with the job, and stays in memory until the job ends.
+   * @reached `too_large`. Store the data elsewhere, and enqueue its address.
+   * @user
+   */
+  enqueueInputBytesMax: 256 * kib,
+  /**
+   * How far ahead the time of a named job may be: five years. A later one is usually a mistake of units.
+   * @reached `invalid`.
+   * @user
+   */
+  enqueueAheadMaxMs: 1_827 * 24 * 3_600_000,
+  /**
+   * The id that a caller gives to a job. It must fit into a URL.
+   * @reached `invalid`.
+   * @user
+   */
+  callerIdCharsMax: 255,
+  /**
    * The JSON of a spec that the members of a group share. A master copies it for each of them.
    * @reached `too_large`. The SDK sends such a submit alone.
    */

@@ -39,6 +39,10 @@ export const jobSchema = z.object({
   by: z.string(),
   parent: z.string().nullable(),
   retryOf: z.string().nullable(),
+  /** The id that the caller of an enqueue gave it. It is the job's own id if the caller gave none. */
+  callerId: z.string().optional(),
+  /** The job that retries this named one, and has its caller's id now. */
+  retriedBy: z.string().optional(),
   after: z.array(
     z.object({ job: z.string(), mode: z.enum(["all", "each"]), on: z.literal("ended").optional() }),
   ),

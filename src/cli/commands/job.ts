@@ -118,6 +118,7 @@ function jobPage(job: JobView, cli: Cli): string {
   const page = fieldList(
     [
       ["job", job.id],
+      ["caller's id", job.callerId === job.id ? undefined : job.callerId],
       ["state", `${state(job.state, style)}${job.reason === null ? "" : `: ${job.reason}`}`],
       ["task", `${job.task} (${job.kind})`],
       ["command", job.argv && commandLine(job.argv), "verbatim"],
@@ -144,6 +145,7 @@ function jobPage(job: JobView, cli: Cli): string {
       ["child of", childOf && `${shortId(childOf.job)}/${childOf.task}`],
       ["children", children === undefined ? undefined : count(children)],
       ["retry of", job.retryOf === null ? undefined : shortId(job.retryOf)],
+      ["retried by", job.retriedBy && shortId(job.retriedBy)],
       ["archived", job.retired ? "yes" : undefined],
     ],
     style,

@@ -34,6 +34,7 @@ import { ensureQueue } from "./queue.ts";
 import { refuseVersion, stopJob } from "./stop.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { noteUnderway } from "./underway.ts";
+import type { Enqueued } from "../ids/entries.ts";
 
 export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";
@@ -50,6 +51,8 @@ export interface SubmitRequest extends NamesBlobs {
   readonly parent?: Parent | undefined;
   /** The run of a schedule, which is accepted although its queue is full (C3). */
   readonly due?: boolean | undefined;
+  /** Set for an enqueue, and for the retry of a named job. */
+  readonly enqueued?: Enqueued | undefined;
 }
 
 export interface PartInput {
@@ -86,8 +89,11 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   if (mayWrite(state, "jobAdded")) {
     const of = ensureKind(turn, spec);
     const [labels, rare, { delayMs }] = [labelsText(spec.labels), rareOf(spec), spec];
-    const kind = "jobAdded";
-    emit(turn, { kind, v: 1, job, id, of, labels, key, delayMs, rare, waitsFor, pairedWith });
+    const callerId = request.enqueued?.callerId ?? "";
+    // oxfmt-ignore
+    emit(turn, {
+      kind: "jobAdded", v: 1, job, id, of, labels, key, delayMs, rare, waitsFor, pairedWith, callerId,
+    });
   } else {
     const v = specVersion("jobCreated", spec);
     emit(turn, { kind: "jobCreated", v, job, id, spec, open: true, waitsFor, pairedWith, key });

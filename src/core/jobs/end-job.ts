@@ -25,6 +25,7 @@ import { sumDependent, sumKey } from "../sums.ts";
 import { releaseKind } from "./kind-table.ts";
 import { keepForArchive } from "../data/payloads.ts";
 import { noteUnderway } from "./underway.ts";
+import { dropCallerId } from "../ids/caller-ids.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
@@ -112,6 +113,7 @@ export function applyRetired(state: State, entry: Retired, effects: Effect[]): v
   state.finishedTasks -= job.tasks.count;
   state.jobs.delete(job.number);
   state.jobNumbers.delete(job.id);
+  dropCallerId(state, job);
   state.bytes -= bytesOfJob(job) + bytesOfColumns(job);
   state.bytes -= (job.data?.lacks.size ?? 0) * bytesPerLack;
   state.bytes -= (job.suspects?.size ?? 0) * bytesPerSuspect;

@@ -25,6 +25,7 @@ type Row = readonly [
   isReady: boolean,
   sum: number,
   line: string,
+  callerId?: string,
 ];
 
 /** The fields of a job that `newJob` makes, and that no snapshot has as they are. */
@@ -32,6 +33,7 @@ const derived = new Set<string>([
   "kind",
   "labels",
   "delayMs",
+  "callerId",
   "shareKey",
   "paired",
   "apartKey",
@@ -48,11 +50,14 @@ export function encodeJob(job: Job): Plain {
   if (part && typeof part.bytes === "string" && isUntouched(job, part)) {
     const { number, id, createdTime: time, createdWall: wall } = job;
     const own = [number, id, kind.number, labels, delayMs, plain(rare)];
-    return [...own, time, wall, job.tasks.state[0] === taskState.ready, part.sum, part.bytes];
+    const row = [...own, time, wall, job.tasks.state[0] === taskState.ready, part.sum, part.bytes];
+    if (job.callerId !== "") row.push(job.callerId);
+    return row;
   }
   const stored: Loose = { ...job, tasks: encodeColumns(job.tasks) };
   for (const name of derived) delete stored[name];
   if (!data) delete stored["data"];
+  if (job.callerId !== "") stored["callerId"] = job.callerId;
   if (flow) stored["flow"] = encodeFlow(flow);
   else delete stored["flow"];
   // Older masters read a whole spec, and never meet a kind that has a number.
@@ -96,9 +101,9 @@ export function decodeJob(state: State, item: Plain): Job {
 }
 
 function decodeRow(state: State, row: Row): Job {
-  const [number, id, of, labels, delayMs, rare, time, wall, isReady, sum, bytes] = row;
+  const [number, id, of, labels, delayMs, rare, time, wall, isReady, sum, bytes, callerId] = row;
   const kind = kindNumbered(state, of);
-  const job = newJob(number, id, { kind, labels, delayMs, rare }, { time, wall });
+  const job = newJob(number, id, { kind, labels, delayMs, rare, callerId }, { time, wall });
   job.open = false;
   job.parts = [{ first: 0, count: 1, createdTime: time, sum, bytes, offsets: null, left: 1 }];
   job.tasks = oneTask(isReady);

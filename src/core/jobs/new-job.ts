@@ -20,16 +20,18 @@ import { holdKind, keysOf, kindNumbered, takeApart } from "./kind-table.ts";
 import { labelsOf, withRare } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
 import { noteUnderway } from "./underway.ts";
+import { holdCallerId } from "../ids/caller-ids.ts";
 
 /** A spec as the state holds it. */
 export interface HeldSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
+  readonly callerId?: string | undefined;
   readonly rare: RareFields | null;
 }
 
 export function applyJobAdded(state: State, entry: JobAdded, effects: Effect[]): void {
-  const { labels, delayMs, rare } = entry;
+  const { labels, delayMs, rare, callerId } = entry;
   const kind = kindNumbered(state, entry.of);
-  addJob(state, entry, { kind, labels, delayMs, rare }, effects);
+  addJob(state, entry, { kind, labels, delayMs, rare, callerId }, effects);
 }
 
 export function applyJobCreated(state: State, entry: JobCreated, effects: Effect[]): void {
@@ -55,6 +57,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
   holdKind(state, job.kind);
   state.jobs.set(job.number, job);
   state.jobNumbers.set(job.id, job.number);
+  holdCallerId(state, job);
   noteUnderway(state, job);
   state.nextJob = job.number + 1;
   state.bytes += bytesOfJob(job);
@@ -74,7 +77,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
 export function newJob(
   number: number,
   id: string,
-  { kind, labels, delayMs, rare }: HeldSpec,
+  { kind, labels, delayMs, rare, callerId = "" }: HeldSpec,
   { time, wall }: Pick<State, "time" | "wall">,
 ): Job {
   const spec = withRare(kind.spec, rare);
@@ -86,6 +89,7 @@ export function newJob(
     spec,
     labels,
     delayMs,
+    callerId,
     classKey,
     shareKey,
     parentKey,

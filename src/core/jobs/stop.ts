@@ -261,5 +261,6 @@ export function applyWoken(state: State, entry: Woken): void {
 
 export function applyDelayEnded(state: State, entry: DelayEnded): void {
   jobNumbered(state, entry.job).wakeTime = state.time;
+  state.touched.jobs.add(entry.job);
   state.unsettled.set(entry.job, 0);
 }

@@ -21,6 +21,7 @@ import {
   runningJob,
 } from "../flows/children.ts";
 import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
+import { enqueue } from "../ids/caller-ids.ts";
 
 export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 
@@ -31,6 +32,7 @@ export function submit(turn: Turn, request: SubmitRequest): Submitted {
   if (parent && !job) return attemptOver(parent);
   const known = key === null ? null : findKey(state, key);
   if (known?.ok === false) return known;
+  if (request.enqueued && !known) return enqueue(turn, request, request.enqueued, submitJob);
   if (!parent || !job || job.spec.serves) {
     return known ? { ...known, isNew: false } : submitJob(turn, request);
   }

@@ -30,6 +30,8 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5 },
   kindAdded: { 1: 7 },
   jobAdded: { 1: 7 },
+  jobChanged: { 1: 7 },
+  jobRetried: { 1: 7 },
   partAdded: { 1: 1, 2: 3 },
   jobClosed: { 1: 1 },
   jobStopping: { 1: 1 },

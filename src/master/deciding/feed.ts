@@ -79,6 +79,8 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     }
     case "retired":
       return { kind: "retired", job: effect.job };
+    case "retried":
+      return effect;
     case "note":
       return toNoted(state, effect.note);
     default:

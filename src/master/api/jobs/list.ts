@@ -241,6 +241,7 @@ function lacksLabel({ labels }: Job, term: Term): boolean {
 function valueOf(job: Job, field: string): FieldValue {
   const { spec, createdWall } = job;
   if (field === "child") return String(spec.childOf !== undefined);
+  if (field === "callerId") return job.callerId || undefined;
   if (isTrait(field)) return traitsOf(spec)[field];
   if (field === "asks") return String(asksOf(job) !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(labelsOf(job), field);

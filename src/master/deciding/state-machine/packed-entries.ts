@@ -12,7 +12,9 @@ export function pack(entry: Entry): unknown {
   switch (entry.kind) {
     case "jobAdded": {
       const { job, id, of, labels, key, delayMs, rare, waitsFor, pairedWith } = entry;
-      return [1, job, id, of, labels, packKey(key), delayMs, rare, waitsFor, pairedWith];
+      const packed = [1, job, id, of, labels, packKey(key), delayMs, rare, waitsFor, pairedWith];
+      if (entry.callerId) packed.push(entry.callerId);
+      return packed;
     }
     case "partAdded":
       return [2, entry.job, entry.part, entry.count, entry.bytes, entry.sum, entry.payloads];
@@ -41,11 +43,11 @@ function packKey(key: RequestKey | null): PackedKey {
 /** The reverse of `pack`. An unknown tag gives an entry that no master can read. */
 export function unpack(item: unknown): unknown {
   if (!Array.isArray(item)) return item;
-  const [tag, job, a, b, c, d, e, rare, waitsFor, pairedWith] = item as unknown[];
+  const [tag, job, a, b, c, d, e, rare, waitsFor, pairedWith, callerId = ""] = item as unknown[];
   switch (tag) {
     case 1: {
       const key = unpackKey(d as PackedKey); // `packKey` wrote it
-      const own = { labels: c, key, delayMs: e, rare, waitsFor, pairedWith };
+      const own = { labels: c, key, delayMs: e, rare, waitsFor, pairedWith, callerId };
       return Object.assign({ kind: "jobAdded", v: 1, job, id: a, of: b }, own);
     }
     case 2:

@@ -29,11 +29,14 @@ import type { ActivityQuery, QueueActivity } from "./queue-activity.ts";
 import type { RanTask } from "./ran-tasks.ts";
 import type { EventFacts, EventKind, EventLevel } from "../../../protocol/event.ts";
 import type { EventView } from "../../../protocol/views.ts";
+import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 
 export interface Archive extends ArchiveReads {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
   /** Continues after `index` without the batches in between. `lacks` records the gap permanently. */
   skipTo(index: number): void;
+  /** False only if no job has this caller's id. It answers at once, and is seldom true for a new id. */
+  mayHave(caller: CallerRef): boolean;
   /** The ranges of batches that were skipped. */
   readonly lacks: readonly IndexRange[];
   readonly added: number;
@@ -84,6 +87,8 @@ export interface ArchiveReads {
   /** Finds jobs by number, id or id prefix. Returns at most 11 matches. */
   job(ref: JobNumber | string): Promise<readonly JobRow[]>;
   jobs(query: JobsQuery): Promise<JobsPage>;
+  /** For each caller's id, its newest job, unless that was retried. */
+  callerJobs(callers: readonly CallerRef[]): Promise<readonly (CallerJob | null)[]>;
   /** Those of these jobs that are retired, and whose only task this worker ended. It may leave some out. */
   endedBy(worker: string, ids: readonly JobId[]): Promise<readonly JobId[]>;
   jobCounts(terms: JobsQuery["terms"]): Promise<JobCounts>;
@@ -126,6 +131,7 @@ export type ArchiveEvent =
   | AttemptEnded
   | JobEnded
   | JobRetired
+  | JobRetried
   | Noted;
 
 export interface JobAdded {
@@ -181,6 +187,13 @@ export interface JobEnded {
   readonly job: JobNumber;
   readonly state: EndState;
   readonly facts: JobFacts;
+}
+
+/** The job with the id `by` retries this one. */
+export interface JobRetried {
+  readonly kind: "retried";
+  readonly job: JobNumber;
+  readonly by: JobId;
 }
 
 export interface JobRetired {
@@ -343,6 +356,8 @@ export interface JobRow {
   /** The job as it was created, or as it has ended. See job-json.ts. */
   readonly json: string;
 }
+
+export type CallerJob = Pick<JobRow, "number" | "id" | "state">;
 
 export interface JobsQuery {
   readonly limit: number;

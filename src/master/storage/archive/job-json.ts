@@ -11,6 +11,7 @@ import type { Job, JobSettings } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import { shownKind } from "../../../protocol/model.ts";
 import type { Dependency, JobSpec, JobState, Labels, TaskCounts } from "../../../protocol/model.ts";
+import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 
 /** A job at one moment. The texts are JSON. */
 export interface JobFacts {
@@ -22,6 +23,8 @@ export interface JobFacts {
   readonly labels: string;
   readonly created: number;
   readonly progress: string;
+  /** Repeats what `spec` and `own` say, for the filter of ids. The archive's thread does not get it. */
+  readonly caller?: CallerRef | undefined;
 }
 
 /** What changes while a job runs. Times count from its creation. */
@@ -65,6 +68,8 @@ export interface JobRecord {
   /** The number of children that its tasks have submitted. Absent without any. */
   readonly children?: number;
   readonly gang?: { readonly size: number; readonly round: number };
+  readonly callerId?: string;
+  readonly retriedBy?: string;
 }
 
 export interface JobJson extends JobRecord {
@@ -75,10 +80,21 @@ export interface JobJson extends JobRecord {
 export function factsOf(job: Job): JobFacts {
   const { id, kind, labels, delayMs, createdWall: created } = job;
   const rare = job.spec === kind.spec ? null : rareOf(job.spec);
-  const delay = delayMs > 0 ? `"delayMs":${delayMs}` : "";
-  const own = rare ? `${JSON.stringify(rare).slice(0, -1)}${delay && ","}${delay}}` : `{${delay}}`;
-  return { id, spec: kind.key, own, labels, created, progress: JSON.stringify(progressOf(job)) };
+  let fields = rare ? `,${JSON.stringify(rare).slice(1, -1)}` : "";
+  if (delayMs > 0) fields += `,"delayMs":${delayMs}`;
+  const caller = job.callerId === "" ? undefined : { task: job.spec.task, id: job.callerId };
+  if (caller) fields += `,"callerId":${JSON.stringify(caller.id)}`;
+  const [own, progress] = [`{${fields.slice(1)}}`, JSON.stringify(progressOf(job))];
+  return { id, spec: kind.key, own, labels, created, progress, caller };
 }
+
+/** A job's `own` once another job retries it. */
+export function ownAsRetried(own: string, retriedBy: string): string {
+  return JSON.stringify({ ...(JSON.parse(own) as StoredOwn), retriedBy });
+}
+
+/** The last two are no part of the spec. */
+type StoredOwn = OwnFields & Pick<JobRecord, "callerId" | "retriedBy">;
 
 /** What a job adds to the archive's size, without its kind, inputs and outcomes. The constant is measured. */
 export function bytesOfJob({ own, labels }: Pick<JobFacts, "own" | "labels">): number {
@@ -92,9 +108,10 @@ export function bytesOfOldJob({ spec, own, labels }: JobFacts): number {
 
 export function encodeJob(number: number, facts: JobFacts): string {
   // `factsOf` wrote these.
-  const own = { ...(JSON.parse(facts.own) as OwnFields), labels: labelsOf(facts) };
+  const { callerId = "", retriedBy, ...fields } = JSON.parse(facts.own) as StoredOwn;
+  const own = { ...fields, labels: labelsOf(facts) };
   const spec = specFrom(JSON.parse(facts.spec) as JobSettings, own);
-  const job = { id: facts.id, number, spec, createdWall: facts.created };
+  const job = { id: facts.id, number, spec, createdWall: facts.created, callerId, retriedBy };
   const record = recordOf(job, spec.labels, JSON.parse(facts.progress) as Progress);
   // Spreading the record would take longer than building it.
   return JSON.stringify(Object.assign(record, { spec }) satisfies JobJson);
@@ -125,8 +142,12 @@ function progressOf(job: Job): Progress {
   return [...usual, { reason, round: job.gang?.round, children }];
 }
 
+interface Recorded extends Pick<Job, "id" | "number" | "spec" | "createdWall" | "callerId"> {
+  readonly retriedBy?: string | undefined;
+}
+
 function recordOf(
-  { id, number, spec, createdWall }: Pick<Job, "id" | "number" | "spec" | "createdWall">,
+  { id, number, spec, createdWall, callerId, retriedBy }: Recorded,
   labels: Labels,
   progress: Progress,
 ): JobRecord {
@@ -161,6 +182,8 @@ function recordOf(
     ended: ended === null ? null : iso(createdWall + ended),
     retired: false,
   };
+  if (callerId !== "") Object.assign(record, { callerId });
+  if (retriedBy !== undefined) Object.assign(record, { retriedBy });
   if (rare?.round !== undefined)
     Object.assign(record, { gang: { size: tasks, round: rare.round } });
   return rare?.children ? Object.assign(record, { children: rare.children }) : record;

@@ -4,7 +4,7 @@
 import type { JobSpec } from "../../../protocol/model.ts";
 import { decodeJob } from "./job-json.ts";
 
-export const traitFields = ["child", "parent", "unique", "tenant", "schedule"] as const;
+export const traitFields = ["child", "callerId", "parent", "unique", "tenant", "schedule"] as const;
 export type Traits = { [Field in (typeof traitFields)[number]]?: string };
 
 export function isTrait(field: string): field is keyof Traits {
@@ -13,12 +13,16 @@ export function isTrait(field: string): field is keyof Traits {
 
 /** `child` is "true" or absent, so the archive takes `child:false` as `!child:true`. */
 export function traitsOf({
+  callerId,
   childOf,
   unique,
   tenant,
   scheduled,
-}: Pick<JobSpec, "childOf" | "unique" | "tenant" | "scheduled">): Traits {
+}: Pick<JobSpec, "childOf" | "unique" | "tenant" | "scheduled"> & {
+  readonly callerId?: string | undefined;
+}): Traits {
   return {
+    ...(callerId !== undefined && { callerId }),
     ...(childOf && { child: "true", parent: childOf.job }),
     ...(unique !== undefined && { unique }),
     ...(tenant !== undefined && { tenant }),
@@ -26,7 +30,7 @@ export function traitsOf({
   };
 }
 
-const hasTrait = /"(?:childOf|unique|tenant|scheduled)":/;
+const hasTrait = /"(?:callerId|childOf|unique|tenant|scheduled)":/;
 
 /** The traits in `JobFacts.own`. Most jobs have none, and their JSON is not parsed. */
 export function ownTraits(own: string): Traits {

@@ -52,6 +52,8 @@ import { drawn, endsOf, type EndRows } from "./pictures/ends.ts";
 import { codesPicture, errorsOf } from "./pictures/codes-and-errors.ts";
 import { taskStreamPicture } from "./pictures/task-stream.ts";
 import { ranTasksOf, type RanTask } from "./ran-tasks.ts";
+import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
+import type { CallerJob } from "./archive.ts";
 
 export class MemoryArchiveDisk {
   readonly log: (AddedBatch | IndexRange)[] = [];
@@ -178,6 +180,12 @@ export class MemoryArchive implements Archive {
         if (state === "failed") job.error = firstFailure(this.#blocksOf(event.job))?.group;
         this.#happened.push({ queue: job.row.queue, wall, what: state });
         job.row = { ...job.row, state, json, ended: wall, endedIndex: index };
+        return;
+      }
+      case "retried": {
+        const job = this.#jobs.get(event.job);
+        const json = job && JSON.stringify({ ...decodeJob(job.row.json), retriedBy: event.by });
+        if (json) job.row = { ...job.row, json };
         return;
       }
       case "retired": {
@@ -358,6 +366,21 @@ export class MemoryArchive implements Archive {
     return this.#jobs.get(number)?.error ?? null;
   }
 
+  mayHave(): boolean {
+    return true;
+  }
+
+  async callerJobs(callers: readonly CallerRef[]): Promise<(CallerJob | null)[]> {
+    const rows = [...this.#jobs.values()].map(({ row }) => row);
+    return callers.map(({ task, id }) => {
+      const row = rows.findLast((one) => {
+        const { callerId, retriedBy } = decodeJob(one.json);
+        return one.task === task && callerId === id && retriedBy === undefined;
+      });
+      return row ? { number: row.number, id: row.id, state: row.state } : null;
+    });
+  }
+
   async endedBy(worker: string, ids: readonly string[]): Promise<readonly string[]> {
     const rows = [...this.#jobs.values()].map(({ row }) => row);
     const isBy = ({ number, retired, json }: JobRow) =>
@@ -462,6 +485,7 @@ function itemsOf(block: Uint8Array): OutcomeItem[] {
 
 function valueOf(row: JobRow, field: string): FieldValue {
   if (field.startsWith(labelPrefix)) return labelOf(row.labels, field);
+  if (field === "callerId") return decodeJob(row.json).callerId;
   if (isTrait(field)) return traitsOf(decodeJob(row.json).spec)[field];
   const { queue, task, by, created, ended } = row;
   return { queue, task, by, created, ended }[field];

@@ -28,6 +28,7 @@ import { codesPicture, errorsOf } from "../pictures/codes-and-errors.ts";
 import { takeBack } from "./take-back.ts";
 import { plainError, StoreError } from "../../store-error.ts";
 import type { ArchiveCalls, ArchiveNotice, Pack } from "./wire.ts";
+import { CallerIndex } from "./caller-index.ts";
 
 const commitMs = 100;
 /** A commit rewrites most pages of the newest hashes however few jobs it has, so under load it must be rare. */
@@ -49,6 +50,7 @@ interface Database {
   readonly reads: TaskReads;
   readonly ends: EndsCache;
   readonly lists: JobLists;
+  readonly callers: CallerIndex;
 }
 
 let database: Database | undefined;
@@ -117,6 +119,8 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     const { lists, store } = await withAllJobs();
     return lists.page(query, (numbers) => numbers.flatMap((job) => store.jobs.byNumber(job)));
   },
+  callerJobs: (callers) => withJobsWritten().callers.find(callers),
+  idFilter: () => withJobsWritten().callers.filter(),
   endedBy: (worker, ids) => withJobsWritten().store.jobs.endedBy(worker, ids),
   jobCounts: async (terms) => (await withAllJobs()).lists.counts(terms),
   jobPreviews(jobs) {
@@ -161,8 +165,9 @@ function open(options: ArchiveOptions) {
     const { reads, jobs } = store;
     const ends = new EndsCache(reads, yieldToOthers);
     const lists = new JobLists(connection, jobs.hashes, yieldToOthers);
+    const callers = new CallerIndex(connection, jobs.hashes, yieldToOthers);
     const lacks = store.lacks();
-    database = { store, reads, ends, lists };
+    database = { store, reads, ends, callers, lists };
     pause()
       .then(withAllJobs)
       .catch(() => {

@@ -3,7 +3,7 @@
 import { anyLabel, labelPrefix } from "../../../../protocol/filter-fields.ts";
 import type { IsTerm, Term } from "../../../../protocol/filter.ts";
 import { namePattern } from "../../../../protocol/ids.ts";
-import { hashOfValue, inHashes, numberOfKey, spanJobs } from "./job-hashes.ts";
+import { hashOfCallerId, hashOfValue, inHashes, numberOfKey, spanJobs } from "./job-hashes.ts";
 import { storedStates } from "./job-row.ts";
 
 /** The places of fields in the text of a group. */
@@ -13,6 +13,7 @@ const groupFields = ["queue", "task", "by", "child"];
 const traitPaths: Readonly<Record<string, string>> = {
   parent: "$.childOf.job",
   unique: "$.unique",
+  callerId: "$.callerId",
   tenant: "$.tenant",
   schedule: "$.scheduled.name",
 };
@@ -39,7 +40,8 @@ export class JobFilter {
     const wanted = terms.filter((term): term is IsTerm => term.kind === "is" && !term.not);
     const hashed = wanted.find(({ field }) => field.startsWith(labelPrefix) || field in traitPaths);
     if (hashed) {
-      const hashes = this.#bind(JSON.stringify(hashed.values.map(hashOfValue)));
+      const hashOf = hashed.field === "callerId" ? hashOfCallerId : hashOfValue;
+      const hashes = this.#bind(JSON.stringify(hashed.values.map(hashOf)));
       const entries = `json_each(${hashes}) AS one CROSS JOIN hashes ON hashes.${inHashes("$span", "one.value")}`;
       const number = numberOfKey.replaceAll("key", "hashes.key");
       return `job_rows NOT INDEXED WHERE number IN (SELECT ${number} FROM ${entries})`;

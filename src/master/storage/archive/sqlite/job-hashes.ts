@@ -43,6 +43,11 @@ export function hashOfValue(value: string): number {
   return hashCount / 2 + ((hash ^ (hash >>> 26)) & (hashCount / 2 - 1));
 }
 
+/** It differs from the hash of a label with the same value, which thousands of jobs may have. */
+export function hashOfCallerId(id: string): number {
+  return hashOfValue(`\n${id}`);
+}
+
 /** SQL that is true for the entries of a span from one hash to another. */
 export function inHashes(span: string, first: string, last = first): string {
   return `key BETWEEN (${span} << 43) | (${first} << 16) AND (${span} << 43) | (${last} << 16) | 65535`;
@@ -81,10 +86,11 @@ export class JobHashes {
     for (const value of Object.values(JSON.parse(labels) as Labels)) {
       entries.push(hashOfValue(value) * spanJobs + place);
     }
-    const { parent, unique, tenant, schedule } = ownTraits(own);
+    const { callerId, parent, unique, tenant, schedule } = ownTraits(own);
     for (const value of [parent, unique, tenant, schedule]) {
       if (value !== undefined) entries.push(hashOfValue(value) * spanJobs + place);
     }
+    if (callerId !== undefined) entries.push(hashOfCallerId(callerId) * spanJobs + place);
     span.jobs++;
     widen(span.times.created, created);
   }

@@ -10,7 +10,7 @@ import type { JobSpec, Labels } from "../../../../protocol/model.ts";
 import type { Agreed, InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
 import type { OutcomesRecorded, PruneQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
-import { bytesOfOldJob, encodeJob, type JobFacts } from "../job-json.ts";
+import { bytesOfOldJob, encodeJob, ownAsRetried, type JobFacts } from "../job-json.ts";
 import { ownOfStored, ownTraits } from "../job-traits.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-maker.ts";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
@@ -129,13 +129,22 @@ export class JobTable implements JobsKnown {
       row = this.#create(job, facts, wall);
       row.spilled = 1;
     }
-    if (row.kind === null) this.#setKind(row, facts.spec);
+    // A change of its priority has given the job another kind.
+    if (row.kind === null || this.#kinds.get(row.kind).text !== facts.spec) {
+      this.#dropKind(row.kind);
+      this.#setKind(row, facts.spec);
+    }
     row.own = facts.own;
     row.progress = facts.progress;
     row.ended = wall;
     row.ended_index = index;
     this.#setState(row, storedStates.indexOf(state));
     this.#ports.onState(this.#groups.get(row.job_group).value[0], row.state, wall);
+  }
+
+  retried(job: number, by: string): void {
+    const row = this.#change(job);
+    if (row) row.own = ownAsRetried(row.own, by);
   }
 
   retire(job: number): void {
@@ -206,6 +215,11 @@ export class JobTable implements JobsKnown {
     const kind = this.#kinds.use(spec);
     row.kind = kind.id;
     if (this.#kinds.count(kind, 0, 1)) this.bytes += spec.length;
+  }
+
+  #dropKind(id: number | null): void {
+    const kind = id === null ? undefined : this.#kinds.get(id);
+    if (kind && this.#kinds.count(kind, 0, -1)) this.bytes -= kind.text.length;
   }
 
   #setState(row: Row, state: number): void {
@@ -398,8 +412,7 @@ export class JobTable implements JobsKnown {
   /** Takes a job out of everything but the table of jobs. Its rows in other tables are left to `deleted`. */
   #release([number, group, kindId, state, , bytes, spilled, retired]: Doomed): number {
     this.#groups.count(this.#groups.get(group), state, -1);
-    const kind = kindId === null ? undefined : this.#kinds.get(kindId);
-    if (kind && this.#kinds.count(kind, 0, -1)) this.bytes -= kind.text.length;
+    this.#dropKind(kindId);
     this.bytes -= bytes;
     if (!retired) this.#unretiredBytes -= bytes;
     this.#old.remove(number);

@@ -12,6 +12,8 @@ import { isNewIndex } from "../archive.ts";
 import { fromPlain, StoreError, type PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
 import { PackWriter, sizeOf, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
+import type { CallerRef } from "../../../../protocol/apps/caller-id.ts";
+import { IdFilter } from "../id-filter.ts";
 
 export async function openArchive(options: ArchiveOptions): Promise<Archive> {
   const path = resolve(options.path);
@@ -37,6 +39,7 @@ class SqliteArchive implements Archive {
   readonly #onWatermark = new Set<(watermark: number) => void>();
   readonly #onTrouble = new Set<(trouble: StoreError | undefined) => void>();
   readonly #packed = new PackWriter();
+  readonly #ids = new IdFilter(() => this.#call("idFilter"));
   #sending: NodeJS.Timeout | undefined;
   #sentBytes = 0;
   #closing: Promise<void> | undefined;
@@ -60,6 +63,7 @@ class SqliteArchive implements Archive {
   readonly endedAttempts = this.#remote("endedAttempts");
   readonly job = this.#remote("job");
   readonly jobs = this.#remote("jobs");
+  readonly callerJobs = this.#remote("callerJobs");
   readonly endedBy = this.#remote("endedBy");
   readonly jobCounts = this.#remote("jobCounts");
   readonly jobPreviews = this.#remote("jobPreviews");
@@ -92,10 +96,19 @@ class SqliteArchive implements Archive {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void {
     if (!isNewIndex(this.added, index)) return;
     this.added = index;
+    if (!this.#isDead()) this.#packed.add({ index, wall, events });
+    for (const event of events) {
+      // A job that began in a skipped batch gets its row at its end.
+      const hasRow = event.kind === "job" || (event.kind === "jobEnded" && this.lacks.length > 0);
+      if (hasRow && event.facts.caller) this.#ids.add(event.facts.caller);
+    }
     if (this.#isDead()) return;
-    this.#packed.add({ index, wall, events });
     if (this.#packed.size >= packBytesMax) this.#send();
     else this.#sending ??= setTimeout(() => this.#send(), gatherMs);
+  }
+
+  mayHave(caller: CallerRef): boolean {
+    return this.#ids.mayHave(caller);
   }
 
   skipTo(index: number): void {

@@ -142,6 +142,8 @@ export class ArchiveStore {
       }
       case "jobEnded":
         return this.jobs.end(event, index, wall);
+      case "retried":
+        return this.jobs.retried(event.job, event.by);
       case "retired":
         return this.jobs.retire(event.job);
       case "note":

@@ -20,6 +20,11 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   run("DELETE FROM lacks WHERE first > ?", to.index);
   run("UPDATE lacks SET last = ? WHERE last > ?", to.index, to.index);
   store.steps.takeBack(to.wall);
+  run(
+    "UPDATE job_rows SET own = json_remove(own, '$.retriedBy') " +
+      "WHERE own ->> '$.retriedBy' IN (SELECT id FROM job_rows WHERE number >= ?)",
+    to.nextJob,
+  );
   // The numbers of later jobs will be reused, so nothing of these jobs may be left.
   store.jobs.removeFrom(to.nextJob);
   while (store.clearSlice(sliceRows));

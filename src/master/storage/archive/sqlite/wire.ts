@@ -23,6 +23,7 @@ import type {
 import type { JobFacts } from "../job-json.ts";
 import type { PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
+import type { FilterBits } from "../id-filter.ts";
 
 export interface ArchiveCalls
   extends Omit<ArchiveReads, "results">, Required<Pick<Archive, "flush" | "prune" | "copyTo">> {
@@ -36,6 +37,8 @@ export interface ArchiveCalls
     job: number,
     query: ResultsQuery,
   ): Omit<ResultsPage, "items"> & { readonly bytes: Uint8Array };
+  /** A filter of all callers' ids. */
+  idFilter(): FilterBits;
   close(): void;
 }
 
@@ -43,7 +46,16 @@ export type ArchiveNotice =
   | ({ readonly kind: "committed"; readonly bytes: number } & Pick<Archive, "watermark" | "extent">)
   | { readonly kind: "trouble"; readonly trouble: PlainStoreError | undefined };
 
-const kinds = ["job", "inputs", "outcomes", "attempt", "jobEnded", "retired", "note"] as const;
+const kinds = [
+  "job",
+  "inputs",
+  "outcomes",
+  "attempt",
+  "jobEnded",
+  "retired",
+  "retried",
+  "note",
+] as const;
 
 /** Encoded batches. `text` is all their texts, one after the other. */
 export interface Pack {
@@ -114,6 +126,8 @@ export class PackWriter {
       case "jobEnded":
         out.byte(endStates.indexOf(event.state));
         return this.#facts(event.facts);
+      case "retried":
+        return this.#string(event.by);
       case "retired":
         return undefined;
       default:
@@ -225,6 +239,8 @@ export class PackReader {
         };
       case "jobEnded":
         return { kind, job, state: endStateAt(from.byte()), facts: this.#facts() };
+      case "retried":
+        return { kind, job, by: this.#string() };
       case "retired":
         return { kind, job };
       default:

@@ -11,6 +11,7 @@ const actions = {
   cancelJob: ["cancelled job", "job"],
   cancelTask: ["cancelled task", "job"],
   closeJob: ["closed job", "job"],
+  changeJob: ["changed job", "job"],
   answer: ["retried what asked in", "job"],
   setQueue: ["changed queue", "queue"],
   pauseQueue: ["paused queue", "queue"],

@@ -1,0 +1,36 @@
+// What an enqueue asks of the core, and the entries that change its job later (feature level 7).
+
+import type { JobNumber } from "../../protocol/ids.ts";
+import type { RequestKey } from "../jobs/request-key.ts";
+
+/** What an enqueue, or the retry of a named job, adds to a submit. */
+export interface Enqueued {
+  /** Empty for the retry of a job that had none. */
+  readonly callerId: string;
+  /** The term in which the leader found the id free, or the retried job without a retry. */
+  readonly term: number;
+  /** The wall-clock time before which the job does not start. */
+  readonly atWall?: number | undefined;
+  /** The job that this one retries. It may have left the state. */
+  readonly retries?: JobNumber | undefined;
+}
+
+/** A job that does not run gets another time, another priority, or both. */
+export interface JobChanged {
+  readonly kind: "jobChanged";
+  readonly v: 1;
+  readonly job: JobNumber;
+  /** The number of its kind from now on, which holds the priority. */
+  readonly of: number;
+  /** How long after this batch it may start. Null leaves its time as it is. */
+  readonly waitMs: number | null;
+  readonly key: RequestKey | null;
+}
+
+/** The job with the id `by`, which is in the same batch, retries this one. This one may have left the state. */
+export interface JobRetried {
+  readonly kind: "jobRetried";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly by: string;
+}

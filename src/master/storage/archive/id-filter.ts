@@ -1,0 +1,105 @@
+// A Bloom filter of the callers' ids in an archive. It says "never seen" for about 999 of 1,000 new ids, so an
+// enqueue rarely waits for the archive's thread (I2). It never says that of an id that the archive has.
+//
+// The filter lives only in memory. It is built when the first id comes, and again when it is full, which also
+// drops the ids of pruned jobs.
+
+import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
+
+export interface FilterBits {
+  readonly bytes: Uint8Array;
+  /** The number of ids that were added. */
+  count: number;
+}
+
+const bytesPerId = 2;
+const probes = 7;
+const idsMin = 65_536;
+/** The place of a bit must fit into 32 bits. */
+const bytesMax = 2 ** 29;
+
+/** An empty filter with room for half as many ids again. */
+export function createBits(ids: number): FilterBits {
+  const size = Math.min(bytesMax, bytesPerId * Math.ceil(Math.max(idsMin, 1.5 * ids)));
+  return { bytes: new Uint8Array(size), count: 0 };
+}
+
+export function addTo(bits: FilterBits, caller: CallerRef): void {
+  if (!probe(bits.bytes, caller, true)) bits.count++;
+}
+
+/** Returns whether all bits of the id were set. With `sets`, they are set afterward. */
+function probe(bytes: Uint8Array, { task, id }: CallerRef, sets: boolean): boolean {
+  const first = hashOf(id, hashOf(task, 0x81_1c_9d_c5));
+  const step = hashOf(id, hashOf(task, 0x9e_37_79_b1)) | 1;
+  let wasSet = true;
+  for (let i = 0; i < probes; i++) {
+    const place = ((first + Math.imul(i, step)) >>> 0) % (8 * bytes.length);
+    const byte = bytes[place >>> 3] ?? 0;
+    const bit = 1 << (place & 7);
+    if ((byte & bit) !== 0) continue;
+    if (!sets) return false;
+    bytes[place >>> 3] = byte | bit;
+    wasSet = false;
+  }
+  return wasSet;
+}
+
+function hashOf(text: string, seed: number): number {
+  let hash = seed;
+  for (let i = 0; i < text.length; i++) {
+    hash = Math.imul(hash ^ text.charCodeAt(i), 0x5b_d1_e9_95);
+    hash ^= hash >>> 15;
+  }
+  hash = Math.imul(hash ^ text.length, 0x85_eb_ca_6b);
+  return hash ^ (hash >>> 13);
+}
+
+export class IdFilter {
+  readonly #read: () => Promise<FilterBits>;
+  #bits: FilterBits | undefined;
+  /** During a build: the ids that it may miss. */
+  #meanwhile: CallerRef[] | undefined;
+
+  /** `read` returns a filter of all ids that were in the archive when it was called. */
+  constructor(read: () => Promise<FilterBits>) {
+    this.#read = read;
+  }
+
+  /** Call this after the archive has got the id's job. */
+  add(caller: CallerRef): void {
+    if (this.#bits) addTo(this.#bits, caller);
+    this.#meanwhile?.push(caller);
+    this.#buildIfNeeded();
+  }
+
+  /** True for every id until the first filter is built. */
+  mayHave(caller: CallerRef): boolean {
+    if (this.#bits) return probe(this.#bits.bytes, caller, false);
+    this.#buildIfNeeded();
+    return true;
+  }
+
+  #buildIfNeeded(): void {
+    const bits = this.#bits;
+    const hasRoom = bits && (bits.count * bytesPerId < bits.bytes.length || isLargest(bits));
+    if (hasRoom || this.#meanwhile) return;
+    const meanwhile: CallerRef[] = [];
+    this.#meanwhile = meanwhile;
+    this.#read().then(
+      (built) => {
+        for (const caller of meanwhile) addTo(built, caller);
+        this.#bits = built;
+        this.#meanwhile = undefined;
+      },
+      () => {
+        // The archive reports its own trouble. The old filter is still right, and the next id tries again.
+        this.#meanwhile = undefined;
+      },
+    );
+  }
+}
+
+function isLargest({ bytes }: FilterBits): boolean {
+  return bytes.length === bytesMax;
+}

@@ -1,0 +1,72 @@
+// Finds jobs by their callers' ids, through the index of hashes, and builds the filter of all ids. Only flushed
+// rows are visible here. The row decides, so a job that is pruned or deleted has no id anymore.
+
+import type { CallerRef } from "../../../../protocol/apps/caller-id.ts";
+import type { CallerJob } from "../archive.ts";
+import { addTo, createBits, type FilterBits } from "../id-filter.ts";
+import type { ArchiveConnection } from "./connection.ts";
+import { hashOfCallerId, inHashes, numberOfKey, type JobHashes } from "./job-hashes.ts";
+import { endStateAt } from "./wire.ts";
+
+const sliceMs = 5;
+const sliceRows = 2_000;
+
+export class CallerIndex {
+  readonly #statements: ReturnType<typeof prepareAll>;
+  readonly #hashes: JobHashes;
+  readonly #pause: () => Promise<void>;
+
+  /** `pause` yields to other work. It rejects if the archive can no longer be read. */
+  constructor(connection: ArchiveConnection, hashes: JobHashes, pause: () => Promise<void>) {
+    this.#statements = prepareAll(connection);
+    this.#hashes = hashes;
+    this.#pause = pause;
+  }
+
+  async find(callers: readonly CallerRef[]): Promise<(CallerJob | null)[]> {
+    const found: (CallerJob | null)[] = [];
+    let until = performance.now() + sliceMs;
+    for (const { task, id } of callers) {
+      const asked = { $hash: hashOfCallerId(id), $task: task, $id: id };
+      const row = this.#statements.find.get(asked) as [number, string, number] | undefined;
+      const state = row?.[2] ? endStateAt(row[2] - 1) : null;
+      found.push(row ? { number: row[0], id: row[1], state } : null);
+      if (performance.now() < until) continue;
+      await this.#pause();
+      until = performance.now() + sliceMs;
+    }
+    return found;
+  }
+
+  /** The filter is sized for all jobs, because counting those with an id would take a second pass. */
+  async filter(): Promise<FilterBits> {
+    const bits = createBits(this.#hashes.spans().reduce((sum, { jobs }) => sum + jobs, 0));
+    for (let after = 0; ; await this.#pause()) {
+      const rows = this.#statements.after.all(after) as [number, string, string | null][];
+      for (const [number, task, id] of rows) {
+        if (id !== null) addTo(bits, { task, id });
+        after = number;
+      }
+      if (rows.length < sliceRows) return bits;
+    }
+  }
+}
+
+function prepareAll({ db }: ArchiveConnection) {
+  const prepare = (sql: string) => {
+    const statement = db.prepare(sql);
+    statement.setReturnArrays(true);
+    return statement;
+  };
+  const task = "(SELECT text ->> 1 FROM job_groups WHERE job_groups.id = job_group)";
+  return {
+    find: prepare(
+      `SELECT number, id, state FROM spans CROSS JOIN hashes ON ${inHashes("span", "$hash")} ` +
+        `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE own ->> '$.callerId' = $id ` +
+        `AND own ->> '$.retriedBy' IS NULL AND ${task} = $task ORDER BY number DESC LIMIT 1`,
+    ),
+    after: prepare(
+      `SELECT number, ${task}, own ->> '$.callerId' FROM job_rows WHERE number > ? ORDER BY number LIMIT ${sliceRows}`,
+    ),
+  };
+}
