@@ -8,6 +8,7 @@ import type { AsOf } from "../protocol/past/as-of.ts";
 import type { RouteName, routes } from "../protocol/routes.ts";
 import type { Caller, CallOptions } from "./calls.ts";
 import type { At } from "./call-options.ts";
+import type { NamedRequest } from "./named/tries.ts";
 import { addresses, pathOf, type Values } from "./paths.ts";
 
 type Routes = typeof routes;
@@ -123,6 +124,16 @@ function makeAskNow(caller: Caller) {
       async (response) => JSON.parse(await response.text()) as T,
     );
   };
+}
+
+export function askByPath(caller: Caller, request: NamedRequest, options: CallOptions = {}) {
+  const { method, path, body, key, waitMs } = request;
+  const headers = body === undefined ? undefined : jsonType;
+  return caller.call(
+    { method, path, key, waitMs, silenceMs: silenceMs + (waitMs ?? 0), headers, body },
+    options,
+    async (response): Promise<unknown> => JSON.parse(await response.text()),
+  );
 }
 
 /** An older master lacks the routes that sum up jobs, so it cannot say by itself that it is too old. */

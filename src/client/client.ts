@@ -4,9 +4,9 @@
 
 import type { Added, AddedList } from "../protocol/added.ts";
 import type { MomentRoute } from "../protocol/past/as-of.ts";
-import { makeAsk, type Looking } from "./ask.ts";
+import { askByPath, makeAsk, type Looking } from "./ask.ts";
 import type { At } from "./call-options.ts";
-import { Caller, type CallerOptions } from "./calls.ts";
+import { Caller, type CallerOptions, type CallOptions } from "./calls.ts";
 import { clusterCalls, type ClusterClient } from "./cluster-calls.ts";
 import { dataCalls, payloadCalls, type DataClient, type PayloadClient } from "./data-calls.ts";
 import type { FirstCall } from "./first-calls.ts";
@@ -19,6 +19,7 @@ import {
   type GroupClient,
 } from "./job-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
+import type { NamedRequest } from "./named/tries.ts";
 import type { MomentReads, PastReads } from "./past-types.ts";
 import { scheduleCalls, type ScheduleClient } from "./schedule-calls.ts";
 import { serviceCalls, type ServiceClient } from "./service-calls.ts";
@@ -58,7 +59,7 @@ export type PastClient = PastReads<PresentClient> &
   Added<Pick<PresentClient, LaterCall>>;
 
 /** The calls that came after 0.6.0, which a mock of a past client may lack. */
-type LaterCall = keyof GroupClient | "jobCounts" | "jobErrors" | "queueActivity";
+type LaterCall = keyof GroupClient | "jobCounts" | "jobErrors" | "queueActivity" | "request";
 
 /** The calls without `at`. */
 export interface PresentClient
@@ -74,6 +75,8 @@ export interface PresentClient
   readonly clientId: string;
   /** Its token is the pass of an attempt, which sleeps while this client waits for a child. */
   readonly hasPass?: boolean;
+  /** Sends a request whose JSON is written already to any route, and returns the JSON of the answer. */
+  request(request: NamedRequest, options?: CallOptions): Promise<unknown>;
 }
 
 /**
@@ -95,6 +98,7 @@ export function createClient(options: ClientOptions): Client | PastClient {
   return {
     clientId,
     ...(caller.hasPass && { hasPass: true }),
+    request: (request, given) => askByPath(caller, request, given),
     ...submitCalls(ask, keys, options.SubmitGroups && new options.SubmitGroups(ask)),
     ...jobCalls(ask, keys),
     ...streamCalls(caller),

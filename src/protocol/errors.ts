@@ -387,6 +387,14 @@ export interface ErrorDetails {
   readonly thrown?: Thrown;
   /** With `start_failed`: the version's program `ended`, was `not_ready`, or found `no_room`. */
   readonly failure?: string;
+  /** If a call about a named job got no answer: the caller's id, with which an enqueue is safe to repeat. */
+  readonly id?: string;
+  /** From `enqueueMany`: the jobs that may not be enqueued. */
+  readonly failed?: readonly {
+    readonly index: number;
+    readonly id: string;
+    readonly error: Error;
+  }[];
 }
 
 /** A call that was refused with `waits` asks again after this long. */

@@ -55,12 +55,20 @@ type Definition<Input, Output, Setup> = TaskOptions<
  * });
  * @throws SkeinError `invalid` if the name is not valid.
  */
-export function defineTask<Schema extends StandardSchemaV1, Output, Setup = undefined>(
-  options: Definition<SchemaOutput<Schema>, Output, Setup> & { readonly input: Schema },
-): Task<SchemaInput<Schema>, Json<Output>>;
-export function defineTask<Input, Output, Setup = undefined>(
-  options: Definition<Input, Output, Setup> & { readonly input?: undefined },
-): Task<Input, Json<Output>>;
+export function defineTask<
+  Schema extends StandardSchemaV1,
+  Output,
+  Setup = undefined,
+  Name extends string = string,
+>(
+  options: Definition<SchemaOutput<Schema>, Output, Setup> & {
+    readonly name: Name;
+    readonly input: Schema;
+  },
+): Task<SchemaInput<Schema>, Json<Output>, Name>;
+export function defineTask<Input, Output, Setup = undefined, Name extends string = string>(
+  options: Definition<Input, Output, Setup> & { readonly name: Name; readonly input?: undefined },
+): Task<Input, Json<Output>, Name>;
 export function defineTask(
   options: Definition<never, unknown, never> & { readonly input?: StandardSchemaV1 | undefined },
 ): Task<never, unknown> {
@@ -113,9 +121,9 @@ export interface CommandOptions<Input, Cpu = number> extends TaskPolicy<Cpu> {
  *   argv: ["convert", "{}", "-resize", "128x128", "thumb.png"],
  * });
  */
-export function defineCommand<Input = unknown>(
-  options: CommandOptions<Input, Cores>,
-): Task<Input, CommandResult> {
+export function defineCommand<Input = unknown, Name extends string = string>(
+  options: CommandOptions<Input, Cores> & { readonly name: Name },
+): Task<Input, CommandResult, Name> {
   const { name, argv, env = {}, stdin = "none", fill, cwd, input, ...policy } = options;
   const command = { argv, env, stdin, fill, cwd };
   return {

@@ -2,6 +2,10 @@
 
 import { EventEmitter } from "node:events";
 import type { CallOptions, Client, ScheduleChangedView, WholeClient } from "../client/index.ts";
+import type { NamedJobs } from "../client/named/named-jobs.ts";
+import { namedJobsOf } from "../client/named/over-client.ts";
+import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
+import type { NamedCallOptions, NamedJob } from "../client/named/types.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -15,8 +19,8 @@ import { codeOf, type TaskCode } from "./submit/task-code.ts";
 import type { Task } from "./task.ts";
 import { submitsChildren, type Parent } from "./submit/parent.ts";
 import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
-import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
-import { DecodedBlock, fileMaker, recordsIn, sourceOf, taskFailed } from "./results/outcomes.ts";
+import { isOutputs, type OutputsRef, type WithRefs } from "./refs.ts";
+import { fileMaker, firstOutcome, taskFailed } from "./results/outcomes.ts";
 import type { ScheduleOptions, ScheduleTiming } from "./schedule.ts";
 import type { FunctionCallOptions } from "./services/call.ts";
 import type { Calling } from "./services/calling.ts";
@@ -26,6 +30,7 @@ import type { Receipt } from "./sharing/sharing.ts";
 import { checkNames } from "../protocol/policy/policy-spec.ts";
 import { toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
+import { eachOutput } from "./submit/each-output.ts";
 import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
 import { PartBuilder } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
@@ -78,6 +83,7 @@ export class Skein implements AsyncDisposable {
   readonly #onLater: Setting["onLater"];
   readonly #parent: Parent | undefined;
   #calling: Promise<Calling> | undefined;
+  #named: NamedJobs | undefined;
   #closed = false;
 
   constructor(client: Client, close: () => Promise<void>, setting: Setting = {}) {
@@ -123,7 +129,7 @@ export class Skein implements AsyncDisposable {
     try {
       const ended = job.ending ? await job.ending : job;
       // A job that was skipped to may have any number of tasks.
-      const outcome = job.tasks === 1 && (await this.#outcomeOf(ended?.outcome, { signal }));
+      const outcome = job.tasks === 1 && (await firstOutcome(this.client, ended?.outcome, signal));
       if (!outcome) {
         const submitted = { isNew: false, tasks: job.tasks };
         return await new TaskHandle<Output>(this.client, job.id, submitted).result({ signal });
@@ -176,7 +182,7 @@ export class Skein implements AsyncDisposable {
         ((job) => onJob(new JobHandle(this.client, job.id, { isNew: this.#isNew(job, options) }))),
       traceparent,
     });
-    const items = paired ? await this.#pairs(paired, signal) : inputs;
+    const items = paired ? await eachOutput(this.client, paired, signal) : inputs;
     const builder = this.#builder(task, options);
     const writer = new JobWriter(this.client, this.#uploads, plan);
     try {
@@ -288,9 +294,24 @@ export class Skein implements AsyncDisposable {
     return (await this.#calls()).fetch(service, path, init);
   }
 
+  /** Enqueues a job of an app by its task's name, as a producer does. `createProducer({ skein })` adds types. */
+  async enqueue(task: string, input?: unknown, options?: EnqueueOptions): Promise<Enqueued> {
+    return this.#namedJobs().enqueue(task, input, options);
+  }
+
+  /** Enqueues any number of jobs by name, as a producer does. */
+  async enqueueMany(jobs: Iterable<JobToEnqueue>, options?: NamedCallOptions): Promise<Enqueued[]> {
+    return this.#namedJobs().enqueueMany(jobs, options);
+  }
+
+  /** Returns a handle for the job of a named task that has the caller's id. */
+  job<Output = unknown>(task: string, id: string): NamedJob<Output>;
   /** Returns a handle for a job that any process submitted earlier. */
-  job<Output = unknown>(id: string): JobHandle<Output> {
-    return new JobHandle(this.client, id);
+  job<Output = unknown>(id: string): JobHandle<Output>;
+  job(first: string, id?: unknown): JobHandle<unknown> | NamedJob {
+    // `ids.map(job)` passes an index.
+    if (typeof id === "string") return this.#namedJobs().job(first, id);
+    return new JobHandle(this.client, first);
   }
 
   /**
@@ -366,6 +387,10 @@ export class Skein implements AsyncDisposable {
     return this.close();
   }
 
+  #namedJobs(): NamedJobs {
+    return (this.#named ??= namedJobsOf(this.client, this.#parent?.track));
+  }
+
   #calls(): Promise<Calling> {
     if (this.#closed)
       throw new SkeinError("unreachable", "The connection to the cluster was closed.");
@@ -431,30 +456,6 @@ export class Skein implements AsyncDisposable {
     const { dependencies = [], onJob, traceparent } = more;
     const mayBeClaimed = this.#mayBeClaimed(options);
     return { spec, options, bundle, dependencies, onJob, traceparent, mayBeClaimed };
-  }
-
-  async #pairs(job: string, signal: AbortSignal | undefined): Promise<Iterable<unknown>> {
-    const { tasks, state } = await this.client.job(job, { signal });
-    if (state === "open") {
-      throw new SkeinError(
-        "conflict",
-        `Job ${job} is open: it is not known how many outputs it has.`,
-        {
-          hint: "Map over its outputs when its own map has resolved.",
-        },
-      );
-    }
-    return Array.from({ length: tasks }, (_, i) => oneOutput(job, i));
-  }
-
-  /** Decodes the outcome in the response to a waiting submit. */
-  #outcomeOf(encoded: unknown, options: CallOptions) {
-    if (typeof encoded !== "string") return undefined;
-    for (const record of recordsIn(encoded)) {
-      if (record.kind !== "block") continue;
-      return new DecodedBlock(record.block, sourceOf(this.client, options)).outcome(0);
-    }
-    return undefined;
   }
 
   async #cancel(id: string): Promise<void> {

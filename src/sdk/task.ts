@@ -12,8 +12,11 @@ const moduleMark: unique symbol = Symbol.for("skein.task.module");
 declare const inputType: unique symbol;
 declare const outputType: unique symbol;
 
-/** A task definition from `defineTask` or `defineCommand`. Pass it to `submit`, `map`, or `run`. */
-export interface Task<in Input, out Output> {
+/**
+ * A task definition from `defineTask` or `defineCommand`. Pass it to `submit`, `map`, or `run`. Only a producer
+ * reads the type of its name, so one variable can still hold tasks with different names.
+ */
+export interface Task<in Input, out Output, _Name extends string = string> {
   readonly [taskMark]: true;
   readonly kind: "function" | "command";
   readonly name: string;

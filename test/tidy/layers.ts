@@ -31,7 +31,8 @@ export const layers: Readonly<Record<string, Layer>> = {
   client: { layers: ["protocol"], packages: ["zod"], node: false },
   gateway: { layers: ["lib", "protocol", "client"], packages: [], node: true },
   sdk: { layers: ["client", "protocol", "lib", "files"], packages: "any", node: true },
-  testing: { layers: [...all, "files", "gateway"], packages: "any", node: true },
+  producer: { layers: ["client", "protocol", "sdk"], packages: [], node: false },
+  testing: { layers: [...all, "producer", "files", "gateway"], packages: "any", node: true },
   cli: {
     layers: [
       "autoscaler",

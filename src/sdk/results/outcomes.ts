@@ -54,6 +54,16 @@ export function recordsIn(base64: string): OutcomeEvent[] {
   return records.filter((record) => record.kind !== "pulse");
 }
 
+/** Decodes the outcome in the response to a waiting submit. */
+export function firstOutcome(client: Client, encoded: unknown, signal: AbortSignal | undefined) {
+  if (typeof encoded !== "string") return undefined;
+  for (const record of recordsIn(encoded)) {
+    if (record.kind !== "block") continue;
+    return new DecodedBlock(record.block, sourceOf(client, { signal })).outcome(0);
+  }
+  return undefined;
+}
+
 /** A decoded block whose values are parsed individually. */
 export class DecodedBlock {
   readonly columns: OutcomeColumns;

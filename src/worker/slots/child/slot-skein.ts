@@ -6,6 +6,7 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { Client } from "../../../client/index.ts";
+import type { NamedJob } from "../../../client/named/types.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
@@ -168,7 +169,9 @@ export class SlotSkein {
           },
           (act) => this.#use(({ client }) => act(client)),
         ),
-        job: (id) => this.#handle(id),
+        // One function stands for both signatures.
+        job: ((first: string, id?: unknown) =>
+          typeof id === "string" ? this.#named(first, id) : this.#handle(first)) as Skein["job"],
         map: (task, inputs, options) => {
           markHandled(inputs);
           return this.#use((skein) => skein.map(task, inputs, options));
@@ -181,6 +184,12 @@ export class SlotSkein {
       },
       {},
       (act) => this.#use(act),
+    );
+  }
+
+  #named(task: string, id: string): NamedJob {
+    return standIn<NamedJob>({ task, id }, {}, (act) =>
+      this.#use((skein) => act(skein.job(task, id))),
     );
   }
 

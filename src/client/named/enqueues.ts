@@ -1,0 +1,190 @@
+// Sends enqueues until each is answered or its call ends.
+//
+// - One request is in flight at a time, and the jobs that come meanwhile share the next. So jobs arrive in the
+//   order of their calls, unless the leader asks for one to be sent again.
+// - Every job has an id, so sending it again is safe.
+// - The end of one call leaves the others of its request alone. A request is aborted when nobody waits for it.
+// - A request that is refused whole, as by a proxy's size limit, is sent again in halves. So no caller gets an
+//   error for the job of another.
+
+import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
+import { abortReason, pause } from "../wait.ts";
+import { atLimit, isPassing, waitMsAfter, whyOver, type Limit, type Send } from "./tries.ts";
+import type { Enqueued } from "./types.ts";
+
+export interface EncodedJob {
+  readonly task: string;
+  readonly id: string;
+  readonly json: string;
+  readonly bytes: number;
+  /** Only this call can have made a job with the id, and only such a job can be its answer. */
+  readonly isOwn: boolean;
+}
+
+interface Member {
+  readonly job: EncodedJob;
+  /** It is undefined once the job's call has an answer for it. */
+  done: ((answer: Enqueued | Error) => void) | undefined;
+  /** The tries that may have made the job. */
+  doubts: number;
+  tries: number;
+  last: SkeinError | undefined;
+  /** The most jobs of a request that begins with this one. */
+  most: number;
+  /** The timer that brings it back after a refusal. */
+  timer: ReturnType<typeof setTimeout> | undefined;
+}
+
+/** The master's limit. The table of limits is larger than this whole folder, so a test compares the two. */
+export const requestJobsMax = 1_000;
+/** This is below the default limit of common proxies. */
+const requestBytesMax = 1_000_000;
+
+/** How many of the jobs fit into one request. That is at least one, which the master may then refuse. */
+export function fitting(jobs: readonly Pick<EncodedJob, "bytes">[]): number {
+  let bytes = 16;
+  const over = jobs.findIndex((job) => (bytes += job.bytes + 1) > requestBytesMax);
+  return over === -1 ? jobs.length : Math.max(1, over);
+}
+
+export class Enqueues {
+  readonly #send: Send;
+  #waiting: Member[] = [];
+  #isSending = false;
+  #flight: { readonly members: readonly Member[]; readonly stop: AbortController } | undefined;
+  /** Why the last request failed. It also explains the timeout of a job that waited behind it. */
+  #last: SkeinError | undefined;
+
+  constructor(send: Send) {
+    this.#send = send;
+  }
+
+  /** Resolves with an answer or an error for each of one or more jobs. */
+  add(jobs: readonly EncodedJob[], limit: Limit): Promise<(Enqueued | Error)[]> {
+    return new Promise((resolve) => {
+      const answers: (Enqueued | Error)[] = [];
+      let open = jobs.length;
+      const members = jobs.map((job, index): Member => {
+        const done = (answer: Enqueued | Error) => {
+          answers[index] = answer;
+          if (--open > 0) return;
+          forget();
+          resolve(answers);
+        };
+        return {
+          job,
+          done,
+          doubts: 0,
+          tries: 0,
+          last: undefined,
+          most: requestJobsMax,
+          timer: undefined,
+        };
+      });
+      const forget = atLimit(limit, () => {
+        for (const one of members) if (one.done) settle(one, this.#unanswered(one, limit));
+        if (this.#flight?.members.every(({ done }) => !done)) this.#flight.stop.abort();
+      });
+      this.#wait(members);
+    });
+  }
+
+  #wait(members: readonly Member[]): void {
+    this.#waiting.push(...members);
+    if (this.#isSending) return;
+    this.#isSending = true;
+    // The calls that a program makes before its next `await` share the first request.
+    queueMicrotask(() => void this.#sendAll());
+  }
+
+  async #sendAll(): Promise<void> {
+    for (;;) {
+      this.#waiting = this.#waiting.filter(({ done }) => done);
+      const first = this.#waiting.slice(0, this.#waiting[0]?.most).map(({ job }) => job);
+      if (first.length === 0) break;
+      await this.#try(this.#waiting.splice(0, fitting(first)));
+    }
+    this.#isSending = false;
+  }
+
+  async #try(members: readonly Member[]): Promise<void> {
+    const stop = new AbortController();
+    this.#flight = { members, stop };
+    for (const one of members) one.doubts++;
+    const body = `{"jobs":[${members.map(({ job }) => job.json).join()}]}`;
+    try {
+      const answer = await this.#send({ method: "POST", path: "/v1/enqueue", body }, stop.signal);
+      const items = itemsOf(answer, members.length);
+      this.#last = undefined;
+      for (const [index, one] of members.entries()) this.#answered(one, items[index]);
+    } catch (error) {
+      if (!stop.signal.aborted) await this.#failed(members, error, stop.signal);
+    }
+    this.#flight = undefined;
+  }
+
+  #answered(member: Member, item: Item | undefined): void {
+    if (!item || !member.done) return;
+    if (!("problem" in item)) {
+      const { id, jobId, created, state } = item;
+      return settle(member, { id, jobId, created: created || member.job.isOwn, state });
+    }
+    const error = fromProblem(item.problem);
+    if (!isPassing(error)) return settle(member, error);
+    member.timer = setTimeout(() => this.#wait([member]), noteFailure(member, error));
+  }
+
+  async #failed(members: readonly Member[], error: unknown, stop: AbortSignal): Promise<void> {
+    if (isPassing(error)) {
+      this.#last = error;
+      const waitMs = Math.min(...members.map((one) => noteFailure(one, error)));
+      this.#waiting.unshift(...members);
+      // An abort only ends the pause.
+      return pause(waitMs, stop).catch(() => {});
+    }
+    const isOfBody = error instanceof SkeinError && [400, 413, 422].includes(error.kind.status);
+    if (isOfBody && members.length > 1) {
+      for (const one of members) [one.most, one.doubts] = [members.length >> 1, one.doubts - 1];
+      return void this.#waiting.unshift(...members);
+    }
+    for (const one of members)
+      settle(one, error instanceof Error ? error : new Error(String(error)));
+  }
+
+  #unanswered({ job, doubts, last }: Member, limit: Limit): Error {
+    if (doubts === 0 && limit.signal?.aborted) return abortReason(limit.signal);
+    if (doubts === 0 && last) return last;
+    const cause = last ?? this.#last;
+    const what = `It is not known whether the job ${JSON.stringify(job.id)} of ${job.task} was enqueued`;
+    return new SkeinError("outcome_unknown", `${what}: ${whyOver(limit, cause)}`, {
+      id: job.id,
+      cause: limit.signal?.aborted ? limit.signal.reason : cause,
+      hint: `Enqueue it again with this id, which cannot make a second job.${cause ? ` ${cause.hint}` : ""}`,
+    });
+  }
+}
+
+type Item = Enqueued | { readonly problem: Problem };
+
+function itemsOf(answer: unknown, count: number): readonly Item[] {
+  const items: unknown = Reflect.get(Object(answer), "items");
+  if (Array.isArray(items) && items.length === count) return items;
+  throw new SkeinError("unreachable", "The answer to an enqueue is not that of a master.", {
+    hint: "Check SKEIN_URL.",
+  });
+}
+
+function settle(member: Member, answer: Enqueued | Error): void {
+  const { done } = member;
+  member.done = undefined;
+  clearTimeout(member.timer);
+  done?.(answer);
+}
+
+/** Returns how long to wait before the next try. */
+function noteFailure(member: Member, error: SkeinError): number {
+  // A leader that has no room has made nothing. After any other failure it may have.
+  if ([429, 507].includes(error.kind.status)) member.doubts--;
+  member.last = error;
+  return waitMsAfter(error, member.tries++);
+}

@@ -1,0 +1,159 @@
+// The calls about one job that is known by its task and its caller's id. Each is sent again until it is
+// answered or its time is over.
+
+import { parseDuration } from "../../protocol/data/duration.ts";
+import { errorOf, SkeinError } from "../../protocol/errors.ts";
+import type { JobState, TaskError } from "../../protocol/model.ts";
+import type { JobView } from "../../protocol/views.ts";
+import { abortReason, pause } from "../wait.ts";
+import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
+import { atLimit, isPassing, limitOf, randomId, waitMsAfter, whyOver } from "./tries.ts";
+import type { Limit, NamedRequest, Send } from "./tries.ts";
+import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
+
+export interface Line {
+  readonly send: Send;
+  /** Inside a task, this delays the attempt's success until the change has been made or has failed. */
+  readonly track: <T>(change: Promise<T>) => Promise<T>;
+}
+
+interface Ending {
+  readonly jobId: string;
+  readonly state: JobState;
+  readonly result?: unknown;
+  readonly error?: TaskError;
+}
+
+/** Proxies commonly end a request that is silent for 30 s or more. */
+const pollMs = 20_000;
+
+export function namedJob<Output>(line: Line, task: string, id: string): NamedJob<Output> {
+  const path = `/v1/tasks/${segment(task, "A task's name")}/jobs/${segment(id, "A job's id")}`;
+  const read = <T>(request: NamedRequest, limit: Limit) => resend<T>(line.send, request, limit, id);
+  const change = <T>(method: string, to: string, json: object, options: NamedCallOptions) => {
+    const request = { method, path: path + to, body: JSON.stringify(json), key: randomId() };
+    return line.track(read<T>(request, limitOf(options)));
+  };
+  const remove = async (options: NamedCallOptions) => {
+    const [limit, begin] = [limitOf(options), performance.now()];
+    // A request that comes late then spares a newer job with this id.
+    const job = await read<JobView>({ method: "GET", path }, limit).catch(unlessMissing);
+    if (!job) return false;
+    const left = { ...limit, ms: Math.max(1, Math.round(limit.ms - performance.now() + begin)) };
+    await read({ method: "DELETE", path: `/v1/jobs/${job.id}` }, left).catch(unlessMissing);
+    return true;
+  };
+  return {
+    task,
+    id,
+    view: async (options = {}) => read({ method: "GET", path }, limitOf(options)),
+    // Types do not cross the wire, so trust the task's definition.
+    result: (options = {}) => resultOf(read, `${path}/result`, options) as Promise<Output>,
+    cancel: async (options = {}) => change("POST", "/cancel", {}, options),
+    retry: async (options = {}) =>
+      change("POST", "/retry", { fromStart: options.fromStart }, options),
+    change: async (wanted, options = {}) => {
+      const json = { ...wanted, at: timeText(wanted.at) };
+      checkPlain(json, "The change");
+      return change("PATCH", "", json, options);
+    },
+    send: async (name, value = null, options = {}) => {
+      const to = `/events/${segment(name, "An event's name")}`;
+      checkPlain(value, `The value of the event ${name}`);
+      type Sent = { readonly outcome: Awaited<ReturnType<NamedJob["send"]>> };
+      return (await change<Sent>("POST", to, { value }, options)).outcome;
+    },
+    delete: (options = {}) => line.track(remove(options)),
+  };
+}
+
+function segment(text: string, what: string): string {
+  return encodeURIComponent(checkSegment(text, what));
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (error instanceof SkeinError && error.code === "not_found") return undefined;
+  throw error;
+}
+
+async function resend<T>(send: Send, request: NamedRequest, limit: Limit, id: string): Promise<T> {
+  const over = new AbortController();
+  const stop = () => over.abort();
+  let forget = atLimit({ ...limit, ms: limit.ms + (request.waitMs ?? 0) }, stop);
+  let last: SkeinError | undefined;
+  try {
+    for (let tries = 0; ; tries++) {
+      try {
+        // Answers are trusted and not validated.
+        return (await send(request, over.signal)) as T;
+      } catch (error) {
+        if (over.signal.aborted || !isPassing(error)) throw error;
+        last = error;
+      }
+      if (request.waitMs) {
+        // A leader may die at the end of a long wait, so the time to find the next begins only now.
+        forget();
+        forget = atLimit(limit, stop);
+        request = { method: request.method, path: request.path.replace(/\d+$/, "0") };
+      }
+      await pause(waitMsAfter(last, tries), over.signal);
+    }
+  } catch (error) {
+    if (!over.signal.aborted) throw error;
+    throw unanswered(request, limit, last, id);
+  } finally {
+    forget();
+  }
+}
+
+function unanswered(
+  { method }: NamedRequest,
+  limit: Limit,
+  last: SkeinError | undefined,
+  id: string,
+) {
+  const { signal } = limit;
+  const [job, why] = [`the job ${JSON.stringify(id)}`, whyOver(limit, last)];
+  const details = { id, cause: signal?.aborted ? signal.reason : last };
+  if (method !== "GET") {
+    const hint = `Look at the job, or repeat the call. ${last?.hint ?? ""}`.trim();
+    const message = `It is not known whether ${job} was changed: ${why}`;
+    return new SkeinError("outcome_unknown", message, { ...details, hint });
+  }
+  if (signal?.aborted) return abortReason(signal);
+  const hint = last?.hint ?? "Try again, or give a longer callTimeout.";
+  return new SkeinError("unreachable", `Nothing is known of ${job}: ${why}`, { ...details, hint });
+}
+
+async function resultOf(
+  read: (request: NamedRequest, limit: Limit) => Promise<Ending>,
+  path: string,
+  options: NamedResultOptions,
+): Promise<unknown> {
+  const { timeout } = options;
+  const timeoutMs = timeout === undefined ? Infinity : parseDuration(timeout, "timeout");
+  const end = performance.now() + timeoutMs;
+  for (;;) {
+    const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, end - performance.now())));
+    const request = { method: "GET", path: `${path}?wait=${waitMs}`, waitMs };
+    const { jobId, state, result = null, error } = await read(request, limitOf(options));
+    if (state === "succeeded") return result;
+    if (state === "failed" || state === "cancelled") {
+      const what = `Job ${jobId} ${state === "failed" ? "failed" : "was cancelled"}`;
+      throw new SkeinError(
+        "task_failed",
+        error ? `${what}: ${error.name}: ${error.message}` : what,
+        {
+          job: jobId,
+          cause: error && errorOf(error),
+          hint: error?.hint ?? `For details, run skein why ${jobId} and skein logs ${jobId}.`,
+        },
+      );
+    }
+    if (performance.now() < end) continue;
+    throw new SkeinError("wait_expired", `Job ${jobId} has not ended within ${timeoutMs} ms.`, {
+      job: jobId,
+      hint: "It goes on. Ask for its result again, or cancel it.",
+    });
+  }
+}

@@ -1,0 +1,96 @@
+// Enqueues jobs by name. This is the one implementation behind `skein/producer`, the SDK and the command line,
+// which differ only in how they send a request. A producer bundles this folder, so keep its imports small.
+
+import { SkeinError } from "../../protocol/errors.ts";
+import { abortReason } from "../wait.ts";
+import { Enqueues, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
+import { namedJob, type Line } from "./named-job.ts";
+import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
+import { limitOf, randomId } from "./tries.ts";
+import type { Enqueued, EnqueueOptions, JobToEnqueue } from "./types.ts";
+import type { NamedCallOptions, NamedJob } from "./types.ts";
+
+const utf8 = new TextEncoder();
+
+export class NamedJobs {
+  readonly #line: Line;
+  readonly #enqueues: Enqueues;
+
+  constructor(send: Line["send"], track: Line["track"] = (change) => change) {
+    this.#line = { send, track };
+    this.#enqueues = new Enqueues(send);
+  }
+
+  async enqueue(task: string, input?: unknown, options: EnqueueOptions = {}): Promise<Enqueued> {
+    const { callTimeout: _time, signal: _signal, ...settings } = options;
+    const job = encode(Object.assign(settings, { task, input }));
+    const [answer] = await this.#line.track(this.#enqueues.add([job], limitOf(options)));
+    if (answer === undefined || answer instanceof Error) throw answer;
+    return answer;
+  }
+
+  async enqueueMany(
+    jobs: Iterable<JobToEnqueue>,
+    options: NamedCallOptions = {},
+  ): Promise<Enqueued[]> {
+    // A mistake in the last job must not leave the others half sent.
+    const all = Array.from(jobs, (job, index) => encode(job, ` (job ${index})`));
+    const answers = await this.#line.track(this.#sendInParts(all, options));
+    const enqueued = answers.filter((one): one is Enqueued => !(one instanceof Error));
+    if (enqueued.length === all.length) return enqueued;
+    throw partly(all, answers, options);
+  }
+
+  job<Output>(task: string, id: string): NamedJob<Output> {
+    return namedJob(this.#line, task, id);
+  }
+
+  /** Each part has the whole time limit, so any number of jobs can be sent. A part that runs out of it is the last. */
+  async #sendInParts(all: readonly EncodedJob[], options: NamedCallOptions) {
+    const limit = limitOf(options);
+    const answers: (Enqueued | Error)[] = [];
+    while (answers.length < all.length && !limit.signal?.aborted) {
+      const next = all.slice(answers.length, answers.length + requestJobsMax);
+      const part = await this.#enqueues.add(next.slice(0, fitting(next)), limit);
+      answers.push(...part);
+      if (part.some((one) => one instanceof SkeinError && one.kind.retryable)) break;
+    }
+    return answers;
+  }
+}
+
+function encode(job: JobToEnqueue, which = ""): EncodedJob {
+  const { task, input, id: given, at, ...settings } = job;
+  checkSegment(task, `A task's name${which}`);
+  const id = given === undefined ? randomId() : checkSegment(given, `A job's id${which}`);
+  checkPlain(input, `The input of ${task}${which}`);
+  checkPlain(settings, `An option of ${task}${which}`);
+  const json = JSON.stringify({ task, id, input, at: timeText(at), ...settings });
+  const isOwn = given === undefined && settings.overlap !== "skip";
+  const bytes = /^[ -~]*$/.test(json) ? json.length : utf8.encode(json).length;
+  return { task, id, json, bytes, isOwn };
+}
+
+function partly(
+  all: readonly EncodedJob[],
+  answers: readonly (Enqueued | Error)[],
+  { signal }: NamedCallOptions,
+): Error {
+  const errors = answers.filter((one) => one instanceof Error);
+  // The jobs that were not sent share the error that ended the call.
+  const end = signal?.aborted
+    ? abortReason(signal)
+    : errors.findLast((one) => one instanceof SkeinError && one.kind.retryable);
+  const failed = all.flatMap(({ id }, index) => {
+    const error = answers[index] ?? end;
+    return error instanceof Error ? [{ index, id, error }] : [];
+  });
+  const { index = 0, error } = failed[0] ?? {};
+  const known = error instanceof SkeinError ? error : undefined;
+  const message = `${failed.length} of ${all.length} jobs may not be enqueued. The first is job ${index}: ${error?.message}`;
+  return new SkeinError(known?.code ?? "outcome_unknown", message, {
+    failed,
+    cause: error,
+    hint: `${known?.hint ?? ""} The others are enqueued. details.failed has the index, id and error of each that may not be.`.trim(),
+  });
+}

@@ -1,0 +1,72 @@
+// Checks what a caller gives, before anything is sent. Callers in every language send the same plain JSON, so
+// a value that JSON would change without a word is refused.
+
+import { SkeinError } from "../../protocol/errors.ts";
+
+/** A value that contains itself reaches this depth at once. */
+const depthMax = 200;
+
+/** `what` names the value in the error. @throws SkeinError `bad_input` */
+export function checkPlain(value: unknown, what: string): void {
+  const flaw = value === undefined ? undefined : flawOf(value, 0);
+  if (!flaw) return;
+  const place = flaw.place === "" ? "it" : flaw.place.slice(0, 100);
+  throw new SkeinError("bad_input", `${what} is not plain JSON: ${place} ${flaw.why}.`, {
+    hint: "Use only objects, arrays, strings, finite numbers, booleans and null. Send a Date or a bigint as text, and a Map or a Set as an array.",
+  });
+}
+
+interface Flaw {
+  readonly place: string;
+  readonly why: string;
+}
+
+function flawOf(value: unknown, depth: number): Flaw | undefined {
+  const why = depth > depthMax ? "contains itself, or is nested too deeply" : whyNotPlain(value);
+  if (why !== undefined) return { place: "", why };
+  if (typeof value !== "object" || value === null) return undefined;
+  const isList = Array.isArray(value);
+  for (const [key, part] of isList ? value.entries() : Object.entries(value)) {
+    // A field that is left out reads as undefined too.
+    const flaw = part === undefined && !isList ? undefined : flawOf(part, depth + 1);
+    if (flaw) return { place: (isList ? `[${key}]` : `.${key}`) + flaw.place, why: flaw.why };
+  }
+  return undefined;
+}
+
+function whyNotPlain(value: unknown): string | undefined {
+  if (value === null || typeof value === "string" || typeof value === "boolean") return undefined;
+  if (typeof value === "number") return Number.isFinite(value) ? undefined : `is ${value}`;
+  if (typeof value !== "object")
+    return value === undefined ? "is undefined" : `is a ${typeof value}`;
+  if (Array.isArray(value)) return undefined;
+  if ("$skein" in value) return 'has the key "$skein", which Skein keeps for itself';
+  // An object of another realm, as in Jest or an edge runtime, has another Object.prototype.
+  const parent: unknown = Object.getPrototypeOf(value);
+  const hasClass = parent !== null && Object.getPrototypeOf(parent) !== null;
+  const isRecord =
+    Object.prototype.toString.call(value) === "[object Object]" &&
+    typeof Reflect.get(value, "toJSON") !== "function" &&
+    (!hasClass || Object.keys(value).length > 0);
+  return isRecord ? undefined : `is an object of the class ${value.constructor?.name}`;
+}
+
+/** Returns a time as text, which the master then checks. @throws SkeinError `invalid` */
+export function timeText(at: Date | string | undefined): string | undefined {
+  if (typeof at !== "object" || at === null) return at;
+  // JSON would write an invalid Date as null.
+  if (Number.isFinite(at.getTime?.())) return at.toISOString();
+  throw new SkeinError("invalid", "The option at is not a valid Date.", {
+    hint: 'Give a valid Date, or text with a zone: "2027-03-01T09:00:00Z".',
+  });
+}
+
+/** Checks a name or an id that must fit into a URL. @throws SkeinError `invalid` */
+export function checkSegment(text: string, what: string): string {
+  // A URL drops "." and "..", however they are written, and cannot hold half of a character.
+  if (typeof text === "string" && !/^\.{0,2}$|\p{Cs}/u.test(text)) return text;
+  const shown = typeof text === "string" ? JSON.stringify(text) : `of the type ${typeof text}`;
+  throw new SkeinError("invalid", `${what} cannot be ${shown}.`, {
+    hint: 'Give a string of 1 to 255 whole characters, other than "." and "..".',
+  });
+}

@@ -1,0 +1,73 @@
+// What all calls about named jobs share: one try of a request, and the time limit of a call.
+
+import { parseDuration } from "../../protocol/data/duration.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { onAbort, retryDelayMs } from "../wait.ts";
+import type { NamedCallOptions } from "./types.ts";
+
+export interface NamedRequest {
+  readonly method: string;
+  readonly path: string;
+  /** JSON. */
+  readonly body?: string | undefined;
+  /** Idempotency-Key. */
+  readonly key?: string | undefined;
+  /** How long the master may hold the request before it responds. */
+  readonly waitMs?: number | undefined;
+}
+
+/** Sends a request once, and returns the JSON of the answer. After a failure it chooses the next master. */
+export type Send = (request: NamedRequest, signal: AbortSignal) => Promise<unknown>;
+
+export interface Limit {
+  readonly ms: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** A timer of more than this fires at once. */
+const timerMsMax = 2 ** 31 - 1;
+
+/** @throws SkeinError `invalid`, or the reason of a signal that is aborted already */
+export function limitOf({ callTimeout = 5_000, signal }: NamedCallOptions): Limit {
+  signal?.throwIfAborted();
+  const ms = parseDuration(callTimeout, "callTimeout");
+  if (ms > 0) return { ms, signal };
+  throw new SkeinError("invalid", "callTimeout is 0, so no call could be answered.", {
+    hint: 'Give a time such as "2s".',
+  });
+}
+
+/** Calls `end` when the time is over or the signal aborts. Call the returned function to prevent that. */
+export function atLimit({ ms, signal }: Limit, end: () => void): () => void {
+  const timer = setTimeout(end, signal?.aborted ? 0 : Math.min(ms, timerMsMax));
+  const forget = signal && onAbort(signal, end);
+  return () => {
+    clearTimeout(timer);
+    forget?.();
+  };
+}
+
+export function isPassing(error: unknown): error is SkeinError {
+  return error instanceof SkeinError && error.kind.retryable;
+}
+
+export function waitMsAfter({ code, details }: SkeinError, tries: number): number {
+  // A standby cannot know when there will be a leader, so its Retry-After is ignored.
+  const askedMs = code === "not_leading" ? 0 : (details.retryAfter ?? 0) * 1_000;
+  // A call has only seconds, so it must not sleep through the end of an election.
+  return Math.max(askedMs, retryDelayMs(Math.min(tries, 3)));
+}
+
+/** The end of a sentence that says why a call got no answer. */
+export function whyOver({ ms, signal }: Limit, last: SkeinError | undefined): string {
+  const end = signal?.aborted ? "the call was aborted." : `no leader answered within ${ms} ms.`;
+  return last ? `${end} The last try: ${last.message}` : end;
+}
+
+/** `crypto.randomUUID` is missing on pages that are not secure. */
+export function randomId(): string {
+  let id = "";
+  for (const word of crypto.getRandomValues(new Uint32Array(4)))
+    id += word.toString(16).padStart(8, "0");
+  return id;
+}

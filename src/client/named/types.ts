@@ -1,0 +1,120 @@
+// What a program gives and gets when it enqueues jobs by name, in `skein/producer` and in the SDK alike.
+
+import type { JobState, Overlap } from "../../protocol/model.ts";
+import type { TaskPolicy } from "../../protocol/policy/policy.ts";
+import type { Cores, Duration } from "../../protocol/policy/units.ts";
+import type { JobView } from "../../protocol/views.ts";
+
+/** What ends one call about a named job. Neither ends the job. */
+export interface NamedCallOptions {
+  /** How long the call keeps trying to get an answer. Defaults to "5s". */
+  readonly callTimeout?: Duration | undefined;
+  /** Aborts the call. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The settings of a named job. They go before those of its task's definition. */
+export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang"> {
+  /**
+   * Your id for the job, which means "once": while a job of this task has it, a repeat returns that job.
+   * It is random by default.
+   */
+  readonly id?: string | undefined;
+  /** The job starts no sooner than this. Text needs a zone: "2027-03-01T09:00:00Z". A past time means now. */
+  readonly at?: Date | string | undefined;
+  /** The job waits at least this long. */
+  readonly delay?: Duration | undefined;
+  /** The tenants of a queue take turns. */
+  readonly tenant?: string | undefined;
+  /** Lists can filter by them, and the task finds them in `ctx.labels`. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  /** Your jobs with this name run one at a time. */
+  readonly unique?: string | undefined;
+  /** What happens while an earlier job with the same `unique` name has not ended, as in a submit. */
+  readonly overlap?: Overlap | undefined;
+  /** The `jobId` of each job that must succeed first. With `on: "ended"`, any end of it will do. */
+  readonly after?:
+    | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]
+    | undefined;
+}
+
+/** The options of `enqueue`. */
+export interface EnqueueOptions extends NamedJobOptions, NamedCallOptions {}
+
+/** One of the jobs of `enqueueMany`. */
+export interface JobToEnqueue<Name = string, Input = unknown> extends NamedJobOptions {
+  /** The name of the task. */
+  readonly task: Name;
+  /** Plain JSON. */
+  readonly input?: Input;
+}
+
+/** The answer to an enqueue. */
+export interface Enqueued {
+  /** The id that you gave, or the random one. */
+  readonly id: string;
+  /** The id that Skein has made, as `skein job get` takes it. */
+  readonly jobId: string;
+  /** It is false if a job had this id already. That can also be an earlier try of this very call. */
+  readonly created: boolean;
+  readonly state: JobState;
+}
+
+/** The options of a named job's `result`. */
+export interface NamedResultOptions extends NamedCallOptions {
+  /** How long to wait for the job's end. By default there is no limit. */
+  readonly timeout?: Duration | undefined;
+}
+
+/** The job of a task that has a caller's id. Making this handle sends nothing. */
+export interface NamedJob<Output = unknown> {
+  /** The name of the task. */
+  readonly task: string;
+  /** The caller's id. */
+  readonly id: string;
+  /** Returns the job's state and progress. @throws SkeinError `not_found` */
+  view(options?: NamedCallOptions): Promise<JobView>;
+  /** Waits until the job ends. @throws SkeinError `task_failed`, whose cause is the task's error; `wait_expired` */
+  result(options?: NamedResultOptions): Promise<Output>;
+  /** Cancels the job, unless it has ended. */
+  cancel(options?: NamedCallOptions): Promise<JobView>;
+  /** Runs a job that did not succeed again, as a new job that takes over the id and the finished steps. */
+  retry(
+    options?: NamedCallOptions & { readonly fromStart?: boolean | undefined },
+  ): Promise<JobView>;
+  /** Moves a job that waits to another time or priority. @throws SkeinError `conflict` */
+  change(
+    change: Pick<NamedJobOptions, "at" | "priority">,
+    options?: NamedCallOptions,
+  ): Promise<JobView>;
+  /**
+   * Gives the job an event for `ctx.waitFor`. With "duplicate" it has an event of this name already, perhaps
+   * from an earlier try of this call. With "late" it will never read it.
+   */
+  send(
+    name: string,
+    value?: unknown,
+    options?: NamedCallOptions,
+  ): Promise<"accepted" | "duplicate" | "late">;
+  /** Cancels and removes the job, which frees its id. Returns false if there was no such job. */
+  delete(options?: NamedCallOptions): Promise<boolean>;
+}
+
+/** A result as plain JSON. A Map or a Set becomes an array, and a bigint or bytes become text. */
+export type PlainResult<T> = unknown extends T
+  ? T
+  : T extends bigint | ArrayBuffer | ArrayBufferView
+    ? string
+    : T extends ReadonlyMap<infer Key, infer Value>
+      ? [PlainResult<Key>, PlainResult<Value>][]
+      : T extends ReadonlySet<infer Item>
+        ? PlainResult<Item>[]
+        : T extends readonly (infer Item)[]
+          ? "0" extends keyof T
+            ? { [Key in keyof T]: PlainResult<T[Key]> }
+            : PlainResult<Item>[]
+          : T extends (...values: never) => unknown
+            ? undefined
+            : T extends object
+              ? { [Key in keyof T]: PlainResult<T[Key]> }
+              : T;

@@ -1,0 +1,96 @@
+// Sends one try of a request with `fetch`, and chooses the address for the next.
+//
+// - A standby names the leader. The next try goes there if it is one of the given addresses, or if both are on
+//   this machine. Any other could be out of reach behind a proxy, and without a pin nothing would prove whose it is.
+// - Any other failure that another master may not have moves on to the next address.
+// - An address that is silent is left after a while, which grows with each silence in a row. So a machine that
+//   is off does not use up a call's time, and a slow master still gets to answer.
+// - No redirect is followed.
+
+import { atLimit, type NamedRequest, type Send } from "../client/named/tries.ts";
+import { fromProblem, SkeinError, type ErrorCode } from "../protocol/errors.ts";
+import { isPlainLoopback, type Place } from "./place.ts";
+
+const silenceMs = 1_500;
+/** Frameworks such as Next.js would otherwise keep the answer to a read. */
+const always = { redirect: "manual", cache: "no-store" } as const;
+const elsewhere: readonly ErrorCode[] = ["not_leading", "unreachable", "stalled"];
+
+export function sendByFetch({ origins, token }: Place): Send {
+  let turn = 0;
+  /** A leader on this machine that a standby has named. */
+  let learned: string | undefined;
+  let silences = 0;
+  const current = () => learned ?? origins[turn % origins.length] ?? "";
+  return async (request, signal) => {
+    const origin = current();
+    const over = new AbortController();
+    const ms = (request.waitMs ?? 0) + silenceMs * 2 ** Math.min(silences, 5);
+    const forget = atLimit({ ms, signal }, () => over.abort());
+    try {
+      const answer = await exchange(origin, token, request, over.signal);
+      silences = 0;
+      return answer;
+    } catch (thrown) {
+      // A caller may abort a wait for a result, which says nothing about the master.
+      if (signal.aborted && request.waitMs) throw thrown;
+      if (over.signal.aborted && !signal.aborted) silences++;
+      const error =
+        thrown instanceof SkeinError ? thrown : unreachable(origin, thrown, over.signal);
+      const isForeign = origin === learned && error.code === "unauthorized";
+      // Of several calls that fail at one address, only the first moves on.
+      if (origin === current() && (isForeign || elsewhere.includes(error.code))) {
+        const { leader = "" } = error.details;
+        const isGiven = leader !== origin && origins.includes(leader);
+        turn = isGiven ? origins.indexOf(leader) : turn + 1;
+        learned = !isGiven && [origin, leader].every(isPlainLoopback) ? leader : undefined;
+      }
+      throw isForeign ? unreachable(origin, error, over.signal) : error;
+    } finally {
+      forget();
+    }
+  };
+}
+
+async function exchange(origin: string, token: string, request: NamedRequest, signal: AbortSignal) {
+  const { method, path, body = null, key } = request;
+  const headers: Record<string, string> = { authorization: `Bearer ${token}` };
+  if (body !== null) headers["content-type"] = "application/json";
+  if (key !== undefined) headers["idempotency-key"] = key;
+  const response = await fetch(origin + path, { method, headers, body, signal, ...always });
+  const text = await response.text();
+  const { ok, status } = response;
+  const isJson = /json/.test(response.headers.get("content-type") ?? "");
+  const json = isJson ? JSON.parse(text) : undefined;
+  if (ok && isJson) return json;
+  const retryAfter = Number(response.headers.get("retry-after")) || undefined;
+  if (String(json?.type).startsWith("urn:skein:")) {
+    throw fromProblem({ ...json, hint: hints[json.code] ?? json.hint }, retryAfter);
+  }
+  // This came from a proxy, or from another program on that port.
+  const detail = `${origin} answered with status ${status}, and not as a master does.`;
+  const code = status === 413 ? "too_large" : status === 429 ? "overloaded" : "unreachable";
+  throw fromProblem(
+    { code, detail, hint: "Check SKEIN_URL, and the proxy if there is one." },
+    retryAfter,
+  );
+}
+
+/** The usual advice for these errors is meant for the command line. */
+const hints: Readonly<Record<string, string>> = {
+  not_leading:
+    "Name every master in SKEIN_URL, or let the proxy send to the one whose /leaderz answers 200.",
+  wrong_host: "If a proxy passes this name on, start the master with --allow-host NAME.",
+  unauthorized: "Set SKEIN_TOKEN to a token from `skein token create NAME --role producer`.",
+};
+
+function unreachable(origin: string, cause: unknown, over: AbortSignal): SkeinError {
+  // Node's fetch hides what happened in `cause`.
+  const inner = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause;
+  const said = inner instanceof Error ? inner.message || inner.name : String(inner);
+  const hint = /certificate/i.test(said)
+    ? "fetch needs a certificate for this name that it trusts. Start the master with --cert, or use a proxy that ends TLS. For an authority of your own, set NODE_EXTRA_CA_CERTS."
+    : "Check SKEIN_URL, and that a master runs there.";
+  const why = over.aborted ? "it is silent" : said;
+  return new SkeinError("unreachable", `${origin} does not answer: ${why}.`, { cause, hint });
+}

@@ -1,0 +1,24 @@
+/**
+ * Enqueues the jobs of an app by name, from any runtime that has `fetch`. It loads none of the app's code.
+ *
+ * @example
+ * import { createProducer } from "skein/producer";
+ * import type * as app from "./jobs.ts";
+ *
+ * const jobs = createProducer<typeof app>(); // reads SKEIN_URL and SKEIN_TOKEN
+ * await jobs.enqueue("order", { id: 7 }, { id: "7" });
+ * await jobs.job("order", "7").send("paid", { cents: 1200 });
+ */
+export { createProducer } from "./producer.ts";
+export type { Producer, ProducerOptions } from "./producer.ts";
+export type {
+  Enqueued,
+  EnqueueOptions,
+  JobToEnqueue,
+  NamedCallOptions,
+  NamedJob,
+  NamedJobOptions,
+  NamedResultOptions,
+} from "../client/named/types.ts";
+export { SkeinError } from "../protocol/errors.ts";
+export type { JobView } from "../protocol/views.ts";

@@ -1,0 +1,74 @@
+// Finds the addresses and the token of a producer, and refuses those with which `fetch` would expose the token.
+
+import { parseToken, passUrlName } from "../protocol/access/token.ts";
+import { SkeinError } from "../protocol/errors.ts";
+
+export interface Place {
+  readonly origins: readonly string[];
+  readonly token: string;
+}
+
+const create = "`skein token create NAME --role producer`";
+
+/** @throws SkeinError `invalid`. Its message repeats no setting, because a token may be in the wrong one. */
+export function findPlace(given: { url?: string | undefined; token?: string | undefined }): Place {
+  const urls = given.url || variable("SKEIN_URL") || "";
+  const token = (given.token || variable("SKEIN_TOKEN") || "").trim();
+  const origins = [...new Set(urls.match(/[^\s,]+/g)?.map(originOf))];
+  if (origins.length === 0 || token === "") {
+    const missing = origins.length === 0 ? "address" : "token";
+    const hint = `Set SKEIN_URL and SKEIN_TOKEN, which ${create} prints, or pass the options url and token.`;
+    throw invalid(`The producer has no ${missing}.`, hint);
+  }
+  if (!/^[!-~]+$/.test(token)) throw invalid("The token is damaged.", "Copy it again.");
+  const parts = parseToken(token);
+  // The address of a command's pass is a tunnel of its worker, which checks the pin.
+  const isTunnelled = parts?.pass !== undefined && urls === variable(passUrlName);
+  if (parts?.pin !== undefined && !isTunnelled) {
+    const hint = `Make one without a pin by ${create}. In Node, connect() of "skein" takes any token.`;
+    throw invalid("This token has a pin, which fetch cannot check. The token was not sent.", hint);
+  }
+  const exposed = origins.find((origin) => origin.startsWith("http:") && !isPlainLoopback(origin));
+  if (exposed !== undefined && variable("SKEIN_ALLOW_PLAIN_HTTP") !== "1") {
+    throw invalid(
+      `${exposed} is not a loopback address, and plain HTTP would expose the token. The token was not sent.`,
+      "Use https. If a tunnel of your own protects this connection, set SKEIN_ALLOW_PLAIN_HTTP=1.",
+    );
+  }
+  return { origins, token };
+}
+
+export function variable(name: string): string | undefined {
+  // This layer has no types for Node, and some runtimes have no `process`.
+  const { process, Deno } = globalThis as {
+    process?: { env?: Record<string, string | undefined> };
+    Deno?: { env: { get(name: string): string | undefined } };
+  };
+  try {
+    return process?.env?.[name] ?? Deno?.env.get(name);
+  } catch {
+    // Deno throws without --allow-env. The options may still say all that is needed.
+    return undefined;
+  }
+}
+
+export function isPlainLoopback(origin: string): boolean {
+  return /^http:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?$/.test(origin);
+}
+
+/** As for `connect`, an address without a scheme means https and port 7420. */
+function originOf(address: string): string {
+  const port = /:\d+$/.test(address) ? "" : ":7420";
+  const text = address.includes("://") ? address : `https://${address}${port}`;
+  // A token is a valid host name, so it would otherwise be sent to a name server.
+  const url = URL.canParse(text) && !text.includes("skn_") ? new URL(text) : undefined;
+  if (url && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url.origin;
+  throw invalid(
+    "The producer's address is not valid.",
+    "Write SKEIN_URL as https://HOST:PORT, without a path or a password, and with commas between several.",
+  );
+}
+
+function invalid(message: string, hint: string): SkeinError {
+  return new SkeinError("invalid", message, { hint });
+}

@@ -1,0 +1,115 @@
+// Makes a producer, which decides at each call which way leads to the cluster.
+//
+// A module that makes a producer is also loaded by builds, which have no variables, and by slots, whose
+// attempts each have a pass of their own. So nothing is read or remembered before a call.
+
+import { NamedJobs } from "../client/named/named-jobs.ts";
+import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
+import type { NamedCallOptions, NamedJob } from "../client/named/types.ts";
+import type { Duration } from "../protocol/data/duration.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import type { InputAnd, InputOf, JobOf, ResultOf, TaskName } from "./app-types.ts";
+import { sendByFetch } from "./fetch-send.ts";
+import { findPlace, variable } from "./place.ts";
+
+/** The options of `createProducer`. */
+export interface ProducerOptions {
+  /** The address of a proxy, or those of all masters, with commas between them. Defaults to `$SKEIN_URL`. */
+  readonly url?: string | undefined;
+  /** A token from `skein token create NAME --role producer`. Defaults to `$SKEIN_TOKEN`. */
+  readonly token?: string | undefined;
+  /** How long each call keeps trying to get an answer. Defaults to "5s". It never ends a job. */
+  readonly callTimeout?: Duration | undefined;
+  /** Sends through what `connect()` has returned, which takes any token. `url` and `token` are then unused. */
+  readonly skein?: Connection | undefined;
+}
+
+interface Connection {
+  enqueue(task: string, input: unknown, options: EnqueueOptions): Promise<Enqueued>;
+  enqueueMany(jobs: Iterable<JobToEnqueue>, options: NamedCallOptions): Promise<Enqueued[]>;
+  job(task: string, id: string): NamedJob;
+}
+
+/** Enqueues and manages the jobs of an app. `App` is the type of the module that exports its tasks. */
+export interface Producer<App = unknown> {
+  /**
+   * Enqueues one job, and resolves when the cluster has stored it durably. The input is plain JSON. Calls that
+   * are made at the same time share a request.
+   *
+   * @throws SkeinError `outcome_unknown` if no answer came in time, with the id to send again in
+   * `details.id`; `unknown_task`, `bad_input`, `invalid`, `queue_full` …
+   */
+  enqueue<Name extends TaskName<App>>(
+    task: Name,
+    ...rest: InputAnd<InputOf<App, Name>, EnqueueOptions>
+  ): Promise<Enqueued>;
+  /**
+   * Enqueues any number of jobs, of any tasks. `callTimeout` holds for each request of up to 1,000 jobs.
+   *
+   * @throws SkeinError if any job may not be enqueued. `details.failed` lists those, and the others are enqueued.
+   */
+  enqueueMany(jobs: Iterable<JobOf<App>>, options?: NamedCallOptions): Promise<Enqueued[]>;
+  /** Returns a handle for the job of this task that has the caller's id. */
+  job<Name extends TaskName<App>>(task: Name, id: string): NamedJob<ResultOf<App, Name>>;
+}
+
+/**
+ * Makes a producer, which does nothing until its first call, and needs no closing. Inside a task it uses the
+ * pass of the attempt, and its jobs are not that task's children.
+ *
+ * @example
+ * const jobs = createProducer<typeof app>({ callTimeout: "2s" });
+ * const { id } = await jobs.enqueue("resize", { photo: 7 }, { delay: "5m" });
+ * const { width } = await jobs.job("resize", id).result();
+ */
+export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
+  let own: NamedJobs | undefined;
+  const use = async <T>(act: (jobs: Connection) => Promise<T>): Promise<T> => {
+    const found = options.skein ?? own ?? ofAttempt(options);
+    if (found instanceof Promise) return act(await found);
+    return act(found ?? (own = new NamedJobs(sendByFetch(findPlace(options)))));
+  };
+  const timed = <Given extends NamedCallOptions>(given: Given | undefined) =>
+    Object.assign({}, given, { callTimeout: given?.callTimeout ?? options.callTimeout });
+  const producer: Producer = {
+    enqueue: (task, input, given) => use((jobs) => jobs.enqueue(task, input, timed(given))),
+    enqueueMany: (all, given) => use((jobs) => jobs.enqueueMany(all, timed(given))),
+    job: (task, id) => {
+      const on = <T>(act: (job: NamedJob) => Promise<T>) => use((jobs) => act(jobs.job(task, id)));
+      return {
+        task,
+        id,
+        view: (given) => on((job) => job.view(timed(given))),
+        result: (given) => on((job) => job.result(timed(given))),
+        cancel: (given) => on((job) => job.cancel(timed(given))),
+        retry: (given) => on((job) => job.retry(timed(given))),
+        change: (change, given) => on((job) => job.change(change, timed(given))),
+        send: (name, value, given) => on((job) => job.send(name, value, timed(given))),
+        delete: (given) => on((job) => job.delete(timed(given))),
+      };
+    },
+  };
+  // Types do not cross the wire, so trust the app's definitions.
+  return producer as unknown as Producer<App>;
+}
+
+interface Slot {
+  readonly loading: boolean;
+  /** Slots have this from 0.7.0 on. */
+  readonly aliases?: true;
+  readonly connect: (options: object) => Promise<Connection>;
+}
+
+/** Inside a task or a service, returns its `ctx.skein`, unless the options name another cluster. */
+function ofAttempt({ url }: ProducerOptions): Promise<Connection> | undefined {
+  const slot: Slot | undefined = Reflect.get(globalThis, Symbol.for("skein.slot"));
+  if (!slot || (url && url !== variable("SKEIN_URL"))) return undefined;
+  if (slot.loading) {
+    const message = "A producer was called while a task's module was loaded on a worker.";
+    throw new SkeinError("inside_task", message, { hint: "Call it in a task's run instead." });
+  }
+  if (slot.aliases) return slot.connect({});
+  throw new SkeinError("not_yet", "This worker is too old for a producer inside a task.", {
+    hint: "Upgrade it to Skein 0.7.0 or later.",
+  });
+}
