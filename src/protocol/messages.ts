@@ -283,6 +283,8 @@ export interface StartRange extends AttemptRange {
   readonly round?: Round;
   /** Set if the tasks have died with a shared slot. They share only with other such tasks, this many in a slot. */
   readonly suspectPerSlot?: number;
+  /** The failures that count against `attemptsMax` so far. Absent for a first attempt, and from older masters. */
+  readonly failures?: number;
 }
 
 /** One common start of a gang. All members get the same. */

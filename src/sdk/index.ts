@@ -71,6 +71,7 @@ export type { Cores, Duration, Size } from "../protocol/policy/units.ts";
 export type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "./standard-schema.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export type { ErrorCode, ErrorDetails } from "../protocol/errors.ts";
+export type { RetryAfterOptions, RetryTime } from "../protocol/data/retry-after.ts";
 export type { StoredPayload, TaskError } from "../protocol/model.ts";
 export type { AsOf, At, PastView } from "../client/index.ts";
 export type { IncidentView, ReportView } from "../client/index.ts";

@@ -4,6 +4,7 @@ import type { PutSource, SourceOptions } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../lib/log.ts";
 import type { Added } from "../protocol/added.ts";
+import type { RetryAfterOptions, RetryTime } from "../protocol/data/retry-after.ts";
 import type { Saved } from "./data/saves.ts";
 import type { Skein } from "./skein.ts";
 
@@ -83,6 +84,20 @@ interface TaskCalls {
   readonly checkpoint: (step: number, value: unknown) => Promise<void>;
   /** Returns this task's last checkpoint, or undefined. In a gang, it is the newest step that all ranks have. */
   readonly lastCheckpoint: <Value = unknown>() => Promise<Saved<Value> | undefined>;
+  /**
+   * Whether an error would fail the task for good. `attempt` does not tell, because it also counts attempts that
+   * were not failures.
+   */
+  readonly isLastAttempt: boolean;
+  /**
+   * Returns an error to throw. The task then runs again after the given time, at most a day later, and holds no
+   * process meanwhile. Its first 100 such retries use no attempt. If the time is missing or cannot be read, the
+   * task waits for its usual backoff.
+   *
+   * @example
+   * if (response.status === 429) throw ctx.retryAfter(response.headers.get("retry-after"), { pauseKey: true });
+   */
+  readonly retryAfter: (when: RetryTime, options?: RetryAfterOptions) => Error;
   /** The older name of `checkpoint`. */
   readonly save: TaskCalls["checkpoint"];
   /** The older name of `lastCheckpoint`. */

@@ -10,6 +10,7 @@ import { openSource, refOf } from "../files/source.ts";
 import { StoredFile } from "../files/stored-file.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
+import { RetryAfter } from "../protocol/data/retry-after.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { eitherName } from "../protocol/policy/older-names.ts";
@@ -48,6 +49,8 @@ export function fakeTaskContext<Setup = undefined>(
     signal: new AbortController().signal,
     log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
     progress: ignore,
+    isLastAttempt: false,
+    retryAfter: (when, options) => new RetryAfter(when, options, Date.now()),
     gang: new SlotGang(),
     kept: async () => undefined,
     put: async (from, options) => {

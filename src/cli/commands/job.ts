@@ -31,7 +31,7 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { fieldList, homePath, state } from "../text/render.ts";
+import { fieldList, homePath, state, type PageField } from "../text/render.ts";
 import {
   askingSteps,
   heldText,
@@ -43,6 +43,7 @@ import {
 } from "../text/job-text.ts";
 import type { Step } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
+import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
 
 const waitMsMax = 25_000;
 
@@ -76,7 +77,7 @@ function defineGet(get: Command, cli: Cli): void {
   ).action(async (id: string, options: GetOptions) => {
     const job = await getJob(id, options, cli);
     if (options.json) cli.json(job);
-    else cli.print(jobPage(job, cli));
+    else cli.print(jobPage(job, await failureFields(job, options, cli), cli));
     if (options.wait === undefined) return;
     if (!hasEnded(job)) {
       cli.exitCode = exitCodes.timeout;
@@ -107,7 +108,18 @@ async function getJob(id: string, options: GetOptions, cli: Cli): Promise<JobVie
   return job;
 }
 
-function jobPage(job: JobView, cli: Cli): string {
+/** A job of one task has that task's error. For a larger job, `skein why` groups the errors. */
+async function failureFields(job: JobView, options: GetOptions, cli: Cli): Promise<PageField[]> {
+  if (job.state !== "failed" || job.tasks !== 1) return [];
+  const task = await (await cli.reader(options)).task(job.id, 0, { signal: cli.io.signal });
+  const { error, reason } = failureOf(task);
+  return [
+    ["error", error && cli.out.red(describeTaskError(error, reason))],
+    ["fields", fieldsText(error)],
+  ];
+}
+
+function jobPage(job: JobView, failure: readonly PageField[], cli: Cli): string {
   const style = cli.out;
   const now = cli.now();
   const lost = job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost with their worker` : "";
@@ -120,6 +132,7 @@ function jobPage(job: JobView, cli: Cli): string {
       ["job", job.id],
       ["caller's id", job.callerId === job.id ? undefined : job.callerId],
       ["state", `${state(job.state, style)}${job.reason === null ? "" : `: ${job.reason}`}`],
+      ...failure,
       ["task", `${job.task} (${job.kind})`],
       ["command", job.argv && commandLine(job.argv), "verbatim"],
       ["env", job.env?.join(", ")],

@@ -24,7 +24,7 @@ import { plainParsed } from "../../protocol/data/decode.ts";
 import { oneTask } from "../invocation/pick-task.ts";
 import { failureAdvice } from "../submit/unsent-files.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
-import { describeTaskError, failureOf } from "../text/task-error.ts";
+import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
 import { answerSteps, hasEnded, shownState } from "../text/job-text.ts";
 import type { Step } from "../text/wrap.ts";
 
@@ -192,6 +192,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
       ["input", typed ?? value(task.input, cli), "verbatim"],
       ["result", value(task.result, cli), "verbatim"],
       ["error", error && style.red(describeTaskError(error, failure.reason))],
+      ["fields", fieldsText(error)],
       ["stack", error?.stack?.replace(/^.*\n\s+(?=at )/, ""), "verbatim"],
       ["output", error?.tail?.trimEnd(), "verbatim"],
     ],

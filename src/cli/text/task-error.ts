@@ -33,6 +33,13 @@ export function describeTaskError(raw: TaskError | undefined, reason: string | n
   return error.exitCode === undefined ? error.message : `exit code ${error.exitCode}`;
 }
 
+/** The error's own fields: `code="E_LIMIT" status=429`. */
+export function fieldsText(error: TaskError | undefined): string | undefined {
+  const fields = Object.entries(error?.fields ?? {});
+  const text = fields.map(([name, value]) => `${name}=${JSON.stringify(value)}`).join(" ");
+  return text === "" ? undefined : visibleView(text);
+}
+
 /** Whether the command ended on its own, as opposed to being timed out, cancelled or lost. */
 export function isOwnExit(reason: string | null): boolean {
   return reason === "exit" || reason === "crashed";

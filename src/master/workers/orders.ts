@@ -1,6 +1,7 @@
 // Turns `start` effects into messages for a worker. Every message describes the jobs that it names, so neither
 // side depends on what the other remembers.
 
+import { attemptOf } from "../../core/columns.ts";
 import { suspectPerSlot } from "../../core/jobs/suspects.ts";
 import { workLevel } from "../../core/masters/feature-level.ts";
 import { inputsOf, partOf } from "../../core/parts.ts";
@@ -104,6 +105,7 @@ function runMessages(
       const suspect = suspectPerSlot(job, first);
       const results = recent && upstreamResults(state, job, inputs, recent);
       let extras = suspect === undefined ? common : { ...common, suspectPerSlot: suspect };
+      if (attempt > 1) extras = { failures: failuresOf(job, first), ...extras };
       if (results) extras = { results, ...extras };
       const record = [
         kind,
@@ -209,7 +211,7 @@ function hostsOf({ services }: State, { spec }: Job): Pick<JobKind, "hosts"> {
   return hosts.length > 0 ? { hosts: hosts.slice(0, hostsMax) } : {};
 }
 
-/** Splits a start at part boundaries and around suspects, and attaches the inputs to each piece. */
+/** Splits a start at part boundaries and between tasks that differ, and attaches the inputs to each piece. */
 function piecesOf(job: Job, start: AssignedRange) {
   const pieces: { first: number; count: number; inputs: Uint8Array }[] = [];
   const over = start.first + start.count;
@@ -224,11 +226,17 @@ function piecesOf(job: Job, start: AssignedRange) {
   return pieces;
 }
 
-/** The first task before `over` that needs another size of slot than `first` does, or else `over`. */
+/** The first task before `over` that differs from `first` in its size of slot or its failures, or else `over`. */
 function endOfAlike(job: Job, first: number, over: number): number {
-  if (!job.suspects) return over;
+  if (!job.suspects && attemptOf(job.tasks, first) <= 1) return over;
+  const failures = failuresOf(job, first);
   const size = suspectPerSlot(job, first);
   let end = first + 1;
-  while (end < over && suspectPerSlot(job, end) === size) end++;
+  while (end < over && suspectPerSlot(job, end) === size && failuresOf(job, end) === failures)
+    end++;
   return end;
+}
+
+function failuresOf({ tasks }: Job, task: number): number {
+  return tasks.run?.failures[task] ?? 0;
 }

@@ -162,7 +162,7 @@ export function taskFailed(
   const { error, attempt, reason, state } = outcome;
   const { ranAs = { job, task: outcome.task } } = outcome;
   const place = `${ranAs.job}/${ranAs.task}`;
-  const cause = errorOf(error);
+  const cause = Object.assign(errorOf(error), error.fields && { fields: error.fields });
   const others = failures > 1 ? `${failures} of ${tasks} tasks did not succeed; the first: ` : "";
   const said = reason === "error" || reason === "final_error" ? "" : ` (${reason})`;
   const message =

@@ -167,7 +167,7 @@ export interface AssignedAttempt extends SlotAttempt {
 }
 
 export function assigned(
-  { job: owner, attempt, fence, round, suspectPerSlot }: Assignment,
+  { job: owner, attempt, fence, round, suspectPerSlot, failures }: Assignment,
   task: number,
   input: Uint8Array,
   weight: number,
@@ -179,6 +179,7 @@ export function assigned(
     fence,
     input,
     round,
+    failures,
     owner,
     weight,
     suspectPerSlot,
@@ -195,6 +196,7 @@ export interface Assignment {
   readonly fence: number;
   readonly round?: Round | undefined;
   readonly suspectPerSlot?: number | undefined;
+  readonly failures?: number | undefined;
 }
 
 export interface AttemptKey {

@@ -43,13 +43,14 @@ export class OrderQueue {
     for (let i = 0; i <= range.count; i++) {
       if (i < range.count && isNew(range.first + i)) continue;
       if (i > from) {
-        const { attempt, fence, inputs, round, suspectPerSlot, first: base } = range;
+        const { attempt, fence, inputs, round, suspectPerSlot, failures, first: base } = range;
         const order = {
           job,
           attempt,
           fence,
           round,
           suspectPerSlot,
+          failures,
           inputs,
           offsets,
           base,
@@ -69,9 +70,20 @@ export class OrderQueue {
   /** Puts attempts that a slot dropped back at the front, in their original order. */
   pushFront(attempts: readonly AssignedAttempt[]): void {
     for (const dropped of attempts.toReversed()) {
-      const { owner: job, task: base, attempt, fence, round, input: inputs } = dropped;
+      const { owner: job, task: base, attempt, fence, round, failures, input: inputs } = dropped;
       const offsets = Uint32Array.of(0, inputs.length + 1);
-      this.#putFirst({ job, attempt, fence, round, inputs, offsets, base, next: 0, end: 1 });
+      this.#putFirst({
+        job,
+        attempt,
+        fence,
+        round,
+        failures,
+        inputs,
+        offsets,
+        base,
+        next: 0,
+        end: 1,
+      });
       this.#count(job, 1);
     }
   }

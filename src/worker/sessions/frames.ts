@@ -174,7 +174,11 @@ const round = fields({
   workers: maybe(listOf(isCount)),
 });
 const isPositive: Check = (value) => isCount(value) && value > 0;
-const rangeExtras = { round: maybe(round), suspectPerSlot: maybe(isPositive) };
+const rangeExtras = {
+  round: maybe(round),
+  suspectPerSlot: maybe(isPositive),
+  failures: maybe(isCount),
+};
 const startRange = fields({
   ...rangeChecks,
   fence: isCount,

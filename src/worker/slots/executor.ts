@@ -26,6 +26,8 @@ export interface SlotAttempt {
   readonly input: Uint8Array;
   /** Set for a member of a gang. Its slot has no other attempt. */
   readonly round?: Round | undefined;
+  /** As in `StartRange`. */
+  readonly failures?: number | undefined;
 }
 
 /** A value is JSON, or a stored payload if `storedBit` is set. */

@@ -20,6 +20,8 @@ export interface RunnerAttempt {
   readonly attempt: number;
   readonly fence: number;
   readonly input: string;
+  /** The task's failures that count against `retry.attempts`. */
+  failures: number;
   /** Only a command has its pass from the start. */
   readonly pass?: AttemptPass | undefined;
   /** When the task's own code began, by performance.now(). */
@@ -68,6 +70,7 @@ export function attemptsIn(message: SlotGive, told: SlotJob | undefined): Runner
         attempt: message.attempts[i] ?? 0,
         fence: message.fences[i] ?? 0,
         input: lines[i] ?? "",
+        failures: message.failures?.[i] ?? 0,
         pass: message.passes?.[i],
         startedAt: 0,
         abort: undefined,
@@ -93,6 +96,11 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
   });
   if (attempt.abort || !host.isRunning(attempt)) skein.end(attempt.abort?.reason);
   return (attempt.skein = skein);
+}
+
+/** Whether an error of this attempt would be the task's last. */
+export function isLastAttempt({ failures, job }: RunnerAttempt): boolean {
+  return failures + 1 >= (job.attemptsMax ?? Infinity);
 }
 
 export function abortRunning(attempt: RunnerAttempt, message: SlotAbort, files: SlotFiles): void {

@@ -4,9 +4,20 @@
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import type { StoredFile } from "../../../files/stored-file.ts";
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
+import {
+  RetryAfter,
+  type RetryAfterOptions,
+  type RetryTime,
+} from "../../../protocol/data/retry-after.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { SlotGang } from "../gang/gang.ts";
-import { abortError, type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
+import {
+  abortError,
+  type AttemptHost,
+  isLastAttempt,
+  type RunnerAttempt,
+  skeinOf,
+} from "./slot-attempt.ts";
 import type { AttemptFiles } from "./slot-files.ts";
 import type { SlotJob } from "../shared/wire.ts";
 import type { TaskDefinition } from "./slot-module.ts";
@@ -85,6 +96,14 @@ export class SlotTaskContext {
 
   get skein(): SlotSkein["skein"] {
     return skeinOf(this.#runner, this.#attempt).skein;
+  }
+
+  get isLastAttempt(): boolean {
+    return isLastAttempt(this.#attempt);
+  }
+
+  retryAfter(when: RetryTime, options?: RetryAfterOptions): Error {
+    return new RetryAfter(when, options, Date.now());
   }
 
   /** Reports progress from 0 to 100 and resets the idle timeout. */

@@ -3,8 +3,10 @@
 
 import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
+import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
+import { errorFields } from "../shared/error-fields.ts";
 import { phase } from "../shared/rows.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {
@@ -189,9 +191,10 @@ export interface Failure {
 }
 
 export function failureOf(thrown: unknown, { finalErrors }: SlotJob): Failure {
-  const { code } = isFinalError(thrown, finalErrors) ? endReasons.finalError : endReasons.error;
+  const usual = isFinalError(thrown, finalErrors) ? endReasons.finalError : endReasons.error;
+  const { code } = isRetryAfter(thrown) ? endReasons.retryLater : usual;
   const hint = hintForTask(thrown);
-  return { code, error: { ...(hint && { hint }), ...toTaskError(thrown) } };
+  return { code, error: { ...(hint && { hint }), ...toTaskError(thrown), ...errorFields(thrown) } };
 }
 
 export function loadFailureOf(thrown: unknown): Failure {

@@ -27,10 +27,16 @@ export function giveMessage(
     attempts: sent.map(({ given }) => given.attempt),
     fences: sent.map(({ given }) => given.fence),
     inputs: inputsOf(sent),
+    ...(sent.some(({ given }) => given.attempt > 1) && { failures: sent.map(failuresOf) }),
     ...(job.code.kind === "function" && { jobs: JSON.stringify(jobsAmong(sent)) }),
     ...(passes && job.passes && { passes: sent.map((entry) => passOf(entry, passes)) }),
     ...(round && { round: { ...round, amounts: job.needs.amounts, attemptsMax: job.attemptsMax } }),
   };
+}
+
+/** An older master does not say. Then every earlier attempt is taken for a failure. */
+function failuresOf({ given }: SentAttempt): number {
+  return given.failures ?? given.attempt - 1;
 }
 
 function inputsOf(sent: readonly SentAttempt[]): Uint8Array {
@@ -66,7 +72,7 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
     const { id, task, labels, finalErrors, traceparent = null } = job;
     const from = at;
     while (sent[at]?.job.id === id) at++;
-    jobs.push([at - from, id, task, labels, finalErrors, traceparent]);
+    jobs.push([at - from, id, task, labels, finalErrors, traceparent, job.attemptsMax]);
   }
   return jobs;
 }

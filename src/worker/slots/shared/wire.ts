@@ -24,6 +24,8 @@ export interface SlotJob {
   readonly code: SlotCode;
   readonly labels: Labels;
   readonly finalErrors: readonly string[];
+  /** A worker that has kept running through an upgrade does not send it. */
+  readonly attemptsMax?: number | undefined;
   readonly worker: string;
   /** W3C trace context of the job's submit, if it had one. */
   readonly traceparent?: string | undefined;
@@ -38,6 +40,8 @@ export interface SlotGive {
   readonly tasks: readonly number[];
   readonly attempts: readonly number[];
   readonly fences: readonly number[];
+  /** The counted failures of each task so far. Absent if all are first attempts. */
+  readonly failures?: readonly number[];
   /** The JSON of the `GivenJob`s that the attempts belong to, in order. All have the code of the last `job`. */
   readonly jobs?: string;
   /** Only commands get their passes this way, one for each attempt. */
@@ -56,6 +60,7 @@ export type GivenJob = readonly [
   labels: Labels,
   finalErrors: readonly string[],
   traceparent: string | null,
+  attemptsMax?: number,
 ];
 
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
@@ -64,7 +69,9 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
   const { code, worker } = last;
   const all: [SlotJob, number][] = [];
   // The worker wrote this text.
-  for (const [count, id, name, labels, finalErrors, trace] of JSON.parse(jobs) as GivenJob[]) {
+  for (const [count, id, name, labels, finalErrors, trace, attemptsMax] of JSON.parse(
+    jobs,
+  ) as GivenJob[]) {
     const traceparent = trace ?? undefined;
     const job = {
       kind: "job",
@@ -73,6 +80,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       code,
       labels,
       finalErrors,
+      attemptsMax,
       worker,
       traceparent,
     } as const;

@@ -1,0 +1,44 @@
+// Picks the own fields of a thrown error that are worth keeping, such as `code` and `status`. Nested objects are
+// dropped, because those of HTTP clients hold credentials.
+
+import { limits } from "../../../protocol/limits.ts";
+import type { TaskError } from "../../../protocol/model.ts";
+
+/** These have their own places in a `TaskError`, or in its end reason. */
+const elsewhere: ReadonlySet<string> = new Set([
+  "name",
+  "message",
+  "stack",
+  "cause",
+  "hint",
+  "final",
+]);
+/** Every viewer of the cluster can read an error. */
+const secretName = /passw|secret|token|authorization|cookie|credential|(?:api|private).?key/i;
+/** The fields leave most of `errorBytesMax` to the message and the stack, which are cut to fit. */
+const bytesMax = 2_048;
+
+export function errorFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> {
+  if (typeof thrown !== "object" || thrown === null || !("message" in thrown)) return {};
+  const kept: [string, string | number | boolean][] = [];
+  let bytes = 0;
+  let cut = false;
+  for (const name of Object.keys(thrown)) {
+    // A getter is not called, because it may throw.
+    const value: unknown = Object.getOwnPropertyDescriptor(thrown, name)?.value;
+    if (elsewhere.has(name) || !isPlain(value)) continue;
+    if (typeof value === "string" && secretName.test(name)) continue;
+    const isShort = String(value).length <= limits.errorFieldCharsMax;
+    const size = isShort ? Buffer.byteLength(JSON.stringify([name, value])) : Infinity;
+    if (kept.length === limits.errorFieldsMax || bytes + size > bytesMax) cut = true;
+    else {
+      kept.push([name, value]);
+      bytes += size;
+    }
+  }
+  return { ...(kept.length > 0 && { fields: Object.fromEntries(kept) }), ...(cut && { cut }) };
+}
+
+function isPlain(value: unknown): value is string | number | boolean {
+  return typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
+}
