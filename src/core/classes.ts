@@ -7,11 +7,12 @@
 import type { WorkerNumber } from "../protocol/ids.ts";
 import { drillQueue, taskState, type Needs } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
-import { insertJob, makeLine, removeJob } from "./job-line.ts";
+import { byAge, insertJob, jobsIn, makeLine, removeJob } from "./job-line.ts";
 import { isCrowded } from "./flows/crowds.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
 import { sharingOf } from "./sharing.ts";
 import type { Amount, Job, JobSettings, State, TaskClass } from "./state.ts";
+import { dropTicket, extendTicket, noteServed, takeTicket } from "./tenants.ts";
 
 /** Compares strings by code unit, so the order is the same on every machine and in every locale. */
 export function byText(a: string, b: string): number {
@@ -96,25 +97,46 @@ function dropClass(state: State, own: TaskClass): void {
   if (others?.size === 0) state.classesOf.delete(queue);
 }
 
-/** Updates the job's class after the number of its ready tasks changed by `change` to `now`. */
-export function readyChanged(state: State, job: Job, change: number, now: number): void {
+/** Updates the job's class after the number of its ready tasks changed by `change` to `now`. `isBack`: from a worker. */
+export function readyChanged(
+  state: State,
+  job: Job,
+  change: number,
+  now: number,
+  isBack = false,
+): void {
   if (change === 0) return;
   if (change === now) {
     const key = job.parentKey;
     job.apartKey = state.classes.has(key) || isCrowded(state, job) ? key : null;
-  }
+    // A job from a snapshot brings its ticket.
+    if (job.ticket === 0) takeTicket(state, job, now, isBack);
+  } else if (job.ticket > 0 && change > 0 && !isBack) extendTicket(state, job, change);
   changeClass(state, job, change, now);
-  if (now === 0) job.apartKey = null;
+  if (now > 0) return;
+  job.apartKey = null;
+  if (job.ticket > 0) dropTicket(state, job);
+}
+
+/** The same for tasks that were assigned. With tenants, the job's other tasks then wait for their own turn. */
+export function readyAssigned(state: State, job: Job, count: number, now: number): void {
+  if (job.ticket > 0) noteServed(state, job, count);
+  readyChanged(state, job, -count, now);
+  if (job.ticket === 0) return;
+  const own = classOf(state, job);
+  closeJob(state, own, job);
+  job.ticket += count;
+  openJob(state, own, job);
 }
 
 function changeClass(state: State, job: Job, change: number, now: number): void {
   const own = classOf(state, job);
   const before = now - change;
   if (before === 0 && now > 0) {
-    insertJob(own, job.number);
+    insertJob(own, job, byAge);
     openJob(state, own, job);
   } else if (before > 0 && now === 0) {
-    removeJob(own, job.number);
+    removeJob(own, job, byAge);
     closeJob(state, own, job);
   }
   own.ready += change;
@@ -132,10 +154,10 @@ export function setApart(state: State, key: string): void {
   const common = state.classes.get(key.slice(0, key.indexOf("\n")));
   if (!common || state.classes.has(key)) return;
   const { headSince, reserved } = common;
-  const jobs = common.jobs.slice(common.head).map((one) => present(state.jobs.get(one), "job"));
+  const jobs = [...jobsIn(common)];
   if (!jobs.some((job) => job.parentKey === key)) return;
   const readyOf = (job: Job) => job.tasks.counts[taskState.ready] ?? 0;
-  // A line changes cheaply only at its ends, so all jobs leave it and come back.
+  // All jobs leave the class and come back, each to the one that is now its own.
   for (const job of jobs.toReversed()) changeClass(state, job, -readyOf(job), 0);
   for (const job of jobs) {
     if (job.parentKey === key) job.apartKey = key;

@@ -11,6 +11,7 @@ import { describeGang } from "./gangs/gang.ts";
 import type { Schedule } from "./schedules/schedule.ts";
 import { sumKey } from "./sums.ts";
 import { describeApp } from "./apps/records.ts";
+import { describeTurns } from "./tenants.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. A job keeps its own. */
 export interface DigestMemory {
@@ -143,6 +144,7 @@ function hashJob(job: Job): readonly [number, number] {
     job.attemptsLost, job.runMicros, job.runCount,
   ];
   for (const count of tasks.counts) numbers.push(count);
+  if (job.ticket > 0) numbers.push(job.ticket);
   for (const number of numbers) {
     a = Math.imul(a ^ (a >>> 15) ^ number, 0x2c1b3c6d);
     b = Math.imul(b ^ (b >>> 13) ^ a, 0x85ebca6b);
@@ -200,6 +202,7 @@ function describeJob(job: Job): string {
     job.runMicros,
     job.runCount,
     [...job.deaths].toSorted(([x], [y]) => x - y),
+    ...(job.ticket > 0 ? [job.ticket] : []),
     ...(job.gang ? [describeGang(job.gang)] : []),
     ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),
@@ -259,6 +262,7 @@ function describeRest(state: State): string {
     queue.assigned,
     queue.waiting,
     queue.jobs,
+    ...describeTurns(queue),
   ]);
   return JSON.stringify([
     state.journalId,

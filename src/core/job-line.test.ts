@@ -1,23 +1,48 @@
 import { expect, it } from "vitest";
 import fc from "fast-check";
-import { firstOf, insertJob, makeLine, removeJob } from "./job-line.ts";
+import { Cluster } from "./cluster.fixture.ts";
+import {
+  byTurn,
+  firstOf,
+  insertJob,
+  jobsIn,
+  lastToFirst,
+  makeLine,
+  removeJob,
+} from "./job-line.ts";
+import type { Job } from "./state.ts";
 
-it("a line of jobs keeps them in the order of their age, whoever comes and goes", () => {
-  const numbers = fc.array(fc.integer({ min: 1, max: 60 }), { maxLength: 200 });
+const numbersOf = (jobs: Iterable<Job>) => Array.from(jobs, ({ number }) => number);
+
+it("a line keeps its jobs in the order of their tickets and their age, whoever comes and goes", () => {
+  const model = new Cluster().submit();
+  const jobs = Array.from({ length: 1_500 }, (_, i) => ({
+    ...model,
+    number: i + 1,
+    ticket: i % 7,
+  }));
+  const run = fc.tuple(fc.nat(jobs.length - 1), fc.nat(jobs.length));
   fc.assert(
-    fc.property(numbers, (changes) => {
+    fc.property(fc.array(run, { minLength: 1, maxLength: 12 }), (runs) => {
       const line = makeLine();
-      const there = new Set<number>();
-      for (const job of changes) {
-        if (there.delete(job)) removeJob(line, job);
-        else {
-          there.add(job);
-          insertJob(line, job);
+      const there = new Set<Job>();
+      for (const [from, count] of runs) {
+        for (const job of jobs.slice(from, from + count)) {
+          if (there.delete(job)) removeJob(line, job, byTurn);
+          else {
+            there.add(job);
+            insertJob(line, job, byTurn);
+          }
         }
-        const sorted = [...there].toSorted((a, b) => a - b);
-        expect(line.jobs.slice(line.head)).toEqual(sorted);
-        expect(firstOf(line)).toBe(sorted[0] ?? 0);
+        const sorted = numbersOf(
+          [...there].toSorted((a, b) => a.ticket - b.ticket || a.number - b.number),
+        );
+        expect(numbersOf(jobsIn(line)).join()).toBe(sorted.join());
+        expect(numbersOf(lastToFirst(line)).join()).toBe(sorted.toReversed().join());
+        expect(numbersOf(jobsIn(line, 3))).toEqual(sorted.slice(0, 3));
+        expect([firstOf(line), line.size]).toEqual([sorted[0] ?? 0, sorted.length]);
       }
     }),
+    { numRuns: 30 },
   );
 });

@@ -1,62 +1,96 @@
-// A sorted list of job numbers, oldest first. It may hold 100,000 jobs and changes mostly at the front, so
-// removed slots at the front are skipped, and an insert or removal shifts only the shorter side.
+// A sorted list of jobs. It may hold a million, and with tenants or concurrency keys it changes anywhere. So it
+// is kept in short blocks, and a change moves only the jobs of one block.
 
 import type { JobNumber } from "../protocol/ids.ts";
-import type { JobLine } from "./state.ts";
+import { broken } from "./invariants.ts";
+import type { Job, JobLine } from "./state.ts";
+
+/** Whether `a` comes before `b`. Every change of one line must use the same order. */
+export type Order = (a: Job, b: Job) => boolean;
+
+export const byAge: Order = (a, b) => a.number < b.number;
+
+/** The order in which jobs start. Without tenants, all tickets are 0. */
+export const byTurn: Order = (a, b) =>
+  a.ticket === b.ticket ? a.number < b.number : a.ticket < b.ticket;
+
+const blockJobsMax = 256;
 
 export function makeLine(): JobLine {
-  return { jobs: [], head: 0 };
+  return { blocks: [], size: 0 };
 }
 
-/** The oldest job, or 0. */
+export function frontOf({ blocks }: JobLine): Job | undefined {
+  return blocks[0]?.[0];
+}
+
+/** The number of the first job, or 0. */
 export function firstOf(line: JobLine): JobNumber {
-  return line.jobs[line.head] ?? 0;
+  return frontOf(line)?.number ?? 0;
 }
 
-export function insertJob(line: JobLine, job: JobNumber): void {
-  const { jobs, head } = line;
-  const last = jobs[jobs.length - 1];
-  if (head === jobs.length || last === undefined || last < job) {
-    jobs.push(job);
-    return;
+/** The first jobs, in order. The line must not change meanwhile. */
+export function* jobsIn({ blocks }: JobLine, most = Infinity): Generator<Job> {
+  let left = most;
+  for (const block of blocks) {
+    for (const job of block) {
+      if (left-- <= 0) return;
+      yield job;
+    }
   }
-  const at = position(line, job);
-  if (head === 0 && jobs.length > 1_024 && at * 2 < jobs.length) {
-    // The jobs of a lost worker all return to the front. A gap there saves moving the whole line for each.
-    line.head = jobs.length >> 3;
-    line.jobs = Array.from({ length: line.head }, () => 0).concat(jobs);
-    return insertJob(line, job);
-  }
-  if (head === 0 || at - head > jobs.length - at) {
-    jobs.splice(at, 0, job);
-    return;
-  }
-  for (let i = head; i < at; i++) jobs[i - 1] = jobs[i] ?? 0;
-  jobs[at - 1] = job;
-  line.head--;
 }
 
-export function removeJob(line: JobLine, job: JobNumber): void {
-  const { jobs, head } = line;
-  const at = position(line, job);
-  if (at - head > jobs.length - at) {
-    jobs.splice(at, 1);
-    return;
+export function* lastToFirst({ blocks }: JobLine): Generator<Job> {
+  for (let at = blocks.length - 1; at >= 0; at--) yield* blocks[at]?.toReversed() ?? [];
+}
+
+export function insertJob(line: JobLine, job: Job, order: Order): void {
+  const { blocks } = line;
+  line.size++;
+  const tail = blocks[blocks.length - 1];
+  const last = tail?.[tail.length - 1];
+  // An array that grows reserves room for 17 items, and most lines of keys have one job.
+  if (!tail || !last) line.blocks = [[job]];
+  else if (!order(last, job)) insertInside(blocks, job, order);
+  else if (tail.length < blockJobsMax) tail.push(job);
+  else blocks.push([job]);
+}
+
+function insertInside(blocks: Job[][], job: Job, order: Order): void {
+  const at = blockOf(blocks, job, order);
+  const block = blocks[at] ?? broken("a line has no block for a job");
+  block.splice(placeIn(block, job, order), 0, job);
+  if (block.length > blockJobsMax) blocks.splice(at + 1, 0, block.splice(blockJobsMax / 2));
+}
+
+export function removeJob(line: JobLine, job: Job, order: Order): void {
+  const { blocks } = line;
+  const at = frontOf(line) === job ? 0 : blockOf(blocks, job, order);
+  const block = blocks[at] ?? broken(`job ${job.id} is not in its line`);
+  if (block[0] === job) block.shift();
+  else if (block.splice(placeIn(block, job, order), 1)[0] !== job)
+    broken(`job ${job.id} is not in its place in line`);
+  if (block.length === 0) blocks.splice(at, 1);
+  line.size--;
+}
+
+/** The first block whose last job does not come before this one. */
+function blockOf(blocks: readonly Job[][], job: Job, order: Order): number {
+  let [low, high] = [0, blocks.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (order(blocks[middle]?.at(-1) ?? job, job)) low = middle + 1;
+    else high = middle;
   }
-  for (let i = at; i > head; i--) jobs[i] = jobs[i - 1] ?? 0;
-  line.head++;
-  if (line.head <= 1024 || line.head * 2 <= jobs.length) return;
-  line.jobs = jobs.slice(line.head);
-  line.head = 0;
+  return low;
 }
 
 /** The index of the job, or the index at which it would be inserted. */
-function position(line: JobLine, job: JobNumber): number {
-  let low = line.head;
-  let high = line.jobs.length;
+function placeIn(block: readonly Job[], job: Job, order: Order): number {
+  let [low, high] = [0, block.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if ((line.jobs[middle] ?? 0) < job) low = middle + 1;
+    if (order(block[middle] ?? job, job)) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -1,26 +1,26 @@
-// Maintains the jobs of a class that placement considers: all jobs without a concurrency key, and the oldest
+// Maintains the jobs of a class that placement considers: all jobs without a concurrency key, and the first
 // job of each key that has room. Jobs that wait for a full key therefore never block other jobs.
 
-import { firstOf, insertJob, makeLine, removeJob } from "./job-line.ts";
+import { byTurn, frontOf, insertJob, removeJob } from "./job-line.ts";
 import type { Job, KeyLine, State, TaskClass } from "./state.ts";
 
 /** Called when the job gets its first ready task. */
 export function openJob(state: State, own: TaskClass, job: Job): void {
-  if (job.spec.concurrency === null) return insertJob(own.open, job.number);
+  if (job.spec.concurrency === null) return insertJob(own.open, job, byTurn);
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key);
-  insertJob(line, job.number);
+  insertJob(line, job, byTurn);
   show(state, key, line);
 }
 
 /** Called when the job has no ready tasks left. */
 export function closeJob(state: State, own: TaskClass, job: Job): void {
-  if (job.spec.concurrency === null) return removeJob(own.open, job.number);
+  if (job.spec.concurrency === null) return removeJob(own.open, job, byTurn);
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key);
-  removeJob(line, job.number);
+  removeJob(line, job, byTurn);
   show(state, key, line);
-  if (firstOf(line) !== 0) return;
+  if (line.size > 0) return;
   const lines = state.keyLines.get(key);
   lines?.delete(own.key);
   if (lines?.size === 0) state.keyLines.delete(key);
@@ -36,16 +36,16 @@ function lineOf(state: State, own: TaskClass, key: string): KeyLine {
   let lines = state.keyLines.get(key);
   if (!lines) state.keyLines.set(key, (lines = new Map()));
   let line = lines.get(own.key);
-  if (!line) lines.set(own.key, (line = { ...makeLine(), own, shown: 0 }));
+  if (!line) lines.set(own.key, (line = { blocks: [], size: 0, own, shown: undefined }));
   return line;
 }
 
 function show(state: State, key: string, line: KeyLine): void {
   const use = state.concurrency.get(key);
   const hasRoom = !use || use.active < use.limit;
-  const shown = hasRoom && state.keyPaces.get(key)?.waits !== true ? firstOf(line) : 0;
+  const shown = hasRoom && state.keyPaces.get(key)?.waits !== true ? frontOf(line) : undefined;
   if (shown === line.shown) return;
-  if (line.shown !== 0) removeJob(line.own.open, line.shown);
-  if (shown !== 0) insertJob(line.own.open, shown);
+  if (line.shown) removeJob(line.own.open, line.shown, byTurn);
+  if (shown) insertJob(line.own.open, shown, byTurn);
   line.shown = shown;
 }

@@ -24,6 +24,7 @@ import { restorePaces, storedPaces } from "./rates/rates.ts";
 import { deriveGang } from "./gangs/life.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { restoreSchedules } from "./schedules/records.ts";
+import { decodeTurns } from "./tenants.ts";
 import { sumAnew, sumKey } from "./sums.ts";
 import { createState, idleWorker } from "./state.ts";
 import type { Election, Job, State, Worker } from "./state.ts";
@@ -123,7 +124,10 @@ export function encodeState(state: State): Plain {
     return [number, Object.fromEntries(kept)];
   });
   const queues = [...state.queues].map(
-    ([name, { held: _held, pace: _pace, asleep: _sleeping, ...kept }]) => [name, kept],
+    ([name, { held: _held, pace: _pace, asleep: _sleeping, turns, ...kept }]) => [
+      name,
+      turns ? { ...kept, turns } : kept,
+    ],
   );
   const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
   const services = [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
@@ -213,6 +217,7 @@ export function decodeState(data: Plain): State {
     held: 0,
     asleep: 0,
     pace: null,
+    turns: decodeTurns(queue["turns"]),
     used: new Map(pairs(queue["used"])),
   }));
   fill(state.concurrency, loose["concurrency"]);

@@ -223,6 +223,8 @@ export interface Job {
   readonly parentKey: string;
   /** Derived: while its ready tasks are in a class of their own, that class's key (see classes.ts). */
   apartKey: string | null;
+  /** Its turn among tenants, or 0 (see tenants.ts). */
+  ticket: number;
   /** Amounts as sorted pairs, ready for arithmetic. */
   readonly amounts: readonly Amount[];
   readonly createdTime: number;
@@ -345,13 +347,13 @@ export interface RunColumns {
   reason: Uint8Array;
 }
 
-/** Job numbers in ascending order (oldest first), starting at `head`. See job-line.ts. */
+/** Jobs in order, in blocks that are never empty. Use it through job-line.ts. */
 export interface JobLine {
-  jobs: JobNumber[];
-  head: number;
+  blocks: Job[][];
+  size: number;
 }
 
-/** The jobs that have ready tasks and share the same needs, queue, and priority. */
+/** The jobs that have ready tasks and share the same needs, queue, and priority, oldest first. */
 export interface TaskClass extends JobLine {
   readonly key: string;
   readonly queue: string;
@@ -362,7 +364,7 @@ export interface TaskClass extends JobLine {
   readonly belowKeeper: boolean;
   /** The needs as text. It is equal for classes that differ only in queue and priority. */
   readonly shape: string;
-  /** The jobs that their concurrency keys allow to run (see open-jobs.ts). */
+  /** The jobs that their concurrency keys allow to run, in the order of their turns (see open-jobs.ts). */
   readonly open: JobLine;
   ready: number;
   /** The time since which the class has had ready tasks but no assignment, or -1 if none are ready. */
@@ -374,8 +376,8 @@ export interface TaskClass extends JobLine {
 /** The jobs of a class that share a concurrency key. */
 export interface KeyLine extends JobLine {
   readonly own: TaskClass;
-  /** The job that represents this line in the class's `open` list, or 0. */
-  shown: JobNumber;
+  /** The job that represents this line in the class's `open` list. */
+  shown: Job | undefined;
 }
 
 export interface Queue {
@@ -385,6 +387,8 @@ export interface Queue {
   settings: QueueSettings;
   /** Null unless the settings have a rate. */
   pace: Pace | null;
+  /** Priority → its tenants. Null unless ready jobs have tickets. */
+  turns: Map<number, Turns> | null;
   paused: boolean;
   pausedReason: string;
   /** Amounts assigned now, in thousandths. An attempt in a shared slot counts with its part. */
@@ -395,6 +399,19 @@ export interface Queue {
   /** Derived: assigned tasks that sleep. They do not count toward `runningMax`. */
   asleep: number;
   waiting: number;
+  jobs: number;
+}
+
+/** The tenants that have ready jobs in one queue and priority. Jobs without a tenant have the name "". */
+export interface Turns {
+  /** The highest ticket that the starts so far have reached. */
+  serving: number;
+  readonly tenants: Map<string, Tenant>;
+}
+
+export interface Tenant {
+  /** The ticket of its last ready task. */
+  last: number;
   jobs: number;
 }
 

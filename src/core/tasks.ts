@@ -7,7 +7,7 @@
 import { taskState } from "../protocol/model.ts";
 import type { WorkerNumber } from "../protocol/ids.ts";
 import { book, unbook } from "./accounting.ts";
-import { readyChanged } from "./classes.ts";
+import { readyAssigned, readyChanged } from "./classes.ts";
 import {
   attemptOf,
   bytesOfPart,
@@ -137,7 +137,7 @@ export function assign(
   }
   count(job, taskState.ready, -range.count);
   count(job, taskState.assigned, range.count);
-  readyChanged(state, job, -range.count, job.tasks.counts[taskState.ready] ?? 0);
+  readyAssigned(state, job, range.count, job.tasks.counts[taskState.ready] ?? 0);
   const queue = present(state.queues.get(job.spec.queue), "queue");
   queue.assigned += range.count;
   queue.waiting -= range.count;
@@ -164,7 +164,7 @@ export function unassign(state: State, job: Job, task: number, until: number): v
 /** Makes a range of assigned tasks ready again. The range can be very large when a worker is lost. */
 export function unassignRange(state: State, job: Job, first: number, many: number): void {
   takeBack(state, job, { first, count: many, to: taskState.ready, since: state.time });
-  becameReady(state, job, first, many);
+  becameReady(state, job, first, many, true);
 }
 
 /** The attempt of a gang's member is over, and its task waits for the rest of the round (R5). */
@@ -317,11 +317,11 @@ function runOf(state: State, job: Job): RunColumns {
   return run;
 }
 
-function becameReady(state: State, job: Job, first: number, added: number): void {
+function becameReady(state: State, job: Job, first: number, added: number, isBack = false): void {
   if (added === 0) return;
   if (job.gang && job.gang.since < 0) job.gang.since = state.time;
   job.tasks.readyFrom = Math.min(job.tasks.readyFrom, first);
-  readyChanged(state, job, added, job.tasks.counts[taskState.ready] ?? 0);
+  readyChanged(state, job, added, job.tasks.counts[taskState.ready] ?? 0, isBack);
   state.touched.jobs.add(job.number);
 }
 

@@ -30,6 +30,7 @@ import type { Job, State } from "../../src/core/state.ts";
 import { taskState } from "../../src/protocol/model.ts";
 import { checkQueue, checkWaits, checkWorker, sleepersOf } from "./check-booking.ts";
 import { holds, same, type Counted } from "./counted.ts";
+import { jobsIn } from "../../src/core/job-line.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
 
@@ -204,9 +205,9 @@ function checkClasses(state: State, counted: Counted): void {
   for (const [key, own] of state.classes) {
     const expected = counted.classes.get(key);
     same(own.ready, expected?.ready ?? 0, `class ${key} ready`);
-    const jobs = own.jobs.slice(own.head);
+    const jobs = Array.from(jobsIn(own), ({ number }) => number);
     same(jobs.join(), (expected?.jobs ?? []).toSorted((a, b) => a - b).join(), `class ${key} jobs`);
-    const open = own.open.jobs.slice(own.open.head);
+    const open = Array.from(jobsIn(own.open), ({ number }) => number);
     same(open.join(), openOf(state, jobs).join(), `class ${key} open jobs`);
     // A parent that must wait for sleepers would hold back the other tasks of its class (F8).
     for (const job of jobs.flatMap((number) => state.jobs.get(number) ?? [])) {
@@ -245,7 +246,9 @@ function checkClasses(state: State, counted: Counted): void {
 /** The jobs without a concurrency key, and the first job of each key that has room. */
 function openOf(state: State, jobs: readonly number[]): number[] {
   const seen = new Set<string>();
-  return jobs.filter((number) => {
+  const ticketOf = (number: number) => state.jobs.get(number)?.ticket ?? 0;
+  const byTurn = jobs.toSorted((a, b) => ticketOf(a) - ticketOf(b) || a - b);
+  return byTurn.filter((number) => {
     const key = state.jobs.get(number)?.spec.concurrency?.key;
     if (key === undefined) return true;
     if (seen.has(key)) return false;

@@ -14,7 +14,7 @@ import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
 import { isAsking } from "../flows/asks.ts";
-import { isOnSameSide, isPassedBy, isSuitable, workerFilters } from "../placement/filters.ts";
+import { isOnSameSide, isSuitable, workerFilters } from "../placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { askText, sleepText } from "./flows.ts";
@@ -24,6 +24,7 @@ import { rateSentences } from "./rates.ts";
 import { brakeText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
 import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
+import { orderText } from "./in-line.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -292,17 +293,7 @@ function byWorkers(state: State, job: Job, said: WorkerFacts): Reason[] {
   const reasons = [...refused]
     .map(([key, { filter, workers: ids }]) => reason(filter, key.slice(key.indexOf("\n") + 1), ids))
     .toSorted((a, b) => rankOf(a.rule) - rankOf(b.rule) || b.workers.length - a.workers.length);
-  if (takers > 0) {
-    const before = own.jobs.slice(own.head).filter((number) => {
-      const other = state.jobs.get(number);
-      return number < job.number && other !== undefined && !isPassedBy(state, other, job);
-    }).length;
-    const text =
-      before === 0
-        ? `It is next in queue "${job.spec.queue}".`
-        : `${before} older ${before === 1 ? "job" : "jobs"} of queue "${job.spec.queue}" with the same needs ${before === 1 ? "goes" : "go"} first.`;
-    reasons.unshift(reason("order", text));
-  }
+  if (takers > 0) reasons.unshift(reason("order", orderText(state, own, job)));
   return reasons;
 }
 

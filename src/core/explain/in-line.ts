@@ -1,5 +1,5 @@
-// Counts the tasks that go before a ready task: higher-priority, deeper, and older tasks in its queue that compete for
-// the same workers. Placement itself never uses this count.
+// Counts the tasks that go before a ready task: higher-priority, deeper, and earlier tasks in its queue that compete
+// for the same workers. Placement itself never uses this count.
 
 import { taskState } from "../../protocol/model.ts";
 import { keyOfClass } from "../classes.ts";
@@ -7,6 +7,7 @@ import { stateOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { couldEverRun, isPassedBy } from "../placement/filters.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
+import { byTurn, frontOf, jobsIn } from "../job-line.ts";
 
 /** Ready tasks of one job that go first. */
 export interface Before {
@@ -26,6 +27,7 @@ const looksMax = 20_000;
 
 export function inLine(state: State, job: Job, task: number, takers: readonly Worker[]): InLine {
   const before: Before[] = [];
+  const older = readyBelow(job, task);
   let looks = looksMax;
   for (const own of state.classes.values()) {
     const lead = own.priority - job.spec.priority || own.depth - (job.spec.childOf?.depth ?? 0);
@@ -34,21 +36,42 @@ export function inLine(state: State, job: Job, task: number, takers: readonly Wo
       looks -= takers.length;
       if (!wantsOneOf(state, own, takers)) continue;
     }
-    for (const number of own.jobs.slice(own.head)) {
-      const other = state.jobs.get(number);
-      if (!other || (lead === 0 && number >= job.number)) continue;
-      if (isPassedBy(state, other, job)) continue;
-      before.push({ job: other, tasks: other.tasks.counts[taskState.ready] ?? 0 });
+    for (const other of jobsIn(own)) {
+      if (other === job || isPassedBy(state, other, job)) continue;
+      const ready = other.tasks.counts[taskState.ready] ?? 0;
+      const tasks = lead > 0 ? ready : Math.min(ready, turnsBefore(other, job, older));
+      if (tasks > 0) before.push({ job: other, tasks });
     }
   }
-  const older = readyBelow(job, task);
   if (older > 0) before.push({ job, tasks: older });
   const tasks = before.reduce((sum, one) => sum + one.tasks, 0);
   return { before, tasks, jobs: before.filter((one) => one.job !== job).length };
 }
 
+/** The most tasks of `other` that go before the task which has `place` ready ones of its own job before it. */
+function turnsBefore(other: Job, job: Job, place: number): number {
+  const isOlder = other.number < job.number;
+  if (job.ticket === 0) return isOlder ? Infinity : 0;
+  return job.ticket + place - other.ticket + Number(isOlder);
+}
+
+/** The sentence about the job's place among those of its class. */
+export function orderText(state: State, own: TaskClass, job: Job): string {
+  let before = 0;
+  for (const other of jobsIn(own)) {
+    if (byTurn(other, job) && !isPassedBy(state, other, job)) before++;
+  }
+  const queue = `queue "${job.spec.queue}"`;
+  if (before === 0) return `It is next in ${queue}.`;
+  const [jobs, go] = before === 1 ? ["job", "goes"] : ["jobs", "go"];
+  const first = `${jobs} of ${queue} with the same needs ${go} first`;
+  return job.ticket === 0
+    ? `${before} older ${first}.`
+    : `Tenants take turns, and ${before} ${first}.`;
+}
+
 function wantsOneOf(state: State, own: TaskClass, takers: readonly Worker[]): boolean {
-  const first = state.jobs.get(own.jobs[own.head] ?? 0);
+  const first = frontOf(own);
   if (!first) return false;
   return takers.some(
     (worker) => couldEverRun(state, first, worker) && !hasEnoughAsleep(state, first, worker),

@@ -6,6 +6,7 @@ import type { Job, State, TaskClass } from "../state.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import { present } from "../invariants.ts";
 import { isTooLarge, liveWorkers, roomEver } from "./gangs.ts";
+import { frontOf, jobsIn } from "../job-line.ts";
 
 /** Workers that cannot start anything: worker number → reason. */
 type Ailing = ReadonlyMap<number, string>;
@@ -38,7 +39,7 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
   let classes = classesMax;
   for (const own of state.classes.values()) {
     if (classes-- === 0) break;
-    const job = state.jobs.get(own.jobs[own.head] ?? 0);
+    const job = frontOf(own);
     // A service explains its own replicas.
     if (!job || job.spec.serves || state.queues.get(own.queue)?.paused === true) continue;
     // A drill has tasks without a worker if it was killed. Its job is then cancelled (K1).
@@ -66,14 +67,14 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
 
 /** The gangs of a class that are larger than the cluster or their limits. Smaller ones pass them. */
 function stuckGangs(state: State, own: TaskClass, room: number): StuckTasks | null {
-  const jobs = own.jobs.slice(own.head).map((number) => present(state.jobs.get(number), "job"));
+  const jobs = [...jobsIn(own)];
   const stuck = jobs.filter((job) => isTooLarge(state, job, room));
   const tasks = stuck.reduce((sum, job) => sum + job.tasks.count, 0);
   return stuck[0] ? { job: stuck[0], jobs: stuck.length, tasks } : null;
 }
 
-function countOf({ jobs, head, ready }: TaskClass, job: Job): StuckTasks {
-  return { job, jobs: jobs.length - head, tasks: ready };
+function countOf({ size, ready }: TaskClass, job: Job): StuckTasks {
+  return { job, jobs: size, tasks: ready };
 }
 
 function sumOf(a: StuckTasks, b: StuckTasks): StuckTasks {

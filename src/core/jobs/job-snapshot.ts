@@ -22,7 +22,8 @@ type Row = readonly [
   rare: RareFields | null,
   createdTime: number,
   createdWall: number,
-  isReady: boolean,
+  /** A job with a ticket is ready, and has the ticket here. */
+  ready: boolean | number,
   sum: number,
   line: string,
   callerId?: string,
@@ -50,12 +51,20 @@ export function encodeJob(job: Job): Plain {
   if (part && typeof part.bytes === "string" && isUntouched(job, part)) {
     const { number, id, createdTime: time, createdWall: wall } = job;
     const own = [number, id, kind.number, labels, delayMs, plain(rare)];
-    const row = [...own, time, wall, job.tasks.state[0] === taskState.ready, part.sum, part.bytes];
+    const row = [
+      ...own,
+      time,
+      wall,
+      job.ticket || job.tasks.state[0] === taskState.ready,
+      part.sum,
+      part.bytes,
+    ];
     if (job.callerId !== "") row.push(job.callerId);
     return row;
   }
   const stored: Loose = { ...job, tasks: encodeColumns(job.tasks) };
   for (const name of derived) delete stored[name];
+  if (job.ticket === 0) delete stored["ticket"];
   if (!data) delete stored["data"];
   if (job.callerId !== "") stored["callerId"] = job.callerId;
   if (flow) stored["flow"] = encodeFlow(flow);
@@ -101,12 +110,13 @@ export function decodeJob(state: State, item: Plain): Job {
 }
 
 function decodeRow(state: State, row: Row): Job {
-  const [number, id, of, labels, delayMs, rare, time, wall, isReady, sum, bytes, callerId] = row;
+  const [number, id, of, labels, delayMs, rare, time, wall, ready, sum, bytes, callerId] = row;
   const kind = kindNumbered(state, of);
   const job = newJob(number, id, { kind, labels, delayMs, rare, callerId }, { time, wall });
   job.open = false;
   job.parts = [{ first: 0, count: 1, createdTime: time, sum, bytes, offsets: null, left: 1 }];
-  job.tasks = oneTask(isReady);
+  job.tasks = oneTask(ready !== false);
+  if (typeof ready === "number") job.ticket = ready;
   sumTask(job, 0, 1);
   return job;
 }

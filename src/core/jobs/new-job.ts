@@ -94,6 +94,7 @@ export function newJob(
     shareKey,
     parentKey,
     apartKey: null,
+    ticket: 0,
     amounts: kind.amounts,
     createdTime: time,
     createdWall: wall,

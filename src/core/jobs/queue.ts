@@ -83,6 +83,7 @@ export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]):
     by: entry.by,
     settings: entry.settings,
     pace: null,
+    turns: null,
     paused: entry.paused,
     pausedReason: entry.pausedReason,
     used: new Map(),

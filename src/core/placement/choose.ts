@@ -142,7 +142,7 @@ function mayFit(room: Room, job: Job): boolean {
 export function mayTake(room: Room, job: Job, own: TaskClass): boolean {
   if (aheadDepth(room.state, job) > 0) return true;
   // If this job has a key or avoids a worker, the jobs behind it may still be placed.
-  const isAlone = own.open.jobs.length === own.open.head + 1;
+  const isAlone = own.open.size === 1;
   if (!isAlone && (job.spec.concurrency !== null || job.deaths.size > 0)) return true;
   if (!mayFit(room, job)) return false;
   const shape = room.shapes.get(shapeKey(room, own));

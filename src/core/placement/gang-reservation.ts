@@ -13,6 +13,7 @@ import type { Job, State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { isSuitable, keeps, queueRoom } from "./filters.ts";
 import { allowancesOf, chooseBerths, fullBerths, isAllowed, sumOf } from "./gang-room.ts";
+import { jobsIn } from "../job-line.ts";
 
 /** The most workers that one turn checks, over all gangs that might reserve. */
 const looksMax = 25_000;
@@ -61,9 +62,8 @@ function starvedGangs({ state, time }: Turn): { starved: Job[]; nextAt: number }
   const starved: Job[] = [];
   let nextAt = Infinity;
   for (const key of state.gangs.classes) {
-    const { jobs, head } = present(state.classes.get(key), `class ${key}`).open;
-    for (const number of jobs.slice(head, head + limits.headTasksMax)) {
-      const job = present(state.jobs.get(number), "job of a class");
+    const { open } = present(state.classes.get(key), `class ${key}`);
+    for (const job of jobsIn(open, limits.headTasksMax)) {
       const at = gangOf(job).since + limits.reserveAfterMs;
       if (at > time) nextAt = Math.min(nextAt, at);
       else if (isNext(state, job)) starved.push(job);

@@ -9,6 +9,7 @@ import { shapeOf, type Room } from "./choose.ts";
 import { isKept, keyRoom, queueRoom } from "./filters.ts";
 import { roomBesideGang } from "./gang-reservation.ts";
 import { chooseBerths, freeBerths, isAllowed, sumOf, type Berth } from "./gang-room.ts";
+import { frontOf, jobsIn } from "../job-line.ts";
 
 /** The host at which other machines reach a worker. It is undefined until the worker's registration is done. */
 export type HostOf = (worker: WorkerNumber) => string | undefined;
@@ -18,8 +19,7 @@ const looksPerMember = 4;
 /** Starts the oldest gang of the class that fits, and returns its size, or 0. */
 export function placeGang(turn: Turn, room: Room, own: TaskClass, hostOf?: HostOf): number {
   const { state } = turn;
-  const { jobs, head } = own.open;
-  const first = state.jobs.get(jobs[head] ?? 0);
+  const first = frontOf(own.open);
   if (!first || queueRoom(present(state.queues.get(own.queue), "queue")) === 0) return 0;
   const host = (worker: Worker) => (hostOf ? hostOf(worker.number) : worker.info.hostname);
   const { suitable } = shapeOf(room, first, own);
@@ -29,9 +29,9 @@ export function placeGang(turn: Turn, room: Room, own: TaskClass, hostOf?: HostO
   // All gangs of the class find the same room, except the one that has reserved some.
   const common = free.filter(({ worker }) => !isKeptFrom(state, null, own, worker));
   const commonCount = sumOf(common);
-  for (let i = head; i < jobs.length && room.looks > 0; i++) {
+  for (const job of jobsIn(own.open)) {
+    if (room.looks <= 0) break;
     room.looks--;
-    const job = present(state.jobs.get(jobs[i] ?? 0), "job of a class");
     const reserves = job.number === state.gangs.reserving;
     const berths = reserves
       ? free.filter((one) => !isKeptFrom(state, job, own, one.worker))

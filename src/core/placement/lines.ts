@@ -1,8 +1,9 @@
 // Decides whose turn it is (S3). Queues are ordered by their current share of the cluster, and the classes in
-// a queue by priority, depth, and age. This code runs for each of up to 10,000 queues per turn, so it must be cheap.
+// a queue by priority, depth, turn and age. This code runs for each of up to 10,000 queues per turn, so it must be cheap.
 
 import { servicesQueue } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
+import { byTurn, frontOf } from "../job-line.ts";
 import { amountEach } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { queueRoom, runningOf } from "./filters.ts";
@@ -55,7 +56,10 @@ export function standAgain(
   line: QueueLine,
   isDone: boolean,
 ): void {
-  const first = isDone ? line.others?.pop() : line.first;
+  // Another class may have the next tenant's job.
+  const yields = !isDone && line.queue.turns !== null && line.others !== null;
+  if (yields) line.others?.push(line.first);
+  const first = isDone || yields ? line.others?.pop() : line.first;
   if (!first) return;
   line.first = first;
   line.since = first.headSince;
@@ -67,9 +71,15 @@ function isMoreUrgent(a: TaskClass, b: TaskClass): boolean {
   if (a.priority !== b.priority) return a.priority > b.priority;
   // Children go first, because their parents keep processes and memory until they have ended (F8).
   if (a.depth !== b.depth) return a.depth > b.depth;
-  const headA = a.jobs[a.head] ?? 0;
-  const headB = b.jobs[b.head] ?? 0;
-  return headA === headB ? byText(a.key, b.key) < 0 : headA < headB;
+  const headA = headOf(a);
+  const headB = headOf(b);
+  return headA && headB ? byTurn(headA, headB) : byText(a.key, b.key) < 0;
+}
+
+/** With tenants, a job that waits for its key must not win the turn for the other jobs of its class. */
+function headOf(own: TaskClass): Job | undefined {
+  const oldest = frontOf(own);
+  return oldest?.ticket === 0 ? oldest : (frontOf(own.open) ?? oldest);
 }
 
 /** The queue with the smaller share goes first. On a tie, the one that has waited longer does. */

@@ -24,6 +24,7 @@ import { chooseWorker, emptiness, hasRoom, preferredCount, roomAhead, shapeOf } 
 import type { Choice, Room } from "./choose.ts";
 import { isEligible, isKept } from "./filters.ts";
 import type { LocalBytes, Nearness } from "./nearness.ts";
+import { byTurn, jobsIn } from "../job-line.ts";
 
 interface Task {
   readonly job: Job;
@@ -164,10 +165,9 @@ function* firstTasks(head: Head, ofOtherJobs: boolean): Generator<Task> {
 
 function* firstJobs(state: State, { job, own }: Head): Generator<Job> {
   yield job;
-  const { jobs, head } = own.open;
-  for (const number of jobs.slice(head, head + limits.headTasksMax)) {
-    if (number <= job.number || number >= job.number + passedMax) continue;
-    const other = present(state.jobs.get(number), "job of a class");
+  for (const other of jobsIn(own.open, limits.headTasksMax)) {
+    const behind = job.ticket > 0 ? other.ticket - job.ticket : other.number - job.number;
+    if (!byTurn(job, other) || behind >= passedMax) continue;
     if (other.data !== null && other.stopping === null && mayGoAhead(state, other)) yield other;
   }
 }

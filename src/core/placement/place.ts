@@ -3,8 +3,8 @@
 //
 // The queue with the smallest dominant share ÷ weight goes first (Ghodsi et al., "Dominant Resource
 // Fairness", NSDI 2011). Ties go to the queue that has waited longest. Within a queue, the order is priority,
-// then age. Each step gives one worker a run of tasks that is no longer than is fair to the other queues, and
-// then the order is reevaluated.
+// then the turns of tenants, then age. Each step gives one worker a run of tasks that is no longer than is fair
+// to the other queues, and then the order is reevaluated.
 //
 // When nothing is free, short tasks are sent ahead to workers that will be free soon, unless another class is
 // waiting for the same slot. They are recalled if they block more urgent work or another worker is idle.
@@ -16,7 +16,7 @@ import { attemptOf, firstReady, readyRun } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
 import { present, jobNumbered } from "../invariants.ts";
-import { firstOf } from "../job-line.ts";
+import { firstOf, frontOf, jobsIn } from "../job-line.ts";
 import { rateRoom } from "../rates/rates.ts";
 import type { Job, Queue, State, TaskClass } from "../state.ts";
 import { assign } from "../tasks.ts";
@@ -104,7 +104,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
     const line = lines.pop();
     if (!line) break;
     const own = line.first;
-    const first = present(state.jobs.get(firstOf(own)), "job of a class");
+    const first = present(frontOf(own), "job of a class");
     const fair = fairCount(totals, line, first, lines.first);
     const placed = first.gang
       ? placeGang(turn, room, own, options.hostOf)
@@ -164,10 +164,9 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number
   const { state } = turn;
   const { room } = step;
   let looked = 0;
-  const { jobs, head } = own.open;
-  for (let i = head; i < jobs.length && room.looks > 0; i++) {
+  for (const job of jobsIn(own.open)) {
+    if (room.looks <= 0) break;
     room.looks--;
-    const job = present(state.jobs.get(jobs[i] ?? 0), "job of a class");
     if (job.stopping !== null) continue;
     const byRate = rateRoom(state, queue, job, turn.time);
     const spare = roomBesideGang(state, job);

@@ -17,6 +17,7 @@ import { addDataMetrics } from "../data/gauges.ts";
 import { addScheduleMetrics } from "../schedules/metrics.ts";
 import { addServiceMetrics } from "../services/metrics.ts";
 import { askingTasks } from "../../health/troubles/of-asking.ts";
+import { frontOf } from "../../../core/job-line.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<
@@ -140,8 +141,9 @@ function tasksByState(state: State): GaugeSample[] {
 function oldestByQueue(state: State, time: number, shown: (name: string) => string): GaugeSample[] {
   const oldest = new Map<string, number>();
   for (const { name } of jobQueues(state)) oldest.set(shown(name), 0);
-  for (const { queue, jobs, head } of state.classes.values()) {
-    const job = state.jobs.get(jobs[head] ?? 0);
+  for (const own of state.classes.values()) {
+    const { queue } = own;
+    const job = frontOf(own);
     if (!job || job.spec.serves || queue === drillQueue) continue;
     const waited = Math.max(0, time - Math.max(job.createdTime, job.wakeTime)) / 1_000;
     const label = shown(queue);

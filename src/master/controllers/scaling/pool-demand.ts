@@ -6,6 +6,7 @@ import type { ScalingTimes } from "../../../autoscaler/times.ts";
 import { awakeOn } from "../../../core/accounting.ts";
 import { isTooLarge, liveWorkers, roomEver } from "../../../core/explain/gangs.ts";
 import { nextStartAt } from "../../../core/rates/pace.ts";
+import { frontOf, jobsIn } from "../../../core/job-line.ts";
 import { keyPaceOf } from "../../../core/rates/rates.ts";
 import { averageMicros } from "../../../core/placement/ahead.ts";
 import { hasRoom } from "../../../core/placement/choose.ts";
@@ -71,7 +72,7 @@ export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" 
   const rooms: Rooms = { queues: new Map(), keys: new Map(), jobs: jobsMax };
   let blocked = 0;
   for (const own of state.classes.values()) {
-    const first = state.jobs.get(own.jobs[own.head] ?? 0);
+    const first = frontOf(own);
     if (!first || !fits(first, query.shape)) continue;
     const slots = slotsOf(running, first, query.shape);
     const { work, room } = waitingSlots(state, own, rooms, query);
@@ -160,9 +161,9 @@ function waitingSlots(state: State, own: TaskClass, rooms: Rooms, query: DemandQ
   let room = 0;
   let largestGang = 0;
   let roomForGangs: number | undefined;
-  for (let at = own.head; at < own.jobs.length && rooms.jobs > 0; at++, rooms.jobs--) {
-    const job = state.jobs.get(own.jobs[at] ?? 0);
-    if (!job || job.stopping) continue;
+  for (const job of jobsIn(own, rooms.jobs)) {
+    rooms.jobs--;
+    if (job.stopping) continue;
     const ready = readyOf(state, job);
     if (job.gang) {
       // Machines for a part of a gang would only stand idle.
@@ -198,7 +199,7 @@ export function roomWithPool(
 
 function roomInQueue(state: State, own: TaskClass, query: DemandQuery): number {
   const queue = state.queues.get(own.queue);
-  const job = state.jobs.get(own.jobs[own.head] ?? 0);
+  const job = frontOf(own);
   if (!queue || !job) return 0;
   if (!queue.pace) return queueLimitRoom(queue);
   const byRate = roomInRate(state, { job, pace: queue.pace, running: runningOf(queue) }, query);

@@ -7,6 +7,7 @@ import type { Queue, State, Worker } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { drillQueue, servicesQueue } from "../../../protocol/model.ts";
 import type { SeriesView } from "../../../protocol/picture-views.ts";
+import { frontOf } from "../../../core/job-line.ts";
 
 export interface SeriesSample {
   readonly wall: number;
@@ -149,8 +150,8 @@ export function isHere({ state }: Worker): boolean {
 /** The longest wait of any job with ready tasks, or 0 if there is none. */
 export function oldestWait(state: State, time: number): number {
   let since = time;
-  for (const { jobs, head } of state.classes.values()) {
-    const job = state.jobs.get(jobs[head] ?? 0);
+  for (const own of state.classes.values()) {
+    const job = frontOf(own);
     if (job && !job.spec.serves && job.spec.queue !== drillQueue && unended(job) > 0)
       since = Math.min(since, Math.max(job.createdTime, job.wakeTime));
   }

@@ -7,6 +7,7 @@ import { isTerm } from "../../../protocol/filter-fields.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { lasting } from "../../../protocol/text.ts";
 import { warn, type Problem } from "./problem.ts";
+import { lastToFirst } from "../../../core/job-line.ts";
 
 /** A flood is this many waiting jobs that came within this time. */
 const floodJobs = 1_000;
@@ -53,16 +54,17 @@ function floodOf(state: State, queue: Queue, wall: number): Problem | undefined 
 function newestReady(state: State, queue: Queue, wall: number) {
   const waiting: Job[] = [];
   let [looks, unseen] = [looksMax, 0];
-  for (const { jobs, head, depth } of state.classesOf.get(queue) ?? []) {
+  for (const own of state.classesOf.get(queue) ?? []) {
     // The children of a flow are one piece of work. A job with a delay is meant to wait, and is in no class yet.
-    if (depth > 0) continue;
-    for (let at = jobs.length - 1; at >= head; at--) {
-      const job = state.jobs.get(jobs[at] ?? 0);
-      if (!job || wall - job.createdWall > floodMs) break;
+    if (own.depth > 0) continue;
+    let left = own.size;
+    for (const job of lastToFirst(own)) {
+      if (wall - job.createdWall > floodMs) break;
       if (looks-- <= 0) {
-        unseen += at - head + 1;
+        unseen += left;
         break;
       }
+      left--;
       if (job.startedWall === 0) waiting.push(job);
     }
   }
