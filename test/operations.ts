@@ -43,7 +43,9 @@ const first = (stream: AsyncIterable<unknown>) => stream[Symbol.asyncIterator]()
 /** One call for each client method. A missing method is a compile error. */
 function callsOf(
   client: Client,
-): Readonly<Record<Exclude<keyof Client, "clientId" | "hasPass">, () => Promise<unknown>>> {
+): Readonly<
+  Record<Exclude<keyof Client, "clientId" | "hasPass" | "request">, () => Promise<unknown>>
+> {
   return {
     version: () => client.version(),
     probe: () => client.probe({ answerBytes: 8 }),

@@ -88,6 +88,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/map.ts")).defineMap,
     },
     {
+      name: "enqueue",
+      summary: "enqueue a job of an app by its task's name",
+      load: async () => (await import("./commands/enqueue.ts")).defineEnqueue,
+    },
+    {
       name: "schedule",
       summary: "run a command or a task at set times",
       load: async () => (await import("./commands/schedules/schedule.ts")).defineSchedule,

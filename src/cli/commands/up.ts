@@ -24,7 +24,13 @@ import {
   shutOutText,
   type ListenFlags,
 } from "../daemon/listen-flags.ts";
-import { described, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
+import {
+  collected,
+  described,
+  jsonOption,
+  showOptions,
+  wholeNumber,
+} from "../invocation/options.ts";
 import { limitOptions, limitWords, type LimitFlags } from "../daemon/limit-flags.ts";
 import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandbox-flag.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
@@ -33,6 +39,7 @@ import { homePath } from "../text/render.ts";
 
 interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, SpaceFlags {
   readonly logLevel: string;
+  readonly allowHost?: readonly string[];
   readonly data?: string;
   readonly port: number;
   readonly gatewayPort?: number;
@@ -79,6 +86,7 @@ export function defineUp(up: Command, cli: Cli): void {
       wholeNumber(0, 64),
       1,
     )
+    .option("--allow-host <name>", "a Host header to accept; may be repeated", collected)
     .option("--no-restart", "do not restart processes that die; print how to instead")
     // For a parent process that may die before it can clean up.
     .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp())
@@ -95,6 +103,11 @@ export function defineUp(up: Command, cli: Cli): void {
 
 export function runUp(options: UpOptions, cli: Cli): Promise<void> {
   return new Up(cli, options).run();
+}
+
+function wordsForMasters(options: UpOptions): string[] {
+  const hosts = (options.allowHost ?? []).flatMap((name) => ["--allow-host", name]);
+  return [...spaceWords(options), ...hosts];
 }
 
 function wordsForWorkers(options: UpOptions): string[] {
@@ -128,7 +141,10 @@ class Up {
       joinedId,
       workerWords: [...(options.workerWords ?? []), ...wordsForWorkers(options)],
       listening: options,
-      masterWords: [...spaceWords(options), ...(options.removeData ? ["--tell-unfinished"] : [])],
+      masterWords: [
+        ...wordsForMasters(options),
+        ...(options.removeData ? ["--tell-unfinished"] : []),
+      ],
       masters: options.masters,
       workers,
       // A cluster on any free port, as in a test, must not take the gateway's usual port either.
@@ -264,7 +280,7 @@ class Up {
         [
           `skein master ${only} --port ${new URL(url).port}`,
           ...listenWords(this.#options),
-          ...spaceWords(this.#options),
+          ...wordsForMasters(this.#options),
         ].join(" "),
       ]);
     }

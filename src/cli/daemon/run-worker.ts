@@ -16,12 +16,10 @@ import { collected, pairs } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
+import { graceMsOf } from "./grace-flag.ts";
 import { dataLimitsOf, limitOptions, type LimitFlags } from "./limit-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
-
-/** How long running tasks may take to finish after a stop signal. */
-const drainMs = 10_000;
 
 export interface WorkerFlags extends LogFlags, SandboxFlags, LimitFlags {
   readonly data?: string | undefined;
@@ -32,6 +30,7 @@ export interface WorkerFlags extends LogFlags, SandboxFlags, LimitFlags {
   readonly label?: Readonly<Record<string, string>>;
   readonly amount?: Readonly<Record<string, string>>;
   readonly pool: string;
+  readonly grace?: string | undefined;
   readonly port?: number | undefined;
   readonly listen?: string | true | undefined;
   readonly advertise?: string | undefined;
@@ -65,6 +64,7 @@ export function workerOptions(command: Command): Command {
           "pass this environment variable to commands; may be repeated",
           collected,
         )
+        .option("--grace <time>", "how long tasks may go on after SIGTERM (default: 10s)")
         .option("--pool <name>", "name for a group of similar workers", "default"),
     ),
   );
@@ -78,6 +78,7 @@ export async function runWorker(
 ): Promise<void> {
   const id = options.id ?? idOfHost();
   const isText = logsAsText(options, cli);
+  const graceMs = graceMsOf(options);
   const { masters, token, onConnected, onMasters } = cluster;
   const root = options.data ?? defaultDataDir(cli.io.env);
   // Imported lazily to keep `worker list` fast.
@@ -129,7 +130,7 @@ export async function runWorker(
   else if (!onConnected) cli.say(`${cli.err.symbols.ok} worker ${id}   ${offer(amounts)}`);
   void connected.then((url) => onConnected?.({ id, url, offer: offer(amounts) }));
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
-  void shutdown.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(drainMs)));
+  void shutdown.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(graceMs)));
   void shutdown.insisted.then(() => worker.stop());
   let wasTold = false;
   void shutdown.asked.then(() => (wasTold = true));
@@ -146,6 +147,7 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   const { id = idOfHost(), pool, label: labels = {} } = options;
   const sandbox = sandboxOf(options, cli.io.env);
   dataLimitsOf(options);
+  graceMsOf(options);
   checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox });
 }
 

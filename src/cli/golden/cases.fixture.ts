@@ -38,6 +38,15 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("map square.ts --input 1..3 --stop --on-failure hold"),
     line("map none.ts --input 1..3"),
   ],
+  enqueue: [
+    line("enqueue square 12 --id 7"),
+    line("enqueue square 12 --id 6"),
+    line("enqueue square 12 --id 7 --wait"),
+    line("enqueue square 12 --at 09:00"),
+    line("enqueue square 12 --at 2027-03-01 --delay 1h"),
+    line("enqueue square 12 --key 7"),
+    line("enqueue square {id:7}"),
+  ],
   gateway: [
     line("gateway --id g1 --port 0", { real: true, endsAt: /g1.*http/ }),
     line("gateway --port 0 --trust balancer"),
@@ -296,6 +305,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   token: [line("token")],
   "token create": [
     line("token create ci"),
+    line("token create web --role producer --via https://skein.example.com"),
     line("token create board --role viewer --via https://skein.example.com"),
     line("token create ci --via http://skein.example.com"),
   ],

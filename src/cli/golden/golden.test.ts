@@ -17,6 +17,7 @@ import { runCli, wholeProgram } from "../program.ts";
 import { cases, compiledCases } from "./cases.fixture.ts";
 import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
 import { dataRoutes, square } from "./data.fixture.ts";
+import { enqueueRoutes } from "./enqueue.fixture.ts";
 import { withFlows } from "./flows.fixture.ts";
 import { effect, harmless, withHostileText } from "./hostile.fixture.ts";
 import { incidentRoutes } from "./incidents.fixture.ts";
@@ -58,6 +59,7 @@ beforeAll(async () => {
   vi.stubEnv("TZ", "UTC");
   const routes = {
     ...tokenRoutes,
+    ...enqueueRoutes,
     ...dataRoutes,
     ...scheduleRoutes,
     ...incidentRoutes,

@@ -2,6 +2,7 @@
 // which differ only in how they send a request. A producer bundles this folder, so keep its imports small.
 
 import { SkeinError } from "../../protocol/errors.ts";
+import { lacksRoute } from "../../protocol/old-messages.ts";
 import { abortReason } from "../wait.ts";
 import { Enqueues, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
 import { namedJob, type Line } from "./named-job.ts";
@@ -17,8 +18,8 @@ export class NamedJobs {
   readonly #enqueues: Enqueues;
 
   constructor(send: Line["send"], track: Line["track"] = (change) => change) {
-    this.#line = { send, track };
-    this.#enqueues = new Enqueues(send);
+    this.#line = { send: (request, signal) => send(request, signal).catch(explainOlder), track };
+    this.#enqueues = new Enqueues(this.#line.send);
   }
 
   async enqueue(task: string, input?: unknown, options: EnqueueOptions = {}): Promise<Enqueued> {
@@ -57,6 +58,12 @@ export class NamedJobs {
     }
     return answers;
   }
+}
+
+function explainOlder(error: unknown): never {
+  if (!lacksRoute(error)) throw error;
+  const message = "A master is older than 0.7.0, so it knows no jobs by name.";
+  throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }
 
 function encode(job: JobToEnqueue, which = ""): EncodedJob {

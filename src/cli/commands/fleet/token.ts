@@ -16,6 +16,7 @@ import {
   showOptions,
 } from "../../invocation/options.ts";
 import { hasLastCopies } from "../../joining/last-copies.ts";
+import { producerPlace } from "../../joining/producer-place.ts";
 import { lifetime, tokenName, tokenRoles, warnOfExposedSecrets } from "../../joining/terms.ts";
 import { usageError } from "../../text/errors.ts";
 import { ago, between, duration, plural, shortId } from "../../../protocol/text.ts";
@@ -44,6 +45,7 @@ function defineCreate(create: Command, cli: Cli): void {
   described(create, "Create a token for a program, and print the two variables that it needs.", [
     "skein token create ci --for 90d",
     "skein token create prometheus --role viewer --json | jq -r .token",
+    "skein token create web --role producer",
     "skein token create gw --role gateway",
     "skein token create ci --via https://skein.example.com",
   ]);
@@ -76,9 +78,11 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
   }
   const client = await cli.client(options);
   const cluster = await client.whoami();
-  const listening = via === undefined ? listeningUrls(cluster) : [];
+  const isDirect = role === "producer" && via === undefined;
+  const place = isDirect ? producerPlace(cluster, (await cli.cluster(options)).masters) : undefined;
+  const listening = via === undefined && !place ? listeningUrls(cluster) : [];
   const isPinned = listening.length > 0;
-  const urls = via !== undefined ? [via] : isPinned ? listening : cluster.masters;
+  const urls = via !== undefined ? [via] : isPinned ? listening : (place?.urls ?? cluster.masters);
   const token = newToken((isPinned && cluster.pin) || undefined);
   const made = await client.makeToken({ name, role, hash: hashOfToken(token), forMs: options.for });
   const curl = curlParts(urls[0] ?? "", isPinned ? cluster.fingerprint : null);
@@ -94,7 +98,8 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
     cli.print(`${fitted(variables, cli.out.width, "\n")}\n`);
     cli.raw(`With curl:\n  ${fitted(curl, cli.err.width - 2, " \\\n    ")}\n`);
   }
-  if (!isPinned && via === undefined) {
+  if (place?.note) cli.say(place.note);
+  if (!isPinned && !place && via === undefined) {
     cli.say("It works only on this machine, because the cluster was started without --listen.");
   }
   await warnOfExposedSecrets(role, client, cli);

@@ -1,0 +1,95 @@
+// skein enqueue TASK [INPUT]: enqueues one job of an app by its task's name, as a producer does.
+
+import { text as wholeText } from "node:stream/consumers";
+import type { Command } from "commander";
+import { namedJobsOf } from "../../client/named/over-client.ts";
+import type { Enqueued, NamedJobOptions } from "../../client/named/types.ts";
+import { parseDuration } from "../../protocol/policy/units.ts";
+import { shortId } from "../../protocol/text.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { oneInput } from "../inputs/one-input.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
+import { parseDatedTime } from "../past/moment-flag.ts";
+import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";
+import { usageError } from "../text/errors.ts";
+
+interface EnqueueFlags extends ClusterOptions, JobOptions {
+  readonly id?: string;
+  readonly at?: string;
+  readonly wait?: boolean;
+  readonly waitTimeout?: number;
+}
+
+/** A person would rather wait for an election than repeat the command. */
+const callTimeout = "30s";
+
+const about = `Enqueue a job of an app by its task's name, and print the job's id.
+
+A worker must have loaded the task with --app. The input is plain JSON.
+One that is not JSON is sent as a string, and "-" reads it from stdin.
+With --id the command is safe to repeat: it returns the job that has this id.`;
+
+export function defineEnqueue(enqueue: Command, cli: Cli): void {
+  described(enqueue, about, [
+    `skein enqueue order '{"id": 7}' --id 7`,
+    `skein enqueue remind '{"user": 3}' --at "2027-03-01 09:00"`,
+    "skein enqueue square 12 --wait",
+    "skein enqueue import - --delay 5m --attempts 3 < rows.json",
+  ]);
+  enqueue
+    .argument("<task>", "the name of a task that an app exports")
+    .argument("[input]", "its input")
+    .option("--id <id>", "your id for the job, which means: only once")
+    .option("--at <time>", 'start no sooner than this: "2027-03-01 09:00"')
+    .option("-w, --wait", "wait for the job, and print its result as JSON")
+    .option("--wait-timeout <time>", "like --wait, but give up after this time", (text) =>
+      parseDuration(text, "--wait-timeout"),
+    );
+  jobOptions(jsonOption(enqueue));
+  enqueue.options.find(({ long }) => long === "--key")?.hideHelp();
+  clusterOptions(enqueue).action((task: string, text: string | undefined, flags: EnqueueFlags) =>
+    enqueueOne(task, text, flags, cli),
+  );
+}
+
+async function enqueueOne(task: string, text: string | undefined, flags: EnqueueFlags, cli: Cli) {
+  const settings = settingsOf(flags, cli);
+  const typed = text === "-" ? await wholeText(cli.io.stdin) : (text ?? "null");
+  const input = oneInput(typed, { isCommand: false, say: (notice) => cli.say(notice) });
+  const client = await cli.client(flags);
+  const call = { callTimeout, signal: cli.io.signal };
+  // Without a cluster, this fails with the usual advice, and nobody has to doubt whether there is a job.
+  await client.version({ signal: call.signal });
+  const jobs = namedJobsOf(client);
+  const job = await jobs.enqueue(task, input, { ...settings, ...call });
+  if (!job.created) cli.say(existsText(task, job, flags));
+  const { wait, waitTimeout: timeout } = flags;
+  if (!wait && timeout === undefined) {
+    if (flags.json) return cli.json({ task, ...job });
+    cli.print(`${job.jobId}\n`);
+    if (cli.io.stderr.isTTY)
+      cli.raw(cli.steps([["state", `skein job get ${shortId(job.jobId)}`]], cli.err));
+    return;
+  }
+  if (cli.io.stderr.isTTY)
+    cli.say(`Waiting for job ${shortId(job.jobId)}. Ctrl-C leaves it running.`);
+  const result = await jobs.job(task, job.id).result({ ...call, timeout });
+  if (flags.json) cli.json({ task, ...job, state: "succeeded", result });
+  else cli.print(`${JSON.stringify(result)}\n`);
+}
+
+function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
+  const { key, ...settings } = toSubmitOptions(flags);
+  if (key !== undefined) throw usageError("A named job has no --key.", "Use --id instead.");
+  if (flags.at !== undefined && flags.delay !== undefined) {
+    throw usageError("--at and --delay both say when the job starts.", "Leave out one of them.");
+  }
+  const at = flags.at === undefined ? undefined : parseDatedTime(flags.at, "--at", cli.io.now());
+  return { ...settings, id: flags.id, at };
+}
+
+function existsText(task: string, { jobId, id, state }: Enqueued, flags: EnqueueFlags): string {
+  const has = id === flags.id ? `of ${task} has this id already` : "has not ended";
+  return `Job ${shortId(jobId)} ${has}, so no new one was made. Its state is ${state}.`;
+}
