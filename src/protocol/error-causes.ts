@@ -106,6 +106,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "Two live workers have the same id. They were started with the same --id, or from copies of one data directory.",
   inside_task:
     "Workers also load the module that defines a task. If its top level connected to a cluster, every task would do so.",
+  app_failed:
+    "A worker loads the module of --app in a slot before it registers. The module is missing, threw or exited while loading, exports no task or too many, or has a setting that is not valid.",
   bundle_failed:
     "The module and its imports are bundled into one file before they are sent. An import was not found, the code has an error, or the module threw while loading.",
   unknown_task:

@@ -341,6 +341,13 @@ export const errorKinds = {
     "connect() was called while a task's module was loaded",
     "Define tasks in a module of their own, and call connect() in the program that imports it.",
   ),
+  app_failed: kind(
+    422,
+    1,
+    false,
+    "The worker cannot load its app",
+    "Correct the module that --app names.",
+  ),
   bundle_failed: kind(
     422,
     2,

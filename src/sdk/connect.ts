@@ -54,6 +54,8 @@ const slowMsDefault = 30_000;
  * @throws SkeinError `inside_task`, `other_cluster`, `unauthorized`, `unreachable`
  */
 export async function connect(options: ConnectOptions = {}): Promise<Skein> {
+  const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as AppSlot | undefined;
+  if (slot?.isApp) return connectInApp(slot, options);
   const { dataDir, signal, retryMs } = options;
   const env = environmentFor(options);
   const masters = parseMasters(options.url ?? env["SKEIN_URL"] ?? "");
@@ -99,6 +101,20 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     await closeAll();
     throw error;
   }
+}
+
+/** What a slot of an app offers. A bundle has another `connect` (in-task.ts), but an app imports this one. */
+interface AppSlot {
+  readonly isApp?: boolean;
+  readonly loading: boolean;
+  readonly connect: (options: ConnectOptions) => Promise<Skein>;
+}
+
+function connectInApp(slot: AppSlot, options: ConnectOptions): Promise<Skein> {
+  if (!slot.loading) return slot.connect(options);
+  throw new SkeinError("inside_task", "connect() was called while a worker loaded the app.", {
+    hint: "Call it inside a task's run, or use createProducer, which does nothing until its first call.",
+  });
 }
 
 /** Returns the function that tells the user of the laptop cluster. @throws SkeinError if there must be none */

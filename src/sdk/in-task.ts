@@ -4,6 +4,7 @@
 import { SkeinError } from "../protocol/errors.ts";
 import { skeinWithAliases } from "./aliases.ts";
 
+export { defineApp } from "./define-app.ts";
 export { defineCommand, defineTask } from "./define-task.ts";
 export { isTask } from "./task.ts";
 export { SkeinError } from "../protocol/errors.ts";

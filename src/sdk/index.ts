@@ -17,6 +17,8 @@
  */
 export { connect } from "./connect.ts";
 export type { ConnectOptions } from "./connect.ts";
+export { defineApp } from "./define-app.ts";
+export type { AppOptions } from "./define-app.ts";
 export { defineCommand, defineTask } from "./define-task.ts";
 export { isTask } from "./task.ts";
 export type { CommandOptions, TaskOptions } from "./define-task.ts";

@@ -57,6 +57,8 @@ export interface TaskContext<Setup = undefined> extends SetupContext, Added<Task
 
 /** New members of the context belong here. */
 interface TaskCalls {
+  /** The name of the task. */
+  readonly name: string;
   /**
    * Stores a copy of a file, a folder, text, bytes or a stream, and resolves once it is on this worker's disk.
    * The file outlasts the attempt only if the result contains it.

@@ -9,7 +9,9 @@ import { silentLog, type Log } from "../lib/log.ts";
 import { version } from "../lib/version.ts";
 import { startMaster, type RunningMaster } from "../master/master.ts";
 import type { Added } from "../protocol/added.ts";
+import { defer } from "../sdk/deferred.ts";
 import { connect, type Skein } from "../sdk/index.ts";
+import { appFailed, type WorkerApp } from "../worker/apps/app-options.ts";
 import type { RunningWorker } from "../worker/lives.ts";
 import { startWorker } from "../worker/worker.ts";
 
@@ -18,6 +20,8 @@ export interface TestClusterOptions {
   readonly workers?: number | readonly TestWorker[] | undefined;
   /** The CPUs that each worker offers. Defaults to 2. */
   readonly cpus?: number | undefined;
+  /** The module of an app that every worker loads, as with `--app`. Its tasks can be enqueued by name at once. */
+  readonly app?: string | WorkerApp | undefined;
   /** Gets the logs of the master and the workers. By default they are dropped. */
   readonly log?: Log | undefined;
 }
@@ -54,6 +58,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   const journalUrl = "memory:";
   const master = opening.use(await startMaster({ dataDir: dir, port: 0, journalUrl, log }));
   const workers: RunningWorker[] = [];
+  const app = typeof options.app === "string" ? { file: options.app } : options.app;
   const each = typeof wanted === "number" ? Array<TestWorker>(wanted).fill({}) : wanted;
   for (const [i, { labels = {} }] of each.entries()) {
     const id = `worker-${i + 1}`;
@@ -61,11 +66,22 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
     const masters = [master.url];
     const { token } = master;
     const dataDir = join(dir, id);
-    workers.push(
-      opening.use(
-        await startWorker({ id, dataDir, masters, token, version, amounts, labels, log }),
-      ),
-    );
+    const registered = defer<undefined>();
+    const onConnected = () => registered.resolve(undefined);
+    const offer = { id, amounts, labels, app };
+    const worker = await startWorker({
+      ...offer,
+      dataDir,
+      masters,
+      token,
+      version,
+      log,
+      onConnected,
+    });
+    workers.push(opening.use(worker));
+    // Until then the master would refuse the app's names.
+    const exit = app && (await Promise.race([registered.promise, worker.closed]));
+    if (exit) throw appFailed(`The master refused the app: ${exit.reason}`, "Correct the app.");
   }
   const skein = opening.use(await connect({ url: master.url, token: master.token }));
   const gateway = opening.use(

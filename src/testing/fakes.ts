@@ -38,6 +38,7 @@ export function fakeTaskContext<Setup = undefined>(
     // As in a task, the caller names the type.
     (async <Value>() => last && { step: last.step, value: copied(last.value) as Value });
   const own: Required<Omit<TaskContext, "skein">> = {
+    name: "task",
     job: "0000000000000001",
     task: 0,
     attempt: 1,

@@ -9,5 +9,6 @@
  */
 export { startTestCluster } from "./cluster.ts";
 export type { TestCluster, TestClusterOptions } from "./cluster.ts";
+export type { WorkerApp } from "../worker/apps/app-options.ts";
 export { fakeCommandResult, fakeTaskContext } from "./fakes.ts";
 export type { FakeCommandResult } from "./fakes.ts";

@@ -13,6 +13,7 @@ import {
   type Amounts,
   type Labels,
 } from "../protocol/model.ts";
+import { checkApp, type WorkerApp } from "./apps/app-options.ts";
 import type { DataOptions } from "./data/worker-data.ts";
 import { originOf } from "./sessions/sessions.ts";
 import { checkSandbox, sandboxLabel, type SandboxOptions } from "./slots/parent/sandbox.ts";
@@ -37,6 +38,8 @@ export interface WorkerOptions extends DataOptions {
   readonly hostname?: string | undefined;
   /** The maximum number of slot processes, however small their needs. */
   readonly slotsMax?: number | undefined;
+  /** The worker loads this app before it connects, and offers its tasks by name. */
+  readonly app?: WorkerApp | undefined;
   /** Runs every slot in bubblewrap. */
   readonly sandbox?: SandboxOptions | undefined;
   /** The time by which logs and bundles expire (T4). Without it, none expire on the worker's first day. */
@@ -72,12 +75,13 @@ export function checkAdvertise(address: string | undefined): void {
   });
 }
 
-type Offer = Pick<WorkerOptions, "id" | "pool" | "amounts" | "labels" | "sandbox">;
+type Offer = Pick<WorkerOptions, "id" | "pool" | "amounts" | "labels" | "sandbox" | "app">;
 
 /** Checks what the worker says about itself. @throws SkeinError `usage` */
 export function checkOffer(offer: Offer): void {
   const { id, labels = {}, amounts = {}, pool } = offer;
   checkName("id", id);
+  if (offer.app) checkApp(offer.app);
   if (pool !== undefined) checkName("pool", pool);
   for (const name of Object.keys(amounts)) checkName("amount", name);
   for (const name of Object.keys(labels)) checkName("label", name);

@@ -3,27 +3,27 @@
 // This file only orders startup and shutdown. The decisions are in agent/.
 
 import { randomBytes } from "node:crypto";
-import { availableParallelism, hostname } from "node:os";
 import { join } from "node:path";
 import { delay } from "../lib/abort.ts";
 import { systemClock, type Clock } from "../lib/clock.ts";
 import { ConservativeClock } from "../lib/conservative-clock.ts";
-import { networkId } from "../lib/network-id.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import { errorKinds, isErrorCode } from "../protocol/errors.ts";
-import { limits } from "../protocol/limits.ts";
-import { type MasterMessage, protocolVersion } from "../protocol/messages.ts";
-import type { Amounts, JournalPosition, WorkerInfo } from "../protocol/model.ts";
+import type { MasterMessage } from "../protocol/messages.ts";
+import type { JournalPosition, WorkerInfo } from "../protocol/model.ts";
 import { Agent, type AgentPorts } from "./agent/agent.ts";
+import { AppLoader, type LoadedApp } from "./apps/app-loader.ts";
+import { AppSlots } from "./apps/app-slots.ts";
 import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
 import { Health } from "./health.ts";
+import { infoOf, slotsMaxOf } from "./info.ts";
 import { type Life, Lives, type RunningWorker, type WorkerExit } from "./lives.ts";
 import { LogPush } from "./logs/log-push.ts";
 import { LogRequests } from "./logs/log-requests.ts";
 import { LogShipper } from "./logs/log-shipper.ts";
-import { detectAmounts, MachineMonitor, warnWithoutInit } from "./machine.ts";
-import { checkOptions, labelsOf, type WorkerOptions } from "./options.ts";
+import { MachineMonitor, warnWithoutInit } from "./machine.ts";
+import { checkOptions, type WorkerOptions } from "./options.ts";
 import { Bundles } from "./payloads/bundles.ts";
 import { busyController } from "./payloads/busy-signal.ts";
 import { fetchPieces } from "./payloads/inputs.ts";
@@ -47,15 +47,21 @@ const goodbyeMs = 200;
 const bundleCleanupMs = 3_600_000;
 /** How long shutdown waits for the last output to be pushed. */
 const lastOutputMs = 2_000;
+/** Masters of an older protocol take the registration, and ignore its manifest. */
+const appsProtocol = 5;
+const appIgnored =
+  "the leader is too old for apps, so no job reaches this app; upgrade the masters";
 
-/** Resolves once the worker starts connecting. Rejects if the data directory already has a worker. */
+/** Resolves once the worker starts connecting. Rejects if the data directory already has a worker, or the app fails. */
 export async function startWorker(options: WorkerOptions): Promise<RunningWorker> {
   checkOptions(options);
   const { dataDir, log } = options;
   const onWait = (by: string): void =>
     log.warn("waiting for an earlier worker of this directory, which is ending", { by });
   const lock = await lockDataDir(dataDir, { onWait });
-  const begin = () => beginLife(options);
+  const loader = options.app && new AppLoader(options.app, options);
+  const begin = async () =>
+    beginLife(options, loader && { loader, first: await loader.loadOrThrow() });
   try {
     const outcomes = [spoolFile(options), resultsFolder(options)];
     const asideDir = join(dataDir, "set-aside");
@@ -66,7 +72,7 @@ export async function startWorker(options: WorkerOptions): Promise<RunningWorker
   }
 }
 
-async function beginLife(options: WorkerOptions): Promise<Life> {
+async function beginLife(options: WorkerOptions, app: Parts["app"]): Promise<Life> {
   const incarnation = randomBytes(8).toString("hex");
   const opened: AsyncDisposable[] = [];
   try {
@@ -86,7 +92,7 @@ async function beginLife(options: WorkerOptions): Promise<Life> {
     opened.push(spool);
     const results = await findResults(resultsFolder(options), found.reports.flatMap(hashesIn));
     const info = infoOf(options, incarnation, `127.0.0.1:${data.port}`);
-    const parts = { identity, info, found, seen, spool, results, dialer, data, opened };
+    const parts = { identity, info, found, seen, spool, results, dialer, data, app, opened };
     return new WorkerProcess(options, parts);
   } catch (error) {
     await closeAll(opened);
@@ -111,12 +117,12 @@ interface Parts {
   readonly results: readonly FoundResult[];
   readonly dialer: Dialer;
   readonly data: OpenedData;
+  readonly app: { readonly loader: AppLoader; readonly first: LoadedApp } | undefined;
   /** Closed in reverse order, last of all. */
   readonly opened: readonly AsyncDisposable[];
 }
 
 class WorkerProcess implements Life {
-  readonly info: WorkerInfo;
   restarts = false;
   readonly agent: Agent;
   readonly closed: Promise<WorkerExit>;
@@ -127,6 +133,7 @@ class WorkerProcess implements Life {
   readonly #bundles: Bundles;
   readonly #executor: SlotExecutor;
   readonly #replicas: ReplicaExecutor;
+  readonly #app: AppSlots | undefined;
   readonly #logs: LogRequests;
   readonly #logPush: LogPush;
   readonly #shipper: LogShipper;
@@ -146,7 +153,6 @@ class WorkerProcess implements Life {
     this.#o = options;
     this.#retentionClock = options.retentionClock ?? new ConservativeClock(systemClock);
     this.#parts = parts;
-    this.info = parts.info;
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
@@ -171,11 +177,12 @@ class WorkerProcess implements Life {
     });
     this.#executor = this.#createExecutor();
     this.#replicas = this.#createReplicas();
+    this.#app = this.#createApp();
     this.#health = new Health({
       clock: systemClock,
-      executor: this.#replicas,
+      executor: this.#app ?? this.#replicas,
       log,
-      onChange: (ails) => this.agent.ails(ails || this.#isDiskFull),
+      onChange: () => this.#sayAiling(),
     });
     this.#logs = new LogRequests({
       readLog: (query, onPart) =>
@@ -198,6 +205,10 @@ class WorkerProcess implements Life {
     this.#sessions.start();
   }
 
+  get info(): WorkerInfo {
+    return this.agent.info;
+  }
+
   #createSessions(dialer: Dialer): MasterConnections {
     const { masters, token, log, onMasters } = this.#o;
     return new MasterConnections({
@@ -208,6 +219,7 @@ class WorkerProcess implements Life {
       identity: this.#parts.identity,
       clock: systemClock,
       onMasters,
+      hasApp: this.#parts.app !== undefined,
       onWelcome: (welcome) => this.#data.welcomed(welcome),
       onMessages: (session, messages) => {
         const { port } = this.#data;
@@ -254,7 +266,16 @@ class WorkerProcess implements Life {
     this.#isDiskFull = isFull;
     if (isFull) this.#o.log.warn("the disk is nearly full, so this worker starts no tasks");
     else this.#o.log.info("the disk has room for tasks again");
-    this.agent.ails(isFull || this.#health.ailing !== undefined);
+    this.#sayAiling();
+  }
+
+  get #ailing(): string | undefined {
+    const disk = this.#isDiskFull ? "its disk is nearly full" : undefined;
+    return this.#health.ailing ?? disk ?? this.#app?.ailing;
+  }
+
+  #sayAiling(): void {
+    this.agent.ails(this.#ailing !== undefined);
   }
 
   #createExecutor(): SlotExecutor {
@@ -264,6 +285,7 @@ class WorkerProcess implements Life {
       workerId: id,
       log,
       sandbox: this.#o.sandbox,
+      app: () => this.#app?.launch,
       retentionClock: this.#retentionClock,
       bundlePath: (hash) => this.#bundles.path(hash),
       fetchPieces: (pieces, file) => fetchPieces(this.#http, pieces, file, this.#ending.signal),
@@ -285,6 +307,20 @@ class WorkerProcess implements Life {
     });
     replicas.addresses.onChange = (id, local) => data.forwardTo(id, local);
     return replicas;
+  }
+
+  #createApp(): AppSlots | undefined {
+    const { app } = this.#parts;
+    if (!app) return undefined;
+    return new AppSlots({
+      ...app,
+      clock: systemClock,
+      log: this.#o.log,
+      executor: this.#replicas,
+      watch: this.#o.app?.watch ?? false,
+      onAiling: () => this.#sayAiling(),
+      onVersion: () => this.#sessions.renew(this.agent.leader, "its app has a new version"),
+    });
   }
 
   #removeBundles(): void {
@@ -312,16 +348,13 @@ class WorkerProcess implements Life {
 
   #createAgent(): Agent {
     const { log } = this.#o;
-    const { found, seen, spool } = this.#parts;
+    const { info, found, seen, spool } = this.#parts;
     return new Agent(
-      {
-        info: this.info,
-        slotsMax: slotsMaxOf(this.#o, this.info.amounts),
-        predecessor: found.reports,
-      },
+      { info, slotsMax: slotsMaxOf(this.#o, info.amounts), predecessor: found.reports },
       {
         clock: systemClock,
         executor: this.#health,
+        app: this.#app,
         spool,
         results: this.#data.results,
         blobs: this.#data.blobs,
@@ -340,7 +373,7 @@ class WorkerProcess implements Life {
 
   /** The machine's free resources, plus any problem with starting slots or storing results. */
   #condition(): ReturnType<AgentPorts["machine"]> {
-    const { ailing = this.#isDiskFull ? "its disk is nearly full" : undefined } = this.#health;
+    const ailing = this.#ailing;
     const unstored = this.#unstored.first();
     return {
       ...this.#machine.free(),
@@ -361,6 +394,8 @@ class WorkerProcess implements Life {
     const url = this.#sessions.urlOf(session);
     if (url === undefined) return;
     this.#data.follow(url);
+    const { protocol = appsProtocol, version } = this.#sessions.welcomeOf(session) ?? {};
+    if (this.#app && protocol < appsProtocol) this.#o.log.error(appIgnored, { url, version });
     this.#o.onConnected?.(url);
   }
 
@@ -391,6 +426,7 @@ class WorkerProcess implements Life {
     this.#machine.stop();
     this.#health.stop();
     try {
+      await this.#app?.close();
       await this.#replicas.close();
       await this.#executor.close();
       await this.#shipper.close(lastOutputMs);
@@ -420,34 +456,6 @@ function exitOf({ code, message, hint }: SessionRefusal): WorkerExit {
   const kind = isErrorCode(code) ? errorKinds[code] : undefined;
   const reason = `${code}: ${message.replace(/\.$/, "")}. ${hint ?? kind?.hint ?? ""}`;
   return { code: kind?.exit ?? 1, reason: reason.trimEnd() };
-}
-
-/** The default is enough for tasks that need a fraction of a processor, and never cuts what `--cpus` offers. */
-function slotsMaxOf({ slotsMax }: WorkerOptions, amounts: Amounts): number {
-  const byCores = availableParallelism() * limits.slotsPerCore;
-  return slotsMax ?? Math.max(limits.slotsLeast, byCores, Math.ceil((amounts["cpu"] ?? 0) / 1_000));
-}
-
-function infoOf(options: WorkerOptions, incarnation: string, address: string): WorkerInfo {
-  const amounts = detectAmounts(options.amounts);
-  return {
-    id: options.id,
-    incarnation,
-    version: options.version,
-    protocol: protocolVersion,
-    hostname: options.hostname ?? hostname(),
-    pid: process.pid,
-    node: process.version,
-    platform: `${process.platform}-${process.arch}`,
-    address,
-    network: networkId(),
-    amounts,
-    slotsMax: slotsMaxOf(options, amounts),
-    labels: labelsOf(options),
-    pool: options.pool ?? "default",
-    namespace: options.namespace ?? "default",
-    by: options.by ?? "worker",
-  };
 }
 
 async function closeAll(opened: readonly AsyncDisposable[]): Promise<void> {

@@ -8,6 +8,7 @@ import { readJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts"
 import { SkeinError } from "../../protocol/errors.ts";
 import { gatewayPort } from "../../protocol/services/calls.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
+import { appOptions, appWords, type AppFlags } from "../daemon/app-flags.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { levelOption, ownedOption, listenForShutdown } from "../daemon/daemon.ts";
@@ -37,7 +38,7 @@ import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
 
-interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, SpaceFlags {
+interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, SpaceFlags, AppFlags {
   readonly logLevel: string;
   readonly allowHost?: readonly string[];
   readonly data?: string;
@@ -57,6 +58,7 @@ interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, SpaceFlags {
 export function defineUp(up: Command, cli: Cli): void {
   described(up, "Run a cluster of masters and workers on this machine, in the foreground.", [
     "skein up",
+    "skein up --app ./jobs.ts        runs its tasks by name, and reloads when it changes",
     "skein up --listen               other machines can join",
     "skein up --masters 3            survives the loss of any two masters",
     "skein up --workers 2 --data /tmp/try --port 0",
@@ -95,7 +97,7 @@ export function defineUp(up: Command, cli: Cli): void {
         .argParser(wholeNumber(3))
         .hideHelp(),
     );
-  limitOptions(sandboxOptions(spaceOptions(listenOptions(up))));
+  limitOptions(sandboxOptions(spaceOptions(listenOptions(appOptions(up)))));
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     runUp(options, cli),
   );
@@ -113,7 +115,7 @@ function wordsForMasters(options: UpOptions): string[] {
 function wordsForWorkers(options: UpOptions): string[] {
   // A cluster that is confined to one network must not serve its data on the others.
   const listen = typeof options.listen === "string" ? ["--listen", options.listen] : [];
-  return [...sandboxWords(options), ...limitWords(options), ...listen];
+  return [...sandboxWords(options), ...limitWords(options), ...appWords(options), ...listen];
 }
 
 class Up {
@@ -206,7 +208,7 @@ class Up {
     const ready = await cluster.workersReady();
     for (const [i, service] of cluster.workers.entries()) {
       const { id } = service;
-      this.#note(`${symbols.ok} worker ${id}   ${offer(ready[i]?.amounts ?? {})}`);
+      this.#note(`${symbols.ok} worker ${id}   ${offer(ready[i]?.amounts ?? {}, ready[i]?.app)}`);
       this.#watch(service, [
         "Its tasks start elsewhere. Start it again:",
         [`skein worker --data ${this.#dataDir} --id ${id}`, ...wordsForWorkers(this.#options)].join(

@@ -46,6 +46,7 @@ interface WorkerOptions extends ClusterOptions, WorkerFlags {
 export function defineWorker(worker: Command, cli: Cli): void {
   described(worker, "Run a worker, which offers this machine's resources and runs tasks.", [
     "skein worker",
+    "skein worker --app ./dist/jobs.js --env-file .env",
     "skein worker --cpus 4 --memory 8GiB --label rack=a --amount license=2",
     "skein worker list",
     "skein worker drain w4 --wait",

@@ -8,6 +8,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { Unfinished } from "../../master/master.ts";
+import type { WorkerInfo } from "../../protocol/model.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Io } from "../process/io.ts";
 
@@ -22,6 +23,7 @@ export interface Ready {
   /** The workers that have joined, if a master does not listen for them. */
   readonly shutOut?: readonly string[];
   readonly amounts?: Readonly<Record<string, number>>;
+  readonly app?: WorkerInfo["app"];
 }
 
 export interface Child {

@@ -14,6 +14,7 @@ import { passEnvName } from "../../worker/slots/shared/kept-environment.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected, pairs } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
+import { appOf, appOptions, type AppFlags } from "./app-flags.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
 import { graceMsOf } from "./grace-flag.ts";
@@ -21,7 +22,7 @@ import { dataLimitsOf, limitOptions, type LimitFlags } from "./limit-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
 
-export interface WorkerFlags extends LogFlags, SandboxFlags, LimitFlags {
+export interface WorkerFlags extends LogFlags, SandboxFlags, LimitFlags, AppFlags {
   readonly data?: string | undefined;
   readonly json?: boolean | undefined;
   readonly id?: string;
@@ -53,7 +54,11 @@ export interface WorkerCluster {
 export function workerOptions(command: Command): Command {
   return ownedOption(
     logOptions(
-      limitOptions(sandboxOptions(command))
+      limitOptions(
+        sandboxOptions(
+          appOptions(command).option("--watch", "reload the app when its files change"),
+        ),
+      )
         .option("--id <name>", "worker id (default: the host name)")
         .option("--cpus <n>", "CPUs to offer (default: all)")
         .option("--memory <size>", "memory to offer, such as 8GiB (default: 80%)")
@@ -114,6 +119,7 @@ export async function runWorker(
     amounts: amountsOf(options),
     labels: options.label ?? {},
     sandbox: sandboxOf(options, cli.io.env),
+    app: appOf(options),
     port: options.port,
     listenHost: options.listen === true ? undefined : options.listen,
     advertise: options.advertise,
@@ -124,11 +130,11 @@ export async function runWorker(
     retentionClock,
     ...common,
   });
-  const { amounts } = worker.info;
-  if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, amounts });
-  else if (!isText) log.info("worker ready", { id, amounts });
-  else if (!onConnected) cli.say(`${cli.err.symbols.ok} worker ${id}   ${offer(amounts)}`);
-  void connected.then((url) => onConnected?.({ id, url, offer: offer(amounts) }));
+  const { amounts, app } = worker.info;
+  if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, amounts, app });
+  else if (!isText) log.info("worker ready", { id, amounts, ...(app && { app }) });
+  else if (!onConnected) cli.say(`${cli.err.symbols.ok} worker ${id}   ${offer(amounts, app)}`);
+  void connected.then((url) => onConnected?.({ id, url, offer: offer(amounts, app) }));
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
   void shutdown.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(graceMs)));
   void shutdown.insisted.then(() => worker.stop());
@@ -148,7 +154,7 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   const sandbox = sandboxOf(options, cli.io.env);
   dataLimitsOf(options);
   graceMsOf(options);
-  checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox });
+  checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox, app: appOf(options) });
 }
 
 /** A master takes other forms of --advertise, so call this only where the option is a worker's. */

@@ -1,6 +1,7 @@
 // The default id of a local worker, and a description of the resources it offers.
 
 import { hostname } from "node:os";
+import type { WorkerInfo } from "../../protocol/model.ts";
 import { amount } from "../../protocol/text.ts";
 
 /** Returns the host name, sanitized to be a valid id. */
@@ -9,10 +10,11 @@ export function idOfHost(): string {
   return /^[A-Za-z0-9_]/.test(name) ? name.slice(0, 120) : "worker";
 }
 
-/** "8 cpus, 12 GiB, license 2". */
-export function offer(amounts: Readonly<Record<string, number>>): string {
+/** "8 cpus, 12 GiB, license 2, app shop 3f2a". */
+export function offer(amounts: Readonly<Record<string, number>>, app?: WorkerInfo["app"]): string {
   const { cpu = 0, memory = 0, ...others } = amounts;
   const more = Object.entries(others).map(([name, n]) => `${name} ${amount(name, n)}`);
+  if (app) more.push(`app ${app.name} ${app.version}`);
   const cpus = cpu === 1_000 ? "1 cpu" : `${amount("cpu", cpu)} cpus`;
   return [cpus, amount("memory", memory), ...more].join(", ");
 }

@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { writeJoined, type Joined } from "../../sdk/joined.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { shellWord } from "../connection/invitation.ts";
+import { appDirWords } from "../daemon/app-flags.ts";
 import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../daemon/run-worker.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { workerRuns } from "./place.ts";
@@ -12,21 +13,28 @@ import { workerRuns } from "./place.ts";
 /** These options apply to one start only. */
 export const processFlags = ["data", "json", "as", "logLevel", "logFormat", "exitWithStdin"];
 
+const pathFlags = ["hide", "app", "appDir", "envFile"];
+
 /** Returns the options on the command line as words, except --id and the named ones. */
 export function wordsExcept(command: Command, except: readonly string[]): string[] {
-  return command.options.flatMap((option) => {
+  const words = command.options.flatMap((option) => {
     const [name, flag] = [option.attributeName(), `--${option.name()}`];
     if (["id", ...except].includes(name) || command.getOptionValueSource(name) !== "cli") return [];
     const value: boolean | number | string | object = command.getOptionValue(name);
     if (typeof value === "boolean") return [flag];
-    if (typeof value !== "object") return [flag, String(value)];
     // The next start may be in another directory.
-    if (name === "hide") return Object.values(value).flatMap((path) => [flag, resolve(path)]);
+    if (pathFlags.includes(name)) return pathWords(flag, command.getOptionValue(name));
+    if (typeof value !== "object") return [flag, String(value)];
     return Object.entries(value).flatMap(([key, one]) => [
       flag,
       Array.isArray(value) ? String(one) : `${key}=${one}`,
     ]);
   });
+  return [...words, ...appDirWords(words)];
+}
+
+function pathWords(flag: string, paths: string | readonly string[]): string[] {
+  return [paths].flat().flatMap((path) => [flag, resolve(path)]);
 }
 
 /** New options replace all the earlier ones, because nothing else could turn off a flag such as --sandbox. */

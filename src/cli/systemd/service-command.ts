@@ -3,6 +3,7 @@
 
 import { resolve } from "node:path";
 import type { Command, Option } from "commander";
+import { appDirWords } from "../daemon/app-flags.ts";
 import { usageError } from "../text/errors.ts";
 
 /** Options that are right for one run, but not for every start. */
@@ -30,7 +31,7 @@ export function serviceWords(command: Command, words: readonly string[]): string
   });
   command.action(() => {}).parse(words, { from: "user" });
   if (command.args.length > 1) throw tokenError();
-  return [command.name(), ...command.args, ...options];
+  return [command.name(), ...command.args, ...options, ...appDirWords(options)];
 }
 
 export function checkNoSecret(text: string): void {

@@ -28,7 +28,7 @@ import type { ResultKeeper } from "../payloads/results.ts";
 import { ReportOutbox } from "../reports/outbox.ts";
 import { Reports, type Spool } from "../reports/reports.ts";
 import type { SessionNumber } from "../sessions/session.ts";
-import type { Executor } from "../slots/executor.ts";
+import type { AppOffer, Executor } from "../slots/executor.ts";
 import { WorkerAttempts } from "./attempts.ts";
 import { Leaving } from "./leaving.ts";
 import { ProgressHints } from "./progress.ts";
@@ -36,6 +36,7 @@ import { ProgressHints } from "./progress.ts";
 export interface AgentPorts {
   readonly clock: Clock;
   readonly executor: Executor;
+  readonly app?: AppOffer | undefined;
   readonly spool: Spool;
   readonly results: ResultKeeper;
   readonly blobs?: Blobs;
@@ -211,13 +212,14 @@ export class Agent {
     return {
       kind: "register",
       term: this.#term,
-      info: this.#info,
+      info: this.info,
       held: held.take(),
       started: started.take(),
       recorded: this.#reports.recordedMax,
       reports: inside,
       position: this.#ports.position(),
       ...(data && { data }),
+      ...(this.#ports.app && { manifest: this.#ports.app.manifest }),
       ...(this.#leaving.own ? { leaving: this.#leaving.own } : {}),
     };
   }
@@ -364,6 +366,12 @@ export class Agent {
     "held" | "holds" | "known" | "bundles" | "used" | "upcoming"
   > {
     return this.#attempts;
+  }
+
+  get info(): WorkerInfo {
+    const manifest = this.#ports.app?.manifest;
+    if (!manifest) return this.#info;
+    return { ...this.#info, app: { name: manifest.app, version: manifest.version } };
   }
 
   get term(): number {

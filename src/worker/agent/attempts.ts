@@ -20,6 +20,7 @@ import type { ResultKeeper } from "../payloads/results.ts";
 import type { ReportOutbox } from "../reports/outbox.ts";
 import { RangeList } from "../reports/ranges.ts";
 import type { Reports } from "../reports/reports.ts";
+import type { AppOffer } from "../slots/executor.ts";
 import { WorkerResources } from "./amounts.ts";
 import { type WorkerJob, Jobs } from "./jobs.ts";
 import { type AttemptKey, endItem } from "./lane.ts";
@@ -36,6 +37,7 @@ export interface AttemptsOptions extends Omit<
   "room" | "orders" | "events" | "placeShared"
 > {
   readonly amounts: Amounts;
+  readonly app?: AppOffer | undefined;
   readonly reports: Reports;
   readonly outbox: ReportOutbox;
   readonly results: ResultKeeper;
@@ -124,6 +126,10 @@ export class WorkerAttempts {
   #refusal(job: WorkerJob): string | undefined {
     if (this.#o.leaving.rests) return "nothing is started here now";
     if (this.#o.reports.full) return "too many outcomes wait to be recorded";
+    const { code, task } = job.descriptor;
+    // The leader may have sent this before it learned of a new version.
+    if (code.kind === "app" && !this.#o.app?.offers(task))
+      return `no app here has the task ${task}`;
     return this.#room.lacks(job.needs);
   }
 

@@ -11,6 +11,7 @@
 
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { Code } from "../../protocol/model.ts";
 import { needList, type NeedList } from "./amounts.ts";
 import { KnownAttempts } from "./known-attempts.ts";
 import { Profile } from "./profile.ts";
@@ -122,12 +123,16 @@ export class Jobs {
 
 /** Whether two jobs run the same function with the same amounts. */
 function runsAlike(a: JobDescriptor, b: JobDescriptor): boolean {
-  if (a.code.kind !== "function" || b.code.kind !== "function") return false;
-  if (a.code.bundle !== b.code.bundle || a.task !== b.task) return false;
+  if (a.code.kind === "command" || a.code.kind !== b.code.kind) return false;
+  if (moduleOf(a.code) !== moduleOf(b.code) || a.task !== b.task) return false;
   if (a.perSlot !== b.perSlot || a.depth !== b.depth) return false;
   if (a.needs === b.needs) return true;
   const isSame = (name: string) => a.needs.amounts[name] === b.needs.amounts[name];
   return Object.keys(a.needs.amounts).every(isSame) && Object.keys(b.needs.amounts).every(isSame);
+}
+
+function moduleOf(code: Code): string {
+  return code.kind === "function" ? code.bundle : code.kind === "app" ? code.app : "";
 }
 
 /** The key includes the amounts, because a slot's process limits are fixed when it starts. */
@@ -135,7 +140,7 @@ function slotKeyOf({ id, code, needs, perSlot, depth = 0 }: JobDescriptor): stri
   const amounts = Object.entries(needs.amounts).toSorted(([a], [b]) => (a < b ? -1 : 1));
   // The job's stdin file is in the slot's folder, so such a slot cannot serve another job.
   const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
-  const key = `${code.kind === "function" ? code.bundle : command} ${JSON.stringify(amounts)}`;
+  const key = `${code.kind === "command" ? command : `${code.kind} ${moduleOf(code)}`} ${JSON.stringify(amounts)}`;
   // Children never share with their parents, which may fill all places while they wait (H1).
   return perSlot === undefined ? key : `${key} ${perSlot} at ${depth}`;
 }

@@ -105,7 +105,9 @@ export function messageBytes(message: WorkerMessage): number {
     case "register":
       return message.reports.reduce(
         (sum, report) => sum + messageBytes(report),
-        4_096 + (message.held.length + message.started.length) * 48,
+        (message.manifest ? limits.manifestBytesMax : 0) +
+          4_096 +
+          (message.held.length + message.started.length) * 48,
       );
     case "progress":
       return 512 + message.started.length * 48 + message.tasks.length * 128;

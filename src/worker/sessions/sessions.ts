@@ -35,6 +35,8 @@ export interface MasterConnectionsOptions {
   /** Called when the addresses that masters announce have changed. */
   readonly onMasters?: ((masters: readonly string[]) => void) | undefined;
   /** Called if asking again cannot help. */
+  /** A refusal of the app's manifest ends the worker. */
+  readonly hasApp?: boolean;
   readonly onRefused: (refusal: SessionRefusal) => void;
   /** Called if a leader's journal is behind the worker. Returns false if the worker has another leader. */
   readonly onOlderCopy: (message: string) => boolean;
@@ -52,9 +54,12 @@ interface Master {
   welcome: MasterWelcome | undefined;
   openedAt: number;
   tries: number;
+  /** The worker has closed the connection only to register again. */
+  isRenewed: boolean;
   cancelWait: CancelTimer;
 }
 
+const appHint = "Change the app, and start the worker again.";
 const dialBackoff = { firstMs: 100, maxMs: 2_000 };
 /** The delay before reconnecting to a master that refused the worker. */
 const refusedMs = 30_000;
@@ -101,6 +106,14 @@ export class MasterConnections {
   /** Ends one session and dials that master again. */
   close(session: SessionNumber, reason: string): void {
     this.#open.get(session)?.connection?.close({ kind: "lost", reason });
+  }
+
+  /** Replaces a session at once. If its master leads, the worker registers again. */
+  renew(session: SessionNumber | undefined, reason: string): void {
+    const master = this.#open.get(session ?? 0);
+    if (!master) return;
+    master.isRenewed = true;
+    master.connection?.close({ kind: "lost", reason });
   }
 
   bufferedBytes(session: SessionNumber): number {
@@ -183,6 +196,7 @@ export class MasterConnections {
       welcome: undefined,
       openedAt: 0,
       tries: 0,
+      isRenewed: false,
       cancelWait: () => {},
     };
     this.#masters.set(url, master);
@@ -249,6 +263,10 @@ export class MasterConnections {
     master.connection = undefined;
     if (wasOpen) this.#o.onClosed(session);
     if (this.#stopped) return;
+    if (master.isRenewed) {
+      master.isRenewed = false;
+      return this.#dial(master);
+    }
     // Keep backing off from a master that closes each connection right away.
     if (wasOpen && this.#o.clock.now() - master.openedAt > steadyMs) {
       master.tries = 0;
@@ -319,6 +337,8 @@ export class MasterConnections {
     const tell = isNews || isToldAgain(master.tries);
     log[tell ? "error" : "debug"]("a master refused this worker", fields);
     if (ended) return onRefused({ code, message, hint: endedHint, ended });
+    const isAboutApp = this.#o.hasApp && (code === "conflict" || code === "bad_request");
+    if (isAboutApp) return onRefused({ code, message, hint: appHint });
     // Every master would report the same id conflict.
     const isFinal = code === "worker_id_in_use";
     const isAlone = !this.#wasWelcomed && [...this.#masters.values()].every((one) => one.refused);

@@ -16,6 +16,7 @@
 
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messages.ts";
+import type { Manifest } from "../../protocol/model.ts";
 
 /** One attempt for a slot. `input` is a line of JSON without its line end, references resolved. */
 export interface SlotAttempt {
@@ -86,6 +87,13 @@ export interface Slot {
 /** Starts slots. One slot serves one job descriptor's code; slots are kept warm by the agent. */
 export interface Executor {
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot;
+}
+
+/** The version of an app that the slots run now. */
+export interface AppOffer {
+  readonly manifest: Manifest;
+  /** Only the name of the task counts, so that an app keeps its jobs when it is renamed. */
+  offers(task: string): boolean;
 }
 
 /** A slot starts nothing while this many results wait to be stored. More could fill the disk. */

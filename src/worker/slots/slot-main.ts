@@ -16,6 +16,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { killSlot } from "./child/kill-slot.ts";
 import { MemoryRoom } from "./child/memory-room.ts";
+import { loadApp, takeAppOrder } from "./child/slot-app.ts";
 import { skeinOf } from "./child/slot-attempt.ts";
 import { CommandPerformer } from "./child/slot-command.ts";
 import { slotEnd } from "./child/slot-context.ts";
@@ -76,7 +77,13 @@ process.on("uncaughtException", (error, origin) => broken(error, origin));
 process.on("exit", () => outbox.flush());
 // `systemctl stop` signals every process of a service. The worker drains, so the slot must keep running.
 for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, interrupted);
-outbox.send({ kind: "ready" });
+const app = takeAppOrder();
+if (!app) outbox.send({ kind: "ready" });
+else {
+  void loadApp(app).then((said) =>
+    said.kind === "leaving" ? leave(said.reason) : outbox.send(said),
+  );
+}
 
 function take(message: ToSlot): void {
   switch (message.kind) {

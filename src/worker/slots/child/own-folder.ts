@@ -1,3 +1,6 @@
-// A slot is started in its own folder. User code may change directory later, so the path is read at once.
+// A slot is started in its own folder, unless it is an app's. User code may change directory later, so the path is
+// read at once.
 
-export const slotFolder = process.cwd();
+import { folderEnvName } from "../shared/app-launch.ts";
+
+export const slotFolder = process.env[folderEnvName] ?? process.cwd();

@@ -74,6 +74,10 @@ export class SlotTaskContext {
     this.#definition = task;
   }
 
+  get name(): string {
+    return this.#definition.name;
+  }
+
   /** Aborted when the attempt is cancelled or times out. A grace period follows. */
   get signal(): AbortSignal {
     if (this.#controller) return this.#controller.signal;

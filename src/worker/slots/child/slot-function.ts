@@ -14,9 +14,11 @@ import {
   hintForTask,
   loadTask,
   ModuleProblem,
+  slotApp,
   type TaskDefinition,
   type Validated,
 } from "./slot-module.ts";
+import { runWrapped } from "./slot-wrap.ts";
 import { traceAttempt } from "./slot-trace.ts";
 import { endTooLarge, endWithText, serialise } from "./slot-result.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
@@ -129,8 +131,8 @@ export class FunctionRunner {
     try {
       const { trace } = attempt;
       result = trace
-        ? trace.run(() => ready.task.run?.(input, context))
-        : ready.task.run?.(input, context);
+        ? trace.run(() => runTask(ready, input, context))
+        : runTask(ready, input, context);
     } catch (error) {
       return this.#fail(attempt, error);
     }
@@ -183,6 +185,12 @@ export class FunctionRunner {
     const text = errorJson({ name: "BadResult", message });
     this.#runner.end(attempt, endReasons.badResult.code, text);
   }
+}
+
+function runTask({ task }: Prepared, input: unknown, context: SlotTaskContext): unknown {
+  const wrap = slotApp()?.wrap;
+  if (!wrap) return task.run?.(input, context);
+  return runWrapped(wrap, context, () => task.run?.(input, context));
 }
 
 export interface Failure {

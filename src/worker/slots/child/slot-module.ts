@@ -2,7 +2,7 @@
 // Symbol.for("skein.task"), so that a bundle with its own copy of the SDK is recognised as well.
 //
 // An exported task goes first. Others are found among the definitions that the top level has made, which is
-// how a child runs without being exported. A slot loads only one bundle.
+// how a child runs without being exported. A slot loads only one bundle, or one app, whose tasks are all exported.
 
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -11,6 +11,7 @@ import { withFoundPackages } from "../../../files/bundle-packages.ts";
 import type { codecMark, ValueCodec } from "../../../protocol/data/codec.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { slotFolder } from "./own-folder.ts";
+import type { Wrap } from "./slot-wrap.ts";
 
 const taskMark = Symbol.for("skein.task");
 
@@ -22,6 +23,8 @@ const slotMark = Symbol.for("skein.slot");
 
 export interface SlotMark {
   loading: boolean;
+  /** The module is not bundled, so it has the whole SDK, whose `connect` must behave as that of a bundle. */
+  isApp: boolean;
   /** Tells a definition that this slot calls its codec. */
   readonly codecs: true;
   /** Tells a definition that `ctx` knows the names in src/sdk/aliases.ts. */
@@ -47,6 +50,7 @@ export interface InputIssue {
 }
 
 export interface TaskDefinition {
+  readonly kind?: string;
   readonly name: string;
   readonly input?: InputSchema;
   /** For a job, the submit has read it. Only a replica reads it here. */
@@ -70,16 +74,24 @@ export class ModuleProblem extends Error {
   }
 }
 
+export interface SlotApp {
+  readonly name: string;
+  readonly wrap: Wrap | undefined;
+  readonly tasks: readonly TaskDefinition[];
+}
+
+let app: SlotApp | undefined;
 let imported = "";
 let exportedTasks: readonly TaskDefinition[] = [];
 const definedTasks: TaskDefinition[] = [];
 
 const mark: SlotMark = {
   loading: false,
+  isApp: false,
   codecs: true,
   aliases: true,
   // Another slot would not find a definition that is made later.
-  note: (task) => void (mark.loading && definedTasks.push(task)),
+  note: (task) => void (mark.loading && !mark.isApp && definedTasks.push(task)),
 };
 (globalThis as Record<symbol, unknown>)[slotMark] = mark;
 
@@ -94,8 +106,18 @@ export function offerConnect(skein: () => unknown): void {
   };
 }
 
+export function adoptApp(loaded: SlotApp): void {
+  app = loaded;
+  exportedTasks = loaded.tasks;
+}
+
+/** Undefined in the slot of a bundle. */
+export function slotApp(): SlotApp | undefined {
+  return app;
+}
+
 export async function loadTask(file: string, name: string): Promise<TaskDefinition> {
-  await loadModule(file);
+  if (!app) await loadModule(file);
   return loadedTask(name);
 }
 
@@ -121,6 +143,11 @@ export function checkInBundle(task: Functions & { readonly name: string }, paren
     other.run === task.run && other.setup === task.setup && other.input === task.input;
   const found = foundByName(name);
   if (found.length === 1 && found.every(isSame)) return;
+  if (app) {
+    throw new SkeinError("unknown_task", `The app ${app.name} does not export this task ${name}.`, {
+      hint: "A child of an app's task runs by name. Export it from the module that --app names.",
+    });
+  }
   if (found.length > 0 && [...found, ...definedTasks].some(isSame)) {
     throw new SkeinError(
       "unknown_task",
@@ -138,14 +165,22 @@ export function checkInBundle(task: Functions & { readonly name: string }, paren
 
 /** Returns the module's exports. @throws ModuleProblem */
 export async function loadModule(file: string): Promise<Record<string, unknown>> {
-  mark.loading = true;
   try {
     imported = withFoundPackages(file, join(slotFolder, "bundles"));
-    const exported = (await import(pathToFileURL(imported).href)) as Record<string, unknown>;
+    const load = () => import(pathToFileURL(imported).href) as Promise<Record<string, unknown>>;
+    const exported = await whileLoading(load);
     exportedTasks = tasksAmong(exported);
     return exported;
   } catch (error) {
     throw loadProblem(file, error);
+  }
+}
+
+export async function whileLoading<T>(load: () => Promise<T>, { isApp = false } = {}): Promise<T> {
+  mark.loading = true;
+  mark.isApp = isApp;
+  try {
+    return await load();
   } finally {
     mark.loading = false;
   }
@@ -175,11 +210,15 @@ export function taskNamed(name: string, tasks: readonly TaskDefinition[]): TaskD
 }
 
 export function tasksAmong(exported: Record<string, unknown>): TaskDefinition[] {
+  return valuesAmong(exported).filter(isTask);
+}
+
+export function valuesAmong(exported: Record<string, unknown>): unknown[] {
   const values = Object.values(exported);
   // A CommonJS bundle has its exports under `default`.
   const inner = exported.default;
   if (typeof inner === "object" && inner !== null) values.push(...Object.values(inner));
-  return values.filter(isTask);
+  return values;
 }
 
 function isTask(value: unknown): value is TaskDefinition {

@@ -5,7 +5,9 @@
 import type { Socket } from "node:net";
 import { encodeSlotFrame } from "../shared/frames.ts";
 import { printCode, type RowBuffer } from "../shared/rows.ts";
-import type { FromSlot, SharedNews } from "../shared/wire.ts";
+import type { FromSlot, SharedNews, SlotDescribed } from "../shared/wire.ts";
+
+type Message = FromSlot | SharedNews | SlotDescribed;
 
 const rowsMax = 1_024;
 const rowsMs = 2;
@@ -72,7 +74,7 @@ export class SlotOutbox {
     if (this.#rows.count > 0) this.#write([{ kind: "rows", bytes: this.#rows.take() }]);
   }
 
-  send(message: FromSlot | SharedNews): void {
+  send(message: Message): void {
     this.#hasPrinted ||= message.kind === "log";
     const messages = [message];
     if (this.#rows.count > 0) messages.unshift({ kind: "rows", bytes: this.#rows.take() });
@@ -98,7 +100,7 @@ export class SlotOutbox {
     });
   }
 
-  #write(messages: readonly (FromSlot | SharedNews)[]): void {
+  #write(messages: readonly Message[]): void {
     if (this.#socket.writable) this.#socket.write(encodeSlotFrame(messages));
   }
 }

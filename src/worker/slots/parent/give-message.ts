@@ -28,7 +28,7 @@ export function giveMessage(
     fences: sent.map(({ given }) => given.fence),
     inputs: inputsOf(sent),
     ...(sent.some(({ given }) => given.attempt > 1) && { failures: sent.map(failuresOf) }),
-    ...(job.code.kind === "function" && { jobs: JSON.stringify(jobsAmong(sent)) }),
+    ...(job.code.kind !== "command" && { jobs: JSON.stringify(jobsAmong(sent)) }),
     ...(passes && job.passes && { passes: sent.map((entry) => passOf(entry, passes)) }),
     ...(round && { round: { ...round, amounts: job.needs.amounts, attemptsMax: job.attemptsMax } }),
   };

@@ -94,6 +94,6 @@ const functionMiBLeast = 100;
 
 export function memoryLimitMiB({ needs, code }: JobDescriptor): number | undefined {
   const { memory } = needs.amounts;
-  const least = code.kind === "function" ? functionMiBLeast : 1;
+  const least = code.kind === "command" ? 1 : functionMiBLeast;
   return memory === undefined ? undefined : Math.max(least, Math.floor(memory / 1_000));
 }

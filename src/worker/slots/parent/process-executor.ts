@@ -50,6 +50,7 @@ export interface ExecutorOptions {
   /** The time by which logs expire (T4). Without it, only their size limits them. */
   readonly retentionClock?: Pick<Clock, "wall">;
   readonly sandbox?: SandboxOptions | undefined;
+  readonly app?: SlotSupport["app"];
   /** Whether the worker is draining. Tasks hit by the same signal are then not at fault. */
   readonly isLeaving?: () => boolean;
   /** Attempts after which a slot is replaced. */
@@ -112,6 +113,7 @@ class ProcessExecutor implements SlotExecutor {
       forgetResults,
       onUnstored,
       sandbox,
+      app: options.app,
       openFiles: options.openFiles ?? noFiles,
       issuePass: options.issuePass ?? (async () => ({})),
       openPasses: async () =>
@@ -216,7 +218,11 @@ class ProcessExecutor implements SlotExecutor {
       await this.#options.fetchPieces?.(pieces, stdinFile);
       return { ...command, stdinFile };
     }
-    if (code.kind === "app") throw new Error(`this worker does not run the app ${code.app}`);
+    if (code.kind === "app") {
+      const app = this.#options.app?.();
+      if (!app) throw new Error(`this worker does not run the app ${code.app}`);
+      return { kind: "function", file: app.order.file };
+    }
     const { bundle } = code;
     let file = this.#files.get(bundle);
     if (!file) {

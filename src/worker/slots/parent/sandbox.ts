@@ -30,13 +30,18 @@ const trialMs = 60_000;
 const notFoundCode = 127;
 
 /** Returns the command that runs its arguments in a slot's sandbox. `dataDir` and `folder` are real paths. */
-export function sandboxCommand(sandbox: SandboxOptions, dataDir: string, folder: string): string[] {
+export function sandboxCommand(
+  sandbox: SandboxOptions,
+  dataDir: string,
+  folder: string,
+  cwd = folder,
+): string[] {
   const readOnly = [...codeFolders.map((name) => join(dataDir, name)), inputsFolder(dataDir)];
   for (const path of readOnly) mkdirSync(path, { recursive: true });
   return [
     ...bubblewrap([...sandbox.hidden, dataDir]),
     ...readOnly.flatMap((path) => ["--ro-bind", path, path]),
-    ...["--bind", folder, folder, "--chdir", folder, "--"],
+    ...["--bind", folder, folder, "--chdir", cwd, "--"],
   ];
 }
 

@@ -5,6 +5,7 @@ import type { ChildProcess } from "node:child_process";
 import type { Duplex, Readable } from "node:stream";
 import { runnableFile } from "../../../lib/thread.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { appEnvName, type AppLaunch, folderEnvName } from "../shared/app-launch.ts";
 import { encodeSlotFrame, SlotFrameReader } from "../shared/frames.ts";
 import { passEnvName } from "../shared/kept-environment.ts";
 import { cookieName, killGroup, tryKill } from "../shared/process-tree.ts";
@@ -39,6 +40,8 @@ export interface SlotChildOptions {
   readonly rowsFd?: number;
   /** The entry point. The default is slot-main.ts. */
   readonly main?: URL;
+  /** Set if the process loads an app. */
+  readonly app?: AppLaunch | undefined;
   /** More variables. They also reach the programs that set up the sandbox. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -209,7 +212,7 @@ function checked(message: unknown): object {
 }
 
 function startProcess(options: SlotChildOptions): Piped {
-  const { folder, cookie, heapMiB, pipes, rowsFd, sandbox = [] } = options;
+  const { folder, cookie, heapMiB, pipes, rowsFd, app, sandbox = [] } = options;
   const main = runnableFile(options.main ?? new URL("../slot-main.ts", import.meta.url));
   const thread = runnableFile(new URL("../slot-thread.ts", import.meta.url));
   const [heap, memory] =
@@ -217,13 +220,14 @@ function startProcess(options: SlotChildOptions): Piped {
   // Attempts that wait survive the young generation anyway, so a large one mostly takes memory. With less than
   // this, busy attempts spend a quarter of their time on collecting garbage.
   const [young, mode] = options.isShared ? [["--max-semi-space-size=8"], ["shared"]] : [[], []];
-  const flags = ["--enable-source-maps", ...heap, ...young];
+  const flags = ["--enable-source-maps", ...heap, ...young, ...(app?.nodeFlags ?? [])];
+  const ofApp = app && { [appEnvName]: JSON.stringify(app.order), [folderEnvName]: folder };
   const node = [process.execPath, ...flags, main, thread, ...memory, ...mode];
   const [program = "", ...args] = [...sandbox, ...node];
   return pipes.spawn(program, args, {
     folder,
-    cwd: folder,
-    env: { ...slotEnvironment(cookie), ...options.env },
+    cwd: app?.dir ?? folder,
+    env: { ...slotEnvironment(cookie), ...options.env, ...ofApp },
     detached: true,
     stdin: "ignore",
     more: rowsFd === undefined ? ["pipe", "pipe"] : ["pipe", "pipe", rowsFd],

@@ -9,6 +9,7 @@ import type { AttemptLogs } from "../../logs/attempt-logs.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
 import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import type { ResultSource } from "../../payloads/upload.ts";
+import type { AppLaunch } from "../shared/app-launch.ts";
 import type { RealPipes } from "../shared/real-pipes.ts";
 import type { SlotCode } from "../shared/wire.ts";
 import type { LocalInputs } from "./local-inputs.ts";
@@ -49,6 +50,8 @@ export interface SlotSupport {
   readonly memory: MemoryWatch;
   readonly pipes: RealPipes;
   readonly sandbox?: SandboxOptions | undefined;
+  /** How a slot of the worker's app is started now. */
+  readonly app?: (() => AppLaunch | undefined) | undefined;
   readonly recycleAfter: number;
   readonly recycleAgeMs: number;
   /** Whether the worker is draining. */

@@ -138,6 +138,12 @@ export interface SlotReady {
   readonly kind: "ready";
 }
 
+/** The only message of a slot that was started to describe an app. It has the JSON of `AppExports`. */
+export interface SlotDescribed {
+  readonly kind: "described";
+  readonly json: string;
+}
+
 /** Sent before and after loading the module. An exit in between is blamed on the module. */
 export interface SlotLoading {
   readonly kind: "loading";

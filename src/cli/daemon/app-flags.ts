@@ -1,0 +1,59 @@
+// The option --app and its companions, with which a worker loads an application's own module.
+
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import type { WorkerApp } from "../../worker/apps/app-options.ts";
+import { collected } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
+
+export interface AppFlags {
+  readonly app?: string | undefined;
+  readonly appDir?: string | undefined;
+  readonly appVersion?: string | undefined;
+  readonly import?: readonly string[] | undefined;
+  readonly envFile?: readonly string[] | undefined;
+  readonly watch?: boolean | undefined;
+}
+
+export function appOptions(command: Command): Command {
+  return command
+    .option("--app <file>", "offer the tasks that this module exports, by name")
+    .option("--app-dir <dir>", "working directory of the app (default: the current one)")
+    .option("--app-version <name>", "version of the app (default: a hash of its files)")
+    .option("--import <module>", "import this before the app; may be repeated", collected)
+    .option("--env-file <file>", "variables for the app; may be repeated", collected);
+}
+
+/** @throws SkeinError `usage` */
+export function appOf(flags: AppFlags): WorkerApp | undefined {
+  const { app: file, appDir: dir, appVersion: version, envFile: envFiles, watch } = flags;
+  if (file !== undefined) return { file, dir, version, imports: flags.import, envFiles, watch };
+  const [flag] = [...companions(flags), ...(watch ? ["--watch"] : [])];
+  if (flag === undefined) return undefined;
+  throw usageError(`${flag} works only with an app.`, "Add --app FILE.");
+}
+
+/** Returns the same options as words for the workers of `skein up`, which watch the files. */
+export function appWords(flags: AppFlags): string[] {
+  const app = appOf(flags);
+  return app ? ["--app", resolve(app.file), ...companions(flags), "--watch"] : [];
+}
+
+function companions({
+  appDir,
+  appVersion,
+  import: imports = [],
+  envFile = [],
+}: AppFlags): string[] {
+  return [
+    ...(appDir === undefined ? [] : ["--app-dir", appDir]),
+    ...(appVersion === undefined ? [] : ["--app-version", appVersion]),
+    ...imports.flatMap((module) => ["--import", module]),
+    ...envFile.flatMap((file) => ["--env-file", file]),
+  ];
+}
+
+/** A unit, and the next `skein join`, start in another directory. These words keep the app in this one. */
+export function appDirWords(words: readonly string[]): string[] {
+  return words.includes("--app") && !words.includes("--app-dir") ? ["--app-dir", resolve()] : [];
+}

@@ -1,0 +1,34 @@
+// Defines the settings that all tasks of an app have in common. A bundle may contain this file, so keep its imports small.
+
+import type { TaskContext } from "./task-context.ts";
+
+/** The options of `defineApp`. */
+export interface AppOptions {
+  /** Letters, digits and _ . : @ # -. The default is the name in package.json. */
+  readonly name?: string | undefined;
+  /** The default `perSlot` of the tasks that can share a slot: those without a gang, a GPU or custom amounts. */
+  readonly perSlot?: number | undefined;
+  /**
+   * Surrounds the `run` of each attempt, and must call `next`. That rejects with the task's error, and resolves at a
+   * success or a suspension. A wrapper cannot change the outcome, except by throwing.
+   */
+  readonly wrap?:
+    | ((ctx: Required<TaskContext<unknown>>, next: () => Promise<void>) => unknown)
+    | undefined;
+}
+
+/**
+ * Gives a name and common settings to the tasks that a module exports. It is optional, and has an effect only on
+ * workers that load the module with `--app`.
+ *
+ * @example
+ * export default defineApp({
+ *   name: "shop",
+ *   perSlot: 50,
+ *   wrap: (ctx, next) => Sentry.startSpan({ name: ctx.name }, next),
+ * });
+ */
+export function defineApp(options: AppOptions = {}): AppOptions {
+  // A slot looks for this mark, and the worker checks the options.
+  return { ...options, [Symbol.for("skein.app")]: true };
+}

@@ -1,0 +1,163 @@
+// Loads the version of an app that is on the disk now: it lists the files, has a slot describe the module, and
+// builds the manifest.
+
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { Manifest } from "../../protocol/model.ts";
+import { type AppLaunch, hashOfNames } from "../slots/shared/app-launch.ts";
+import { appFailed, type AppPlace, placeOf, type WorkerApp } from "./app-options.ts";
+import { describeApp, type SlotPlace } from "./describe.ts";
+import { listOwnFiles, type OwnFiles } from "./own-files.ts";
+
+export interface LoadedApp {
+  readonly kind: "loaded";
+  readonly manifest: Manifest;
+  readonly launch: AppLaunch;
+  readonly files: OwnFiles;
+}
+
+export interface FailedApp {
+  readonly kind: "failed";
+  readonly error: SkeinError;
+  readonly files: OwnFiles;
+}
+
+/** A build writes its files one by one, so a load may see some of each version. */
+const triesMax = 5;
+const versionChars = 12;
+const loadHint = "Correct the module. Its top level runs in every slot, so it must work there.";
+
+export class AppLoader {
+  readonly #place: AppPlace;
+  readonly #slots: SlotPlace;
+  readonly #givenVersion: string | undefined;
+  /** The hash of the code for which the given version stands. */
+  #firstHash: string | undefined;
+
+  constructor(app: WorkerApp, slots: SlotPlace) {
+    this.#place = placeOf(app);
+    this.#slots = slots;
+    this.#givenVersion = app.version;
+  }
+
+  /** Never rejects. */
+  async load(signal?: AbortSignal): Promise<LoadedApp | FailedApp> {
+    for (let tries = 1; ; tries++) {
+      const files = await listOwnFiles(this.#place);
+      const found = await this.#read(files, signal).catch((cause: unknown): FailedApp => {
+        const text = `${this.#place.file} could not be loaded: ${String(cause)}`;
+        const error = cause instanceof SkeinError ? cause : appFailed(text, loadHint, cause);
+        return { kind: "failed", error, files };
+      });
+      if (files.areSame() && files.writes === 0) return found;
+      if (tries < triesMax && !signal?.aborted) continue;
+      const message = `The files of ${this.#place.file} changed each time that it was loaded.`;
+      const hint = "Let the build finish. The module must not write a file that it imports.";
+      return { kind: "failed", error: appFailed(message, hint), files };
+    }
+  }
+
+  /** The first load, after which the given version stands for this code. @throws SkeinError `app_failed` */
+  async loadOrThrow(): Promise<LoadedApp> {
+    const found = await this.load();
+    if (found.kind === "failed") throw found.error;
+    this.#firstHash ??= hashOf(found.files, found.manifest);
+    return found;
+  }
+
+  async #read(files: OwnFiles, signal: AbortSignal | undefined): Promise<LoadedApp> {
+    const { file, dir, envFiles } = this.#place;
+    const missing = [file, ...envFiles].find((path) => !existsSync(path));
+    if (missing !== undefined) {
+      throw appFailed(`There is no file ${missing}.`, "Correct the path, or build the app first.");
+    }
+    const order = { file: files.entry };
+    const launch = { dir, nodeFlags: nodeFlags(this.#place, files), order };
+    const [described, { manifestOf, checkSize }] = await Promise.all([
+      describeApp(launch, this.#slots, signal),
+      // A worker without an app needs no schemas.
+      import("./manifest.ts"),
+    ]);
+    if (described.kind === "failed") {
+      // Node does not say where a module's syntax is wrong.
+      const where = described.why.startsWith("SyntaxError") ? (files.problem ?? "") : "";
+      throw appFailed(
+        `${file} could not be loaded: ${described.why}\n${where}`.trimEnd(),
+        loadHint,
+      );
+    }
+    const { app, tasks } = manifestOf(files.entry, described.exports);
+    const manifest = { app, version: this.#versionOf(hashOf(files, { app, tasks })), tasks };
+    checkSize(manifest);
+    this.#warn(files, described.exports.commands);
+    const announced = { app, namesHash: hashOfNames(tasks) };
+    return {
+      kind: "loaded",
+      manifest,
+      files,
+      launch: { ...launch, order: { ...order, announced } },
+    };
+  }
+
+  /** New code never runs under the name of the old, even if that name was given. */
+  #versionOf(hash: string): string {
+    const given = this.#givenVersion;
+    if (given === undefined) return hash;
+    return (this.#firstHash ?? hash) === hash ? given : `${given}-${hash}`;
+  }
+
+  #warn({ problem }: OwnFiles, commands: readonly string[]): void {
+    const { log } = this.#slots;
+    if (problem !== undefined) {
+      log.warn("some imports of the app could not be followed, so its version ignores them", {
+        problem,
+      });
+    }
+    if (commands.length === 0) return;
+    const hint = "To enqueue one by name, export a task that runs it with ctx.skein.run.";
+    log.warn("the app exports commands, which it does not offer by name", { commands, hint });
+  }
+}
+
+/** The settings count too, because the environment may change them, and a version has only one manifest. */
+function hashOf(files: OwnFiles, { app, tasks }: Omit<Manifest, "version">): string {
+  const text = JSON.stringify([files.digest, app, tasks]);
+  return createHash("sha256").update(text).digest("hex").slice(0, versionChars);
+}
+
+function nodeFlags(place: AppPlace, files: OwnFiles): string[] {
+  return [
+    ...place.envFiles.map((path) => `--env-file=${path}`),
+    // This comes first, so that the user's imports may be TypeScript too.
+    ...(files.hasTypeScript ? typeScriptFlags(place, files.entry) : []),
+    ...place.imports.map((module) => `--import=${module}`),
+  ];
+}
+
+function typeScriptFlags({ file, dir, imports }: AppPlace, entry: string): string[] {
+  const tsx = findTsx(entry) ?? findTsx(join(dir, "package.json"));
+  if (tsx !== undefined) return [`--import=${pathToFileURL(tsx).href}`];
+  // Types that are only stripped must not contain an enum or a parameter property.
+  const own = ["--experimental-transform-types", "--experimental-strip-types"].find((flag) =>
+    process.allowedNodeEnvironmentFlags.has(flag),
+  );
+  if (own !== undefined) return [own, "--disable-warning=ExperimentalWarning"];
+  // One of the imports may be another loader.
+  if (imports.length > 0 || Reflect.get(process.features, "typescript")) return [];
+  throw appFailed(
+    `${file} uses TypeScript, which Node ${process.version} cannot load by itself.`,
+    "Install tsx in the project (npm install tsx), or name the compiled module.",
+  );
+}
+
+function findTsx(from: string): string | undefined {
+  try {
+    return createRequire(from).resolve("tsx");
+  } catch {
+    return undefined; // The project does not have it.
+  }
+}

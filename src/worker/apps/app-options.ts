@@ -1,0 +1,55 @@
+// The options of a worker's app, and the one error that says why the app cannot be used.
+
+import { statSync } from "node:fs";
+import { resolve } from "node:path";
+import { SkeinError } from "../../protocol/errors.ts";
+import { namePattern } from "../../protocol/ids.ts";
+
+/** The application whose tasks a worker offers by name. */
+export interface WorkerApp {
+  /** The module that exports the tasks. */
+  readonly file: string;
+  /** The working directory of its tasks. The default is that of this process. */
+  readonly dir?: string | undefined;
+  /** The default is a hash of the lockfile and of the module's own files. */
+  readonly version?: string | undefined;
+  /** Modules that Node imports first, as with its `--import`. They are found from `dir`. */
+  readonly imports?: readonly string[] | undefined;
+  /** Files with variables for the tasks, as with Node's `--env-file`. */
+  readonly envFiles?: readonly string[] | undefined;
+  /** Reloads as soon as a file changes. Otherwise the worker notices a change when it starts a slot. */
+  readonly watch?: boolean | undefined;
+}
+
+/** The same with absolute paths and defaults. */
+export interface AppPlace {
+  readonly file: string;
+  readonly dir: string;
+  readonly imports: readonly string[];
+  readonly envFiles: readonly string[];
+}
+
+/** A version gets a suffix when its files change, and must then still be a name. */
+const versionCharsMax = 100;
+
+/** @throws SkeinError `usage` */
+export function checkApp({ version, dir }: WorkerApp): void {
+  if (version !== undefined && !(namePattern.test(version) && version.length <= versionCharsMax)) {
+    throw new SkeinError("usage", `${JSON.stringify(version)} cannot be the version of an app.`, {
+      hint: `Use letters, digits and _ . : @ # -, at most ${versionCharsMax}.`,
+    });
+  }
+  if (dir === undefined || statSync(dir, { throwIfNoEntry: false })?.isDirectory()) return;
+  throw new SkeinError("usage", `The app's directory ${dir} does not exist.`, {
+    hint: "Correct the path.",
+  });
+}
+
+export function placeOf({ file, dir = ".", imports = [], envFiles = [] }: WorkerApp): AppPlace {
+  const absolute = envFiles.map((path) => resolve(path));
+  return { file: resolve(file), dir: resolve(dir), imports, envFiles: absolute };
+}
+
+export function appFailed(message: string, hint: string, cause?: unknown): SkeinError {
+  return new SkeinError("app_failed", message, { hint, cause });
+}

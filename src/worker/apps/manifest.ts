@@ -1,0 +1,152 @@
+// Turns what an app's module exports into the name and the tasks of its manifest, and refuses what no master would take.
+
+import { readFileSync } from "node:fs";
+import { basename, dirname } from "node:path";
+import { SkeinError } from "../../protocol/errors.ts";
+import { namePattern } from "../../protocol/ids.ts";
+import { jobSpecSchema } from "../../protocol/job-spec.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Manifest, ManifestTask } from "../../protocol/model.ts";
+import { withOlderNames } from "../../protocol/policy/older-names.ts";
+import { checkNames, defined, policyNames, policySpec } from "../../protocol/policy/policy-spec.ts";
+import type { TaskPolicy } from "../../protocol/policy/policy.ts";
+import { sharedNeeds } from "../../protocol/sharing.ts";
+import { count, sizeText } from "../../protocol/text.ts";
+import { type AppExports, type ExportedTask, functionText } from "../slots/shared/app-launch.ts";
+import { appFailed } from "./app-options.ts";
+import { nearest } from "./own-files.ts";
+
+const policySchema = jobSpecSchema.pick({
+  queue: true,
+  priority: true,
+  needs: true,
+  timeouts: true,
+  retry: true,
+  onFailure: true,
+  concurrency: true,
+  fenced: true,
+  scratch: true,
+  gang: true,
+  perSlot: true,
+});
+
+/** @throws SkeinError `app_failed` */
+export function manifestOf(file: string, exports: AppExports): Omit<Manifest, "version"> {
+  checkTasks(file, exports);
+  const { name, perSlot } = inPlace(`The defineApp of ${file}`, () => settingsOf(exports.apps));
+  const app = name ?? defaultName(file);
+  const tasks = exports.tasks
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    .map((task) => inPlace(`The task ${task.name} of ${file}`, () => taskOf(task, app, perSlot)));
+  return { app, tasks };
+}
+
+/** @throws SkeinError `app_failed` */
+export function checkSize(manifest: Manifest): void {
+  const bytes = Buffer.byteLength(JSON.stringify(manifest));
+  if (bytes <= limits.manifestBytesMax) return;
+  throw appFailed(
+    `The names and settings of the tasks of ${manifest.app} take ${sizeText(bytes)}, and the limit is ${sizeText(limits.manifestBytesMax)}.`,
+    "Export fewer tasks, or divide them among several apps.",
+  );
+}
+
+function checkTasks(file: string, { tasks, commands, names }: AppExports): void {
+  if (tasks.length === 0) {
+    const what = commands.length > 0 ? "only commands" : names.slice(0, 10).join(", ") || "nothing";
+    const hint = "Export what defineTask returns.";
+    throw appFailed(`${file} exports no task; it exports ${what}.`, hint);
+  }
+  if (tasks.length > limits.manifestTasksMax) {
+    throw appFailed(
+      `${file} exports ${count(tasks.length)} tasks, and an app has at most ${count(limits.manifestTasksMax)}.`,
+      "Let one task take the difference as its input, or divide them among several apps.",
+    );
+  }
+  const seen = new Set<string>();
+  for (const { name } of tasks) {
+    const hint = "Give each task a name of its own.";
+    if (seen.has(name)) throw appFailed(`${file} exports several tasks named ${name}.`, hint);
+    seen.add(name);
+  }
+}
+
+function settingsOf(apps: AppExports["apps"]) {
+  if (apps.length > 1) throw invalid("There are several.", "Export only one, as the default.");
+  const [options = {}] = apps;
+  checkNames("", options, ["name", "perSlot", "wrap"]);
+  const { name, wrap } = options;
+  if (wrap !== undefined && wrap !== functionText) {
+    throw invalid("wrap is not a function.", "Write wrap: async (ctx, next) => { await next(); }.");
+  }
+  // policySpec checks the value.
+  const { perSlot } = policySpec({ perSlot: options["perSlot"] as number | undefined });
+  return { name: name === undefined ? undefined : checkName(name), perSlot };
+}
+
+function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined): ManifestTask {
+  if (!task.hasRun) throw invalid("It has no run(input, ctx).", "Give it one.");
+  // The next lines check the names and the values.
+  const policy = withOlderNames((task.policy ?? {}) as TaskPolicy);
+  checkNames("", policy, policyNames);
+  const parsed = policySchema.safeParse(policySpec(policy));
+  if (!parsed.success) {
+    const issues = parsed.error.issues.map(({ path, message }) => `${path.join(".")}: ${message}`);
+    throw invalid(`${issues.join("; ")}.`, "Correct the named setting.");
+  }
+  const { scratch, gang, perSlot: own, ...fields } = parsed.data;
+  const shared = { code: { kind: "app", app }, gang, needs: fields.needs } as const;
+  const takesDefault = policy.perSlot === undefined && canShare(shared);
+  const perSlot = takesDefault ? appPerSlot : own;
+  const needs = perSlot === undefined ? fields.needs : sharedNeeds(shared);
+  return { name: checkName(task.name), ...fields, needs, ...defined({ scratch, gang, perSlot }) };
+}
+
+function canShare(task: Parameters<typeof sharedNeeds>[0]): boolean {
+  try {
+    sharedNeeds(task);
+    return true;
+  } catch {
+    // The reason matters only if the task itself asks to share.
+    return false;
+  }
+}
+
+function checkName(name: unknown): string {
+  if (typeof name === "string" && namePattern.test(name)) return name;
+  const hint =
+    "Use letters, digits and _ . : @ # -, at most 128, beginning with a letter or digit.";
+  throw invalid(`${JSON.stringify(name)} is not a valid name.`, hint);
+}
+
+/** "@acme/shop" becomes "acme-shop". Without a package, the module's own name is the same on every machine. */
+function defaultName(file: string): string {
+  const given = packageName(dirname(file)) ?? basename(file).replace(/\.\w+$/, "");
+  const name = given.replace(/[^\w.-]+/g, "-").replace(/^[\W_]+/, "");
+  return name.slice(0, 128) || "app";
+}
+
+function packageName(folder: string): string | undefined {
+  const [file] = nearest(folder, ["package.json"]);
+  if (file === undefined) return undefined;
+  const read = (): unknown => JSON.parse(readFileSync(file, "utf8").replace(/^\uFEFF/, ""))?.name;
+  const name = inPlace(file, read);
+  if (typeof name === "string") return name;
+  // A build may leave a package.json that only sets "type".
+  const above = dirname(dirname(file));
+  return above === dirname(file) ? undefined : packageName(above);
+}
+
+function inPlace<T>(place: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    const hint = error instanceof SkeinError ? error.hint : "Correct it.";
+    const why = error instanceof Error ? error.message : String(error);
+    throw appFailed(`${place} is not valid. ${why}`, hint, error);
+  }
+}
+
+function invalid(message: string, hint: string): SkeinError {
+  return new SkeinError("invalid", message, { hint });
+}

@@ -1,0 +1,37 @@
+// What a worker tells the masters about itself and its machine.
+
+import { availableParallelism, hostname } from "node:os";
+import { networkId } from "../lib/network-id.ts";
+import { limits } from "../protocol/limits.ts";
+import { protocolVersion } from "../protocol/messages.ts";
+import type { Amounts, WorkerInfo } from "../protocol/model.ts";
+import { detectAmounts } from "./machine.ts";
+import { labelsOf, type WorkerOptions } from "./options.ts";
+
+/** The default is enough for tasks that need a fraction of a processor, and never cuts what `--cpus` offers. */
+export function slotsMaxOf({ slotsMax }: WorkerOptions, amounts: Amounts): number {
+  const byCores = availableParallelism() * limits.slotsPerCore;
+  return slotsMax ?? Math.max(limits.slotsLeast, byCores, Math.ceil((amounts["cpu"] ?? 0) / 1_000));
+}
+
+export function infoOf(options: WorkerOptions, incarnation: string, address: string): WorkerInfo {
+  const amounts = detectAmounts(options.amounts);
+  return {
+    id: options.id,
+    incarnation,
+    version: options.version,
+    protocol: protocolVersion,
+    hostname: options.hostname ?? hostname(),
+    pid: process.pid,
+    node: process.version,
+    platform: `${process.platform}-${process.arch}`,
+    address,
+    network: networkId(),
+    amounts,
+    slotsMax: slotsMaxOf(options, amounts),
+    labels: labelsOf(options),
+    pool: options.pool ?? "default",
+    namespace: options.namespace ?? "default",
+    by: options.by ?? "worker",
+  };
+}

@@ -1,0 +1,82 @@
+// Loads an app's module in a slot, unbundled, and describes it to the worker.
+
+import { pathToFileURL } from "node:url";
+import { appEnvName, functionText, hashOfNames } from "../shared/app-launch.ts";
+import type { AppExports, AppOrder } from "../shared/app-launch.ts";
+import { toTaskError } from "../shared/task-errors.ts";
+import type { SlotDescribed, SlotLeaving, SlotReady } from "../shared/wire.ts";
+import { adoptApp, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
+import type { TaskDefinition } from "./slot-module.ts";
+import type { Wrap } from "./slot-wrap.ts";
+
+const appMark = Symbol.for("skein.app");
+const stackLinesMax = 12;
+
+/** Returns undefined in a slot that is not an app's. */
+export function takeAppOrder(): AppOrder | undefined {
+  const text = process.env[appEnvName];
+  // The processes that a task starts have no use for it.
+  delete process.env[appEnvName];
+  // The worker wrote this text.
+  return text === undefined ? undefined : (JSON.parse(text) as AppOrder);
+}
+
+/** Returns the slot's first message. Never rejects. */
+export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribed | SlotLeaving> {
+  const { file, announced } = order;
+  try {
+    // An import has no type.
+    const load = () => import(pathToFileURL(file).href) as Promise<Record<string, unknown>>;
+    const exported = await whileLoading(load, { isApp: true });
+    const all = [...new Set(tasksAmong(exported))];
+    const tasks = all.filter(({ kind }) => kind !== "command");
+    const apps = [...new Set(valuesAmong(exported).filter(isApp))];
+    if (!announced) return { kind: "described", json: describe(exported, apps, all) };
+    if (hashOfNames(tasks) !== announced.namesHash) {
+      return {
+        kind: "leaving",
+        reason: "the app exports other tasks than the worker has announced",
+      };
+    }
+    adoptApp({ name: announced.app, wrap: apps[0]?.wrap, tasks });
+    return { kind: "ready" };
+  } catch (error) {
+    return { kind: "leaving", reason: problemText(error) };
+  }
+}
+
+/** The worker has checked `wrap` before it starts a slot that runs attempts. */
+type App = { readonly wrap?: Wrap | undefined };
+
+function isApp(value: unknown): value is App {
+  return typeof value === "object" && value !== null && appMark in value;
+}
+
+function describe(exported: object, apps: readonly App[], all: readonly TaskDefinition[]): string {
+  const exports: AppExports = {
+    apps,
+    tasks: all
+      .filter(({ kind }) => kind !== "command")
+      .map((task) => ({
+        name: task.name,
+        policy: task.policy,
+        hasRun: "run" in task && !!task.run,
+      })),
+    commands: all.filter(({ kind }) => kind === "command").map(({ name }) => name),
+    names: Object.keys(exported),
+  };
+  // JSON would drop these values, or turn them into null, and the worker could not refuse them.
+  return JSON.stringify(exports, (_, value: unknown) => {
+    if (typeof value === "function") return functionText;
+    const isLost = typeof value === "number" ? !Number.isFinite(value) : typeof value === "bigint";
+    return isLost ? String(value) : value;
+  });
+}
+
+function problemText(error: unknown): string {
+  const { name, message, stack = "" } = toTaskError(error);
+  const frames = stack
+    .split("\n")
+    .filter((line) => /^\s+at |^caused by: /.test(line) && !line.includes("node:"));
+  return [`${name}: ${message}`, ...frames.slice(0, stackLinesMax)].join("\n");
+}

@@ -1,0 +1,47 @@
+// How a slot's process learns which app to load, and what it tells the worker about that app. Such a slot loads the
+// module before it says `ready`, so a module that cannot be loaded fails no attempt.
+
+import { createHash } from "node:crypto";
+
+/** This variable holds the JSON of an `AppOrder`. */
+export const appEnvName = "SKEIN_SLOT_APP";
+/** This variable holds the slot's folder, if that is not its working directory. */
+export const folderEnvName = "SKEIN_SLOT_FOLDER";
+
+export interface AppLaunch {
+  /** The slot's working directory. */
+  readonly dir: string;
+  readonly nodeFlags: readonly string[];
+  readonly order: AppOrder;
+}
+
+export interface AppOrder {
+  /** The real path of the module. */
+  readonly file: string;
+  /** What the worker has announced. Without it, the slot describes the module and runs nothing. */
+  readonly announced?: { readonly app: string; readonly namesHash: string };
+}
+
+/** What a module exports. The values are a user's, and nothing has checked them yet. */
+export interface AppExports {
+  /** The options of each `defineApp`. A function is the text "[function]". */
+  readonly apps: readonly Readonly<Record<string, unknown>>[];
+  readonly tasks: readonly ExportedTask[];
+  /** The names of the exported commands, which an app does not offer. */
+  readonly commands: readonly string[];
+  /** The names of all exports. */
+  readonly names: readonly string[];
+}
+
+export interface ExportedTask {
+  readonly name: string;
+  readonly policy: unknown;
+  readonly hasRun: boolean;
+}
+
+export const functionText = "[function]";
+
+export function hashOfNames(tasks: readonly { readonly name: string }[]): string {
+  const names = tasks.map(({ name }) => name).toSorted();
+  return createHash("sha256").update(names.join("\n")).digest("hex");
+}
