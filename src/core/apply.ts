@@ -43,6 +43,7 @@ import { unreachable } from "./invariants.ts";
 import { applyAppSet } from "./apps/records.ts";
 import { applyJobRetried } from "./ids/caller-ids.ts";
 import { applyJobChanged } from "./ids/change.ts";
+import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -102,6 +103,10 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyReserved(state, entry);
     case "queueSet":
       return applyQueueSet(state, entry, effects);
+    case "keyPaused":
+      return applyKeyPaused(state, entry);
+    case "keyResumed":
+      return applyKeyResumed(state, entry);
     case "keysForgotten":
       return applyKeysForgotten(state, entry);
     case "payloadsFreed":

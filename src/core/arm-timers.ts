@@ -3,6 +3,7 @@
 import { taskState } from "../protocol/model.ts";
 import { freeAt } from "./data/payload-uses.ts";
 import { isAsking } from "./flows/asks.ts";
+import { armPauses } from "./rates/key-pauses.ts";
 import { armRates } from "./rates/rates.ts";
 import type { Job, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
@@ -43,6 +44,7 @@ export function armTimers(state: State): void {
     }
   }
   armRates(state);
+  armPauses(state);
   for (const [key, { expires }] of state.userKeys)
     addTimer(timers, { at: expires, kind: "key", key });
   for (const client of state.clients.keys())

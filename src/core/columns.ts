@@ -29,6 +29,8 @@ export const bytesPerUse = 80;
 export const bytesPerCopies = 176;
 export const bytesPerLack = 200;
 export const bytesPerSuspect = 100;
+/** Most jobs have one task, so this includes the map. */
+export const bytesPerLaterRetries = 250;
 /** The record of a child in its family, and its share of the family itself. */
 export const bytesPerChild = 512;
 const bytesPerName = 400;

@@ -293,6 +293,7 @@ function describeRest(state: State): string {
     ...(state.pin === null ? [] : [state.pin]),
     ...(state.moved === null ? [] : [state.moved.cluster, state.moved.prefix, state.moved.index]),
     ...storedPaces(state),
+    ...state.keyPauses,
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),
     ...[...state.apps.values()].map(describeApp),

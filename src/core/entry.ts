@@ -229,6 +229,19 @@ export interface AttemptFailed {
   /** Version 2: the payload that the attempt lacked, or "" if the worker did not say which. */
   readonly lacked?: PayloadHash;
 }
+/** No attempt with this concurrency key starts before the cluster time `until`. The job `by` was told so. */
+export interface KeyPaused {
+  readonly kind: "keyPaused";
+  readonly v: 1;
+  readonly key: string;
+  readonly until: number;
+  readonly by: string;
+}
+export interface KeyResumed {
+  readonly kind: "keyResumed";
+  readonly v: 1;
+  readonly key: string;
+}
 /** Attempts that outlived their tasks are over, and their amounts are free. */
 export interface Released {
   readonly kind: "released";
@@ -527,6 +540,8 @@ export type Entry =
   | TroubleSet
   | QueueSet
   | KeysForgotten
+  | KeyPaused
+  | KeyResumed
   | PayloadsFreed
   | SnapshotTaken
   | Trimmed;

@@ -26,7 +26,7 @@ export function closeJob(state: State, own: TaskClass, job: Job): void {
   if (lines?.size === 0) state.keyLines.delete(key);
 }
 
-/** Called when the key's limit, its number of active attempts, or its wait for a rate has changed. */
+/** Called when the key's limit, its number of active attempts, its pause, or its wait for a rate has changed. */
 export function keyChanged(state: State, key: string): void {
   const lines = state.keyLines.get(key);
   if (lines) for (const line of lines.values()) show(state, key, line);
@@ -42,7 +42,7 @@ function lineOf(state: State, own: TaskClass, key: string): KeyLine {
 
 function show(state: State, key: string, line: KeyLine): void {
   const use = state.concurrency.get(key);
-  const hasRoom = !use || use.active < use.limit;
+  const hasRoom = (!use || use.active < use.limit) && !state.keyPauses.has(key);
   const shown = hasRoom && state.keyPaces.get(key)?.waits !== true ? frontOf(line) : undefined;
   if (shown === line.shown) return;
   if (line.shown) removeJob(line.own.open, line.shown, byTurn);

@@ -98,6 +98,7 @@ export function encodeState(state: State): Plain {
     classesOf: _classesOf,
     keyLines: _keyLines,
     keyPaces: _keyPaces,
+    keyPauses,
     reserved: _reserved,
     passedOver: _passedOver,
     away: _away,
@@ -146,6 +147,7 @@ export function encodeState(state: State): Plain {
     ...(troubles.size > 0 && { troubles }),
     ...(isWallDoubted(state) && { wallDoubtedUntil }),
     ...(paces.length > 0 && { paces }),
+    ...(keyPauses.size > 0 && { keyPauses }),
     ...(kinds.next > 1 && { kinds: encodeKinds(kinds) }),
     jobs: [],
     jobNumbers: [],
@@ -170,6 +172,7 @@ function versionFor(state: State): number {
   if (state.queues.has(servicesQueue)) needs(levelOf("serviceSet"));
   if (storedPaces(state).length > 0) needs(levelOf("queueSet", 2));
   for (const { facts } of state.troubles.values()) needs(levelOf("troubleSet", facts ? 2 : 1));
+  if (state.keyPauses.size > 0) needs(levelOf("keyPaused"));
   if (state.kinds.next > 1) needs(levelOf("kindAdded"));
   if (isWallDoubted(state)) needs(levelOf("delayEnded"));
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
@@ -183,6 +186,7 @@ function versionFor(state: State): number {
     if (job.spec !== job.kind.spec) needs(specLevel(job.spec));
     if (job.data !== null) needs(levelOf("partAdded", 2));
     if (job.flow !== null) needs(levelOf("childAdded"));
+    if (job.laterRetries) needs(levelOf("keyPaused"));
     if (job.saves) needs(levelOf("stepSaved"));
     if (job.ignoresWall ?? job.backoffWalls) needs(levelOf("delayEnded"));
   }
@@ -227,6 +231,7 @@ export function decodeState(data: Plain): State {
     ...client,
     recent: new Map(pairs(client["recent"])),
   }));
+  fill(state.keyPauses, loose["keyPauses"] ?? []);
   fill(state.userKeys, loose["userKeys"]);
   fill(state.payloads, loose["payloads"]);
   for (const { copies = 0 } of state.payloads.values()) state.copiesWanted += copies;

@@ -53,6 +53,8 @@ export interface State {
   readonly concurrency: Map<string, KeyUse>;
   /** The rates of concurrency keys (S7). */
   readonly keyPaces: Map<string, KeyPace>;
+  /** The concurrency keys that are paused (S11). */
+  readonly keyPauses: Map<string, KeyPause>;
   readonly clients: Map<string, ClientKeys>;
   readonly userKeys: Map<string, UserKey>;
   readonly payloads: Map<PayloadHash, PayloadUse>;
@@ -262,6 +264,8 @@ export interface Job {
   saves?: JobSaves;
   /** Absent until an attempt has died with its shared slot or with that slot's worker. */
   suspects?: Map<number, Suspect>;
+  /** By task. Absent until an attempt was told to retry later. */
+  laterRetries?: Map<number, LaterRetries>;
   attempts: number;
   attemptsLost: number;
   /** The total run time of the `runCount` attempts that have ended. */
@@ -293,6 +297,19 @@ export interface JobData {
 export interface Suspect {
   readonly deaths: number;
   readonly wasLost: boolean;
+}
+
+/** How often a task has been retried uncharged because it was told so, and the attempt that was told last. */
+export interface LaterRetries {
+  readonly count: number;
+  readonly attempt: number;
+}
+
+export interface KeyPause {
+  /** In cluster time. */
+  readonly until: number;
+  /** The id of the job that was told to retry later. */
+  readonly by: string;
 }
 
 export interface Lack {
@@ -596,6 +613,7 @@ export function createState(journalId: string): State {
     classes: new Map(),
     concurrency: new Map(),
     keyPaces: new Map(),
+    keyPauses: new Map(),
     clients: new Map(),
     userKeys: new Map(),
     payloads: new Map(),

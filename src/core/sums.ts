@@ -2,7 +2,7 @@
 // computing a digest never walks through 100,000 items.
 
 import type { PayloadHash } from "../protocol/ids.ts";
-import type { Job, KeyUse, State, Lack, Part, Suspect } from "./state.ts";
+import type { Job, KeyUse, State, Lack, LaterRetries, Part, Suspect } from "./state.ts";
 import type { Save } from "./saves/entry.ts";
 
 type Sign = 1 | -1;
@@ -29,6 +29,15 @@ export function sumLack(job: Job, task: number, lack: Lack, sign: Sign): void {
 
 export function sumSuspect(job: Job, task: number, suspect: Suspect, sign: Sign): void {
   sumPayload(job, `${task} suspect ${suspect.wasLost}`, suspect.deaths, sign);
+}
+
+export function sumLaterRetries(
+  job: Job,
+  task: number,
+  { count, attempt }: LaterRetries,
+  sign: Sign,
+): void {
+  sumPayload(job, `${task} later ${attempt}`, count, sign);
 }
 
 /** A child with the attempt that has it, or with attempt 0 a child that its parent waits for. */
@@ -60,6 +69,7 @@ export function sumAnew(job: Job): void {
   for (const dependent of job.dependents) sumDependent(job, dependent, 1);
   for (const [task, lack] of job.data?.lacks ?? []) sumLack(job, task, lack, 1);
   for (const [task, suspect] of job.suspects ?? []) sumSuspect(job, task, suspect, 1);
+  for (const [task, retries] of job.laterRetries ?? []) sumLaterRetries(job, task, retries, 1);
   for (const [task, saves] of job.saves?.byTask ?? []) {
     for (const save of saves) sumSave(job, task, save, 1);
   }

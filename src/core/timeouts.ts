@@ -15,6 +15,7 @@ import { dueOf, stateOf } from "./columns.ts";
 import { noteHolders } from "./data/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
 import { isAsking } from "./flows/asks.ts";
+import { resumeKey } from "./rates/key-pauses.ts";
 import { fireRate } from "./rates/rates.ts";
 import { endRound } from "./gangs/verdict.ts";
 import { isRoundOver } from "./gangs/ends.ts";
@@ -79,6 +80,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "key") forgetUserKey(turn, timer.key);
   else if (timer.kind === "keys") forgetClient(turn, timer.client);
   else if (timer.kind === "rate") fireRate(turn, timer);
+  else if (timer.kind === "pause") resumeKey(turn, timer.key);
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
 }
 

@@ -65,6 +65,9 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
   add(term, { kind: "masterLeft", v: 1, id: "m3" });
   add(term, { kind: "renewed", v: 1 });
+  for (const key of ["stripe", "mail"])
+    add(term, { kind: "keyPaused", v: 1, key, until: state.time + 60_000, by: "4f2a" });
+  add(term, { kind: "keyResumed", v: 1, key: "mail" });
   const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
   add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);

@@ -253,6 +253,7 @@ function openOf(state: State, jobs: readonly number[]): number[] {
     if (key === undefined) return true;
     if (seen.has(key)) return false;
     seen.add(key);
+    if (state.keyPauses.has(key)) return false;
     const use = state.concurrency.get(key);
     return use !== undefined && use.active < use.limit && !state.keyPaces.get(key)?.waits;
   });

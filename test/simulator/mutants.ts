@@ -106,7 +106,7 @@ export const mutants: readonly Mutant[] = [
   one(
     "back-off is reckoned by the wall clock",
     "src/core/jobs/report.ts",
-    "until: turn.time + delay",
+    "until: turn.time + (item.afterMs ?? delay)",
     "until: (reason.charged ? turn.wall % 10_000_000 : turn.time) + delay",
   ),
   one(

@@ -12,6 +12,8 @@ import { timesLacked } from "./job-data.ts";
 export interface CheckedItem extends OutcomeItem {
   /** The payload that the attempt lacked. */
   readonly lacked?: string;
+  /** The wait before a retry, if the attempt was told one. */
+  readonly afterMs?: number;
 }
 
 export interface Gone {

@@ -25,6 +25,7 @@ import { brakeText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
 import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
 import { orderText } from "./in-line.ts";
+import { keyPauseText, retryLaterText } from "./retry-later.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -182,6 +183,8 @@ function backoff(job: Job, task: number, left: WaitLeft, absent: WorkerFacts["ab
       "It waits for an input that its worker could not get.";
     return reason("input", `${what} It tries again in ${seconds} s.`);
   }
+  const later = retryLaterText(job, task, left);
+  if (later !== undefined) return reason("later", later);
   if (job.gang) return reason("backoff", pauseText(job, seconds));
   return reason(
     "backoff",
@@ -239,7 +242,9 @@ function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[
     reasons.push(reason("queue", text));
   }
   const { concurrency } = job.spec;
-  if (concurrency !== null && keyLimitRoom(state, job) === 0) {
+  const paused = keyPauseText(state, job, time, said.wall);
+  if (paused !== undefined) reasons.push(reason("pause", paused));
+  else if (concurrency !== null && keyLimitRoom(state, job) === 0) {
     // The newest job of a key sets its limit.
     const { limit } = state.concurrency.get(concurrency.key) ?? concurrency;
     const text = `Key "${concurrency.key}" is running its limit of ${plural(limit, "task")}.`;

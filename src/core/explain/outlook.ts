@@ -14,6 +14,7 @@ import { gangChange } from "./gangs.ts";
 import { inLine, type InLine } from "./in-line.ts";
 import { rateForecast } from "./rates.ts";
 import { waitLeft } from "./wait-left.ts";
+import { pauseForecast } from "./retry-later.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
@@ -52,5 +53,6 @@ export function outlook(
   const held = paused || takers.length === 0;
   if (held) return { line, change, forecast: null };
   const bySlots = forecast(state, job, line, takers);
-  return { line, change, forecast: rateForecast(state, job, { line, time, bySlots }) };
+  const byRates = rateForecast(state, job, { line, time, bySlots });
+  return { line, change, forecast: pauseForecast(state, job, time, byRates) };
 }

@@ -4,6 +4,7 @@ import { taskState } from "../../protocol/model.ts";
 import {
   bytesOfPart,
   bytesPerLack,
+  bytesPerLaterRetries,
   bytesPerSuspect,
   unended,
   bytesOfColumns,
@@ -117,6 +118,7 @@ export function applyRetired(state: State, entry: Retired, effects: Effect[]): v
   state.bytes -= bytesOfJob(job) + bytesOfColumns(job);
   state.bytes -= (job.data?.lacks.size ?? 0) * bytesPerLack;
   state.bytes -= (job.suspects?.size ?? 0) * bytesPerSuspect;
+  state.bytes -= (job.laterRetries?.size ?? 0) * bytesPerLaterRetries;
   for (const part of job.parts) state.bytes -= bytesOfPart(part);
   forgetHash(state, job);
 }

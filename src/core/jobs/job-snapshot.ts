@@ -143,6 +143,7 @@ function decodeWhole(state: State, item: Loose): Job {
     flow: flow ? decodeFlow(flow) : null,
     ...(saves && { saves: { ...saves, byTask: new Map(pairs(saves["byTask"])) } }),
     ...("backoffWalls" in item && { backoffWalls: new Map(pairs(item["backoffWalls"])) }),
+    ...("laterRetries" in item && { laterRetries: new Map(pairs(item["laterRetries"])) }),
     ...("suspects" in item && { suspects: new Map(pairs(item["suspects"])) }),
     deaths: deaths.length === 0 ? noDeaths : new Map(deaths),
     parts: (item["parts"] as Loose[]).map(decodePart),

@@ -51,6 +51,7 @@ import { useStored } from "../data/payload-uses.ts";
 import { replicaEnded } from "../services/replica-ends.ts";
 import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
 import { noteSlotDeath } from "./suspects.ts";
+import { heedRetryAfter, noteRetryLater } from "../rates/retry-later.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -198,12 +199,17 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
   /** Further attempts of the same task, which are judged after the first one has been applied. */
   const second: CheckedItem[] = [];
   let stop = false;
-  for (const item of items) {
-    if (item.task >= job.tasks.count) continue;
-    if (taken.has(item.task)) {
-      second.push(item);
+  for (const said of items) {
+    if (said.task >= job.tasks.count) continue;
+    if (taken.has(said.task)) {
+      second.push(said);
       continue;
     }
+    const { task, attempt, code } = said;
+    const item =
+      code === endReasons.retryLater.code && isCurrent(job, task, attempt, worker.number)
+        ? heedRetryAfter(turn, job, said, (retries) => backoff(job, task, attempt, retries))
+        : said;
     const verdict = judge(job, worker, item);
     if (verdict === "nothing") continue;
     taken.add(item.task);
@@ -284,7 +290,7 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void
     worker: worker.number,
     reason: reason.code,
     charged: reason.charged,
-    until: turn.time + delay,
+    until: turn.time + (item.afterMs ?? delay),
     micros: item.micros,
     logBytes: item.logBytes,
     error: item.value,
@@ -366,6 +372,8 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   const started = assignedWall(job, entry.task);
   if (entry.charged) chargeFailure(state, job, entry.task);
   if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);
+  if (entry.reason === endReasons.retryLater.code)
+    noteRetryLater(state, job, entry.task, entry.attempt);
   unassign(state, job, entry.task, entry.until);
   unbook(state, worker, job, 1);
   noteEnds(worker, state.time, 1);

@@ -42,6 +42,8 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   forgotten: { 1: 1 },
   queueSet: { 1: 1, 2: 5 },
   keysForgotten: { 1: 1, 2: 5 },
+  keyPaused: { 1: 7 },
+  keyResumed: { 1: 7 },
 
   // Attempts
   assigned: { 1: 1 },

@@ -232,9 +232,10 @@ export function keyRoom(state: State, job: Job): number {
   return keyPaceOf(state, job)?.waits ? 0 : keyLimitRoom(state, job);
 }
 
-/** The same, without regard to the rate. */
+/** The same, without regard to the rate. A paused key is full. */
 export function keyLimitRoom(state: State, job: Job): number {
   if (job.spec.concurrency === null) return Number.MAX_SAFE_INTEGER;
+  if (state.keyPauses.has(job.spec.concurrency.key)) return 0;
   const use = state.concurrency.get(job.spec.concurrency.key);
   return use ? Math.max(0, use.limit - use.active) : job.spec.concurrency.limit;
 }

@@ -13,6 +13,7 @@ import { averageMicros, getsOneAhead, isRecalled, isTiny } from "./ahead.ts";
 import { isEligible } from "./filters.ts";
 import { goesByKind, smallAheadSince } from "./small-jobs.ts";
 import { classFor } from "../classes.ts";
+import { pauseOf } from "../rates/key-pauses.ts";
 
 export interface Recall {
   readonly worker: number;
@@ -53,6 +54,7 @@ export function recallsFor(
   const due: Worker[] = [];
   let lookAt = Infinity;
   for (const worker of busy) {
+    if (state.keyPauses.size > 0 && recallPaused(state, worker, recalls)) continue;
     const since = smallAheadSince(state, worker);
     if (since + limits.aheadAgeMs <= time) {
       recallSmall(state, worker, recalls);
@@ -66,6 +68,16 @@ export function recallsFor(
   makeWay(state, stuck, moving, recalls);
   balance(state, due, resting, recalls);
   return { recalls, lookAt };
+}
+
+/** Recalls the attempts whose key is paused (S11), and returns whether there are any. */
+function recallPaused(state: State, worker: Worker, recalls: Recall[]): boolean {
+  const before = recalls.length;
+  for (const { job, count } of worker.ahead) {
+    if (pauseOf(state, present(state.jobs.get(job), "job of attempts ahead")))
+      recalls.push({ worker: worker.number, job, count });
+  }
+  return recalls.length > before;
 }
 
 /** Something on the worker has turned out long. Its small jobs can start on any other that frees a slot. */

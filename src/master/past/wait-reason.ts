@@ -38,6 +38,8 @@ export function waitReason(state: State, job: Job, task: number, time: number): 
     gang: word === "ready" ? "for room for its whole gang" : "for the other members of its gang",
     queue: `for the limit of running tasks of queue "${queue}"`,
     concurrency: `for the limit of running tasks of ${key}`,
+    later: "because it was told to retry later",
+    pause: `for the pause of ${key} to end`,
     rate: `for the rate of ${isQueuesRate ? `queue "${queue}"` : key}`,
   }[rule];
   return text === undefined ? ofWorkers(state, job, task, reasons) : { rule, text };

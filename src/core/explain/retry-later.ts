@@ -1,0 +1,42 @@
+// Says that a task, or its concurrency key, waits because a service has asked for that.
+
+import { lasting, shortId } from "../../protocol/text.ts";
+import { attemptOf } from "../columns.ts";
+import { pauseOf } from "../rates/key-pauses.ts";
+import type { Job, State } from "../state.ts";
+import type { Forecast } from "./forecast.ts";
+
+/** The sentence for a task in backoff, if its last attempt was told to retry later. */
+export function retryLaterText(job: Job, task: number, leftMs: number): string | undefined {
+  if (job.laterRetries?.get(task)?.attempt !== attemptOf(job.tasks, task)) return undefined;
+  return `It was told to retry later, and runs again in ${lasting(leftMs)}. This does not count as a failure.`;
+}
+
+export function keyPauseText(
+  state: State,
+  job: Job,
+  time: number,
+  wall = state.wall + time - state.time,
+): string | undefined {
+  const pause = pauseOf(state, job);
+  if (!pause) return undefined;
+  const until = timeOfDay(wall + Math.max(0, pause.until - time));
+  return `The key "${job.spec.concurrency?.key}" is paused until ${until}, because job ${shortId(pause.by)} was told to retry later.`;
+}
+
+/** The forecast by the end of the key's pause, unless the other one is later. */
+export function pauseForecast(state: State, job: Job, time: number, other: Forecast): Forecast {
+  const ms = (pauseOf(state, job)?.until ?? 0) - time;
+  if (ms <= (other.ms ?? 0)) return other;
+  return {
+    ms,
+    text: `It starts in ${lasting(ms)} at the earliest, when the pause of its key ends.`,
+  };
+}
+
+/** A pause lasts about a day at most, so it needs no date. The core knows no time zone. */
+function timeOfDay(wall: number): string {
+  const seconds = Math.ceil(wall / 1_000) % 86_400;
+  const parts = [seconds / 3_600, (seconds / 60) % 60, seconds % 60];
+  return `${parts.map((part) => String(Math.floor(part)).padStart(2, "0")).join(":")} UTC`;
+}
