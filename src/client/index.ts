@@ -72,6 +72,7 @@ export type {
   ServiceView,
 } from "../protocol/services/service-views.ts";
 export type {
+  NamedScheduleInput,
   ScheduleChangedView,
   ScheduleInput,
   ScheduleRunView,

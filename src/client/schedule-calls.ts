@@ -5,6 +5,7 @@ import type { ScheduleRunView, ScheduleView } from "../protocol/schedules/schedu
 import type { AskRoute, Query, RouteBody } from "./ask.ts";
 import type { CallOptions } from "./calls.ts";
 import type { IdempotencyKeys } from "./keys.ts";
+import type { NamedScheduleInput } from "../protocol/schedules/schedule-routes.ts";
 
 export interface ScheduleClient {
   schedules(
@@ -18,7 +19,7 @@ export interface ScheduleClient {
   schedule(name: string, options?: CallOptions): Promise<ScheduleView>;
   setSchedule(
     name: string,
-    body: ScheduleInput,
+    body: ScheduleInput | NamedScheduleInput,
     options?: CallOptions,
   ): Promise<ScheduleChangedView>;
   /** Pauses or resumes a schedule. */

@@ -1671,6 +1671,11 @@ export const limits = {
    * @user
    */
   newVersionMs: 15 * 60_000,
+  /**
+   * The pause before such an input is tried again.
+   * @reached The task is ready again.
+   */
+  otherVersionDelayMs: 30_000,
 
   // Troubles and incidents
 

@@ -4,7 +4,7 @@ import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Overlap } from "../protocol/model.ts";
-import { checkNames, checkObject, ms } from "../protocol/policy/policy-spec.ts";
+import { checkNames, checkObject, ms, type PolicySpec } from "../protocol/policy/policy-spec.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
@@ -45,7 +45,8 @@ export type ScheduleOptions<Cpu = number> = Omit<
 const notRepeated = ["key", "after"] as const;
 
 interface Submit {
-  readonly spec: JobSpecInput;
+  /** A task by name has no code, and only the options that were given. */
+  readonly spec: JobSpecInput | (PolicySpec & { readonly task: string });
   readonly options: SubmitOptions<Cores>;
   readonly bundle: Payloads;
   readonly part: InputPart;
@@ -77,11 +78,20 @@ export async function setSchedule(
   const { signal } = options;
   const { cron, timezone, every, missed } = timing;
   const { overlap: ofJob, ...spec } = whole;
+  const { task, ...given } = spec;
   const overlap = timing.overlap ?? ofJob;
   const lines = Buffer.from(part.body)
     .toString()
     .repeat(gangSize ?? 1);
-  const body = { cron, timezone, everyMs: ms(every, "every"), missed, overlap, spec, lines };
+  const body = {
+    cron,
+    timezone,
+    everyMs: ms(every, "every"),
+    missed,
+    overlap,
+    lines,
+    ...("code" in spec ? { spec } : { task, options: given }),
+  };
   const payloads = new Map([...bundle, ...part.payloads]);
   const send = () => client.setSchedule(name, body, { signal });
   return uploads.sendWith(payloads, signal, send, bundle);

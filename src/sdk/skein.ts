@@ -28,11 +28,11 @@ import type { FetchInit } from "./services/fetch.ts";
 import type { Servable, Served, ServeOptions } from "./services/serve.ts";
 import type { Receipt } from "./sharing/sharing.ts";
 import { checkNames } from "../protocol/policy/policy-spec.ts";
-import { toSpec, type SubmitOptions } from "./spec.ts";
+import { toNamedSpec, toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
 import { eachOutput } from "./submit/each-output.ts";
 import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
-import { PartBuilder } from "./submit/inputs.ts";
+import { PartBuilder, type InputRules } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
 import { traced } from "./submit/trace-submit.ts";
 import { Uploads } from "./submit/uploads.ts";
@@ -222,24 +222,26 @@ export class Skein implements AsyncDisposable {
    * @example
    * await skein.schedule("nightly", { cron: "30 2 * * *", timezone: "Europe/Berlin" }, report, input);
    * await skein.schedule("poll", { every: "15m", overlap: "skip" }, poll, null);
-   * @throws SkeinError `invalid`, `bad_input`, `bundle_failed`, `forbidden`
+   * await skein.schedule("digest", { every: "1d" }, "sendDigest", null); // a task of an app, by its name
+   * @throws SkeinError `invalid`, `bad_input`, `bundle_failed`, `forbidden`, `unknown_task`
    */
   async schedule<Input>(
     name: string,
     timing: ScheduleTiming,
-    task: Task<Input, unknown>,
+    task: Task<Input, unknown> | string,
     input: NoInfer<Input>,
     options: ScheduleOptions<Cores> = {},
   ): Promise<ScheduleChangedView> {
     this.#onLater?.("A schedule was set");
     const { gangSize, ...ofJob } = options;
-    const plan = await this.#plan(
-      task,
-      gangSize === undefined ? ofJob : { ...ofJob, gang: true },
-      {},
-    );
-    const builder = this.#builder(task, options);
-    await builder.add(input === undefined ? noInputFor(task) : input);
+    const given = gangSize === undefined ? ofJob : { ...ofJob, gang: true };
+    const isNamed = typeof task === "string";
+    const plan = isNamed
+      ? { spec: toNamedSpec(task, given), options: given, bundle: new Map() }
+      : await this.#plan(task, given, {});
+    const defined = isNamed ? ({ kind: "function" } as const) : task;
+    const builder = this.#builder(defined, options);
+    await builder.add(input === undefined ? noInputFor(defined) : input);
     const { setSchedule } = await import("./schedule.ts");
     const cluster = { client: this.client, uploads: this.#uploads };
     return setSchedule(cluster, name, timing, { ...plan, part: builder.take(), gangSize });
@@ -413,7 +415,7 @@ export class Skein implements AsyncDisposable {
     return this.#tracked(submitting);
   }
 
-  #builder(task: Task<never, unknown>, { signal }: Pick<CallOptions, "signal">): PartBuilder {
+  #builder(task: InputRules, { signal }: Pick<CallOptions, "signal">): PartBuilder {
     return new PartBuilder(task, fileMaker(this.client), wholeIds(this.client, signal));
   }
 
@@ -469,6 +471,6 @@ export class Skein implements AsyncDisposable {
  * A task without an input gets null, because JSON has no undefined. A command that contains a literal `{}`
  * gets "{}" instead, so that even the oldest workers leave its braces unchanged.
  */
-export function noInputFor({ command }: Task<never, unknown>): "{}" | null {
+export function noInputFor({ command }: InputRules): "{}" | null {
   return command?.argv.some((argument) => argument.includes("{}")) ? "{}" : null;
 }

@@ -3,10 +3,11 @@
 import type { JobSpecInput } from "../protocol/job-spec.ts";
 import type { Dependency, Overlap } from "../protocol/model.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
-import { checkNames, policyNames, policySpec } from "../protocol/policy/policy-spec.ts";
+import { checkNames, givenSpec, policyNames, policySpec } from "../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
+import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
 export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
@@ -65,6 +66,16 @@ export function toSpec(
     policySpec(policy, options),
     plainOptions(options),
   );
+}
+
+/** Like `toSpec`, for a task by name. The master adds what the options leave out. */
+export function toNamedSpec(
+  task: string,
+  submitted: SubmitOptions<Cores>,
+): PolicySpec & { readonly task: string } {
+  const options = withOlderNames(submitted);
+  checkNames("", options, submitNames, ["outlive"]);
+  return Object.assign({ task }, givenSpec(options), plainOptions(options));
 }
 
 /**

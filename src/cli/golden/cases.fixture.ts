@@ -88,6 +88,9 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("schedule set nightly --every 1d --timezone Europe/Berlin -- ls"),
     line("schedule set nightly --every 1d ./nightly.sh"),
     line("schedule set poll --every 1h square.ts --env A=1"),
+    line("schedule set poll --every 90m --task square --input 12 --attempts 3"),
+    line("schedule set poll --every 1h --task square", { real: true }),
+    line("schedule set poll --every 1h --task square -- ls"),
   ],
   "schedule list": [line("schedule list"), line("schedule list", { real: true })],
   "schedule get": [

@@ -1,8 +1,9 @@
 // The part of a job's policy that is read for each attempt. For a named job it follows the deploys of its app (U3).
 
 import { limits } from "../../protocol/limits.ts";
-import type { JobSpec, Retry, Some } from "../../protocol/model.ts";
-import type { JobSettings, State } from "../state.ts";
+import { endReasons, type JobSpec, type Retry, type Some } from "../../protocol/model.ts";
+import type { Job, JobSettings, State } from "../state.ts";
+import type { Turn } from "../turn.ts";
 import { isLive } from "./app.ts";
 
 export type Policy = Pick<JobSpec, "retry" | "timeouts">;
@@ -31,16 +32,16 @@ function retryWith(defined: Retry, given: Some<Retry>): Retry {
 }
 
 /**
- * Whether a deploy is under way in which another version may accept an input that one has refused (U4). With one
+ * Whether an attempt has refused its input during a deploy, so that another version may accept it (U4). With one
  * version the refusal would only be repeated, so the job fails at once.
  */
-export function isBetweenVersions(
-  { definitions }: State,
-  spec: JobSettings,
-  time: number,
+export function mayFitOtherVersion(
+  { state, time }: Pick<Turn, "state" | "time">,
+  { spec }: Job,
+  code: number,
 ): boolean {
-  const app = spec.code.kind === "app" ? definitions.get(spec.task)?.app : undefined;
-  const versions = [...(app?.versions.values() ?? [])];
+  if (code !== endReasons.badInput.code || spec.code.kind !== "app") return false;
+  const versions = [...(state.definitions.get(spec.task)?.app.versions.values() ?? [])];
   const live = versions.filter((one) => isLive(one) && one.byName.has(spec.task));
   return live.length > 1 && live.some(({ seenTime }) => time - seenTime < limits.newVersionMs);
 }

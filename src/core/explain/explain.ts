@@ -26,6 +26,8 @@ import { stoppedText } from "./stopped.ts";
 import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
 import { orderText } from "./in-line.ts";
 import { keyPauseText, retryLaterText } from "./retry-later.ts";
+import { policyOf } from "../apps/policy.ts";
+import { unofferedText } from "./apps.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -91,7 +93,7 @@ function reasonsFor(
   if (byte === taskState.ready) return ready(state, job, time, said);
   const left = waitLeft(state, job, task, { time, wall });
   return byte === taskState.backoff
-    ? [backoff(job, task, left, absent)]
+    ? [backoff(state, job, task, left, absent)]
     : waiting(state, job, task, left);
 }
 
@@ -172,7 +174,13 @@ function preferredOf(job: Job, worker: Worker): string[] {
     .map((name) => `${name}=${preferred[name]}`);
 }
 
-function backoff(job: Job, task: number, left: WaitLeft, absent: WorkerFacts["absent"]): Reason {
+function backoff(
+  state: State,
+  job: Job,
+  task: number,
+  left: WaitLeft,
+  absent: WorkerFacts["absent"],
+): Reason {
   if (left === "unconfirmed") return reason("backoff", unconfirmedText("backoff"));
   const failures = job.tasks.run?.failures[task] ?? 0;
   const seconds = Math.ceil(left / 1000);
@@ -185,10 +193,15 @@ function backoff(job: Job, task: number, left: WaitLeft, absent: WorkerFacts["ab
   }
   const later = retryLaterText(job, task, left);
   if (later !== undefined) return reason("later", later);
-  if (job.gang) return reason("backoff", pauseText(job, seconds));
+  const { attempts } = policyOf(state, job.spec).retry;
+  if (job.gang) return reason("backoff", pauseText(job, attempts, seconds));
+  if (failures === 0 && job.spec.code.kind === "app") {
+    const text = `Its last attempt does not count as a failure, and it tries again in ${seconds} s.`;
+    return reason("backoff", text);
+  }
   return reason(
     "backoff",
-    `It failed ${failures} of ${job.spec.retry.attempts} times and will be retried in ${seconds} s.`,
+    `It failed ${failures} of ${attempts} times and will be retried in ${seconds} s.`,
   );
 }
 
@@ -266,6 +279,8 @@ function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[
 /** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */
 function byWorkers(state: State, job: Job, said: WorkerFacts): Reason[] {
   const { ailing = new Map<number, string>(), isWorkerComing } = said;
+  const unoffered = unofferedText(state, job, said.wall);
+  if (unoffered !== undefined) return [reason("offers", unoffered)];
   const workers = [...state.workers.values()].filter(
     (worker) => worker.state !== "gone" && isOnSameSide(job, worker),
   );
@@ -305,6 +320,7 @@ function byWorkers(state: State, job: Job, said: WorkerFacts): Reason[] {
 /** 0 if such a worker is only busy, 1 if it takes no work now, and 2 if it could never run the task. */
 function rankOf(rule: string): number {
   if (rule === "state" || rule === "ailing") return 1;
+  if (rule === "offers") return 2;
   return workerFilters.some(({ name, passing }) => name === rule && !passing) ? 2 : 0;
 }
 

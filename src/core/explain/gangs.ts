@@ -32,13 +32,13 @@ export function brokenText(job: Job): string | undefined {
   return `Round ${attempt} of its gang is over, because rank ${task} ended: ${endReason(code).text}.`;
 }
 
-export function pauseText(job: Job, seconds: number): string {
+export function pauseText(job: Job, attempts: number, seconds: number): string {
   const { setbacks } = gangOf(job);
   const failures = job.tasks.run?.failures[0] ?? 0;
   const why =
     setbacks > 0
       ? `Its gang has lost ${plural(setbacks, "round")} in a row by no fault of its own`
-      : `Its gang failed ${failures} of ${job.spec.retry.attempts} times`;
+      : `Its gang failed ${failures} of ${attempts} times`;
   return `${why}, and starts again in ${seconds} s.`;
 }
 

@@ -13,6 +13,7 @@ import { gangOf, isSuccess } from "./ends.ts";
 import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { MemberEnd, RoundVerdict } from "./gang.ts";
+import { policyOf } from "../apps/policy.ts";
 
 export function endRound(turn: Turn, job: Job): void {
   // The sweep ends the tasks of a job that is being stopped.
@@ -34,8 +35,9 @@ function judge(turn: Turn, job: Job): RoundVerdict {
   if (failures.length === 0 || failures.some(isNobodysFault)) return setback(turn, job);
   const cause = present(failures.toSorted((a, b) => doubtOf(a) - doubtOf(b))[0], "first failure");
   const count = (job.tasks.run?.failures[0] ?? 0) + 1;
-  if (!reasonOf(cause).retry || count >= job.spec.retry.attempts) return failed(cause);
-  const until = turn.time + backoff(job, 0, round, count);
+  const { retry } = policyOf(turn.state, job.spec);
+  if (!reasonOf(cause).retry || count >= retry.attempts) return failed(cause);
+  const until = turn.time + backoff(job, 0, round, count, retry);
   return { kind: "again", until, blamed: cause.task, setbacks: 0 };
 }
 

@@ -54,14 +54,14 @@ describe("back-off", () => {
   const job = new Cluster().submit({ spec: { retry: retry(9) } });
 
   it("is the same for the same job, task and attempt, and differs between tasks", () => {
-    expect(backoff(job, 3, 2, 2)).toBe(backoff(job, 3, 2, 2));
-    const all = Array.from({ length: 50 }, (_, task) => backoff(job, task, 2, 2));
+    expect(backoff(job, 3, 2, 2, job.spec.retry)).toBe(backoff(job, 3, 2, 2, job.spec.retry));
+    const all = Array.from({ length: 50 }, (_, task) => backoff(job, task, 2, 2, job.spec.retry));
     expect(new Set(all).size).toBeGreaterThan(20);
   });
 
   it("lies between half and all of a ceiling that doubles up to its maximum", () => {
     for (const [failures, ceiling] of [1_000, 2_000, 4_000, 8_000, 8_000, 8_000].entries()) {
-      const ms = backoff(job, 0, failures + 1, failures + 1);
+      const ms = backoff(job, 0, failures + 1, failures + 1, job.spec.retry);
       expect(ms).toBeGreaterThanOrEqual(ceiling / 2);
       expect(ms).toBeLessThanOrEqual(ceiling);
     }
@@ -71,7 +71,9 @@ describe("back-off", () => {
     for (const backoffMaxMs of [3_600_000, 60_000]) {
       const hourly = { ...retry(9), backoffMs: 3_600_000, backoffMaxMs };
       const slow = new Cluster().submit({ spec: { retry: hourly } });
-      const all = Array.from({ length: 8 }, (_, i) => backoff(slow, i, i + 1, i + 1));
+      const all = Array.from({ length: 8 }, (_, i) =>
+        backoff(slow, i, i + 1, i + 1, slow.spec.retry),
+      );
       expect(new Set(all)).toEqual(new Set([3_600_000]));
     }
   });

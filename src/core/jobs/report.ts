@@ -52,6 +52,9 @@ import { replicaEnded } from "../services/replica-ends.ts";
 import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
 import { noteSlotDeath } from "./suspects.ts";
 import { heedRetryAfter, noteRetryLater } from "../rates/retry-later.ts";
+import { mayFitOtherVersion, policyOf } from "../apps/policy.ts";
+import type { Retry } from "../../protocol/model.ts";
+import { limits } from "../../protocol/limits.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -210,7 +213,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
       code === endReasons.retryLater.code && isCurrent(job, task, attempt, worker.number)
         ? heedRetryAfter(turn, job, said, (retries) => backoff(job, task, attempt, retries))
         : said;
-    const verdict = judge(job, worker, item);
+    const verdict = judge(turn, job, worker, item);
     if (verdict === "nothing") continue;
     taken.add(item.task);
     if (verdict === "release") released.push(item.task);
@@ -240,6 +243,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
 }
 
 function judge(
+  turn: Turn,
   job: Job,
   worker: Worker,
   item: OutcomeItem,
@@ -250,7 +254,7 @@ function judge(
   if (isCurrent(job, task, attempt, worker.number)) {
     if (mustStartOver(job, task, attempt)) return "startsOver";
     if (reason.state === "succeeded") return "final";
-    if (mayRetry(job, task, reason)) return "retry";
+    if (mayRetry(turn, job, task, reason)) return "retry";
     return reason.state === "failed" && mayAsk(job) ? "ask" : "final";
   }
   // This attempt runs on another worker. The state does not say who ran the earlier ones.
@@ -268,18 +272,21 @@ function startingOver(item: CheckedItem): CheckedItem {
   return { ...item, code: endReasons.startsOver.code, value };
 }
 
-function mayRetry(job: Job, task: number, reason: EndReason): boolean {
-  if (!reason.retry || job.stopping !== null) return false;
+function mayRetry(turn: Turn, job: Job, task: number, reason: EndReason): boolean {
+  if (job.stopping !== null) return false;
+  if (!reason.retry) return mayFitOtherVersion(turn, job, reason.code);
   if (!reason.charged) return true;
-  return (job.tasks.run?.failures[task] ?? 0) + 1 < job.spec.retry.attempts;
+  return (job.tasks.run?.failures[task] ?? 0) + 1 < policyOf(turn.state, job.spec).retry.attempts;
 }
 
 function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void {
   const reason = endReason(item.code & ~storedBit);
-  const failures = (job.tasks.run?.failures[item.task] ?? 0) + (reason.charged ? 1 : 0);
-  const delay = reason.charged
-    ? backoff(job, item.task, item.attempt, failures)
-    : delayAfter(job, item);
+  const isDeploying = mayFitOtherVersion(turn, job, reason.code);
+  const charged = reason.charged && !isDeploying;
+  const failures = (job.tasks.run?.failures[item.task] ?? 0) + (charged ? 1 : 0);
+  const { retry } = policyOf(turn.state, job.spec);
+  const pause = isDeploying ? limits.otherVersionDelayMs : delayAfter(job, item);
+  const delay = charged ? backoff(job, item.task, item.attempt, failures, retry) : pause;
   const { lacked } = item;
   emit(turn, {
     kind: "attemptFailed",
@@ -289,7 +296,7 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void
     attempt: item.attempt,
     worker: worker.number,
     reason: reason.code,
-    charged: reason.charged,
+    charged,
     until: turn.time + (item.afterMs ?? delay),
     micros: item.micros,
     logBytes: item.logBytes,
@@ -302,8 +309,13 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void
  * Exponential backoff, between 50% and 100% of its ceiling, but never less than the job asked for. The jitter
  * is a hash of job, task, and attempt.
  */
-export function backoff(job: Job, task: number, attempt: number, failures: number): number {
-  const { backoffMs, backoffMaxMs } = job.spec.retry;
+export function backoff(
+  job: Job,
+  task: number,
+  attempt: number,
+  failures: number,
+  { backoffMs, backoffMaxMs }: Retry,
+): number {
   // Up to 0.6.0, jobs and schedules with a longer backoff were stored with the default maximum.
   if (backoffMaxMs === backoffMaxDefaultMs && backoffMs > backoffMaxMs) return backoffMs;
   const least = Math.min(backoffMs, backoffMaxMs);

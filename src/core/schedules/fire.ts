@@ -16,6 +16,7 @@ import { emit, type Turn } from "../turn.ts";
 import type { Schedule, ScheduleFired, Skip } from "./schedule.ts";
 import { latestTime, timeAfter, type Calendar } from "./calendar.ts";
 import { change, findOwn, hasSteppedBack, wholeSecond, type ScheduleRequest } from "./change.ts";
+import { namedSpec } from "../apps/named-spec.ts";
 
 interface NewRun {
   /** A fresh id for the job. */
@@ -123,8 +124,10 @@ interface TimedRun extends NewRun {
 
 function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Submitted {
   const { id, wall, key } = run;
-  const { overlap, input } = settings;
-  const { unique = name, ...own } = settings.spec;
+  const { overlap, input, given } = settings;
+  const named = given && namedSpec(turn.state, settings.spec.task, given, settings.spec.by);
+  if (named?.ok === false) return named;
+  const { unique = name, ...own } = (named ?? settings).spec;
   const spec: JobSpec = {
     ...own,
     labels: { ...own.labels, schedule: name, scheduled: run.calendar.text(wall) },

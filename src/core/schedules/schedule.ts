@@ -1,7 +1,7 @@
 // The types of schedules: their records in the state, their entries, and their notes for the timeline.
 
 import type { JobId, PayloadHash } from "../../protocol/ids.ts";
-import type { EndState, JobSpec, Overlap } from "../../protocol/model.ts";
+import type { EndState, GivenOptions, JobSpec, Overlap } from "../../protocol/model.ts";
 
 export type Timing =
   | { readonly kind: "cron"; readonly cron: string; readonly timezone: string }
@@ -13,6 +13,8 @@ export interface ScheduleSettings {
   readonly missed: "last" | "none";
   readonly overlap: Overlap | "allow";
   readonly spec: JobSpec;
+  /** Set for a task by name. Each run builds its spec from these, and `spec` is only that of the time of setting. */
+  readonly given?: GivenOptions;
   /** The inputs of each run, as one part. */
   readonly input: {
     readonly bytes: Uint8Array;

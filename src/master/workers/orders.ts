@@ -14,6 +14,8 @@ import { expandRun, runProtocol } from "../../protocol/run-message.ts";
 import { roundOf } from "./rounds.ts";
 import type { Code, Serves } from "../../protocol/model.ts";
 import { upstreamResults, type RecentBlocks } from "./upstream-results.ts";
+import type { Definition } from "../../core/apps/app.ts";
+import { policyOf, type Policy } from "../../core/apps/policy.ts";
 
 export interface AssignedRange {
   readonly job: number;
@@ -44,7 +46,13 @@ const cannotOpen: Unseal = () => undefined;
 const recordBytes = 128;
 
 /** The text of each kind whose jobs are all described alike, by their depth as children. */
-const kindTexts = new WeakMap<Kind, string[]>();
+const kindTexts = new WeakMap<Kind, KindTexts>();
+
+interface KindTexts {
+  /** The texts of a named job hold only until its app changes (U3). */
+  readonly definition: Definition | undefined;
+  readonly texts: string[];
+}
 
 /** Builds the orders for one worker, in the form that its version reads. */
 export function orderMessages(
@@ -153,14 +161,18 @@ function rangeBytes(inputs: Uint8Array, round: Round | undefined): number {
 function kindText(state: State, job: Job, unseal: Unseal): string {
   const passes = state.featureLevel >= workLevel;
   const isLasting = passes && !job.spec.scheduled && !job.spec.serves;
-  const texts = (isLasting && kindTexts.get(job.kind)) || [];
+  const isNamed = job.spec.code.kind === "app";
+  const definition = isNamed ? state.definitions.get(job.spec.task) : undefined;
+  const kept = isLasting ? kindTexts.get(job.kind) : undefined;
+  const texts = kept && kept.definition === definition ? kept.texts : [];
   const depth = job.spec.childOf?.depth ?? 0;
   const known = texts[depth];
   if (known !== undefined) return known;
-  const kind = { ...describeKind(job, unseal), ...(passes && { passes }), ...hostsOf(state, job) };
+  const described = describeKind(job, unseal, policyOf(state, job.spec));
+  const kind = { ...described, ...(passes && { passes }), ...hostsOf(state, job) };
   const text = JSON.stringify(kind);
   texts[depth] = text;
-  if (isLasting) kindTexts.set(job.kind, texts);
+  if (isLasting) kindTexts.set(job.kind, { definition, texts });
   return text;
 }
 
@@ -171,15 +183,15 @@ function extrasOf(job: Job, start: AssignedRange, clusterToken: string): RunExtr
   return { ...(traceparent !== undefined && { traceparent }), ...(round && { round }) };
 }
 
-export function describeKind({ spec }: Job, unseal = cannotOpen): JobKind {
+export function describeKind({ spec }: Job, unseal = cannotOpen, policy: Policy = spec): JobKind {
   return {
     task: spec.task,
     code: spec.scheduled ? withScheduled(spec.code, spec.scheduled.wall) : spec.code,
     needs: spec.needs,
-    timeouts: spec.timeouts,
+    timeouts: policy.timeouts,
     killGraceMs: limits.killGraceMs,
-    attemptsMax: spec.retry.attempts,
-    finalErrors: spec.retry.finalErrors,
+    attemptsMax: policy.retry.attempts,
+    finalErrors: policy.retry.finalErrors,
     ...(spec.scratch && { scratch: true }),
     ...(spec.perSlot && { perSlot: spec.perSlot, depth: spec.childOf?.depth ?? 0 }),
     ...(spec.serves && opened(spec.serves, unseal)),

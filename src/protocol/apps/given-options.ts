@@ -1,7 +1,7 @@
 // The options that a caller gives for a named job. They have no defaults, because the task's definition has those.
 
 import { z } from "zod";
-import { labels, milliseconds } from "../fields.ts";
+import { labels, milliseconds, name } from "../fields.ts";
 import { amountsSchema, jobSpecSchema, retryFields } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 
@@ -37,3 +37,11 @@ export const givenSchema = z
     perSlot: z.int().min(1).max(limits.perSlotMax),
   })
   .partial();
+
+/** The `spec` of a submit by name, such as that of a child. The master finds the app by the task's name. */
+export const namedSpecSchema = givenSchema.extend({
+  task: name,
+  code: z.strictObject({ kind: z.literal("app"), app: z.string().max(214).optional() }),
+});
+
+export type NamedSpecInput = z.input<typeof namedSpecSchema>;

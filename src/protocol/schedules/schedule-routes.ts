@@ -8,9 +8,12 @@ import { jobSpecSchema } from "../job-spec.ts";
 import { endStates, overlaps } from "../model.ts";
 import type { Route } from "../route.ts";
 import { jobSchema } from "../views.ts";
+import { givenSchema } from "../apps/given-options.ts";
 
 const missed = z.enum(["last", "none"]);
 const overlap = z.enum([...overlaps, "allow"]);
+
+const specSchema = jobSpecSchema.omit({ after: true, overlap: true });
 
 export const scheduleSettingsSchema = z.strictObject({
   /** Give either `cron` or `everyMs`. */
@@ -23,8 +26,12 @@ export const scheduleSettingsSchema = z.strictObject({
   missed: missed.default("last"),
   /** What happens to a run while the one before it has not ended. With "follow", it waits. */
   overlap: overlap.default("follow"),
-  /** The settings of each run's job. */
-  spec: jobSpecSchema.omit({ after: true, overlap: true }),
+  /** The settings of each run's job. Give either `spec` or `task`. */
+  spec: specSchema.optional(),
+  /** The name of an app's task. Each run reads its current definition. */
+  task: name.optional(),
+  /** Only for `task`: the settings that go before those of the definition. */
+  options: givenSchema.omit({ after: true, overlap: true }).optional(),
   /** Each run has one task for each input. The default is one task with the input null. */
   inputs: z.array(z.unknown()).min(1).optional(),
   /** Instead of `inputs`: the lines of a submit in NDJSON, which may refer to stored payloads. */
@@ -32,7 +39,16 @@ export const scheduleSettingsSchema = z.strictObject({
   /** The hashes of the stored payloads that the lines refer to. */
   payloads: z.array(hash).max(100).default([]),
 });
-export type ScheduleInput = z.input<typeof scheduleSettingsSchema>;
+type AnyInput = z.input<typeof scheduleSettingsSchema>;
+
+export interface ScheduleInput extends Omit<AnyInput, "task" | "options"> {
+  spec: z.input<typeof specSchema>;
+}
+
+/** The settings of a schedule that runs a task by its name. */
+export interface NamedScheduleInput extends Omit<AnyInput, "spec"> {
+  task: string;
+}
 
 export const scheduleSchema = z.object({
   name: z.string(),
@@ -48,6 +64,8 @@ export const scheduleSchema = z.object({
   paused: z.boolean(),
   pausedReason: z.string().nullable(),
   ...jobSchema.pick({ task: true, kind: true, queue: true, labels: true }).shape,
+  /** The app of a task by name. */
+  app: z.string().optional(),
   /** As for a job. Only a request for one schedule has `argv`, `env` (the names) and `cwd`. */
   ...jobSchema.pick({ command: true, argv: true, env: true, cwd: true }).shape,
   /** The times of the next three runs. It is empty during a pause. */

@@ -256,3 +256,6 @@ function isLong(line: string): boolean {
   if (line.length > limits.inlineBytesMax) return true;
   return line.length * 3 > limits.inlineBytesMax && Buffer.byteLength(line) > limits.inlineBytesMax;
 }
+
+/** What of a task decides how its inputs are read. */
+export type InputRules = Pick<Task<never, unknown>, "kind" | "input" | "command">;

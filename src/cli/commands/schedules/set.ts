@@ -1,4 +1,4 @@
-// skein schedule set NAME --cron … | --every …, followed by a command or a task module.
+// skein schedule set NAME --cron … | --every …, followed by a command, a task module or --task NAME.
 
 import { Command } from "commander";
 import { limits } from "../../../protocol/limits.ts";
@@ -31,6 +31,7 @@ interface SetOptions
   readonly cron?: string;
   readonly timezone?: string;
   readonly every?: string;
+  readonly task?: string;
   readonly input?: string;
   readonly gang?: number;
 }
@@ -49,9 +50,10 @@ export function defineSet(set: Command, cli: Cli): void {
     "skein schedule set mail --cron '0 9 * * MON' --timezone Asia/Tokyo -- send",
     "skein schedule set refresh --every 1h -- skein call web /refresh",
     `skein schedule set poll --every 15m ./feeds.ts#poll --input '{"max": 20}'`,
+    "skein schedule set digest --every 1d --task sendDigest",
   ]);
   set
-    .usage("<schedule> [options] (FILE[#export] | -- COMMAND...)")
+    .usage("<schedule> [options] (FILE[#export] | --task NAME | -- COMMAND...)")
     .argument("<schedule>", "its name")
     .argument("[work...]", "a module that defines a task, or a command after --")
     .option("--cron <text>", "minute, hour, day, month and weekday")
@@ -67,6 +69,7 @@ export function defineSet(set: Command, cli: Cli): void {
       "if the previous run has not ended: follow (default) or replace it, skip this one, or allow both",
       oneOf("follow", "replace", "skip", "allow"),
     )
+    .option("--task <name>", "a task of an app, which runs with its current code")
     .option("--input <json>", "the input of each run")
     .option("--gang <n>", "run n copies at once, as one gang", wholeNumber(2, limits.gangMax));
   jsonOption(commandFlags(set));
@@ -79,13 +82,18 @@ export function defineSet(set: Command, cli: Cli): void {
       const { overlap: _, gang: gangSize, ...ofJob } = options;
       const wanted = { ...toSubmitOptions(ofJob), gangSize, signal: cli.io.signal };
       const task = await taskOf(words, options, cli);
-      const reading = { isCommand: task.kind === "command", say: (text: string) => cli.say(text) };
+      const module = typeof task === "string" ? undefined : task;
+      const reading = {
+        isCommand: module?.kind === "command",
+        say: (text: string) => cli.say(text),
+      };
       const input = options.input === undefined ? undefined : oneInput(options.input, reading);
       const { Skein } = await import("../../../sdk/skein.ts");
       const skein = new Skein(await cli.client(options), async () => {});
       await checkAmountNames(options, skein.client);
       const files = await commandFiles(cli, skein.client, options, { shared: false });
-      const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
+      const sent =
+        files && module?.command ? { ...module, command: { ...module.command, files } } : task;
       const schedule = await skein.schedule(name, timing, sent, input, wanted);
       if (schedule.warning !== undefined) cli.say(`${cli.err.symbols.warn} ${schedule.warning}`);
       if (options.json) return cli.json(schedule);
@@ -113,8 +121,15 @@ async function taskOf(
   words: readonly string[],
   options: SetOptions,
   cli: Cli,
-): Promise<Task<unknown, unknown>> {
+): Promise<Task<unknown, unknown> | string> {
   const [first, ...rest] = words;
+  if (options.task !== undefined) {
+    if (first !== undefined) {
+      throw usageError("Give either --task, a task module or a command.", "Leave out one of them.");
+    }
+    checkNoCommandFlags(options, "--task");
+    return options.task;
+  }
   const behind = cli.flags.behindDashes?.length ?? 0;
   if (first !== undefined && behind === words.length) return commandTask([first, ...rest], options);
   if (first === undefined || rest.length > 0) {
@@ -124,10 +139,13 @@ async function taskOf(
   if (!/\.[cm]?[jt]sx?(#|$)/.test(first)) {
     throw usageError(`${first} is not a task module.`, `To run it as a command: -- ${first}`);
   }
-  const flag = (["in", "dir", "cwd", "env", "name"] as const).find((one) => one in options);
-  if (flag !== undefined) {
-    const hint = "Pass what the task needs with --input.";
-    throw usageError(`--${flag} is for a command, not for a task module.`, hint);
-  }
+  checkNoCommandFlags(options, "a task module");
   return (await import("../../submit/load-task.ts")).loadTask(first);
+}
+
+function checkNoCommandFlags(options: SetOptions, what: string): void {
+  const flag = (["in", "dir", "cwd", "env", "name"] as const).find((one) => one in options);
+  if (flag === undefined) return;
+  const hint = "Pass what the task needs with --input.";
+  throw usageError(`--${flag} is for a command, not for ${what}.`, hint);
 }

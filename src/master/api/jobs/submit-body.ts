@@ -12,15 +12,19 @@ import {
   filesLabel,
   ownTokenName,
   type Code,
+  type GivenOptions,
   type JobSpec,
 } from "../../../protocol/model.ts";
 import { sharedNeeds } from "../../../protocol/sharing.ts";
 import { splitSpec, type ownFieldNames } from "../../../protocol/own-fields.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
+import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";
 
 export interface SubmitHead {
   /** `spec.after` may still contain id prefixes. */
   readonly spec: JobSpec;
+  /** Set for a submit by name. `spec` then has only the task's name and the submitter (see named-head.ts). */
+  readonly given: GivenOptions | undefined;
   readonly key: string | undefined;
   readonly open: boolean;
   readonly payloads: readonly string[];
@@ -35,10 +39,12 @@ export interface SubmitBody {
   readonly lines: Uint8Array;
 }
 
-type Common = Pick<SubmitHead, "spec" | "inherits">;
+type Common = Pick<SubmitHead, "spec" | "given" | "inherits">;
 
 const newline = 10;
 const headSchema = submitSchema.omit({ inputs: true });
+const defaultsSchema = jobSpecSchema.omit({ code: true });
+const namedHeadSchema = headSchema.extend({ spec: namedSpecSchema });
 const { labels, delayMs, after, concurrency, unique, tenant } = jobSpecSchema.shape;
 /** A head whose spec has only own fields. They get no defaults, because the common part has those. */
 const ownHeadSchema = z.compile(
@@ -141,11 +147,27 @@ function nameOf(commonText: string, by: string): string {
 function withOwn(known: Common, head: unknown): SubmitHead {
   const parsed = parseBody(ownHeadSchema, head);
   const { key, open, payloads, outlive = false } = parsed;
-  const spec = Object.assign({ ...known.spec }, parsed.spec);
-  return { spec, key, open, payloads, inherits: known.inherits, outlive };
+  const given = known.given && Object.assign({ ...known.given }, parsed.spec);
+  const spec = given ? known.spec : Object.assign({ ...known.spec }, parsed.spec);
+  return { spec, given, key, open, payloads, inherits: known.inherits, outlive };
+}
+
+function isNamed(head: unknown): boolean {
+  const spec = isObject(head) ? head["spec"] : undefined;
+  return isObject(spec) && isObject(spec["code"]) && spec["code"]["kind"] === "app";
+}
+
+function parseNamedHead(value: unknown, by: string): SubmitHead {
+  const { spec: sent, key, open, payloads, outlive = false } = parseBody(namedHeadSchema, value);
+  const { task, code: _code, ...given } = sent;
+  const defaults = defaultsSchema.parse({ task });
+  const spec: JobSpec = { ...defaults, code: { kind: "app", app: "" }, by, retryOf: null };
+  const inherits = { queue: given.queue === undefined, priority: given.priority === undefined };
+  return { spec, given, key, open, payloads, inherits, outlive };
 }
 
 function parseHead(value: unknown, by: string): SubmitHead {
+  if (isNamed(value)) return parseNamedHead(value, by);
   const parsed = parseBody(headSchema, value);
   const { spec, key, open, outlive = false } = parsed;
   // The schema has filled in defaults. The cast is safe, because it has also found a spec there.
@@ -159,6 +181,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
   const payloads = [...parsed.payloads, ...pieces];
   return {
     spec: { ...spec, by, retryOf: null, needs: needsOf(spec) },
+    given: undefined,
     key,
     open,
     payloads,
@@ -192,10 +215,10 @@ function needsOf(spec: Pick<JobSpec, "code" | "needs" | "gang" | "perSlot">): Jo
 
 /** A later spec with the same name has the same own fields, so it replaces all that this one had. */
 function remember(name: string, head: SubmitHead): SubmitHead {
-  const { spec, inherits } = head;
+  const { spec, given, inherits } = head;
   if (name.length > limits.groupSpecCharsMax || piecesOf(spec.code).length > 0) return head;
   if (commons.size >= commonsMax) commons.clear();
   // V8 keeps zod's result as a dictionary. Parsed JSON has one shape for all tasks, and is copied ten times faster.
-  commons.set(name, { spec: JSON.parse(JSON.stringify(spec)) as JobSpec, inherits });
+  commons.set(name, { spec: JSON.parse(JSON.stringify(spec)) as JobSpec, given, inherits });
   return head;
 }

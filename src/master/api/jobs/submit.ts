@@ -28,6 +28,7 @@ import { smallOutcomes } from "./small-outcomes.ts";
 import { readSubmit, type SubmitBody } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
+import { resolveHead } from "./named-head.ts";
 
 /** A submit that came alone or in a group. */
 export interface Submission extends SubmitBody {
@@ -60,9 +61,10 @@ export async function submit<Answer>(
   onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,
 ): Promise<Answer> {
   const { master } = context;
-  const { head, lines, bearer, bytes, waits } = submission;
+  const { lines, bearer, bytes, waits } = submission;
   checkCapacity(master);
   context.poisoned.check(bytes);
+  const head = resolveHead(master, submission.head);
   const { spec } = head;
   const { code } = spec;
   const listed = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;

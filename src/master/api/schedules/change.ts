@@ -16,6 +16,7 @@ import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { handleSchedule } from "./get.ts";
 import { toSettings } from "./settings.ts";
+import { resolveHead } from "../jobs/named-head.ts";
 
 export async function handleSetSchedule(
   context: ApiContext,
@@ -23,7 +24,13 @@ export async function handleSetSchedule(
 ): Promise<ScheduleChangedView> {
   const { master, clock } = context;
   const stored = master.loop.peek(({ schedules }) => schedules.get(call.params.schedule));
-  const settings = toSettings(call, call.bearer.name, clock.wall(), stored?.settings.timing);
+  const settings = toSettings(
+    call,
+    call.bearer.name,
+    clock.wall(),
+    stored?.settings.timing,
+    (head) => resolveHead(master, head),
+  );
   const { code, queue } = settings.spec;
   const { payloads, bytes: lines } = settings.input;
   checkCapacity(master);

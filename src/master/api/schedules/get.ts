@@ -76,6 +76,7 @@ function scheduleView(schedule: Schedule, wall: number): ScheduleView {
     pausedReason: paused || null,
     task,
     kind: shownKind(code),
+    ...(code.kind === "app" && { app: code.app }),
     queue,
     labels,
     ...commandOf(code),

@@ -12,7 +12,8 @@ import { readCronLine } from "../../controllers/schedules/cron-line.ts";
 import type { Call } from "../http/handler.ts";
 import { parseJson } from "../http/validation.ts";
 import { toParts } from "../jobs/input-lines.ts";
-import { inputLines, readSubmit } from "../jobs/submit-body.ts";
+import { inputLines, readSubmit, type SubmitHead } from "../jobs/submit-body.ts";
+import type { JobSpec } from "../../../protocol/model.ts";
 
 type Sent = Pick<Call<"setSchedule">, "body" | "bytes">;
 type Body = Sent["body"];
@@ -23,21 +24,32 @@ export function toSettings(
   by: string,
   wall: number,
   before: Timing | undefined,
+  resolve: (head: SubmitHead) => SubmitHead,
 ): ScheduleSettings {
   const { missed, overlap } = body;
   const timing = timingOf(body, wall, before);
   const lines = linesOf(body, bytes);
-  const first = JSON.stringify({ spec: body.spec, payloads: body.payloads });
-  const { spec, payloads } = readSubmit(Buffer.from(first), true, by).head;
+  const first = JSON.stringify({ spec: specOf(body), payloads: body.payloads });
+  const { spec, given, payloads } = resolve(readSubmit(Buffer.from(first), true, by).head);
   const stored = lines.split("\n").flatMap(storedIn);
   const [input, more] = toParts(Buffer.from(lines), [...new Set([...payloads, ...stored])]);
   if (!input || more) {
     const message = `The inputs of a schedule have at most ${limits.partBytesMax} bytes.`;
     throw new SkeinError("too_large", message, { hint: "Schedule a task that submits them." });
   }
-  checkSpec(body, input.count);
-  const whole = JSON.stringify([timing, missed, overlap, spec, lines, input.payloads]);
-  return { timing, missed, overlap, spec, input, fingerprint: hash("sha256", whole) };
+  checkSpec(spec, overlap, input.count);
+  // A deploy changes the spec of a task by name, but not its schedule.
+  const what = given ? [spec.task, given, by] : spec;
+  const whole = JSON.stringify([timing, missed, overlap, what, lines, input.payloads]);
+  const fingerprint = hash("sha256", whole);
+  return { timing, missed, overlap, spec, ...(given && { given }), input, fingerprint };
+}
+
+function specOf({ spec, task, options }: Body): object {
+  if (spec && task === undefined && !options) return spec;
+  if (!spec && task !== undefined) return { task, code: { kind: "app" }, ...options };
+  const hint = "Give `spec`, or for a task of an app `task` and its `options`.";
+  throw invalid("A schedule needs either a spec or the name of a task.", hint);
 }
 
 function timingOf(
@@ -90,7 +102,7 @@ function storedIn(line: string): string[] {
   throw invalid("The input of a schedule cannot refer to the outputs of a job.", hint);
 }
 
-function checkSpec({ spec, overlap }: Body, tasks: number): void {
+function checkSpec(spec: JobSpec, overlap: Body["overlap"], tasks: number): void {
   if (overlap === "allow" && spec.unique !== undefined) {
     const hint = "Leave out the unique name, or choose another overlap.";
     throw invalid('Jobs with a unique name cannot have the overlap "allow".', hint);

@@ -25,6 +25,7 @@ import { taskCommand } from "./command-line.ts";
 import { isRunning, noSuchTask, ownLabels } from "./view.ts";
 import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
+import { policyOf } from "../../../core/apps/policy.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
@@ -79,7 +80,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const ahead = outlook(state, found, task, time, { ailing, wall });
       const waitsInVain = said.state === "ready" && !pools.some(({ helps }) => helps);
       const stuck = waitsInVain && isStuck(state, found, ailing);
-      const tries = found.spec.serves ? undefined : found.spec.retry.attempts;
+      const tries = found.spec.serves ? undefined : policyOf(state, found.spec).retry.attempts;
       return {
         id: found.id,
         running,

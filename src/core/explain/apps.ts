@@ -1,0 +1,18 @@
+// Sentences about named jobs whose task no worker has.
+
+import { age } from "../../protocol/text.ts";
+import { isLive } from "../apps/app.ts";
+import type { Job, State } from "../state.ts";
+
+/** Undefined unless the job is named, and no worker that is here has its name. */
+export function unofferedText(state: State, { spec }: Job, wall = state.wall): string | undefined {
+  if (spec.code.kind !== "app") return undefined;
+  const definition = state.definitions.get(spec.task);
+  const none = `No worker offers \`${spec.task}\`.`;
+  if (!definition) return `${none} No recent version of ${spec.code.app} has it.`;
+  const { app, version, isOffered } = definition;
+  if (isLive(version)) return undefined;
+  const since = age(Math.max(0, wall - version.leftWall));
+  const had = `${none} Version ${version.name} of ${app.name} had it until ${since} ago`;
+  return isOffered ? `${had}, when its last worker left.` : `${had}, and ${app.current} does not.`;
+}
