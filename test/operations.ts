@@ -61,6 +61,8 @@ function callsOf(
     job: () => client.job("4f2a"),
     cancelJob: () => client.cancelJob("4f2a"),
     retryJob: () => client.retryJob("4f2a"),
+    deleteJob: () => client.deleteJob("4f2a"),
+    deleteJobs: () => client.deleteJobs({ filter: "state:failed" }),
     cancelJobs: () => client.cancelJobs({ filter: "state:waiting" }),
     retryJobs: () => client.retryJobs({ filter: "state:failed" }),
     jobLogs: () => client.jobLogs("4f2a"),

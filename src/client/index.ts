@@ -97,3 +97,4 @@ export type {
   WorkerDetailView,
   WorkerView,
 } from "../protocol/views.ts";
+export type { DeletedView } from "../protocol/apps/deleted-view.ts";

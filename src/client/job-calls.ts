@@ -19,6 +19,7 @@ import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.t
 import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
 import type { TransportResponse } from "./transport.ts";
 import { abortReason } from "./wait.ts";
+import type { DeletedView } from "../protocol/apps/deleted-view.ts";
 
 /** A submitted job. After a waiting submit of one task, `outcome` is a base64 outcome stream. */
 export type SubmittedView = JobView & {
@@ -68,6 +69,10 @@ export interface JobClient {
   cancelJobs(body: RouteBody<"cancelJobs">, options?: CallOptions): Promise<BulkView>;
   /** Retries all matching jobs that ended without success. The call is idempotent across its own retries. */
   retryJobs(body: RouteBody<"retryJobs">, options?: CallOptions): Promise<BulkView>;
+  /** Cancels a job, and deletes it with its children and retries. A whole id that is gone already is no error. */
+  deleteJob(job: string, options?: CallOptions): Promise<DeletedView>;
+  /** Deletes all jobs that match a filter. With `dryRun`, it only lists them. */
+  deleteJobs(body: RouteBody<"deleteJobs">, options?: CallOptions): Promise<BulkView>;
   /** Lists a job's active attempts, then its finished ones, newest first. */
   jobAttempts(
     job: string,
@@ -201,6 +206,8 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
       keys.use(options.signal, (key) =>
         ask("retryJobs", { json: body, key, waitMs: bulkMs }, options),
       ),
+    deleteJob: (job, options) => ask("deleteJob", { params: { job } }, options),
+    deleteJobs: (body, options) => ask("deleteJobs", { json: body, waitMs: bulkMs }, options),
     jobAttempts: (job, query, options) => ask("jobAttempts", { params: { job }, query }, options),
     jobLogs: (job, query, options) => ask("jobLogs", { params: { job }, query }, options),
     stream: (job, query, options) => ask("stream", { params: { job }, query }, options),

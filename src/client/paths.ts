@@ -27,6 +27,8 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   job: ["GET", "/v1/jobs/:job"],
   cancelJob: ["POST", "/v1/jobs/:job/cancel"],
   retryJob: ["POST", "/v1/jobs/:job/retry"],
+  deleteJob: ["DELETE", "/v1/jobs/:job"],
+  deleteJobs: ["POST", "/v1/jobs:delete"],
   cancelJobs: ["POST", "/v1/jobs:cancel"],
   retryJobs: ["POST", "/v1/jobs:retry"],
   jobAttempts: ["GET", "/v1/jobs/:job/attempts"],

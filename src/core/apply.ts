@@ -44,6 +44,7 @@ import { applyAppSet } from "./apps/records.ts";
 import { applyJobRetried } from "./ids/caller-ids.ts";
 import { applyJobChanged } from "./ids/change.ts";
 import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
+import { applyJobsDeleted } from "./deletion/deleted.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -73,6 +74,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyRetired(state, entry, effects);
     case "forgotten":
       return applyForgotten(state, entry, effects);
+    case "jobsDeleted":
+      return applyJobsDeleted(state, entry, effects);
     case "assigned":
       return applyAssigned(state, entry, effects);
     case "outcomes":

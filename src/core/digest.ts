@@ -12,6 +12,7 @@ import type { Schedule } from "./schedules/schedule.ts";
 import { sumKey } from "./sums.ts";
 import { describeApp } from "./apps/records.ts";
 import { describeTurns } from "./tenants.ts";
+import { hasRetention } from "./jobs/queue.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. A job keeps its own. */
 export interface DigestMemory {
@@ -262,6 +263,7 @@ function describeRest(state: State): string {
     queue.assigned,
     queue.waiting,
     queue.jobs,
+    ...(hasRetention(queue.settings) ? [queue.settings.keepMs, queue.settings.keepFailedMs] : []),
     ...describeTurns(queue),
   ]);
   return JSON.stringify([
@@ -293,6 +295,7 @@ function describeRest(state: State): string {
     ...(state.pin === null ? [] : [state.pin]),
     ...(state.moved === null ? [] : [state.moved.cluster, state.moved.prefix, state.moved.index]),
     ...storedPaces(state),
+    ...(state.deleting.size === 0 ? [] : [["deleting", ...state.deleting]]),
     ...state.keyPauses,
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),

@@ -80,6 +80,8 @@ export type Effect =
   /** The job with the id `by` retries this one, which may have left the state. */
   | { readonly kind: "retried"; readonly job: JobNumber; readonly by: string }
   | { readonly kind: "retired"; readonly job: JobNumber }
+  /** The job is not in the state, and the archive must remove all that it has of it. */
+  | { readonly kind: "deleted"; readonly job: JobNumber }
   | { readonly kind: "forgotten"; readonly jobs: readonly JobNumber[] }
   | { readonly kind: "recorded"; readonly worker: WorkerNumber; readonly n: number }
   | { readonly kind: "payloadsFreed"; readonly hashes: readonly string[] }

@@ -189,6 +189,13 @@ export interface Forgotten {
   readonly jobs: readonly JobNumber[];
 }
 
+/** These jobs are deleted: a retired one now, and any other when it retires (feature level 7). */
+export interface JobsDeleted {
+  readonly kind: "jobsDeleted";
+  readonly v: 1;
+  readonly jobs: readonly JobNumber[];
+}
+
 // ── attempts ─────────────────────────────────────────────────────────────────────────────
 
 export interface Assigned {
@@ -373,6 +380,7 @@ export interface Asked {
   readonly by: string;
   readonly what:
     | "cancelJob"
+    | "deleteJob"
     | "cancelTask"
     | "closeJob"
     | "changeJob"
@@ -453,8 +461,8 @@ export interface ReplicaChanged {
 
 export interface QueueSet {
   readonly kind: "queueSet";
-  /** Version 2 has a rate. */
-  readonly v: 1 | 2;
+  /** Version 2 has a rate, and version 3 says how long jobs are kept. */
+  readonly v: 1 | 2 | 3;
   readonly name: string;
   readonly namespace: string;
   readonly by: string;
@@ -509,6 +517,7 @@ export type Entry =
   | DelayEnded
   | Retired
   | Forgotten
+  | JobsDeleted
   | Assigned
   | Outcomes
   | AttemptFailed

@@ -58,6 +58,8 @@ import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
 import { mayEnqueue, type MayEnqueueRequest } from "./ids/caller-ids.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
+import { deleteJobs, expireJobs } from "./deletion/delete.ts";
+import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";
 
 /** A request that came through the API says who sent it. */
 export type Request = Command & { readonly actor?: Actor | undefined };
@@ -72,6 +74,8 @@ type Command =
   | AnswerRequest
   | CancelJobRequest
   | CancelTaskRequest
+  | DeleteJobsRequest
+  | ExpireJobsRequest
   | SetQueueRequest
   | RegisterRequest
   | ReportRequest
@@ -136,6 +140,8 @@ export interface Answers {
   readonly save: Answer;
   readonly cancelJob: Answer;
   readonly cancelTask: Answer;
+  readonly deleteJobs: ReturnType<typeof deleteJobs>;
+  readonly expireJobs: ReturnType<typeof expireJobs>;
   readonly setQueue: Answer;
   readonly register: ReturnType<typeof register>;
   readonly report: Answer;
@@ -202,6 +208,10 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return audited(turn, request, cancelJob);
     case "cancelTask":
       return audited(turn, request, cancelTask);
+    case "deleteJobs":
+      return deleteJobs(turn, request);
+    case "expireJobs":
+      return expireJobs(turn, request);
     case "setQueue":
       return audited(turn, request, setQueue);
     case "register":

@@ -33,6 +33,8 @@ import type { StoredPace } from "./rates/pace-state.ts";
 import type { Schedule } from "./schedules/schedule.ts";
 import { restoreApps, storedApps, type StoredApp } from "./apps/records.ts";
 import { holdCallerId } from "./ids/caller-ids.ts";
+import { addReader } from "./deletion/readers.ts";
+import { hasRetention } from "./jobs/queue.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -106,6 +108,8 @@ export function encodeState(state: State): Plain {
     asleep: _asleep,
     orphans: _orphans,
     unique: _unique,
+    readers: _readers,
+    deleting,
     callerIds: _callerIds,
     definitions: _definitions,
     touched: _touched,
@@ -144,6 +148,7 @@ export function encodeState(state: State): Plain {
     ...(version >= 4 && { services }),
     ...(apps.size > 0 && { apps: storedApps(state) }),
     ...(schedules.size > 0 && { schedules }),
+    ...(deleting.size > 0 && { deleting }),
     ...(troubles.size > 0 && { troubles }),
     ...(isWallDoubted(state) && { wallDoubtedUntil }),
     ...(paces.length > 0 && { paces }),
@@ -173,6 +178,10 @@ function versionFor(state: State): number {
   if (storedPaces(state).length > 0) needs(levelOf("queueSet", 2));
   for (const { facts } of state.troubles.values()) needs(levelOf("troubleSet", facts ? 2 : 1));
   if (state.keyPauses.size > 0) needs(levelOf("keyPaused"));
+  if (state.deleting.size > 0) needs(levelOf("jobsDeleted"));
+  for (const { settings } of state.queues.values()) {
+    if (hasRetention(settings)) needs(levelOf("queueSet", 3));
+  }
   if (state.kinds.next > 1) needs(levelOf("kindAdded"));
   if (isWallDoubted(state)) needs(levelOf("delayEnded"));
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
@@ -241,6 +250,7 @@ export function decodeState(data: Plain): State {
   restoreApps(state, (loose["apps"] ?? []) as StoredApp[]);
   fill(state.troubles, loose["troubles"] ?? []);
   fill(state.kept, loose["kept"]);
+  for (const number of (loose["deleting"] ?? []) as number[]) state.deleting.add(number);
   fill(state.workers, loose["workers"], decodeWorker);
   for (const number of loose["finished"] as number[]) state.finished.add(number);
   for (const worker of state.workers.values())
@@ -335,6 +345,7 @@ function derive(state: State, job: Job): void {
   const ready = job.tasks.counts[taskState.ready] ?? 0;
   if (ready > 0) readyChanged(state, job, ready, ready);
   if (job.ended !== "") return;
+  addReader(state, job);
   if (job.stopping !== null) state.sweeping.add(job.number);
   // A delayed job is looked at when its timer fires.
   else if ((job.tasks.counts[taskState.waiting] ?? 0) > 0 && !onlyWaitsForTime(state, job))

@@ -43,6 +43,8 @@ export interface State {
   /** Finished jobs in the order they ended: the first is the first to be retired. */
   readonly finished: Set<JobNumber>;
   finishedTasks: number;
+  /** Jobs that are deleted as soon as they can retire. */
+  readonly deleting: Set<JobNumber>;
 
   readonly workers: Map<WorkerNumber, Worker>;
   readonly workerNumbers: Map<string, WorkerNumber>;
@@ -112,6 +114,8 @@ export interface State {
   readonly definitions: Map<string, Definition>;
   /** Derived: task name → caller's id → the job in the state that has it. */
   readonly callerIds: Map<string, Map<string, JobNumber>>;
+  /** Derived: the id of a job → the unfinished jobs that come after it (see deletion/readers.ts). */
+  readonly readers: Map<string, Set<Job>>;
   /** Derived: the gangs that are ready, and the one that reserves. */
   readonly gangs: Gangs;
   /** Derived: the jobs, workers, tokens, names and schedules that must be rehashed for the digest. */
@@ -606,6 +610,7 @@ export function createState(journalId: string): State {
     nextJob: 1,
     finished: new Set(),
     finishedTasks: 0,
+    deleting: new Set(),
     workers: new Map(),
     workerNumbers: new Map(),
     nextWorker: 1,
@@ -653,6 +658,7 @@ function createDerived() {
     unique: new Map(),
     definitions: new Map(),
     callerIds: new Map(),
+    readers: new Map(),
     gangs: createGangs(),
     touched: {
       jobs: new Set(),

@@ -24,6 +24,7 @@ import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "
 import { emit, type Turn } from "./turn.ts";
 import { delayEndWall, hasWallWaits } from "./wall-waits.ts";
 import { wholeIfGang } from "./gangs/gang.ts";
+import { finishDeletions } from "./deletion/delete.ts";
 
 const timersPerTurn = 5_000;
 
@@ -50,7 +51,11 @@ export function expire(turn: Turn): boolean {
   forgetWorkers(turn);
   expireNames(turn);
   forgetSome(turn);
-  retireSome(turn);
+  // A job that ended in this batch stays for one more: the archive and followers read its end from the state.
+  const fresh = new Set<number>();
+  for (const effect of turn.effects) if (effect.kind === "jobEnded") fresh.add(effect.job);
+  retireSome(turn, fresh);
+  if (finishDeletions(turn, fresh)) return true;
   const { timers, sweeping, unsettled, orphans } = turn.state;
   if (hasMoreWaits) return true;
   return nextTimerAt(timers) <= turn.time || sweeping.size + unsettled.size + orphans.size > 0;
@@ -200,12 +205,9 @@ function settleSome(turn: Turn): void {
 }
 
 /** Retires finished jobs when they are old or there are too many. */
-function retireSome(turn: Turn): void {
+function retireSome(turn: Turn, fresh: ReadonlySet<number>): void {
   const { state } = turn;
   let retired = 0;
-  // A job that ended in this batch stays for one more: the archive and followers read its end from the state.
-  const fresh = new Set<number>();
-  for (const effect of turn.effects) if (effect.kind === "jobEnded") fresh.add(effect.job);
   for (const number of state.retirable) {
     const job = state.jobs.get(number);
     const crowded =

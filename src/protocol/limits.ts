@@ -276,6 +276,12 @@ export const limits = {
    */
   archiveMs: 30 * 24 * 3_600_000,
   /**
+   * The shortest time for which a queue keeps its ended jobs. Their callers need time to fetch the results.
+   * @reached A shorter `keep` is refused.
+   * @user
+   */
+  keepMsMin: 3_600_000,
+  /**
    * The retired jobs whose stored inputs and results are kept. Each takes memory on the masters.
    * @reached Those of the oldest job are freed before its 30 days are over.
    * @user

@@ -544,6 +544,10 @@ export interface QueueSettings {
   readonly runningMax: number;
   /** Submits get 429 while this many tasks are waiting. The last accepted one may exceed it. 0 means no limit. */
   readonly queuedMax: number;
+  /** Its jobs are deleted this long after their end. Without it, only the archive's limits count. */
+  readonly keepMs?: number | undefined;
+  /** The same for failed jobs, which otherwise follow `keepMs`. */
+  readonly keepFailedMs?: number | undefined;
   readonly rate?: Rate | undefined;
 }
 

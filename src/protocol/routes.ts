@@ -39,6 +39,7 @@ import {
   workerSchema,
 } from "./views.ts";
 import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
+import { deletedSchema } from "./apps/deleted-view.ts";
 
 /** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();
@@ -53,6 +54,8 @@ const flag = z
   .transform((word) => word === "true")
   .optional();
 const ownJobs = "A submitter may change only the jobs of its own name.";
+const keepRange = { error: "A queue keeps its jobs for between an hour and 30 days." };
+const keep = z.int().min(limits.keepMsMin, keepRange).max(limits.archiveMs, keepRange);
 const workerPath = z.object({ worker: workerId });
 const jobPath = z.object({ job: jobRef });
 const taskPath = z.object({ job: jobRef, task: z.coerce.number().int().min(0) });
@@ -189,6 +192,25 @@ export const routes = {
     only: ownJobs,
     summary: "Retry all jobs that match a filter and ended without success, or have held tasks",
     // With the `upTo` of a dry run, a request that is sent twice does not retry its own retries.
+    body: z.strictObject({ ...bulkBody, upTo: z.int().min(0).optional() }),
+    answer: bulkSchema,
+  },
+  deleteJob: {
+    method: "DELETE",
+    path: "/v1/jobs/:job",
+    may: may.produce,
+    only: `${ownJobs} A producer may delete only named jobs.`,
+    summary: "Cancel a job, and delete it with its children and retries",
+    params: jobPath,
+    answer: deletedSchema,
+  },
+  deleteJobs: {
+    method: "POST",
+    path: "/v1/jobs:delete",
+    may: may.submit,
+    only: ownJobs,
+    summary: "Delete all jobs that match a filter, with their children and retries",
+    // With the `upTo` of a dry run, a request that comes late spares the jobs that came after that run.
     body: z.strictObject({ ...bulkBody, upTo: z.int().min(0).optional() }),
     answer: bulkSchema,
   },
@@ -460,7 +482,7 @@ export const routes = {
     method: "PATCH",
     path: "/v1/queues/:queue",
     may: may.operate,
-    summary: "Change a queue: weight, limits, rate, pause",
+    summary: "Change a queue: weight, limits, rate, retention, pause",
     params: z.object({ queue: name }),
     body: z.strictObject({
       weight: z.int().min(1).max(1_000_000).optional(),
@@ -468,6 +490,10 @@ export const routes = {
       queuedMax: z.int().min(0).optional(),
       /** Null removes the rate. */
       rate: rateSchema.nullable().optional(),
+      /** Ended jobs are deleted after this long. Null leaves that to the archive's limits. */
+      keepMs: keep.nullable().optional(),
+      /** The same for failed jobs. With null they follow `keepMs`. */
+      keepFailedMs: keep.nullable().optional(),
       paused: z.boolean().optional(),
       pausedReason: z.string().max(200).optional(),
     }),

@@ -257,6 +257,10 @@ export const queueSchema = z.object({
   weight: z.int(),
   runningMax: z.int(),
   queuedMax: z.int(),
+  /** Jobs are deleted this long after their end. Absent if only the archive's limits count. */
+  keepMs: z.int().optional(),
+  /** The same for failed jobs. Absent if they follow `keepMs`. */
+  keepFailedMs: z.int().optional(),
   /** At most `count` attempts start in `perMs`. Absent without a rate. */
   rate: z.object({ count: z.int(), perMs: z.int() }).optional(),
   /** Tasks that are not assigned: ready, in back-off, or waiting for something. */

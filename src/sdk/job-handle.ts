@@ -244,6 +244,16 @@ export class JobHandle<out Output> {
   }
 
   /**
+   * Cancels the job, and deletes it with its children and retries. Its inputs, results and errors are gone as soon
+   * as its attempts have stopped. Deleting it again changes nothing.
+   *
+   * @throws SkeinError `conflict` if an unfinished job needs it
+   */
+  async delete(options: WaitOptions = {}): Promise<void> {
+    await this.#client.deleteJob(this.id, options);
+  }
+
+  /**
    * Creates a new job from the inputs whose tasks did not succeed. Its tasks are renumbered from 0. If the
    * job has not ended, its held tasks get another attempt instead, and the handle is for the same job.
    *

@@ -81,6 +81,12 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "troubleSet", v: 2, ...away, ...words, about: "m5", facts, until: null });
   const [worker = 0] = state.workers.keys();
   for (const holds of [true, false, true]) add(term, { kind: "workerHolds", v: 1, worker, holds });
+  const [ended = 0] = state.finished;
+  add(term, { kind: "jobsDeleted", v: 1, jobs: [ended, delayed?.number ?? 0] });
+  add(term, { kind: "retired", v: 1, job: ended });
+  const settings = { weight: 1000, runningMax: 0, queuedMax: 0, keepMs: 3_600_000 };
+  const kept = { name: "kept", namespace: "default", by: "token", paused: false, pausedReason: "" };
+  add(term, { kind: "queueSet", v: 3, ...kept, settings });
   add(term, { kind: "moved", v: 1, cluster: "cdf818194e3a8c32", prefix: "/skein" });
   add(term, { kind: "workerForgotten", v: 1, worker: lost?.number ?? 0 });
   add(term, { kind: "resigned", v: 1, to: "m2", digest: digestOf(state) });

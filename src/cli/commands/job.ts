@@ -20,7 +20,7 @@ import {
   shortId,
   sizeText,
 } from "../../protocol/text.ts";
-import { filterOption } from "../invocation/lists.ts";
+import { bulkOptions } from "../invocation/lists.ts";
 import {
   cannotWaitInPast,
   clusterOptions,
@@ -28,7 +28,6 @@ import {
   described,
   dryRunOption,
   jsonOption,
-  wholeNumber,
 } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { fieldList, homePath, state, type PageField } from "../text/render.ts";
@@ -44,6 +43,7 @@ import {
 import type { Step } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
 import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
+import { defineDelete } from "./job-delete.ts";
 
 const waitMsMax = 25_000;
 
@@ -58,6 +58,7 @@ export function defineJob(job: Command, cli: Cli): void {
   defineGet(job.command("get"), cli);
   defineCancel(job.command("cancel"), cli);
   defineRetry(job.command("retry"), cli);
+  defineDelete(job.command("delete"), cli);
   defineReport(job.command("report"), cli);
 }
 
@@ -241,14 +242,6 @@ function sayCancelled(before: JobView, dryRun: boolean, cli: Cli): void {
 }
 
 type RetryOptions = ClusterOptions & BulkOptions;
-
-function bulkOptions(command: Command): Command {
-  return filterOption(command).option(
-    "--expect <n>",
-    "with --filter: proceed only if exactly this many jobs match",
-    wholeNumber(0),
-  );
-}
 
 function defineRetry(retry: Command, cli: Cli): void {
   const about =

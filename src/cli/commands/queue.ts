@@ -24,6 +24,8 @@ import {
 import { queuePage } from "../text/queue-page.ts";
 import { table } from "../text/render.ts";
 import type { Step } from "../text/wrap.ts";
+import { parseDuration } from "../../protocol/data/duration.ts";
+import { limits } from "../../protocol/limits.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
   described(queue, "Inspect and manage the queues that jobs wait in.", [
@@ -132,14 +134,17 @@ interface SetOptions extends ClusterOptions {
   readonly runningMax?: number;
   readonly queuedMax?: number;
   readonly rate?: string;
+  readonly keep?: string;
+  readonly keepFailed?: string;
   readonly dryRun?: boolean;
 }
 
 function defineSet(set: Command, cli: Cli): void {
-  described(set, "Change a queue's share and limits.", [
+  described(set, "Change a queue's share, limits and retention.", [
     "skein queue set film --weight 2",
     "skein queue set night --running-max 4 --queued-max 0",
     "skein queue set api --rate 100/1m",
+    "skein queue set mail --keep 1d --keep-failed 14d",
   ]);
   clusterOptions(
     jsonOption(
@@ -153,29 +158,53 @@ function defineSet(set: Command, cli: Cli): void {
             "maximum waiting tasks; further submits get HTTP 429",
             wholeNumber(0),
           )
-          .option("--rate <n/time>", "maximum starts, evenly spread: 100/1m, or none"),
+          .option("--rate <n/time>", "maximum starts, evenly spread: 100/1m, or none")
+          .option("--keep <time>", "delete ended jobs after 1h to 30d, or default")
+          .option("--keep-failed <time>", "the same for failed jobs; default follows --keep"),
       ),
     ),
   ).action(async (name: string, options: SetOptions) => {
     const { runningMax, queuedMax } = options;
     const rate = options.rate === undefined ? undefined : rateOf(options.rate);
+    const keepMs = keepOf(options.keep, "--keep");
+    const keepFailedMs = keepOf(options.keepFailed, "--keep-failed");
     const body = {
       ...(options.weight === undefined ? {} : { weight: weightOf(options.weight) }),
       ...(runningMax === undefined ? {} : { runningMax }),
       ...(queuedMax === undefined ? {} : { queuedMax }),
       ...(rate === undefined ? {} : { rate }),
+      ...(keepMs === undefined ? {} : { keepMs }),
+      ...(keepFailedMs === undefined ? {} : { keepFailedMs }),
     };
     if (Object.keys(body).length === 0) {
-      throw usageError("Nothing to set.", "Give --weight, --running-max, --queued-max or --rate.");
+      throw usageError(
+        "Nothing to set.",
+        "Give --weight, --running-max, --queued-max, --rate, --keep or --keep-failed.",
+      );
     }
     const said = [
       options.weight === undefined ? [] : `weight ${options.weight}`,
       runningMax === undefined ? [] : `at most ${runningMax || "any number"} running`,
       queuedMax === undefined ? [] : `at most ${queuedMax || "any number"} waiting`,
       rate === undefined ? [] : rate === null ? "no rate" : `rate ${rateText(rate)}`,
+      keepMs === undefined
+        ? []
+        : `keeps jobs ${keepMs ? `for ${options.keep}` : "as long as the archive does"}`,
+      keepFailedMs === undefined
+        ? []
+        : `keeps failed jobs ${keepFailedMs ? `for ${options.keepFailed}` : "like the others"}`,
     ].flat();
     await change(name, body, said.join(", "), options, cli);
   });
+}
+
+function keepOf(text: string | undefined, flag: string): number | null | undefined {
+  if (text === undefined) return undefined;
+  if (text === "default") return null;
+  const ms = parseDuration(text, flag);
+  if (ms >= limits.keepMsMin && ms <= limits.archiveMs) return ms;
+  const advice = "Write a time from 1h to 30d. `skein job delete` removes jobs at once.";
+  throw usageError(`${flag}: a queue cannot keep its jobs for ${text}.`, advice);
 }
 
 function rateOf(text: string): Rate | null {

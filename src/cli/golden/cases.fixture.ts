@@ -166,6 +166,13 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job cancel - ", { stdin: "beef\n77aa\n" }),
     line("job cancel"),
   ],
+  "job delete": [
+    line("job delete 77aa"),
+    line("job delete 77aa --dry-run"),
+    line("job delete --filter label.team=film"),
+    line("job delete beef"),
+    line("job delete"),
+  ],
   "job retry": [
     line("job retry 9b03"),
     line("job retry a5c5"),
@@ -232,6 +239,8 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("queue set film --rate 100/m"),
     line("queue set film --rate none"),
     line("queue set film --rate 100"),
+    line("queue set film --keep 1d --keep-failed 14d"),
+    line("queue set film --keep 5m"),
     line("queue set film"),
   ],
   "queue pause": [

@@ -330,6 +330,7 @@ function jobRoutes(job: JobView): FakeRoutes {
       ),
     ]),
     [`GET /v1/jobs/${job.id}/results`, () => text('1\n@{"task":1,"state":"failed"}\n9\n')],
+    [`DELETE /v1/jobs/${job.id}`, () => ({ id: job.id, jobs: 3, pending: 1 })],
     [`POST /v1/jobs/${job.id}/cancel`, () => ({ ...job, state: "cancelled" })],
     [`POST /v1/jobs/${job.id}/retry`, () => ({ ...train, retryOf: job.id })],
   ]);
@@ -385,6 +386,7 @@ const jobsRoutes: FakeRoutes = {
   ]),
   ...outcomes(encode, [{ code: exit.code, value: json(exit3) }]),
   ...outcomes(ran, [{ value: json({ exitCode: 0, stdout: "", outputs: {} }) }]),
+  "POST /v1/jobs:delete": ({ body }) => bulk(body),
   "POST /v1/jobs:cancel": ({ body }) => bulk(body),
   "POST /v1/jobs:retry": ({ body }) => bulk(body),
 };

@@ -5,7 +5,7 @@ import type { Page } from "../../client/index.ts";
 import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli } from "./cli.ts";
 import { count } from "../../protocol/text.ts";
-import { pairs } from "./options.ts";
+import { pairs, wholeNumber } from "./options.ts";
 
 /** The largest page that a master returns. */
 const pageMax = 1_000;
@@ -82,4 +82,13 @@ export function filterQuery(options: FilterOptions): { readonly filter?: string 
     filter ?? [],
   ].flat(2);
   return terms.length === 0 ? {} : { filter: terms.join(" ") };
+}
+
+/** The options of a command that changes all jobs that match a filter. */
+export function bulkOptions(command: Command): Command {
+  return filterOption(command).option(
+    "--expect <n>",
+    "with --filter: proceed only if exactly this many jobs match",
+    wholeNumber(0),
+  );
 }

@@ -6,6 +6,7 @@ import { paceOf, paceText, type QueueActivity } from "../../protocol/summary-tex
 import { age, count, thousandths } from "../../protocol/text.ts";
 import { fieldList, sparkline, state, table } from "./render.ts";
 import type { Style } from "./style.ts";
+import { keepText } from "../../protocol/apps/keep-text.ts";
 
 /** Without `activity`, the page has only what the state knows. */
 export function queuePage(
@@ -30,6 +31,7 @@ export function queuePage(
       ["state", queue.paused ? paused : "open"],
       ["weight", thousandths(queue.weight)],
       ["limits", limits.join(", ")],
+      ["keeps jobs", (queue.keepMs ?? queue.keepFailedMs) ? keepText(queue) : undefined],
       ["tasks", `${count(queue.waiting)} waiting, ${count(queue.assigned)} running`],
       ["jobs", [`${count(queue.jobs)} unfinished`, ...ended].join(", ")],
     ],

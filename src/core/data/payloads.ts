@@ -24,13 +24,15 @@ export function keepForArchive(state: State, job: Job): void {
 }
 
 export function applyForgotten(state: State, entry: Forgotten, effects: Effect[]): void {
-  for (const number of entry.jobs) {
-    const kept = state.kept.get(number)?.uses ?? [];
-    for (const [hash, uses] of kept) unuse(state, hash, uses);
-    state.bytes -= kept.length * bytesPerUse;
-    state.kept.delete(number);
-  }
+  for (const number of entry.jobs) forgetKept(state, number);
   effects.push({ kind: "forgotten", jobs: entry.jobs });
+}
+
+export function forgetKept(state: State, job: number): void {
+  const kept = state.kept.get(job)?.uses ?? [];
+  for (const [hash, uses] of kept) unuse(state, hash, uses);
+  state.bytes -= kept.length * bytesPerUse;
+  state.kept.delete(job);
 }
 
 export interface FreePayloadsRequest {

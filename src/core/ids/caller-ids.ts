@@ -64,14 +64,14 @@ export function applyJobRetried(state: State, entry: JobRetried, effects: Effect
 }
 
 /** Called when a job enters the state. A retry takes the id over. */
-export function holdCallerId({ callerIds }: State, job: Job): void {
-  if (job.callerId === "" || job.retriedBy !== undefined) return;
+export function holdCallerId({ callerIds, deleting }: State, job: Job): void {
+  if (job.callerId === "" || job.retriedBy !== undefined || deleting.has(job.number)) return;
   const ofTask = callerIds.get(job.spec.task);
   if (ofTask) ofTask.set(job.callerId, job.number);
   else callerIds.set(job.spec.task, new Map([[job.callerId, job.number]]));
 }
 
-/** Called when a job leaves the state. */
+/** Called when a job is deleted, or leaves the state. */
 export function dropCallerId({ callerIds }: State, job: Job): void {
   if (job.callerId === "") return;
   const ofTask = callerIds.get(job.spec.task);

@@ -27,6 +27,8 @@ import { releaseKind } from "./kind-table.ts";
 import { keepForArchive } from "../data/payloads.ts";
 import { noteUnderway } from "./underway.ts";
 import { dropCallerId } from "../ids/caller-ids.ts";
+import { forgetCommand, removeRetired } from "../deletion/deleted.ts";
+import { dropReader } from "../deletion/readers.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
@@ -52,6 +54,7 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
     state.touched.jobs.add(upstream);
     noteRetirable(state, other);
   }
+  if (job.spec.after.length > 0) dropReader(state, job);
   if (job.gang) gangEnded(state, job, effects);
   noteRetirable(state, job);
   dropKey(state, job);
@@ -121,4 +124,7 @@ export function applyRetired(state: State, entry: Retired, effects: Effect[]): v
   state.bytes -= (job.laterRetries?.size ?? 0) * bytesPerLaterRetries;
   for (const part of job.parts) state.bytes -= bytesOfPart(part);
   forgetHash(state, job);
+  if (!state.deleting.delete(job.number)) return;
+  removeRetired(state, job.number, effects);
+  forgetCommand(state, job.kind);
 }

@@ -102,7 +102,7 @@ export function releaseKind(state: State, kind: Kind): void {
   if (unused.size > limits.unusedKindsMax) dropKind(state, oldest);
 }
 
-function dropKind(state: State, kind: Kind): void {
+export function dropKind(state: State, kind: Kind): void {
   const { byNumber, byKey, lately, unused } = state.kinds;
   lately.delete(kind.spec.task);
   byNumber.delete(kind.number);

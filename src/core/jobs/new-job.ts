@@ -21,6 +21,7 @@ import { labelsOf, withRare } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
 import { noteUnderway } from "./underway.ts";
 import { holdCallerId } from "../ids/caller-ids.ts";
+import { addReader } from "../deletion/readers.ts";
 
 /** A spec as the state holds it. */
 export interface HeldSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
@@ -131,6 +132,7 @@ export function newJob(
 const noParts: Job["parts"] = [];
 
 function followUpstream(state: State, job: Job): void {
+  addReader(state, job);
   for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
     const other = present(state.jobs.get(upstream), `job ${upstream}`);
     if (!other.dependents.has(job.number)) sumDependent(other, job.number, 1);

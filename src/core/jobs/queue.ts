@@ -13,8 +13,12 @@ import { levelOf } from "../masters/level-table.ts";
 
 const defaultQueueSettings: QueueSettings = { weight: 1000, runningMax: 0, queuedMax: 0 };
 
-/** The settings to change. A rate of null removes the rate. */
-export type QueueChange = Partial<Omit<QueueSettings, "rate">> & { readonly rate?: Rate | null };
+/** The settings to change. Null removes a setting that a queue may lack. */
+export type QueueChange = Partial<Omit<QueueSettings, "rate" | "keepMs" | "keepFailedMs">> & {
+  readonly rate?: Rate | null;
+  readonly keepMs?: number | null;
+  readonly keepFailedMs?: number | null;
+};
 
 export interface SetQueueRequest {
   readonly kind: "setQueue";
@@ -29,20 +33,33 @@ export interface SetQueueRequest {
 export function setQueue(turn: Turn, request: SetQueueRequest): Answer {
   const before = turn.state.queues.get(request.name);
   const paused = request.paused ?? before?.paused ?? false;
-  const { rate, ...others } = { ...defaultQueueSettings, ...before?.settings, ...request.settings };
-  const tooEarly = rate ? checkLevel(turn.state, levelOf("queueSet", 2), "rates") : undefined;
+  const wanted = { ...defaultQueueSettings, ...before?.settings, ...request.settings };
+  const { rate, keepMs, keepFailedMs, ...others } = wanted;
+  const settings = {
+    ...others,
+    ...(rate && { rate }),
+    ...(keepMs ? { keepMs } : {}),
+    ...(keepFailedMs ? { keepFailedMs } : {}),
+  };
+  const v = hasRetention(settings) ? 3 : rate ? 2 : 1;
+  const what = v === 3 ? "how long a queue keeps its jobs" : "rates";
+  const tooEarly = checkLevel(turn.state, levelOf("queueSet", v), what);
   if (tooEarly) return tooEarly;
   emit(turn, {
     kind: "queueSet",
-    v: rate ? 2 : 1,
+    v,
     name: request.name,
     namespace: before?.namespace ?? request.namespace,
     by: before?.by ?? request.by,
-    settings: rate ? { ...others, rate } : others,
+    settings,
     paused,
     pausedReason: paused ? request.pausedReason || (before?.pausedReason ?? "") : "",
   });
   return { ok: true };
+}
+
+export function hasRetention({ keepMs, keepFailedMs }: QueueSettings): boolean {
+  return keepMs !== undefined || keepFailedMs !== undefined;
 }
 
 /** Creates the job's queue with default limits if it does not exist. */

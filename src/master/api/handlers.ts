@@ -74,6 +74,8 @@ import { handleJoin } from "./tokens/join.ts";
 import { handleLoginCode } from "./tokens/login-code.ts";
 import { handleEndTokens, handleLeave, handleMakeToken, handleTokens } from "./tokens/tokens.ts";
 import { handleWhoami } from "./tokens/whoami.ts";
+import { handleDeleteJob } from "./deletion/delete-job.ts";
+import { handleDeleteJobs } from "./deletion/delete-jobs.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -86,6 +88,8 @@ const handlers = {
   job: handleJob,
   cancelJob: handleCancelJob,
   retryJob: handleRetryJob,
+  deleteJob: handleDeleteJob,
+  deleteJobs: handleDeleteJobs,
   cancelJobs: handleCancelJobs,
   retryJobs: handleRetryJobs,
   outcomes: handleOutcomes,

@@ -78,7 +78,8 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
       return { kind: "jobEnded", job: effect.job, state: job.ended, facts: factsOf(job) };
     }
     case "retired":
-      return { kind: "retired", job: effect.job };
+    case "deleted":
+      return { kind: effect.kind, job: effect.job };
     case "retried":
       return effect;
     case "note":
@@ -122,6 +123,7 @@ export function notifyHub(state: State, batch: FedBatch, hub: Hub): void {
   hub.batch(batch.effects);
   for (const [n, effect] of batch.effects.entries()) {
     if (effect.kind === "outcomes") hub.block(effect.job, { index: batch.index, n }, effect.block);
+    else if (effect.kind === "deleted") hub.deleted(effect.job);
     else if (effect.kind === "jobEnded") {
       const ended = state.jobs.get(effect.job)?.ended;
       if (ended) hub.end(effect.job, { index: batch.index, n }, ended);

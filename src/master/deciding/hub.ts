@@ -11,6 +11,8 @@ import type { Position } from "../../protocol/outcome-stream.ts";
 export interface HubListener {
   readonly onBlock?: (at: Position, block: Uint8Array) => void;
   readonly onEnd?: (at: Position, state: "succeeded" | "failed" | "cancelled") => void;
+  /** The job has ended before, and now the archive has lost its outcomes. */
+  readonly onDeleted?: () => void;
   /** Notifications may have been missed. The listener must check the state and the archive. */
   readonly onMissed?: () => void;
 }
@@ -94,6 +96,12 @@ export class Hub {
   end(job: JobNumber, at: Position, state: "succeeded" | "failed" | "cancelled"): void {
     const listeners = this.#listeners.get(job);
     if (listeners) for (const listener of [...listeners]) listener.onEnd?.(at, state);
+  }
+
+  deleted(job: JobNumber): void {
+    this.#recent.delete(job);
+    this.#older.delete(job);
+    for (const listener of this.#listeners.get(job) ?? []) listener.onDeleted?.();
   }
 
   /** Called after a rebuild, whose batches notified nobody. */

@@ -27,6 +27,7 @@ export const troubleSubjects = {
   ScheduleStopped: "schedule",
   TokenEnding: "owner",
   TasksHeld: "cluster",
+  RetentionCut: "cluster",
 } as const;
 export type TroubleName = keyof typeof troubleSubjects;
 

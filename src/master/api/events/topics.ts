@@ -65,6 +65,8 @@ export class Changes {
   readonly #services = new Set<string>();
   readonly #schedules = new Set<string>();
   #masters = false;
+  /** A deleted job cannot be named, because the state no longer has its id. */
+  #hasDeleted = false;
   /** Set when batches were missed, so anything may have changed. */
   all = false;
 
@@ -73,6 +75,7 @@ export class Changes {
       if ("job" in effect) this.jobs.add(effect.job);
       if ("worker" in effect && effect.worker !== 0) this.#workers.add(effect.worker);
       if (effect.kind === "masters" || effect.kind === "resigned") this.#masters = true;
+      else if (effect.kind === "deleted") this.#hasDeleted = true;
       else if (effect.kind === "service") this.#services.add(effect.name);
       else if (effect.kind === "schedule") this.#schedules.add(effect.name);
       else if (effect.kind === "note") this.#note(effect.note);
@@ -87,7 +90,8 @@ export class Changes {
 
   /** Returns undefined if nothing in the topic has changed. */
   of(topic: ListTopic, state: State): ChangedView | undefined {
-    const ids = this.all ? undefined : this.#ids(topic, state);
+    const isAll = this.all || (topic === "jobs" && this.#hasDeleted);
+    const ids = isAll ? undefined : this.#ids(topic, state);
     if (ids?.size === 0) return undefined;
     const all = ids === undefined || ids.size > namedMax;
     return { changed: all ? [] : [...ids], all, index: state.index };

@@ -37,6 +37,8 @@ const unbounded = new Set<RouteName>([
   "retryJob",
   "cancelJobs",
   "retryJobs",
+  "deleteJob",
+  "deleteJobs",
   // The process of the past has a timeout of its own.
   "whatIf",
   "incidents",

@@ -51,6 +51,8 @@ export const acts: Partial<Record<RouteName, string>> = {
   retryJob: "retry a job",
   cancelJobs: "cancel jobs",
   retryJobs: "retry jobs",
+  deleteJob: "delete a job",
+  deleteJobs: "delete jobs",
   cancelTask: "cancel a task",
   retryTask: "retry a task",
   waits: "say that its attempt waits",

@@ -96,7 +96,7 @@ export async function handleRetryJobs(
   return { ...changed(items.concat(await changeAll(large, largeAtOnce, retryOne))), note };
 }
 
-async function fittingJobs(
+export async function fittingJobs(
   context: ApiContext,
   bearer: Bearer,
   { filter, expectedCount, upTo = Infinity }: Selection,
@@ -144,14 +144,14 @@ function checkCount(count: number, expected: number | undefined): void {
   throw new SkeinError("count_differs", message, { hint });
 }
 
-function planned(jobs: readonly Match[]): BulkView {
+export function planned(jobs: readonly Match[]): BulkView {
   const items = jobs.map(({ id }) => ({ id, ok: true }));
   return { matched: jobs.length, done: 0, dryRun: true, items };
 }
 
 type Item = BulkView["items"][number];
 
-async function changeAll(
+export async function changeAll(
   jobs: readonly Match[],
   lanes: number,
   change: (job: Match) => Promise<{ readonly job?: string }>,
@@ -165,7 +165,7 @@ async function changeAll(
   return items;
 }
 
-function changed(items: Item[]): BulkView {
+export function changed(items: Item[]): BulkView {
   const done = items.filter(({ ok }) => ok).length;
   return { matched: items.length, done, dryRun: false, items };
 }

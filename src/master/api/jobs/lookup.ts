@@ -69,8 +69,12 @@ export async function seeJob<T>(
   });
   if (seen) return seen.value;
   const [row] = await master.archive.job(number);
-  if (!row) throw new SkeinError("not_found", "The job is no longer in the archive.");
+  if (!row) throw jobIsGone();
   return seeRow(row);
+}
+
+export function jobIsGone(): SkeinError {
+  return new SkeinError("not_found", "The job was deleted, or is no longer in the archive.");
 }
 
 /** Throws `archive_gone` if this master's archive lacks the job, whose results would never arrive. */

@@ -8,6 +8,7 @@ import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { RecordedBlock } from "../../storage/archive/archive.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { jobIsGone } from "./lookup.ts";
 
 export type FeedItem =
   | { readonly kind: "blocks"; readonly blocks: readonly RecordedBlock[] }
@@ -37,6 +38,7 @@ export class OutcomeFeed {
   #end: { readonly at: Position; readonly state: EndState } | undefined;
   #wake = () => {};
   #stopped = false;
+  #isDeleted = false;
   #looked = false;
 
   constructor(options: FeedOptions) {
@@ -47,6 +49,9 @@ export class OutcomeFeed {
       onEnd: (at, state) => {
         this.#end = { at, state };
         this.#wake();
+      },
+      onDeleted: () => {
+        this.#isDeleted = true;
       },
       onMissed: () => {
         this.#dropped = true;
@@ -86,7 +91,8 @@ export class OutcomeFeed {
   async #lookForEnd(): Promise<void> {
     this.#looked = true;
     const [row] = await this.#o.master.archive.job(this.#o.job);
-    if (!row || row.state === null || row.endedIndex === null) return;
+    if (!row) throw jobIsGone();
+    if (row.state === null || row.endedIndex === null) return;
     // The archive records only the batch of the end. No entry of the job follows the end in that batch.
     const n = this.#at.index === row.endedIndex ? this.#at.n : 0;
     this.#end ??= { at: { index: row.endedIndex, n }, state: row.state };
@@ -100,6 +106,8 @@ export class OutcomeFeed {
       this.#dropped = false;
     }
     const page = await this.#o.master.archive.blocks(this.#o.job, this.#at, pageBytes);
+    // An empty page would pass for the end of the outcomes.
+    if (this.#isDeleted) throw jobIsGone();
     this.#advance(page);
     if (page.length === 0 && !this.#dropped) this.#behind = false;
     return page;

@@ -141,6 +141,8 @@ class ResultLines {
     const query = { from: first, count, bytesMax: pageBytes };
     const page = await this.#context.master.archive.results(this.#job, query);
     const found = new Map(page.items.map((item) => [item.task, item]));
+    // The job may have been deleted since the last look, and its tasks must not pass for unfinished.
+    if (ended && page.missing.length > 0) await this.#view();
     for (let task = first; task < page.next; task++) {
       const item = found.get(task);
       if (item) await this.#add(item);

@@ -73,6 +73,15 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (_, was) => `No master ${was} able to store the results of some tasks`,
     remedy: () => [say("Free space on the disks of the masters. The results are then stored.")],
   },
+  RetentionCut: {
+    sentence: (_, was) => `The archive ${was} too small to keep jobs for a day`,
+    remedy: () => [
+      say(
+        "Start the masters with a larger `--archive`, or let busy queues keep their jobs for a shorter time.",
+        "skein queue list",
+      ),
+    ],
+  },
   JournalEngine: {
     sentence: (about, was) => `${masters(about)} ${was} warned by the journal's engine`,
   },

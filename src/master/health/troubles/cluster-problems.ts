@@ -20,6 +20,7 @@ import { blobProblems, unreadableBlobs } from "./of-data.ts";
 import { recordedServiceProblems, serviceProblems } from "./of-services.ts";
 import { askingProblems } from "./of-asking.ts";
 import { floodProblems } from "./of-floods.ts";
+import { ofRetention } from "./of-retention.ts";
 
 export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link">;
 
@@ -51,6 +52,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
     queues: found.queues.slice(0, eachMax),
     floods: floodProblems(state, systemClock.wall()).slice(0, eachMax),
+    retention: found.retention,
     tokens: found.tokens.slice(0, eachMax),
     asking: ofAsking(state),
   };
@@ -90,6 +92,12 @@ function findWatched(master: Master, state: State, time: number) {
     services: serviceProblems(master, state, time),
     schedules: ofSchedules(state, systemClock.wall()),
     tokens: ofTokens(state, systemClock.wall()),
+    retention: ofRetention(
+      state,
+      master.archive.extent,
+      master.archiveBytesMax,
+      master.retentionClock.wall(),
+    ),
     results: ofResults(master, state),
     data: unreadableBlobs(master),
     held: master.troubles.held.problems(state),

@@ -197,7 +197,8 @@ export interface JobRetried {
 }
 
 export interface JobRetired {
-  readonly kind: "retired";
+  /** A deleted job loses its rows, and its rows of the timeline except the audit. It has retired before. */
+  readonly kind: "retired" | "deleted";
   readonly job: JobNumber;
 }
 

@@ -39,7 +39,14 @@ export function ownTraits(own: string): Traits {
 
 /** As much of `JobFacts.own` as the traits need, from a job's whole JSON. */
 export function ownOfStored(json: string): string {
-  if (!hasTrait.test(json)) return "{}";
-  const { childOf, unique, tenant, scheduled } = decodeJob(json).spec;
-  return JSON.stringify({ childOf, unique, tenant, scheduled });
+  if (!hasTrait.test(json) && retryOfIn(json) === undefined) return "{}";
+  const { childOf, unique, tenant, scheduled, retryOf } = decodeJob(json).spec;
+  return JSON.stringify({ childOf, unique, tenant, scheduled, retryOf: retryOf ?? undefined });
+}
+
+/** The job that this one retries. It is indexed for deletions, and is no field of users' filters. */
+export function retryOfIn(own: string): string | undefined {
+  if (!own.includes('"retryOf":"')) return undefined;
+  // `JobFacts.own` and a job's whole JSON both have this field.
+  return (JSON.parse(own) as Partial<JobSpec>).retryOf ?? undefined;
 }

@@ -2,11 +2,10 @@
 // batches stay in a `MemoryArchiveDisk`, and opening a new archive on that disk simulates a restart after a
 // crash.
 
-import { holds, labelOf, type FieldValue, type Term } from "../../../protocol/filter.ts";
-import { labelPrefix } from "../../../protocol/filter-fields.ts";
+import { holds, type Term } from "../../../protocol/filter.ts";
 import { splitLines } from "../../../protocol/lines.ts";
 import { endReason, type EndState } from "../../../protocol/model.ts";
-import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
+import { storedBit } from "../../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import {
@@ -37,7 +36,7 @@ import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
 import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob, type JobFacts } from "./job-json.ts";
 import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
 import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
-import { isTrait, traitsOf } from "./job-traits.ts";
+import { copied, itemsOf, valueOf } from "./memory-rows.fixture.ts";
 import {
   activityOf,
   activitySpans,
@@ -140,6 +139,11 @@ export class MemoryArchive implements Archive {
       this.#timeline.event(event);
     }
     this.#timeline.end();
+    for (const event of piece.events) {
+      if (event.kind !== "deleted") continue;
+      this.#timeline.removeJob(this.#jobs.get(event.job)?.row.id);
+      this.#drop(event.job);
+    }
   }
 
   #event(event: ArchiveEvent, { index, wall }: AddedBatch): void {
@@ -193,6 +197,8 @@ export class MemoryArchive implements Archive {
         if (job) job.row = { ...job.row, retired: true };
         return;
       }
+      case "deleted":
+        return; // `#apply` removes the job.
       case "note":
         return; // A note only becomes a timeline row.
       default:
@@ -476,25 +482,4 @@ export class MemoryArchive implements Archive {
   async [Symbol.asyncDispose](): Promise<void> {
     this.commit();
   }
-}
-
-function itemsOf(block: Uint8Array): OutcomeItem[] {
-  const columns = decodeOutcomes(block);
-  return Array.from({ length: columns.count }, (_, i) => outcomeItem(columns, i));
-}
-
-function valueOf(row: JobRow, field: string): FieldValue {
-  if (field.startsWith(labelPrefix)) return labelOf(row.labels, field);
-  if (field === "callerId") return decodeJob(row.json).callerId;
-  if (isTrait(field)) return traitsOf(decodeJob(row.json).spec)[field];
-  const { queue, task, by, created, ended } = row;
-  return { queue, task, by, created, ended }[field];
-}
-
-/** Copies an event's bytes, because the caller may reuse its buffers. */
-function copied(event: ArchiveEvent): ArchiveEvent {
-  if (event.kind === "inputs") return { ...event, bytes: event.bytes.slice() };
-  if (event.kind === "outcomes") return { ...event, block: event.block.slice() };
-  if (event.kind === "attempt") return { ...event, error: event.error?.slice() ?? null };
-  return event;
 }

@@ -51,6 +51,10 @@ export class MemoryTimeline {
     this.#rows.push(...kept);
   }
 
+  removeJob(id: string | undefined): void {
+    this.#rows = this.#rows.filter(({ job, by }) => job !== id || by);
+  }
+
   skipped(last: number): void {
     this.#disk.floor = higher(this.#disk.floor, afterIndex(last));
   }

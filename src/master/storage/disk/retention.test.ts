@@ -28,6 +28,8 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
     retentionClock: clock,
     log: silentLog,
     logs: { prune: async () => ({ segments: 0, bytes: 0 }) },
+    history: { prune: async () => ({ segments: 0, bytes: 0 }) },
+    snapshots: { takeIfWanted() {} },
     payloads: { hashes: () => ["orphan", "wanted"].values() },
     copies: {
       wantedSince: (hash, at) => hash === "wanted" && wantedAt >= at,

@@ -1,5 +1,5 @@
-// Periodically deletes retired jobs from the archive, old logs, and payloads that no entry ever named. The
-// core's own timers free the payloads that entries did name.
+// Periodically deletes retired jobs from the archive, the jobs that their queues keep no longer, old logs and
+// history, and payloads that no entry ever named. The core's own timers free the payloads that entries did name.
 
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -11,6 +11,9 @@ import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { LogStore } from "../logs/log-store.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { PayloadCopies } from "../../masters/payloads/payload-copies.ts";
+import type { History } from "../history/history.ts";
+import type { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
+import { expireByQueue } from "./queue-retention.ts";
 
 export interface RetentionOptions {
   readonly loop: Loop;
@@ -19,6 +22,8 @@ export interface RetentionOptions {
   readonly payloads: Pick<PayloadStore, "hashes">;
   readonly copies: Pick<PayloadCopies, "wantedSince" | "forgetWanted">;
   readonly logs: Pick<LogStore, "prune">;
+  readonly history: Pick<History, "prune">;
+  readonly snapshots: Pick<SnapshotKeeper, "takeIfWanted">;
   readonly clock: Clock;
   readonly retentionClock: Pick<Clock, "wall">;
   readonly log: Log;
@@ -27,6 +32,7 @@ export interface RetentionOptions {
 const everyMs = 10 * 60_000;
 /** A busy cluster adds a gigabyte of jobs in ten minutes, so jobs are pruned more often than the rest. */
 const jobsEveryMs = 5_000;
+const queuesEveryMs = 60_000;
 /**
  * The share of the archive's size that retired jobs always keep. A large running job cannot be pruned, and would
  * otherwise push out every other job before its result is read.
@@ -51,6 +57,7 @@ export class MasterRetention {
     this.#options = options;
     this.#later();
     this.#jobsLater();
+    this.#queuesLater();
   }
 
   stop(): void {
@@ -78,6 +85,17 @@ export class MasterRetention {
     });
   }
 
+  #queuesLater(): void {
+    const { clock, log, loop, retentionClock } = this.#options;
+    clock.after(queuesEveryMs, () => {
+      if (this.#stopped) return;
+      if (!loop.leads) return this.#queuesLater();
+      expireByQueue(this.#options, retentionClock.wall())
+        .catch((error: unknown) => log.warn("old jobs could not be deleted", { error }))
+        .finally(() => this.#queuesLater());
+    });
+  }
+
   async #prune(more: Pick<PruneQuery, "rowsMax">): Promise<void> {
     const { archive, archiveBytesMax: bytesMax, retentionClock } = this.#options;
     const endedBefore = retentionClock.wall() - limits.archiveMs;
@@ -94,6 +112,9 @@ export class MasterRetention {
     if (this.#pruned.jobs > 0) log.info("old jobs were removed from the archive", this.#pruned);
     this.#pruned = { jobs: 0, bytes: 0 };
     await logs.prune();
+    // A lone master without work appends nothing, and only a new batch would otherwise lead to these two.
+    await this.#options.history.prune();
+    this.#options.snapshots.takeIfWanted();
     if (loop.leads) await this.#freeOrphans();
     this.#options.copies.forgetWanted(clock.now() - orphanMs);
   }

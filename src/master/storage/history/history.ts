@@ -422,7 +422,7 @@ class DiskHistory implements History {
   keepSnapshots(): Promise<void> {
     this.#keeping = this.#keeping.then(async () => {
       for (const snapshot of this.#recent.toReversed()) {
-        const room = roomToKeep(this.#holdings(), snapshot.index, this.#options.retain);
+        const room = roomToKeep(this.#holdings(), snapshot, this.#options.retain);
         await this.#kept.add(snapshot, room);
       }
     });

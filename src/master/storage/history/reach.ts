@@ -8,6 +8,7 @@
 // - Batches from the older of the two recent snapshots on always stay, because backups and new masters need
 //   them.
 
+import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { KeptSnapshot } from "./kept-snapshots.ts";
 import type { Segment } from "./segment.ts";
@@ -41,13 +42,20 @@ export interface Pruning {
 }
 
 /** The most bytes that a compressed copy of this snapshot may take. */
-export function roomToKeep({ segments, kept }: Holdings, index: number, retain: Retention): number {
+export function roomToKeep(
+  { segments, kept }: Holdings,
+  { index, wall }: HistoryPoint,
+  retain: Retention,
+): number {
   const before = kept.at(-1)?.index ?? 0;
   if (index <= before) return 0;
   const bytesMax = retain.bytes * pastLimits.keptSnapshotShare;
   // After missing batches, only this snapshot can make the following moments reachable.
   if (reachFrom(segments, before) < Math.min(index, segments.at(-1)?.last ?? index))
     return bytesMax;
+  // Batches are deleted only up to a kept snapshot. So a large state with few batches needs one each day too.
+  const since = kept.at(-1)?.wall ?? segments[0]?.wallMin ?? wall;
+  if (wall - since >= retain.ms / snapshotsPerRetention) return bytesMax;
   let between = 0;
   // A plain segment does not count, because it will shrink.
   for (const { first, last, bytes } of segments.filter(({ sealed }) => sealed)) {
@@ -81,8 +89,10 @@ export function planPruning(holdings: Holdings, retain: Retention, now: number):
     segments = segments.slice(count);
     isForRoom ||= isTooLarge;
   }
-  const uncovered = segments.find(({ first }) => first > (recent[0]?.index ?? 0));
-  const isStale = (uncovered?.wallMax ?? now) < now - retain.ms / snapshotsPerRetention;
+  const uncovered = segments.find(({ last }) => last > (recent[0]?.index ?? 0));
+  // The journal and the recent snapshots must let go of deleted jobs even if the history has no limit of age.
+  const staleMs = Math.min(retain.ms, limits.historyMs) / snapshotsPerRetention;
+  const isStale = (uncovered?.wallMax ?? now) < now - staleMs;
   return {
     segments: holdings.segments.slice(0, holdings.segments.length - segments.length),
     kept: holdings.kept.slice(0, holdings.kept.length - kept.length),

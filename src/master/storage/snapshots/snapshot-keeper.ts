@@ -126,6 +126,12 @@ export class SnapshotKeeper implements AsyncDisposable {
     if (due || this.#lacksAny(durable.index)) this.#begin(durable.index);
   }
 
+  /** Takes the snapshot that the history asks for, without waiting for another batch. */
+  takeIfWanted(): void {
+    const index = this.#loop?.durableIndex ?? 0;
+    if (index > this.newest && this.#options.history.wantsSnapshot) this.#begin(index);
+  }
+
   /** Takes a new snapshot after the files were deleted. A trimmed journal cannot be replayed without one. */
   async lost(): Promise<void> {
     await this.#making; // It may have written into the deleted folder.

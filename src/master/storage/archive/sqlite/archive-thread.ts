@@ -8,7 +8,7 @@
 //   in between.
 // - Reads see the open transaction, so only snapshots and trims wait for a commit.
 
-import { setImmediate as pause } from "node:timers/promises";
+import { setImmediate as pause, setTimeout as sleep } from "node:timers/promises";
 import { notifyParent, serveCalls, type ThreadHandlers } from "../../../../lib/thread-calls.ts";
 import { endReasons } from "../../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../../protocol/outcome-block.ts";
@@ -82,6 +82,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     commit();
     clearTimeout(timer);
     database?.store.connection.db.close();
+    database?.store.eraser.close();
     database = undefined;
   },
 
@@ -173,6 +174,7 @@ function open(options: ArchiveOptions) {
       .catch(() => {
         // The archive was closed, or has reported a trouble. The next list or pruning does the rest.
       });
+    eraseSoon();
     return { watermark: store.added, lacks, extent: store.extent };
   } catch (cause) {
     connection.db.close();
@@ -188,6 +190,7 @@ function accept(piece: Pending): void {
   if (trouble || !tryWrite(() => write(opened().store, piece))) return;
   if (pendingBytes >= commitBytes) commit();
   else commitSoon();
+  eraseSoon();
 }
 
 function flush(): void {
@@ -343,7 +346,7 @@ async function prune(query: PruneQuery): Promise<Pruned> {
   const { jobs, timeline } = store;
   const pruned = { jobs: 0, bytes: 0 };
   await inSlices(() => {
-    if (store.clearSlice(sliceRows)) return true;
+    if (clearSlice(store)) return true;
     const before = jobs.bytes;
     const gone = jobs.prune(query, sliceJobs);
     for (const job of gone) ends.drop(job);
@@ -360,7 +363,12 @@ async function prune(query: PruneQuery): Promise<Pruned> {
     });
   }
   await shrink();
+  eraseSoon();
   return pruned;
+}
+
+function clearSlice(store: ArchiveStore): boolean {
+  return store.eraser.overwriting(() => store.clearSlice(sliceRows));
 }
 
 /** Returns free pages to the file system, outside the transaction that adds batches. */
@@ -369,5 +377,40 @@ async function shrink(): Promise<void> {
     flush();
     opened().store.shrinkSlice(slicePages);
     await pause();
+  }
+}
+
+// ── erasing ──────────────────────────────────────────────────────────────────────────────
+
+/** A sweep rests ten times as long as it ran, so that constant deletions do not keep the disk busy. */
+const restPerSliceMs = 10 * commitGapMs;
+let isErasing = false;
+
+function eraseSoon(): void {
+  if (isErasing || !database?.store.eraser.isWanted) return;
+  isErasing = true;
+  erase(database.store)
+    .catch(() => {
+      // The archive was closed, or has reported a trouble. The next pruning begins again.
+    })
+    .finally(() => (isErasing = false));
+}
+
+async function erase(store: ArchiveStore): Promise<void> {
+  const { eraser } = store;
+  while (eraser.isWanted) {
+    await pause();
+    await inSlices(() => clearSlice(store));
+    eraser.beginSweep();
+    let slices = 0;
+    for (let more = true; more; slices++) {
+      // A slice needs a commit, so it keeps to their pace.
+      await sleep(commitGapMs);
+      readable();
+      flush();
+      mustWrite(() => (more = eraser.sweepSlice()));
+    }
+    flush();
+    await sleep((slices - 1) * restPerSliceMs);
   }
 }

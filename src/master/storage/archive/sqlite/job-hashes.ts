@@ -11,7 +11,7 @@
 // - The hash functions are a storage format.
 
 import type { Labels } from "../../../../protocol/model.ts";
-import { ownTraits } from "../job-traits.ts";
+import { ownTraits, retryOfIn } from "../job-traits.ts";
 import { begin, type ArchiveConnection } from "./connection.ts";
 import type { Row } from "./job-row.ts";
 
@@ -87,7 +87,7 @@ export class JobHashes {
       entries.push(hashOfValue(value) * spanJobs + place);
     }
     const { callerId, parent, unique, tenant, schedule } = ownTraits(own);
-    for (const value of [parent, unique, tenant, schedule]) {
+    for (const value of [parent, unique, tenant, schedule, retryOfIn(own)]) {
       if (value !== undefined) entries.push(hashOfValue(value) * spanJobs + place);
     }
     if (callerId !== undefined) entries.push(hashOfCallerId(callerId) * spanJobs + place);

@@ -401,6 +401,17 @@ export class JobTable implements JobsKnown {
     return gone;
   }
 
+  /** Deletes one job, and returns its id. */
+  remove(number: number): string | undefined {
+    const row = this.#change(number);
+    if (!row) return undefined;
+    const { job_group: group, kind, state, bytes, spilled, retired } = row;
+    this.#changed.delete(number);
+    this.#release([number, group, kind, state, 0, bytes, spilled, retired]);
+    this.#statements.removeOne.run(number);
+    return row.id;
+  }
+
   /** Deletes all jobs from a number on. */
   removeFrom(number: number): void {
     const { from, remove } = this.#statements;

@@ -14,6 +14,7 @@ import { TimelineMaker } from "../timeline/timeline-maker.ts";
 import { TimelineTable } from "./timeline-table.ts";
 import { scanBlock } from "../block-scan.ts";
 import { firstFailure } from "../job-summaries.ts";
+import { Eraser } from "./eraser.ts";
 
 export class ArchiveStore {
   readonly connection: ArchiveConnection;
@@ -21,6 +22,7 @@ export class ArchiveStore {
   readonly reads: TaskReads;
   readonly steps: QueueSteps;
   readonly timeline: TimelineTable;
+  readonly eraser: Eraser;
   readonly #maker: TimelineMaker;
   readonly #statements: ReturnType<typeof prepareAll>;
   #added: number;
@@ -35,6 +37,7 @@ export class ArchiveStore {
     });
     this.reads = new TaskReads(connection, (job) => this.jobs.row(job));
     this.timeline = new TimelineTable(connection);
+    this.eraser = new Eraser(connection);
     this.#maker = new TimelineMaker(this.jobs);
     this.#maker.recall(this.timeline.memory);
     this.#statements = prepareAll(connection);
@@ -64,7 +67,9 @@ export class ArchiveStore {
     if (events.length > 0) this.begin();
     const maker = this.#maker;
     maker.begin(added);
+    let deleted: number[] | undefined;
     for (const event of events) {
+      if (event.kind === "deleted") (deleted ??= []).push(event.job);
       this.#write(index, wall, event);
       maker.event(event);
     }
@@ -72,7 +77,19 @@ export class ArchiveStore {
       this.begin();
       for (const row of maker.rows) this.timeline.insert(row);
     }
+    if (deleted) this.#remove(deleted);
     this.#added = index;
+  }
+
+  /** This comes last in its batch, which may have added rows about these jobs to the timeline. */
+  #remove(jobs: readonly number[]): void {
+    this.eraser.want();
+    this.eraser.overwriting(() => {
+      for (const job of jobs) {
+        const id = this.jobs.remove(job);
+        if (id !== undefined) this.timeline.removeJob(id);
+      }
+    });
   }
 
   skip({ first, last }: IndexRange): void {
@@ -110,6 +127,7 @@ export class ArchiveStore {
     this.jobs.drop();
     this.steps.drop();
     this.timeline.drop();
+    this.eraser.drop();
     this.#maker.recall(this.timeline.memory);
     this.#added = this.#committed;
   }
@@ -146,6 +164,8 @@ export class ArchiveStore {
         return this.jobs.retried(event.job, event.by);
       case "retired":
         return this.jobs.retire(event.job);
+      case "deleted":
+        return undefined; // `add` removes the job.
       case "note":
         return undefined; // A note only becomes a timeline row.
       default:

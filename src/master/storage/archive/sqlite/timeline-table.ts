@@ -61,6 +61,11 @@ export class TimelineTable {
     );
   }
 
+  /** The rows of the audit stay. They name the job and its task, but have none of its data. */
+  removeJob(id: string): void {
+    this.#statements.removeJob.run(id);
+  }
+
   raiseFloor(to: Position): void {
     this.#floor = higher(this.#floor, to);
     this.#floorMoved = true;
@@ -166,6 +171,7 @@ function prepareAll({ db }: ArchiveConnection) {
       "SELECT at >> 20 AS idx, at & 1048575 AS n FROM timeline WHERE many = ? " +
         "ORDER BY at LIMIT 1 OFFSET ?",
     ),
+    removeJob: prepare("DELETE FROM timeline WHERE job <> '' AND job = ? AND principal = ''"),
     remove: prepare("DELETE FROM timeline WHERE many = ? AND at <= ?"),
   };
 }

@@ -53,6 +53,7 @@ const kinds = [
   "attempt",
   "jobEnded",
   "retired",
+  "deleted",
   "retried",
   "note",
 ] as const;
@@ -129,6 +130,7 @@ export class PackWriter {
       case "retried":
         return this.#string(event.by);
       case "retired":
+      case "deleted":
         return undefined;
       default:
         return event satisfies never;
@@ -242,6 +244,7 @@ export class PackReader {
       case "retried":
         return { kind, job, by: this.#string() };
       case "retired":
+      case "deleted":
         return { kind, job };
       default:
         throw new RangeError(`unknown kind of archive event: ${String(kind satisfies undefined)}`);

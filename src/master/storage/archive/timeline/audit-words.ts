@@ -9,6 +9,7 @@ import { ownTokenName } from "../../../../protocol/model.ts";
 /** For each action, its words and the field of the row that names its object. */
 const actions = {
   cancelJob: ["cancelled job", "job"],
+  deleteJob: ["deleted job", "job"],
   cancelTask: ["cancelled task", "job"],
   closeJob: ["closed job", "job"],
   changeJob: ["changed job", "job"],

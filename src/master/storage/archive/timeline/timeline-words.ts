@@ -16,6 +16,7 @@ import { scheduleWords } from "./schedule-words.ts";
 import { serviceWords } from "./service-words.ts";
 import { troubleWords } from "./trouble-words.ts";
 import type { AppNote } from "../../../../core/apps/app.ts";
+import { keepText } from "../../../../protocol/apps/keep-text.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
@@ -155,6 +156,7 @@ function changesOf(before: QueueFacts, after: QueueFacts): string[] {
   if (after.runningMax !== before.runningMax) changes.push(`runs ${atMost(after.runningMax)}`);
   if (after.queuedMax !== before.queuedMax) changes.push(`holds ${atMost(after.queuedMax)}`);
   if (starts(after) !== starts(before)) changes.push(starts(after));
+  if (keepText(after) !== keepText(before)) changes.push(`keeps jobs ${keepText(after)}`);
   return changes;
 }
 

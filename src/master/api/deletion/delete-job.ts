@@ -1,0 +1,99 @@
+// DELETE /v1/jobs/:job: cancels a job, and removes it with its children and retries (A9).
+//
+// The job itself goes in the last request. So if the leader dies in between, a repeat still finds the rest by it.
+
+import { checkDeletion, deletedAtOnce } from "../../../core/deletion/delete.ts";
+import { refuseVersion } from "../../../core/jobs/stop.ts";
+import type { DeletedView } from "../../../protocol/apps/deleted-view.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import { propose, readState, toError } from "../../deciding/loop/propose.ts";
+import { kinOf, type Relative } from "../../storage/archive/job-kin.ts";
+import type { Master } from "../../wiring/parts.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { notLeading } from "../http/not-leading.ts";
+import { wholeId } from "../jobs/list.ts";
+import { seeJob } from "../jobs/lookup.ts";
+import { findOwnJob } from "../jobs/owner.ts";
+import { specOfRow } from "../jobs/view.ts";
+
+export async function handleDeleteJob(
+  context: ApiContext,
+  call: Call<"deleteJob">,
+): Promise<DeletedView> {
+  const { master } = context;
+  // A standby that lags would take a new job for one that is gone.
+  if (!master.loop.leads) throw notLeading(master);
+  try {
+    return await deleteJob(context, await findOwnJob(context, call), call.bearer);
+  } catch (error) {
+    // The answer to an earlier request may have been lost.
+    const { job: id } = call.params;
+    if (isNotFound(error) && wholeId.test(id)) return { id, jobs: 0, pending: 0 };
+    throw error;
+  }
+}
+
+export function isNotFound(error: unknown): boolean {
+  return error instanceof SkeinError && error.code === "not_found";
+}
+
+/** @throws SkeinError `conflict` before anything has changed, or `not_found` */
+export async function deleteJob(
+  context: ApiContext,
+  asked: number,
+  actor: Bearer,
+): Promise<DeletedView> {
+  const { master } = context;
+  const ask = async (step: "cancel" | "remove", kin: readonly Relative[]) => {
+    const among = new Set(kin.map(({ number }) => number));
+    if (kin.length > deletedAtOnce) await checkAll(master, kin, among);
+    let changed = 0;
+    for (const jobs of slicesOf(step === "cancel" ? kin : kin.toReversed())) {
+      const request = { kind: "deleteJobs", step, jobs, among, asked, actor } as const;
+      changed += (await propose(master, request, 256 + 8 * jobs.length)).changed;
+    }
+    return changed;
+  };
+  let kin = await findKin(context, asked);
+  // Until a job was cancelled, it may have submitted children that the last search did not see.
+  for (let more = kin.some(({ hasEnded }) => !hasEnded); more;) {
+    const known = kin.length;
+    await ask("cancel", kin);
+    kin = await findKin(context, asked);
+    more = kin.length > known;
+  }
+  const jobs = await ask("remove", kin);
+  const pending = await readState(
+    master,
+    ({ deleting }) => kin.filter(({ number }) => deleting.has(number)).length,
+  );
+  return { id: kin[0]?.id ?? "", jobs, pending };
+}
+
+async function findKin(context: ApiContext, number: number): Promise<Relative[]> {
+  const { archive } = context.master;
+  const [row] = await archive.job(number);
+  if (row) {
+    const spec = specOfRow(row);
+    if (spec.serves) throw toError(refuseVersion({ id: row.id, spec }));
+    return kinOf(archive, row);
+  }
+  // An archive that has skipped batches may lack a job of the state.
+  const see = ({ id }: { readonly id: string }) => [{ number, id, hasEnded: false }];
+  return seeJob(context, number, see, see);
+}
+
+/** Each request checks its own slice. That alone could refuse a large family when half of it is gone. */
+async function checkAll(master: Master, kin: readonly Relative[], among: ReadonlySet<number>) {
+  for (const jobs of slicesOf(kin)) {
+    const refusal = await readState(master, (state) => checkDeletion(state, { jobs, among }));
+    if (refusal) throw toError(refusal);
+  }
+}
+
+function* slicesOf(kin: readonly Relative[]): Iterable<readonly Relative[]> {
+  for (let from = 0; from < kin.length; from += deletedAtOnce) {
+    yield kin.slice(from, from + deletedAtOnce);
+  }
+}

@@ -1,0 +1,66 @@
+// Finds the jobs that hold a job's data besides itself: its children and its retries, and theirs.
+
+import type { IsTerm } from "../../../protocol/filter.ts";
+import type { ArchiveReads, JobRow, JobsQuery } from "./archive.ts";
+import { decodeJob } from "./job-json.ts";
+
+type Reads = Pick<ArchiveReads, "job" | "jobs">;
+
+/** One query names this many jobs, and one read returns this many. */
+const idsAtOnce = 500;
+const rowsAtOnce = 1_000;
+
+/** Yields all rows that match, a page at a time, oldest first. Rows may be deleted in between. */
+export async function* pagesOf(
+  archive: Reads,
+  query: Pick<JobsQuery, "terms" | "states">,
+): AsyncGenerator<readonly JobRow[]> {
+  for (let beyond = 0; ;) {
+    const { items } = await archive.jobs({ ...query, order: "oldest", limit: rowsAtOnce, beyond });
+    if (items.length > 0) yield items;
+    const last = items[rowsAtOnce - 1];
+    if (!last) return;
+    beyond = last.number;
+  }
+}
+
+/**
+ * The earlier jobs that a named job retries, newest first. They have its input and had its caller's id, so they
+ * go with it. The original of any other retry stays, because it has the results of the tasks that succeeded.
+ */
+export async function originalsOf(archive: Reads, row: JobRow): Promise<JobRow[]> {
+  const originals: JobRow[] = [];
+  // Most jobs are no retries, and their JSON is not parsed.
+  for (let job: JobRow | undefined = row; job?.json.includes('"retryOf":"');) {
+    const { code, retryOf } = decodeJob(job.json).spec;
+    if (code.kind !== "app" || retryOf === null) break;
+    [job] = await archive.job(retryOf);
+    if (job) originals.push(job);
+  }
+  return originals;
+}
+
+export interface Relative extends Pick<JobRow, "number" | "id"> {
+  readonly hasEnded: boolean;
+}
+
+/** The job and all that goes with it. Each comes after the one by which it was found. */
+export async function kinOf(archive: Reads, row: JobRow): Promise<Relative[]> {
+  const kin = new Map<number, Relative>();
+  const unasked: Record<"parent" | "retryOf", string[]> = { parent: [], retryOf: [] };
+  const add = ({ number, id, state, json }: JobRow) => {
+    if (kin.has(number)) return;
+    kin.set(number, { number, id, hasEnded: state !== null });
+    // The row of an unfinished job does not count its children.
+    if (state === null || decodeJob(json).children) unasked.parent.push(id);
+    if (state !== null && state !== "succeeded") unasked.retryOf.push(id);
+  };
+  for (const one of [row, ...(await originalsOf(archive, row))]) add(one);
+  while (unasked.parent.length + unasked.retryOf.length > 0) {
+    const field = unasked.parent.length > 0 ? "parent" : "retryOf";
+    const values = unasked[field].splice(-idsAtOnce);
+    const term: IsTerm = { kind: "is", field, not: false, values };
+    for await (const rows of pagesOf(archive, { terms: [term] })) rows.forEach(add);
+  }
+  return [...kin.values()];
+}

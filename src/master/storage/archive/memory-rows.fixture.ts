@@ -1,0 +1,30 @@
+// How the reference archive reads its rows and blocks.
+
+import { labelOf, type FieldValue } from "../../../protocol/filter.ts";
+import { labelPrefix } from "../../../protocol/filter-fields.ts";
+import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../../protocol/outcome-block.ts";
+import type { ArchiveEvent, JobRow } from "./archive.ts";
+import { decodeJob } from "./job-json.ts";
+import { isTrait, traitsOf } from "./job-traits.ts";
+
+export function itemsOf(block: Uint8Array): OutcomeItem[] {
+  const columns = decodeOutcomes(block);
+  return Array.from({ length: columns.count }, (_, i) => outcomeItem(columns, i));
+}
+
+export function valueOf(row: JobRow, field: string): FieldValue {
+  if (field.startsWith(labelPrefix)) return labelOf(row.labels, field);
+  if (field === "callerId") return decodeJob(row.json).callerId;
+  if (field === "retryOf") return decodeJob(row.json).retryOf;
+  if (isTrait(field)) return traitsOf(decodeJob(row.json).spec)[field];
+  const { queue, task, by, created, ended } = row;
+  return { queue, task, by, created, ended }[field];
+}
+
+/** Copies an event's bytes, because the caller may reuse its buffers. */
+export function copied(event: ArchiveEvent): ArchiveEvent {
+  if (event.kind === "inputs") return { ...event, bytes: event.bytes.slice() };
+  if (event.kind === "outcomes") return { ...event, block: event.block.slice() };
+  if (event.kind === "attempt") return { ...event, error: event.error?.slice() ?? null };
+  return event;
+}

@@ -1,0 +1,12 @@
+// The answer to the deletion of a job.
+
+import { z } from "zod";
+
+export const deletedSchema = z.object({
+  id: z.string(),
+  /** The job with its children and retries. It is 0 if an earlier request has deleted them. */
+  jobs: z.int(),
+  /** Those of them that can still be read, mostly because their attempts have not stopped yet. */
+  pending: z.int(),
+});
+export type DeletedView = z.infer<typeof deletedSchema>;
