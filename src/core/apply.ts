@@ -45,6 +45,8 @@ import { applyJobRetried } from "./ids/caller-ids.ts";
 import { applyJobChanged } from "./ids/change.ts";
 import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
 import { applyJobsDeleted } from "./deletion/deleted.ts";
+import { applyHookChanged } from "./hooks/change.ts";
+import { applyHookFired } from "./hooks/fire.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -152,6 +154,10 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyScheduleFired(state, entry, effects);
     case "stepSaved":
       return applyStepSaved(state, entry, effects);
+    case "hookChanged":
+      return applyHookChanged(state, entry, effects);
+    case "hookFired":
+      return applyHookFired(state, entry, effects);
     case "troubleSet":
       return applyTroubleSet(state, entry, effects);
     case "elected":

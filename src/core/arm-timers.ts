@@ -44,6 +44,8 @@ export function armTimers(state: State): void {
     }
   }
   armRates(state);
+  for (const { nextTime: at } of state.hooks.values())
+    if (at > state.time) addTimer(timers, { at, kind: "hook" });
   armPauses(state);
   for (const [key, { expires }] of state.userKeys)
     addTimer(timers, { at: expires, kind: "key", key });

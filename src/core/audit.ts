@@ -19,6 +19,8 @@ export interface Actor {
   readonly name: string;
   /** The token's hash. The cluster's own token has none, and neither has a pass. */
   readonly hash?: string | undefined;
+  /** The attempt whose pass it is. */
+  readonly pass?: { readonly job: number } | undefined;
 }
 
 type Audited =

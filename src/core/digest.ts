@@ -13,6 +13,7 @@ import { sumKey } from "./sums.ts";
 import { describeApp } from "./apps/records.ts";
 import { describeTurns } from "./tenants.ts";
 import { hasRetention } from "./jobs/queue.ts";
+import type { Hook } from "./hooks/hook.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. A job keeps its own. */
 export interface DigestMemory {
@@ -253,6 +254,22 @@ function describeSchedule(schedule: Schedule): string {
   return JSON.stringify(["schedule", name, settings.fingerprint, paused, times, runs]);
 }
 
+/** Up to 100,000 occurrences may wait, so only their number and the newest one count. */
+function describeHook(hook: Hook): unknown {
+  const { name, setWall, paused, waiting, more, nextTime, jobs, failures } = hook;
+  return [
+    name,
+    setWall,
+    paused,
+    waiting.length,
+    waiting.at(-1)?.wall,
+    more,
+    nextTime,
+    jobs,
+    failures,
+  ];
+}
+
 function describeRest(state: State): string {
   const queues = [...state.queues.values()].map((queue) => [
     queue.name,
@@ -300,6 +317,7 @@ function describeRest(state: State): string {
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),
     ...[...state.apps.values()].map(describeApp),
+    ...[...state.hooks.values()].map(describeHook),
     ...[...state.troubles].map(([key, { since }]) => [key, since]),
   ]);
 }

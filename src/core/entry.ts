@@ -20,6 +20,7 @@ import type { StepSaved } from "./saves/entry.ts";
 import type { TroubleSet } from "./troubles/trouble.ts";
 import type { AppSet } from "./apps/app.ts";
 import type { JobChanged, JobRetried } from "./ids/entries.ts";
+import type { HookChanged, HookFired } from "./hooks/hook.ts";
 
 export type { RequestKey };
 
@@ -546,6 +547,8 @@ export type Entry =
   | ReplicaChanged
   | ScheduleChanged<RequestKey>
   | ScheduleFired
+  | HookChanged<RequestKey>
+  | HookFired
   | TroubleSet
   | QueueSet
   | KeysForgotten

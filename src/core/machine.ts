@@ -60,6 +60,8 @@ import { mayEnqueue, type MayEnqueueRequest } from "./ids/caller-ids.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
 import { deleteJobs, expireJobs } from "./deletion/delete.ts";
 import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";
+import { changeHook, type ChangeHookRequest } from "./hooks/change.ts";
+import { withHookOfSender } from "./hooks/occurrences.ts";
 
 /** A request that came through the API says who sent it. */
 export type Request = Command & { readonly actor?: Actor | undefined };
@@ -112,6 +114,7 @@ type Command =
   | PauseScheduleRequest
   | RemoveScheduleRequest
   | RunScheduleRequest
+  | ChangeHookRequest
   | FireRequest;
 
 /** Opens the next turn, with the leader's term and time. */
@@ -177,6 +180,7 @@ export interface Answers {
   readonly pauseSchedule: ReturnType<typeof pauseSchedule>;
   readonly removeSchedule: ReturnType<typeof removeSchedule>;
   readonly runSchedule: ReturnType<typeof runSchedule>;
+  readonly changeHook: ReturnType<typeof changeHook>;
   readonly fire: ReturnType<typeof fire>;
 }
 
@@ -191,7 +195,7 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
   if (refusal) return refusal;
   switch (request.kind) {
     case "submit":
-      return submit(turn, request);
+      return submit(turn, withHookOfSender(turn.state, request));
     case "mayEnqueue":
       return mayEnqueue(turn.state);
     case "changeJob":
@@ -284,6 +288,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return removeSchedule(turn, request);
     case "runSchedule":
       return runSchedule(turn, request);
+    case "changeHook":
+      return changeHook(turn, request);
     case "fire":
       return fire(turn, request);
     default:

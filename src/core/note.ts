@@ -9,6 +9,7 @@ import type { ScheduleNote } from "./schedules/schedule.ts";
 import type { TroubleNote } from "./troubles/trouble.ts";
 import type { LossCause, QueueSettings } from "../protocol/model.ts";
 import type { AppNote } from "./apps/app.ts";
+import type { HookNote } from "./hooks/hook.ts";
 
 export type Note =
   | {
@@ -43,6 +44,7 @@ export type Note =
   | DataNote
   | ServiceNote
   | ScheduleNote
+  | HookNote
   | TroubleNote
   | { readonly about: "token.made"; readonly token: Token }
   | { readonly about: "token.ended"; readonly token: Token; readonly by: string }

@@ -120,6 +120,7 @@ export function encodeState(state: State): Plain {
     names,
     services: _services,
     schedules,
+    hooks,
     troubles,
     ...rest
   } = state;
@@ -148,6 +149,7 @@ export function encodeState(state: State): Plain {
     ...(version >= 4 && { services }),
     ...(apps.size > 0 && { apps: storedApps(state) }),
     ...(schedules.size > 0 && { schedules }),
+    ...(hooks.size > 0 && { hooks }),
     ...(deleting.size > 0 && { deleting }),
     ...(troubles.size > 0 && { troubles }),
     ...(isWallDoubted(state) && { wallDoubtedUntil }),
@@ -182,6 +184,7 @@ function versionFor(state: State): number {
   for (const { settings } of state.queues.values()) {
     if (hasRetention(settings)) needs(levelOf("queueSet", 3));
   }
+  if (state.hooks.size > 0) needs(levelOf("hookChanged"));
   if (state.kinds.next > 1) needs(levelOf("kindAdded"));
   if (isWallDoubted(state)) needs(levelOf("delayEnded"));
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
@@ -248,6 +251,7 @@ export function decodeState(data: Plain): State {
   fill(state.services, loose["services"] ?? [], decodeService);
   restoreSchedules(state, (loose["schedules"] ?? []) as [string, Schedule][]);
   restoreApps(state, (loose["apps"] ?? []) as StoredApp[]);
+  fill(state.hooks, loose["hooks"] ?? []);
   fill(state.troubles, loose["troubles"] ?? []);
   fill(state.kept, loose["kept"]);
   for (const number of (loose["deleting"] ?? []) as number[]) state.deleting.add(number);

@@ -13,6 +13,7 @@ import type { JobSaves } from "./saves/entry.ts";
 import type { KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
 import type { App, Definition } from "./apps/app.ts";
+import type { Hook } from "./hooks/hook.ts";
 
 export interface State {
   readonly journalId: string;
@@ -67,6 +68,7 @@ export interface State {
   readonly apps: Map<string, App>;
   readonly services: Map<string, Service>;
   readonly schedules: Map<string, Schedule>;
+  readonly hooks: Map<string, Hook>;
   /** The open troubles by `troubleKey`, in the order they were recorded. */
   readonly troubles: Map<string, Trouble>;
   brakeUntil: number;
@@ -627,6 +629,7 @@ export function createState(journalId: string): State {
     apps: new Map(),
     services: new Map(),
     schedules: new Map(),
+    hooks: new Map(),
     troubles: new Map(),
     brakeUntil: 0,
     snapshotIndex: 0,

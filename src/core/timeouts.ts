@@ -25,6 +25,7 @@ import { emit, type Turn } from "./turn.ts";
 import { delayEndWall, hasWallWaits } from "./wall-waits.ts";
 import { wholeIfGang } from "./gangs/gang.ts";
 import { finishDeletions } from "./deletion/delete.ts";
+import { fireHooks } from "./hooks/fire.ts";
 
 const timersPerTurn = 5_000;
 
@@ -87,6 +88,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "rate") fireRate(turn, timer);
   else if (timer.kind === "pause") resumeKey(turn, timer.key);
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
+  // A "hook" timer only brings about a turn.
 }
 
 /** Ends the waits that are over by the wall clock but not by cluster time. Returns true if more are left. */

@@ -36,6 +36,8 @@ const clusterEventKinds = [
   "app.changed",
   "service.changed",
   "schedule.changed",
+  "hook.changed",
+  "hook.refused",
   "trouble.began",
   "trouble.ended",
 ] as const;

@@ -1554,6 +1554,70 @@ export const limits = {
    */
   scheduleRunsAtOnce: 100,
 
+  // Hooks
+
+  /**
+   * The hooks of a cluster. The end of each job is compared with all of them.
+   * @reached Setting another hook gets `conflict`.
+   */
+  hooksMax: 100,
+  /**
+   * The tasks that one hook names with `--for`. The end of each job is compared with all of them.
+   * @reached The hook gets `invalid`.
+   */
+  hookTasksMax: 100,
+  /**
+   * The occurrences that wait in the masters' memory for a hook that is paused, or cannot make its jobs.
+   * @reached Further ones get no job, and the hook counts them as lost.
+   */
+  hookWaitingMax: 100_000,
+  /**
+   * The jobs that hooks make in one batch. Other requests need their turns when thousands of jobs fail together.
+   * @reached Further jobs are made in the next batch.
+   */
+  hookJobsAtOnce: 200,
+  /**
+   * The jobs of one hook that run at a time, unless its task has a concurrency key of its own. A flood of
+   * failures must not take all workers.
+   * @reached Further jobs wait in the queue `hooks`.
+   */
+  hookRunningMax: 4,
+  /**
+   * The pause after a hook's job was refused. Each try is an entry in the journal.
+   * @reached The leader tries again.
+   */
+  hookRetryMs: 10_000,
+  /**
+   * The input of an ended job that is handed to a hook's task, whose slot may be much smaller than that job's.
+   * @reached The event has `omitted: "too_large"` in place of the input.
+   */
+  hookInputBytesMax: 4 * 1024 * 1024,
+  /**
+   * The least time between two jobs of a webhook. A chat is useless with thousands of messages.
+   * @reached What has happened meanwhile becomes one call.
+   */
+  webhookQuietMs: 60_000,
+  /**
+   * The occurrences that one call of a webhook describes. Receivers expect small bodies.
+   * @reached The others are only counted.
+   */
+  webhookExamplesMax: 10,
+  /**
+   * The characters of an error's message in the call of a webhook, and of each quotation in its `text`.
+   * @reached The rest is cut off.
+   */
+  webhookTextMax: 300,
+  /**
+   * The attempts of a webhook's job. The pauses between them double from 15 s, and add up to about two hours.
+   * @reached The job fails, and `skein job retry` sends it again.
+   */
+  webhookAttempts: 10,
+  /**
+   * The wait for a webhook's response. Standard Webhooks recommends 15 to 30 s.
+   * @reached The attempt fails.
+   */
+  webhookTimeoutMs: 15_000,
+
   // Rates
 
   /**

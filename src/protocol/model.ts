@@ -142,7 +142,12 @@ export function isHiddenLabel(name: string): boolean {
 /** The longest backoff of a job that names no maximum, unless its first backoff is longer. */
 export const backoffMaxDefaultMs = 60_000;
 
-export type Code = FunctionCode | AppCode | CommandCode;
+/** The built-in task that calls a webhook. Only the core makes such jobs. */
+export interface WebhookCode {
+  readonly kind: "webhook";
+}
+
+export type Code = FunctionCode | AppCode | WebhookCode | CommandCode;
 
 /** The kind of task that views show. A task of an app is a function too. */
 export function shownKind({ kind }: Code): "function" | "command" {
@@ -191,6 +196,8 @@ export interface JobSpec {
   readonly gang?: boolean | undefined;
   /** Set if a schedule made the job. `wall` is the time that was meant. */
   readonly scheduled?: { readonly name: string; readonly wall: number } | undefined;
+  /** The hook that made the job, or the job that submitted it. Such a job fires no hook. */
+  readonly hook?: string | undefined;
   /** Up to this many attempts run at once in one slot, and `needs` describes that slot. It is at least 2. */
   readonly perSlot?: number | undefined;
   /** The tenants of one queue and priority take turns. */
@@ -233,6 +240,25 @@ type PolicyField =
   | "scratch"
   | "gang"
   | "perSlot";
+
+// ── hooks ────────────────────────────────────────────────────────────────────────────────
+
+export const hookEventTypes = [
+  "job.failed",
+  "job.succeeded",
+  "job.cancelled",
+  "trouble.began",
+  "trouble.ended",
+] as const;
+export type HookEventType = (typeof hookEventTypes)[number];
+
+export const hooksQueue = "hooks";
+
+/** The task of a webhook's jobs. Users' names cannot begin with a colon. */
+export const webhookTask = ":webhook";
+
+/** How the input of a hook's job begins. */
+export const hookInputStart = '{"skeinHook":';
 
 // ── drills ───────────────────────────────────────────────────────────────────────────────
 

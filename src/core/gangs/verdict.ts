@@ -14,6 +14,7 @@ import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { MemberEnd, RoundVerdict } from "./gang.ts";
 import { policyOf } from "../apps/policy.ts";
+import { asciiJson } from "../ascii-json.ts";
 
 export function endRound(turn: Turn, job: Job): void {
   // The sweep ends the tasks of a job that is being stopped.
@@ -76,13 +77,6 @@ function failed(cause: MemberEnd): RoundVerdict {
   const message = `Rank ${cause.task} of its gang failed: ${lastWords(reason, cause.value)}`;
   const error = asciiJson({ name: endReasons.roundOver.name, message });
   return { kind: "failed", rank: cause.task, reason: reason.code, error };
-}
-
-/** The core has no TextEncoder, so other characters are escaped. */
-function asciiJson(value: object): Uint8Array {
-  const escaped = (letter: string) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  const json = JSON.stringify(value).replaceAll(/[^ -~]/g, escaped);
-  return Uint8Array.from(json, (letter) => letter.charCodeAt(0));
 }
 
 /** The next round starts at once. Only if rounds keep breaking early does it wait, longer each time. */

@@ -57,6 +57,7 @@ const commonNames = Object.keys({
   by: 0,
   scratch: 0,
   serves: 0,
+  hook: 0,
   gang: 0,
   perSlot: 0,
 } satisfies Record<

@@ -99,6 +99,10 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   // Schedules
   scheduleChanged: { 1: 5 },
   scheduleFired: { 1: 5 },
+
+  // Hooks
+  hookChanged: { 1: 7 },
+  hookFired: { 1: 7 },
 };
 
 /** Field → the level that a spec needs if the field is set. A function gives the level if it depends on the value. */
@@ -131,6 +135,7 @@ const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) =
   overlap: 5,
   gang: 5,
   scheduled: 5,
+  hook: 7,
   perSlot: 7,
   tenant: 7,
 };

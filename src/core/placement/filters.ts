@@ -56,6 +56,7 @@ export const workerFilters: readonly WorkerFilter[] = [
       for (const name of Object.keys(job.spec.needs.required)) {
         const wanted = job.spec.needs.required[name];
         if (worker.info.labels[name] === wanted) continue;
+        if (job.spec.code.kind === "webhook") return "too old to call webhooks";
         if (name === sharingLabel.name) return "too old to share slots (perSlot)";
         if (isHiddenLabel(name)) return "too old for what this command asks for";
         const has = worker.info.labels[name];

@@ -140,7 +140,10 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
 }
 
 /** A schedule is never worth more than its owner. Otherwise ending somebody's tokens would not lock them out. */
-function checkSubmitter({ state, wall }: Turn, by: string): Refusal | undefined {
+export function checkSubmitter(
+  { state, wall }: Pick<Turn, "state" | "wall">,
+  by: string,
+): Refusal | undefined {
   if (by === ownTokenName) return undefined;
   for (const token of state.tokens.values()) if (vouchesFor(token, by, wall)) return undefined;
   return refuse("conflict", ownerGone(by), {

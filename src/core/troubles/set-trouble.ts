@@ -8,6 +8,7 @@ import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { troubleKey, type Trouble, type TroubleSet } from "./trouble.ts";
+import { noteTroubleForHooks } from "../hooks/occurrences.ts";
 
 export interface SetTroubleRequest {
   readonly kind: "setTrouble";
@@ -40,6 +41,7 @@ export function applyTroubleSet(state: State, entry: TroubleSet, effects: Effect
   const trouble = { name, about, level, text, hint, ...(facts && { facts }), since };
   if (until === null) state.troubles.set(troubleKey(trouble), trouble);
   else state.troubles.delete(troubleKey(trouble));
+  if (state.hooks.size > 0) noteTroubleForHooks(state, entry);
   const what = until === null ? "trouble.began" : "trouble.ended";
   effects.push({ kind: "note", note: { about: what, trouble, until } });
 }

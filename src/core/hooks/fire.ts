@@ -1,0 +1,140 @@
+// Makes the jobs of hooks. What waits is in the state, and one batch holds both the jobs and the entry that ends
+// the wait. So each occurrence gets one job, whoever leads (C6).
+
+import type { JobId } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import { hooksQueue, sharingLabel, webhookTask, type JobSpec } from "../../protocol/model.ts";
+import { namedSpec } from "../apps/named-spec.ts";
+import { asciiJson } from "../ascii-json.ts";
+import type { Effect } from "../effect.ts";
+import { present } from "../invariants.ts";
+import { submit } from "../jobs/submit.ts";
+import type { Answer, Refusal } from "../refusal.ts";
+import { checkSubmitter } from "../schedules/fire.ts";
+import type { State } from "../state.ts";
+import { addTimer } from "../timers.ts";
+import { emit, type Turn } from "../turn.ts";
+import type { Hook, HookFired, HookInput, HookSettings } from "./hook.ts";
+import { bytesPerOccurrence } from "./occurrences.ts";
+
+/** Returns true if more are due than this turn may make. */
+export function fireHooks(turn: Turn): boolean {
+  const isDue = ({ waiting, paused, nextTime }: Hook) =>
+    waiting.length > 0 && paused === null && nextTime <= turn.time;
+  const due = [...turn.state.hooks.values()].filter(isDue);
+  // Each gets its share, so that a flood for one hook does not hold up the others.
+  for (const hook of due) fireHook(turn, hook, Math.ceil(limits.hookJobsAtOnce / due.length));
+  return due.some(isDue);
+}
+
+function fireHook(turn: Turn, hook: Hook, most: number): void {
+  const { name, settings } = hook;
+  const isWebhook = settings.target.kind === "webhook";
+  const made = checkSubmitter(turn, settings.by) ?? specOfHook(turn.state, name, settings);
+  const jobs: JobId[] = [];
+  let refusal: Refusal | undefined = made.ok ? undefined : made;
+  for (const occurrence of hook.waiting.slice(0, isWebhook ? 1 : most)) {
+    if (refusal || !made.ok) break;
+    const id = jobIdOf(turn);
+    const input = isWebhook ? callOf(hook, id) : { skeinHook: name, occurrences: [occurrence] };
+    refusal = submitOne(turn, id, made.spec, input);
+    if (!refusal) jobs.push(id);
+  }
+  const pauseMs = refusal ? limits.hookRetryMs : isWebhook ? limits.webhookQuietMs : 0;
+  const rest = { refused: refusal?.message ?? null, nextTime: turn.time + pauseMs };
+  emit(turn, { kind: "hookFired", v: 1, name, jobs, ...rest });
+}
+
+/** The settings of a hook's jobs. A task's own concurrency key stays, because it may guard something else. */
+export function specOfHook(
+  state: State,
+  name: string,
+  { target, by }: HookSettings,
+): Answer<{ spec: JobSpec }> {
+  const made = target.kind === "task" ? namedSpec(state, target.task, {}, by) : undefined;
+  if (made && !made.ok) return made;
+  const own = made?.spec ?? webhookSpec;
+  const concurrency = own.concurrency ?? { key: `hook:${name}`, limit: limits.hookRunningMax };
+  const labels = { hook: name };
+  return { ok: true, spec: { ...own, queue: hooksQueue, concurrency, labels, by, hook: name } };
+}
+
+const webhookSpec: JobSpec = {
+  task: webhookTask,
+  code: { kind: "webhook" },
+  queue: hooksQueue,
+  priority: 0,
+  // Workers have learned to send webhooks and to share slots in the same release.
+  needs: {
+    amounts: { cpu: 10 },
+    required: { [sharingLabel.name]: sharingLabel.value },
+    preferred: {},
+  },
+  timeouts: { queuedMs: 0, runMs: 0, silenceMs: 0 },
+  retry: {
+    attempts: limits.webhookAttempts,
+    backoffMs: 15_000,
+    backoffMaxMs: 3_600_000,
+    finalErrors: ["WebhookGone"],
+  },
+  onFailure: "continue",
+  concurrency: null,
+  fenced: false,
+  delayMs: 0,
+  labels: {},
+  after: [],
+  encoding: "json",
+  ifClientGone: "close",
+  namespace: "default",
+  by: "",
+  parent: null,
+  retryOf: null,
+  group: null,
+};
+
+/**
+ * The core has no random numbers. So the id is the wall clock and the job's number, mixed as in SplitMix64. The
+ * mix is reversible, so no two ids are equal, and the clock sets a restored cluster apart from its original.
+ */
+function jobIdOf({ wall, state }: Turn): JobId {
+  const cut = (value: bigint) => BigInt.asUintN(64, value);
+  let id = cut((BigInt(wall) << 22n) | BigInt(state.nextJob % 2 ** 22));
+  id = cut((id ^ (id >> 30n)) * 0xbf58476d1ce4e5b9n);
+  id = cut((id ^ (id >> 27n)) * 0x94d049bb133111ebn);
+  return (id ^ (id >> 31n)).toString(16).padStart(16, "0");
+}
+
+/** One call stands for all that waits (C8). */
+function callOf({ name, waiting, more }: Hook, id: JobId): HookInput {
+  const counts = { ...more };
+  for (const { type } of waiting) counts[type] = (counts[type] ?? 0) + 1;
+  return { skeinHook: name, occurrences: waiting.slice(0, limits.webhookExamplesMax), id, counts };
+}
+
+function submitOne(turn: Turn, id: JobId, spec: JobSpec, input: HookInput): Refusal | undefined {
+  const bytes = asciiJson(input, "\n");
+  const parts = [{ bytes, count: 1, sum: bytes.length, payloads: [] }];
+  const rest = { open: false, archived: new Map<string, string>(), strictQueues: false, due: true };
+  const answer = submit(turn, { kind: "submit", id, spec, key: null, parts, ...rest });
+  return answer.ok ? undefined : answer;
+}
+
+export function applyHookFired(state: State, entry: HookFired, effects: Effect[]): void {
+  const { name, jobs, refused, nextTime } = entry;
+  const hook = present(state.hooks.get(name), `hook ${name}`);
+  const job = jobs.at(-1);
+  if (job !== undefined) {
+    const isWebhook = hook.settings.target.kind === "webhook";
+    const done = hook.waiting.splice(0, isWebhook ? hook.waiting.length : jobs.length);
+    state.bytes -= done.length * bytesPerOccurrence;
+    if (isWebhook) hook.more = {};
+    hook.last = { job, wall: state.wall };
+    hook.jobs += jobs.length;
+  }
+  if (refused !== null && hook.refused === null) {
+    effects.push({ kind: "note", note: { about: "hook.refused", name, why: refused } });
+  }
+  hook.refused = refused;
+  hook.nextTime = nextTime;
+  if (nextTime > state.time) addTimer(state.timers, { at: nextTime, kind: "hook" });
+}

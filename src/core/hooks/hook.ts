@@ -1,0 +1,90 @@
+// The types of hooks: their records in the state, their entries, and their notes for the timeline.
+
+import type { JobId } from "../../protocol/ids.ts";
+import type { HookEventType } from "../../protocol/model.ts";
+import type { Trouble } from "../troubles/trouble.ts";
+
+export interface HookSettings {
+  readonly on: readonly HookEventType[];
+  /** The names of the tasks whose jobs count. Empty means all. */
+  readonly tasks: readonly string[];
+  readonly target: HookTarget;
+  /** The owner, in whose name the jobs are submitted. */
+  readonly by: string;
+}
+
+export type HookTarget =
+  | { readonly kind: "task"; readonly task: string }
+  /** Both are sealed. */
+  | { readonly kind: "webhook"; readonly url: string; readonly secret: string | null };
+
+/** Something that has happened. It needs nothing else in the state, so its job may retire or be deleted. */
+export type Occurrence = { readonly type: HookEventType; readonly wall: number } & (
+  | { readonly job: JobId; readonly task: string }
+  | { readonly trouble: Omit<Trouble, "facts"> }
+);
+
+export type HookCounts = Partial<Record<HookEventType, number>>;
+
+export interface Hook {
+  readonly name: string;
+  settings: HookSettings;
+  setWall: number;
+  /** The reason for the pause, which may be empty. Null unless the hook is paused. */
+  paused: string | null;
+  /** The occurrences that have no job yet, oldest first. */
+  readonly waiting: Occurrence[];
+  /** Those that had no room in `waiting`. A webhook reports their number, and for a task they are lost. */
+  more: HookCounts;
+  /** No job is made before this cluster time. */
+  nextTime: number;
+  /** Why the last job could not be made. */
+  refused: string | null;
+  last: { readonly job: JobId; readonly wall: number } | null;
+  /** All jobs that it has made. */
+  jobs: number;
+  /** Those that have failed since the last one that succeeded. */
+  failures: number;
+}
+
+/** The only input of a hook's job. A slot knows it by its first field, and asks for the rest (C9). */
+export interface HookInput {
+  readonly skeinHook: string;
+  readonly occurrences: readonly Occurrence[];
+  /** Only a webhook has these. The id is that of its first job, so a retry by hand keeps it. */
+  readonly id?: string;
+  readonly counts?: HookCounts;
+}
+
+export type HookChange =
+  | { readonly kind: "set"; readonly settings: HookSettings }
+  | { readonly kind: "paused"; readonly reason: string }
+  | { readonly kind: "resumed" | "removed" };
+
+export interface HookChanged<Key> {
+  readonly kind: "hookChanged";
+  readonly v: 1;
+  readonly name: string;
+  readonly change: HookChange;
+  readonly by: string;
+  readonly key: Key | null;
+}
+
+/** The oldest occurrences of a hook have got their jobs, which stand before this entry in the same batch. */
+export interface HookFired {
+  readonly kind: "hookFired";
+  readonly v: 1;
+  readonly name: string;
+  /** One for each occurrence. A webhook's one job stands for all that waited. */
+  readonly jobs: readonly JobId[];
+  /** Why the next job could not be made. */
+  readonly refused: string | null;
+  readonly nextTime: number;
+}
+
+export type HookNote = { readonly name: string } &
+  /** `by` is empty in a cluster that keeps no audit. */
+  (
+    | { readonly about: "hook.changed"; readonly change: HookChange; readonly by: string }
+    | { readonly about: "hook.refused"; readonly why: string }
+  );

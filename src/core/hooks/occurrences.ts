@@ -1,0 +1,94 @@
+// Notes what hooks must be told, while the entry that ends a job or sets a trouble is applied (C6). It also keeps
+// hooks from firing each other (C7).
+
+import { limits } from "../../protocol/limits.ts";
+import { drillQueue, endReasons, taskState, webhookTask } from "../../protocol/model.ts";
+import type { EndState } from "../../protocol/model.ts";
+import type { Actor } from "../audit.ts";
+import { stateOf } from "../columns.ts";
+import { parentOf } from "../flows/families.ts";
+import type { SubmitRequest } from "../jobs/create.ts";
+import type { Job, State } from "../state.ts";
+import type { TroubleSet } from "../troubles/trouble.ts";
+import type { Hook, Occurrence } from "./hook.ts";
+
+/** An occurrence shares its strings with its job, and a trouble's are rare. */
+export const bytesPerOccurrence = 120;
+
+export function noteJobForHooks(state: State, job: Job, ended: EndState): void {
+  const { hook, task, serves, queue } = job.spec;
+  if (hook !== undefined) return countFailure(state.hooks.get(hook), task, ended);
+  if (serves || queue === drillQueue || isLeftToParent(state, job)) return;
+  const type = `job.${ended}` as const;
+  for (const one of state.hooks.values()) {
+    const { on, tasks } = one.settings;
+    if (!on.includes(type) || (tasks.length > 0 && !tasks.includes(task))) continue;
+    add(state, one, { type, wall: state.wall, job: job.id, task });
+  }
+}
+
+/** Whatever an attempt of a hook's job submits belongs to that hook too, even if it is no child. */
+export function withHookOfSender(
+  state: State,
+  request: SubmitRequest & { readonly actor?: Actor | undefined },
+): SubmitRequest {
+  const sender = request.parent ?? request.actor?.pass;
+  const hook = sender && state.jobs.get(sender.job)?.spec.hook;
+  return hook === undefined ? request : { ...request, spec: { ...request.spec, hook } };
+}
+
+function countFailure(hook: Hook | undefined, task: string, ended: EndState): void {
+  if (!hook || taskOf(hook) !== task || ended === "cancelled") return;
+  hook.failures = ended === "failed" ? hook.failures + 1 : 0;
+}
+
+export function taskOf({ settings: { target } }: Hook): string {
+  return target.kind === "task" ? target.task : webhookTask;
+}
+
+/** A parent that still runs may handle the end of its child, and one that fails fires the hooks itself. */
+function isLeftToParent(state: State, job: Job): boolean {
+  const { childOf } = job.spec;
+  if (!childOf) return false;
+  const parent = parentOf(state, job);
+  if (parent) return stateOf(parent.tasks, childOf.task) !== taskState.succeeded;
+  // A parent retires only after it has stopped its children, unless it has succeeded.
+  return job.stopping?.reason === endReasons.parentEnded.code;
+}
+
+export function noteTroubleForHooks(state: State, entry: TroubleSet): void {
+  const { name, about, level, text, hint, since, until } = entry;
+  const isAboutTask = name === "TaskFailing" || name === "NothingFits";
+  if (isAboutTask && isTaskOfHooks(state, about)) return;
+  const type = until === null ? "trouble.began" : "trouble.ended";
+  const trouble = { name, about, level, text, hint, since };
+  for (const hook of state.hooks.values()) {
+    if (hook.settings.on.includes(type)) add(state, hook, { type, wall: until ?? since, trouble });
+  }
+}
+
+/** A task that others submit too is not the hooks' own, so its troubles are told. */
+function isTaskOfHooks({ hooks, kinds }: State, task: string): boolean {
+  if ([...hooks.values()].some((hook) => taskOf(hook) === task)) return true;
+  const own = [...kinds.byNumber.values()].filter(({ spec }) => spec.task === task);
+  return own.length > 0 && own.every(({ spec }) => spec.hook !== undefined);
+}
+
+function add(state: State, hook: Hook, occurrence: Occurrence): void {
+  const { waiting, more } = hook;
+  const isWebhook = hook.settings.target.kind === "webhook";
+  if (waiting.length < (isWebhook ? limits.webhookExamplesMax : limits.hookWaitingMax)) {
+    waiting.push(occurrence);
+    state.bytes += bytesPerOccurrence;
+    return;
+  }
+  // A flood of failed jobs must not hide the trouble that explains it.
+  const place = isWebhook && "trouble" in occurrence ? waiting.findLastIndex(isAboutJob) : -1;
+  const [left = occurrence] = place < 0 ? [] : waiting.splice(place, 1);
+  if (place >= 0) waiting.push(occurrence);
+  more[left.type] = (more[left.type] ?? 0) + 1;
+}
+
+function isAboutJob(occurrence: Occurrence): boolean {
+  return "job" in occurrence;
+}

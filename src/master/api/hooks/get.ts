@@ -1,0 +1,85 @@
+// GET /v1/hooks and /v1/hooks/:hook, and what the metrics say about hooks.
+
+import { byText } from "../../../core/classes.ts";
+import { noSuchHook } from "../../../core/hooks/change.ts";
+import type { Hook } from "../../../core/hooks/hook.ts";
+import type { State } from "../../../core/state.ts";
+import { iso, systemClock } from "../../../lib/clock.ts";
+import type { HookView } from "../../../protocol/hooks/hook-routes.ts";
+import { readState, toError } from "../../deciding/loop/propose.ts";
+import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
+import { whyHookStopped } from "../../health/troubles/of-hooks.ts";
+import type { Master } from "../../wiring/parts.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+
+export function handleHooks({ master }: ApiContext): Promise<RouteResponse<"hooks">> {
+  return readState(master, (state) => ({ items: hookViews(state, master.token) }));
+}
+
+export function handleHook(
+  { master }: ApiContext,
+  { params }: Pick<Call<"hook">, "params">,
+): Promise<HookView> {
+  return readState(master, (state) => {
+    const hook = state.hooks.get(params.hook);
+    if (!hook) throw toError(noSuchHook(params.hook));
+    return hookView(state, hook, master.token);
+  });
+}
+
+function hookViews(state: State, token: string): HookView[] {
+  const views = [...state.hooks.values()].map((hook) => hookView(state, hook, token));
+  return views.toSorted((a, b) => byText(a.name, b.name));
+}
+
+function hookView(state: State, hook: Hook, token: string): HookView {
+  const { name, paused, jobs, failures, last } = hook;
+  const { by, on, tasks, target } = hook.settings;
+  const more = Object.values(hook.more).reduce((sum, count) => sum + count, 0);
+  const isTask = target.kind === "task";
+  return {
+    name,
+    by,
+    on: [...on],
+    for: [...tasks],
+    task: isTask ? target.task : null,
+    signed: !isTask && target.secret !== null,
+    paused: paused !== null,
+    pausedReason: paused || null,
+    stopped: whyHookStopped(state, hook, token, systemClock.wall()),
+    waiting: hook.waiting.length + (isTask ? 0 : more),
+    lost: isTask ? more : 0,
+    jobs,
+    failures,
+    last: last && { job: last.job, created: iso(last.wall) },
+    set: iso(hook.setWall),
+  };
+}
+
+export function addHookMetrics(registry: Registry, master: Pick<Master, "loop" | "token">): void {
+  const each = (value: (view: HookView) => number) => () =>
+    master.loop
+      .peek((state) => hookViews(state, master.token))
+      .map((view): GaugeSample => [value(view), view.name]);
+  const named = (name: string, help: string) => ({
+    name,
+    help: `${help} The same on every master that keeps up: use the maximum.`,
+    labels: ["hook"],
+  });
+  registry.totals(
+    named("skein_hook_jobs_total", "The jobs that a hook has made."),
+    each(({ jobs }) => jobs),
+  );
+  registry.totals(
+    named("skein_hook_lost_total", "The occurrences that got no job, because too many waited."),
+    each(({ lost }) => lost),
+  );
+  registry.gauge(
+    named("skein_hook_waiting", "The occurrences that have no job yet."),
+    each(({ waiting }) => waiting),
+  );
+  registry.gauge(
+    named("skein_hook_failures", "A hook's jobs that have failed since the last success."),
+    each(({ failures }) => failures),
+  );
+}

@@ -1,0 +1,155 @@
+// GET /v1/attempt/hook: turns the input of a hook's job into its events (C9). That input only names the jobs that
+// have ended, so their inputs and errors are stored once, and go when they are deleted.
+
+import { z } from "zod";
+import { attemptOver, runningJob } from "../../../core/flows/children.ts";
+import type { Occurrence } from "../../../core/hooks/hook.ts";
+import { present } from "../../../core/invariants.ts";
+import { iso } from "../../../lib/clock.ts";
+import { parseForView } from "../../../protocol/data/decode.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { hash } from "../../../protocol/fields.ts";
+import type { HookEvent, JobHookEvent } from "../../../protocol/hooks/hook-event.ts";
+import type { HookWorkView } from "../../../protocol/hooks/hook-routes.ts";
+import { jobIdPattern } from "../../../protocol/ids.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { isReferenceLine } from "../../../protocol/lines.ts";
+import { lostWebhook, openWebhook } from "../../access/webhook-secrets.ts";
+import { readState, toError } from "../../deciding/loop/propose.ts";
+import type { Archive } from "../../storage/archive/archive.ts";
+import { firstLine } from "../../storage/archive/error-message.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { parseBody, parseJson } from "../http/validation.ts";
+import { outcomeError, outcomeReason } from "../jobs/outcome-json.ts";
+import { viewOfRow } from "../jobs/view.ts";
+import { inputLine } from "../tasks/view.ts";
+
+type EndedJob = JobHookEvent["job"];
+
+const wall = z.int().min(0).max(8e15);
+const jobSeen = z.object({
+  type: z.enum(["job.failed", "job.succeeded", "job.cancelled"]),
+  wall,
+  job: z.string().regex(jobIdPattern),
+  task: z.string(),
+});
+const troubleSeen = z.object({
+  type: z.enum(["trouble.began", "trouble.ended"]),
+  wall,
+  trouble: z.object({
+    name: z.string(),
+    about: z.string(),
+    level: z.enum(["warn", "bad"]),
+    text: z.string(),
+    hint: z.string().nullable(),
+    since: wall,
+  }),
+});
+const seen = z.union([jobSeen, troubleSeen]) satisfies z.ZodType<Occurrence>;
+
+/** The core writes this input, but any submit could bring one that looks like it. */
+const inputSchema = z.object({
+  skeinHook: z.string(),
+  occurrences: z.tuple([seen], seen),
+  id: z.string().default(""),
+  counts: z.record(z.string(), z.int()).default({}),
+});
+
+export async function handleHookWork(
+  context: ApiContext,
+  call: Call<"hookWork">,
+): Promise<HookWorkView> {
+  const { archive, token } = context.master;
+  const pass = present(call.bearer.pass, "the pass that the route demands");
+  call.reply.header("cache-control", "no-store");
+  const { line, isWebhook, secrets } = await readState(context.master, (state) => {
+    const job = runningJob(state, pass);
+    if (!job) throw toError(attemptOver(pass));
+    // Only the core makes jobs of this kind, so no user's code gets the secrets.
+    const isWebhook = job.spec.code.kind === "webhook";
+    const hook = isWebhook ? state.hooks.get(job.spec.hook ?? "") : undefined;
+    const secrets = hook ? openWebhook(token, hook) : null;
+    return { line: inputLine(job, pass.task), isWebhook, secrets };
+  });
+  const { skeinHook: hook, occurrences, id, counts } = parseBody(inputSchema, parseJson(line));
+  if (!isWebhook) return workOfTask(archive, hook, occurrences[0]);
+  if (secrets === undefined) {
+    throw new SkeinError("conflict", `Hook ${hook} cannot call its webhook. ${lostWebhook}`, {
+      hint: "Set the hook again. The next attempt then uses it.",
+    });
+  }
+  const events = await Promise.all(occurrences.map((one) => exampleOf(archive, hook, one)));
+  return { events, webhook: { id, counts, ...(secrets ?? { url: null, secret: null }) } };
+}
+
+async function workOfTask(
+  archive: Archive,
+  hook: string,
+  occurrence: z.infer<typeof seen>,
+): Promise<HookWorkView> {
+  if ("trouble" in occurrence) return { events: [troubleEvent(hook, occurrence)] };
+  const found = await findEnded(archive, occurrence);
+  const lines = found && (await archive.inputs(found.number, found.task, 1));
+  const { storedInput, ...input } = inputIn(lines?.count ? lines.bytes : undefined);
+  const event = jobEvent(hook, occurrence, { ...found?.facts, ...input });
+  return { events: [event], ...(storedInput !== undefined && { storedInput }) };
+}
+
+/** What leaves the cluster has no input, no labels and no stack. */
+async function exampleOf(
+  archive: Archive,
+  hook: string,
+  occurrence: z.infer<typeof seen>,
+): Promise<HookEvent> {
+  if ("trouble" in occurrence) return troubleEvent(hook, occurrence);
+  // People need the call most when the disk is full, so an archive error only omits the details.
+  const found = await findEnded(archive, occurrence).catch(() => undefined);
+  const { callerId, queue, reason, error } = found?.facts ?? {};
+  const cut = (text: unknown) => firstLine(String(text)).slice(0, limits.webhookTextMax);
+  const short = error && { name: cut(error.name), message: cut(error.message) };
+  return jobEvent(hook, occurrence, { callerId, queue, reason, error: short });
+}
+
+/** The job, and the first of its tasks that ended as it did. Undefined if the archive no longer has the job. */
+async function findEnded(archive: Archive, { job, type }: z.infer<typeof jobSeen>) {
+  const [row] = await archive.job(job);
+  if (!row) return undefined;
+  const { number } = row;
+  const { callerId, queue, labels } = viewOfRow(row);
+  const facts: Partial<EndedJob> = { callerId, queue, labels };
+  if (type === "job.succeeded") return { number, task: 0, facts };
+  const states = [type === "job.failed" ? "failed" : "cancelled"] as const;
+  const task = (await archive.endedTasks(number, { states, limit: 1 })).tasks[0]?.task ?? 0;
+  const { outcome } = await archive.task(number, task);
+  const end = outcome && { reason: outcomeReason(outcome.code).name, error: outcomeError(outcome) };
+  return { number, task, facts: { ...facts, ...end } };
+}
+
+const storedLine = z.object({ stored: z.object({ hash, size: z.number() }) });
+
+function inputIn(
+  line: Uint8Array | undefined,
+): Pick<EndedJob, "input" | "omitted"> & { storedInput?: string } {
+  if (!line) return { omitted: "gone" };
+  try {
+    if (!isReferenceLine(line)) return { input: parseForView(Buffer.from(line).toString()) };
+    const { stored } = storedLine.parse(parseJson(line.subarray(1)));
+    const isTooLarge = stored.size > limits.hookInputBytesMax;
+    return isTooLarge ? { omitted: "too_large" } : { storedInput: stored.hash };
+  } catch {
+    // Masters accept inputs unread (K2), and this may be why the job has failed.
+    return { omitted: "unreadable" };
+  }
+}
+
+function jobEvent(
+  hook: string,
+  { type, wall, job: id, task }: z.infer<typeof jobSeen>,
+  facts: Partial<EndedJob>,
+): HookEvent {
+  return { type, hook, timestamp: iso(wall), job: { id, task, ...facts } };
+}
+
+function troubleEvent(hook: string, { type, wall, trouble }: z.infer<typeof troubleSeen>) {
+  return { type, hook, timestamp: iso(wall), trouble: { ...trouble, since: iso(trouble.since) } };
+}

@@ -1,0 +1,62 @@
+// What a hook's task gets as its input. The SDK exports these types.
+
+import type { Labels, TaskError } from "../model.ts";
+
+/**
+ * The input of a task that a hook runs.
+ *
+ * @example
+ * // skein hook set refund --on job.failed --for order --task refund
+ * export const refund = defineTask({
+ *   name: "refund",
+ *   run: async ({ job }: JobHookEvent<{ id: number }>) => job.input && giveBack(job.input.id),
+ * });
+ */
+export type HookEvent<Input = unknown> = JobHookEvent<Input> | TroubleHookEvent;
+
+/** A job has ended. For a job of many tasks, `input`, `reason` and `error` are those of the first that ended so. */
+export interface JobHookEvent<Input = unknown> {
+  readonly type: "job.failed" | "job.succeeded" | "job.cancelled";
+  /** The name of the hook. */
+  readonly hook: string;
+  /** When the job ended, in ISO 8601. */
+  readonly timestamp: string;
+  readonly job: {
+    /** The id that Skein has made. */
+    readonly id: string;
+    readonly task: string;
+    /** The `id` of its enqueue. */
+    readonly callerId?: string | undefined;
+    readonly queue?: string | undefined;
+    readonly labels?: Labels | undefined;
+    /** Such as "error", "crashed" or "run_timeout". Absent after a success. */
+    readonly reason?: string | undefined;
+    readonly error?: TaskError | undefined;
+    readonly input?: Input;
+    /**
+     * Why there is no `input`. The job or its input is `gone`, as after a deletion, or the input is `too_large`.
+     * It is `unreadable` if it is not JSON, or refers to the results of other jobs.
+     */
+    readonly omitted?: "gone" | "too_large" | "unreadable" | undefined;
+  };
+}
+
+/** A problem that `skein status` reports has lasted, or is over. */
+export interface TroubleHookEvent {
+  readonly type: "trouble.began" | "trouble.ended";
+  /** The name of the hook. */
+  readonly hook: string;
+  /** When the trouble began or ended, in ISO 8601. */
+  readonly timestamp: string;
+  readonly trouble: {
+    /** Such as "TaskFailing". The runbooks have a section for each. */
+    readonly name: string;
+    /** The worker, task or other thing that it is about. It is empty for the whole cluster. */
+    readonly about: string;
+    readonly level: "warn" | "bad";
+    readonly text: string;
+    /** A command that helps. */
+    readonly hint: string | null;
+    readonly since: string;
+  };
+}

@@ -1,0 +1,118 @@
+// The routes for hooks, and their views. No message of a schema may repeat a webhook's URL or secret (C10).
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { name } from "../fields.ts";
+import { limits } from "../limits.ts";
+import { hookEventTypes } from "../model.ts";
+import type { Route } from "../route.ts";
+import type { HookEvent } from "./hook-event.ts";
+
+const eventType = z.enum(hookEventTypes);
+
+const settingsSchema = z.strictObject({
+  on: z.array(eventType).min(1).max(20),
+  /** Only the jobs of these tasks count. It does not narrow troubles. */
+  for: z.array(name).max(limits.hookTasksMax).optional(),
+  /** Give either the name of an app's task, or the `url` of a webhook. */
+  task: name.optional(),
+  url: z.string().max(2_048).optional(),
+  /** Signs the calls: "whsec_" and 24 to 64 bytes in base64. */
+  secret: z.string().max(128).optional(),
+});
+export type HookSettingsInput = z.input<typeof settingsSchema>;
+
+const hookSchema = z.object({
+  name: z.string(),
+  /** The owner, in whose name the jobs are submitted. */
+  by: z.string(),
+  on: z.array(eventType),
+  for: z.array(z.string()),
+  /** Null for a webhook. No view has its URL. */
+  task: z.string().nullable(),
+  signed: z.boolean(),
+  paused: z.boolean(),
+  pausedReason: z.string().nullable(),
+  /** Why the hook cannot do its work, although nobody has paused it. */
+  stopped: z.object({ why: z.string(), hint: z.string() }).nullable(),
+  /** The occurrences that have no job yet. */
+  waiting: z.int(),
+  /** Those that will get none, because too many waited. */
+  lost: z.int(),
+  /** All jobs that it has made, and those that have failed since the last one that succeeded. */
+  jobs: z.int(),
+  failures: z.int(),
+  last: z.object({ job: z.string(), created: z.string() }).nullable(),
+  /** When the settings last changed. */
+  set: z.string(),
+});
+export type HookView = z.infer<typeof hookSchema>;
+
+/** `changed` is false if the hook was like this already. */
+const changedSchema = hookSchema.extend({ changed: z.boolean() });
+export type HookChangedView = z.infer<typeof changedSchema>;
+
+const workSchema = z.object({
+  // The cast is safe: only masters make this answer. The SDK's reference describes the events.
+  events: z.array(z.unknown() as z.ZodType<HookEvent>),
+  /** For a task: the stored payload that is the input of the job in the event. */
+  storedInput: z.string().optional(),
+  /** For a webhook. `url` is null if the hook has been removed, or no longer is a webhook. */
+  webhook: z
+    .object({
+      id: z.string(),
+      url: z.string().nullable(),
+      secret: z.string().nullable(),
+      counts: z.record(z.string(), z.int()),
+    })
+    .optional(),
+});
+export type HookWorkView = z.infer<typeof workSchema>;
+
+const path = "/v1/hooks/:hook";
+const params = z.object({ hook: name });
+/** A pass is left out, because a task that is broken into must not make itself last. */
+const byOwner = {
+  path,
+  may: may.deploy,
+  only: "A submitter may change only the hooks of its own name.",
+  params,
+} as const;
+
+export const hookRoutes = {
+  hooks: {
+    method: "GET",
+    path: "/v1/hooks",
+    may: may.view,
+    summary: "All hooks, sorted by name",
+    answer: z.object({ items: z.array(hookSchema) }),
+  },
+  hook: { method: "GET", path, may: may.view, summary: "One hook", params, answer: hookSchema },
+  setHook: {
+    method: "PUT",
+    ...byOwner,
+    summary: "Create or replace a hook; whoever sets it owns it, and a pause stays",
+    body: settingsSchema,
+    answer: changedSchema,
+  },
+  pauseHook: {
+    method: "PATCH",
+    ...byOwner,
+    summary: "Pause or resume a hook; what happens during a pause waits for its end",
+    body: z.strictObject({ paused: z.boolean(), reason: z.string().max(200).optional() }),
+    answer: changedSchema,
+  },
+  removeHook: {
+    method: "DELETE",
+    ...byOwner,
+    summary: "Remove a hook, and the occurrences that wait for it",
+    answer: z.object({ name: z.string(), done: z.boolean() }),
+  },
+  hookWork: {
+    method: "GET",
+    path: "/v1/attempt/hook",
+    may: ["pass"],
+    summary: "What the attempt of a hook's job is about",
+    answer: workSchema,
+  },
+} as const satisfies Record<string, Route>;

@@ -1,0 +1,32 @@
+// Fetches the real input of a hook's job. What the job was given only names an occurrence (C9).
+
+import type { Client } from "../../../client/index.ts";
+import { parseForView } from "../../../protocol/data/decode.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { JobHookEvent } from "../../../protocol/hooks/hook-event.ts";
+
+type HookCalls = Pick<Client, "hookWork" | "payload">;
+
+/** Returns JSON: the event for a user's task, or all that the built-in task of a webhook needs. */
+export async function fetchHookInput(client: HookCalls): Promise<string> {
+  const work = await client.hookWork();
+  const { events, storedInput, webhook } = work;
+  const [event] = events;
+  if (webhook) return JSON.stringify(work);
+  if (storedInput === undefined || !event || !("job" in event)) return JSON.stringify(event);
+  const input = await readStored(client, storedInput);
+  return JSON.stringify({ ...event, job: { ...event.job, ...input } });
+}
+
+async function readStored(
+  client: HookCalls,
+  hash: string,
+): Promise<Pick<JobHookEvent["job"], "input" | "omitted">> {
+  try {
+    return { input: parseForView(Buffer.from(await client.payload(hash)).toString()) };
+  } catch (error) {
+    if (error instanceof SyntaxError) return { omitted: "unreadable" };
+    if (error instanceof SkeinError && error.code === "not_found") return { omitted: "gone" };
+    throw error;
+  }
+}
