@@ -97,6 +97,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       summary: "run a command or a task at set times",
       load: async () => (await import("./commands/schedules/schedule.ts")).defineSchedule,
     },
+    {
+      name: "hook",
+      summary: "run a task or call a webhook when a job fails",
+      load: async () => (await import("./commands/hooks/hook.ts")).defineHook,
+    },
   ],
   "Serve requests:": [
     {

@@ -26,6 +26,7 @@ import { serviceCalls, type ServiceClient } from "./service-calls.ts";
 import type { SubmitGroups } from "./submit-groups.ts";
 import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import { fetchTransport, type Transport } from "./transport.ts";
+import { hookCalls, type HookClient } from "./hook-calls.ts";
 
 /** The options of `createClient`. */
 export interface ClientOptions extends Looking, Omit<CallerOptions, "transport"> {
@@ -59,7 +60,13 @@ export type PastClient = PastReads<PresentClient> &
   Added<Pick<PresentClient, LaterCall>>;
 
 /** The calls that came after 0.6.0, which a mock of a past client may lack. */
-type LaterCall = keyof GroupClient | "jobCounts" | "jobErrors" | "queueActivity" | "request";
+type LaterCall =
+  | keyof GroupClient
+  | keyof HookClient
+  | "jobCounts"
+  | "jobErrors"
+  | "queueActivity"
+  | "request";
 
 /** The calls without `at`. */
 export interface PresentClient
@@ -70,6 +77,7 @@ export interface PresentClient
     PayloadClient,
     DataClient,
     ScheduleClient,
+    HookClient,
     ServiceClient,
     TokenClient {
   readonly clientId: string;
@@ -109,5 +117,6 @@ export function createClient(options: ClientOptions): Client | PastClient {
     ...dataCalls(ask, caller, keys),
     ...serviceCalls(ask, keys),
     ...scheduleCalls(ask, keys),
+    ...hookCalls(ask, keys),
   } satisfies PresentClient;
 }

@@ -98,3 +98,8 @@ export type {
   WorkerView,
 } from "../protocol/views.ts";
 export type { DeletedView } from "../protocol/apps/deleted-view.ts";
+export type {
+  HookChangedView,
+  HookSettingsInput,
+  HookView,
+} from "../protocol/hooks/hook-routes.ts";

@@ -40,6 +40,7 @@ import {
 } from "./views.ts";
 import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
 import { deletedSchema } from "./apps/deleted-view.ts";
+import { hookRoutes } from "./hooks/hook-routes.ts";
 
 /** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();
@@ -503,6 +504,7 @@ export const routes = {
   ...dataRoutes,
   ...serviceRoutes,
   ...scheduleRoutes,
+  ...hookRoutes,
   ...poolRoutes,
   ...drillRoutes,
   ...whatIfRoutes,

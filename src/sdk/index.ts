@@ -49,6 +49,7 @@ export type { Outcome } from "./results/outcomes.ts";
 export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
 export type { FunctionCallOptions } from "./services/call.ts";
 export type { ScheduleOptions, ScheduleTiming } from "./schedule.ts";
+export type { HookEvent, JobHookEvent, TroubleHookEvent } from "../protocol/hooks/hook-event.ts";
 export type { FetchInit } from "./services/fetch.ts";
 export type { Servable, Served, ServeOptions } from "./services/serve.ts";
 export type { ServiceSettings } from "./services/settings.ts";

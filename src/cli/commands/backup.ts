@@ -132,6 +132,10 @@ export function defineRestore(restore: Command, cli: Cli): void {
       cli.say(`  The restore paused ${schedules}, which the old cluster may still run.`);
       cli.say("  Once it is gone for good, run `skein schedule resume --restored`.");
     }
+    if (made.pausedHooks) {
+      cli.say(`  The restore paused ${plural(made.pausedHooks, "hook")}.`);
+      cli.say("  Set each webhook again, and run `skein hook resume --restored`.");
+    }
     const start = id === "m1" ? "" : ` --id ${id}`;
     cli.raw(`  start: skein master --data ${data}${start}\n`);
   });

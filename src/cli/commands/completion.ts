@@ -119,6 +119,10 @@ const asked: Readonly<
     const { items } = await client.schedules({}, { signal });
     return items.map(({ name, task }) => ({ value: name, text: `schedule of ${task}` }));
   },
+  hooks: async (client, signal) => {
+    const { items } = await client.hooks({ signal });
+    return items.map(({ name, on }) => ({ value: name, text: `hook on ${on.join(", ")}` }));
+  },
   jobsAndServices: async (...call) =>
     // An older master has no services.
     (await Promise.all([asked.jobs(...call), asked.services(...call).catch(() => [])])).flat(),

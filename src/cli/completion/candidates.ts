@@ -19,6 +19,7 @@ export type Kind =
   | "clusters"
   | "services"
   | "schedules"
+  | "hooks"
   | "jobsAndServices"
   | "callables";
 
@@ -141,6 +142,7 @@ const kinds: ReadonlyMap<string, Kind> = new Map([
   ["cluster", "clusters"],
   ["service", "services"],
   ["schedule", "schedules"],
+  ["hook", "hooks"],
   ["function|service", "callables"],
 ]);
 

@@ -76,6 +76,9 @@ import { handleEndTokens, handleLeave, handleMakeToken, handleTokens } from "./t
 import { handleWhoami } from "./tokens/whoami.ts";
 import { handleDeleteJob } from "./deletion/delete-job.ts";
 import { handleDeleteJobs } from "./deletion/delete-jobs.ts";
+import { handlePauseHook, handleRemoveHook, handleSetHook } from "./hooks/change.ts";
+import { handleHook, handleHooks } from "./hooks/get.ts";
+import { handleHookWork } from "./hooks/work.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -167,6 +170,12 @@ const handlers = {
   pauseSchedule: handlePauseSchedule,
   removeSchedule: handleRemoveSchedule,
   runSchedule: handleRunSchedule,
+  hooks: handleHooks,
+  hook: handleHook,
+  setHook: handleSetHook,
+  pauseHook: handlePauseHook,
+  removeHook: handleRemoveHook,
+  hookWork: handleHookWork,
 
   whoami: handleWhoami,
   join: handleJoin,

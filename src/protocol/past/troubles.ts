@@ -25,6 +25,7 @@ export const troubleSubjects = {
   ResultsWait: "cluster",
   DataUnreadable: "cluster",
   ScheduleStopped: "schedule",
+  HookStopped: "hook",
   TokenEnding: "owner",
   TasksHeld: "cluster",
   RetentionCut: "cluster",

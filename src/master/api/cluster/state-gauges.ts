@@ -18,6 +18,7 @@ import { addScheduleMetrics } from "../schedules/metrics.ts";
 import { addServiceMetrics } from "../services/metrics.ts";
 import { askingTasks } from "../../health/troubles/of-asking.ts";
 import { frontOf } from "../../../core/job-line.ts";
+import { addHookMetrics } from "../hooks/get.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<
@@ -36,6 +37,7 @@ export type GaugeSources = Pick<
   | "relay"
   | "services"
   | "startedWall"
+  | "token"
   | "usage"
   | "version"
 >;
@@ -63,6 +65,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);
   addScheduleMetrics(metrics.registry, master);
+  addHookMetrics(metrics.registry, master);
 }
 
 type See = <T>(read: (state: State) => T) => T;

@@ -108,7 +108,9 @@ export function parseJson(bytes: Uint8Array): unknown {
     value = JSON.parse(utf8.decode(bytes));
   } catch (error) {
     const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
-    throw new SkeinError("bad_request", `The body is not JSON: ${why}`);
+    // V8 quotes the text around some mistakes, and that may be a secret.
+    const said = why.endsWith("is not valid JSON") ? "it has an unexpected character" : why;
+    throw new SkeinError("bad_request", `The body is not JSON: ${said}`);
   }
   if (!isDeeper(value, limits.nestingMax)) return value;
   throw new SkeinError(

@@ -24,6 +24,7 @@ const changeKinds = [
   "master.resigned",
   "service.changed",
   "schedule.changed",
+  "hook.changed",
   "token.ended",
   "cluster.keyed",
   "journal.moved",

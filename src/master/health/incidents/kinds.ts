@@ -202,6 +202,10 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (about, was) => `Schedule ${listed(about)} ${was} unable to make its runs`,
     remedy: ({ hint }) => [say("Let the schedule make its runs again.", hint)],
   },
+  HookStopped: {
+    sentence: (about, was) => `Hook ${listed(about)} ${was} unable to do its work`,
+    remedy: ({ hint }) => [say("Let the hook work again.", hint)],
+  },
   TasksHeld: {
     sentence: (_, was) => `The cluster ${was} refusing the calls of running tasks`,
   },

@@ -21,6 +21,7 @@ import { recordedServiceProblems, serviceProblems } from "./of-services.ts";
 import { askingProblems } from "./of-asking.ts";
 import { floodProblems } from "./of-floods.ts";
 import { ofRetention } from "./of-retention.ts";
+import { ofHooks } from "./of-hooks.ts";
 
 export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link">;
 
@@ -43,6 +44,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ailing: found.ailing.slice(0, eachMax),
     services: found.services,
     schedules: found.schedules.slice(0, eachMax),
+    hooks: found.hooks.slice(0, eachMax),
     results: found.results,
     held: found.held,
     data: found.data,
@@ -91,6 +93,7 @@ function findWatched(master: Master, state: State, time: number) {
     ailing: ofAiling(state, ailing),
     services: serviceProblems(master, state, time),
     schedules: ofSchedules(state, systemClock.wall()),
+    hooks: ofHooks(state, master.token, systemClock.wall()),
     tokens: ofTokens(state, systemClock.wall()),
     retention: ofRetention(
       state,

@@ -75,7 +75,7 @@ export interface EndingOwner {
 
 /** The soonest end comes first. A schedule whose owner has no token left is not here, because it has stopped. */
 export function endingOwners(state: State, wall: number): EndingOwner[] {
-  if (state.schedules.size + state.services.size === 0) return [];
+  if (state.schedules.size + state.hooks.size + state.services.size === 0) return [];
   const covers = coversOf(state, wall);
   const owners = new Map<string, EndingOwner & { users: string[] }>();
   const add = (name: string, user: string) => {
@@ -87,6 +87,9 @@ export function endingOwners(state: State, wall: number): EndingOwner[] {
   };
   for (const { name, paused, settings } of state.schedules.values()) {
     if (paused === null && covers.has(settings.spec.by)) add(settings.spec.by, `schedule ${name}`);
+  }
+  for (const { name, paused, settings } of state.hooks.values()) {
+    if (paused === null && covers.has(settings.by)) add(settings.by, `hook ${name}`);
   }
   for (const { record } of state.services.values()) {
     for (const { number, job } of record.removed ? [] : record.versions) {

@@ -52,6 +52,8 @@ export class Replay {
     const { load, since } = plan;
     const agenda = this.#agenda;
     this.state = state;
+    // The load has the jobs that hooks have made, so the core must not make them again.
+    state.hooks.clear();
     this.#plan = plan;
     this.#change = change;
     this.#meter = new Meter(state, since.time, plan.counted);

@@ -35,6 +35,7 @@ import type { BackupEnd } from "./backup.ts";
 import { freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
+import { pauseHooks } from "../../../core/hooks/change.ts";
 
 export interface RestoreOptions {
   readonly file: string;
@@ -50,8 +51,9 @@ export interface Restored {
   readonly jobs: number;
   /** The number of valid tokens and invitations that the restore has dropped. Absent if there were none. */
   readonly droppedTokens?: number;
-  /** The number of schedules that the restore has paused. Absent if there were none. */
+  /** The numbers of schedules and hooks that the restore has paused. Each is absent if there were none. */
   readonly pausedSchedules?: number;
+  readonly pausedHooks?: number;
   /** What the cluster needs and the backup lacks. Absent if the backup is complete. */
   readonly gaps?: readonly Gap[];
   /** The names without a token in which unfinished jobs, schedules or services act. Absent if there are none. */
@@ -91,6 +93,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
   const archive = await openArchive({ path, journalId });
   let droppedTokens: number;
   let pausedSchedules: number;
+  let pausedHooks: number;
   let gaps: Gap[];
   let owners: string[];
   try {
@@ -114,6 +117,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     ).length;
     // The old cluster may still run them.
     pausedSchedules = pauseAll(state, restoredReason);
+    pausedHooks = pauseHooks(state, restoredReason);
     await keepSnapshot(renamed(state, journalId), join(own, "snapshots"));
     beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
   } finally {
@@ -126,14 +130,16 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     jobs: await verified(dataDir, own),
     ...(droppedTokens > 0 && { droppedTokens }),
     ...(pausedSchedules > 0 && { pausedSchedules }),
+    ...(pausedHooks > 0 && { pausedHooks }),
     ...(gaps.length > 0 && { gaps }),
     ...(owners.length > 0 && { owners }),
   };
 }
 
-function ownersOf({ jobs, schedules }: State): string[] {
+function ownersOf({ jobs, schedules, hooks }: State): string[] {
   const owners = new Set([...schedules.values()].map(({ settings }) => settings.spec.by));
   for (const { ended, spec } of jobs.values()) if (ended === "") owners.add(spec.by);
+  for (const { settings } of hooks.values()) owners.add(settings.by);
   owners.delete(ownTokenName);
   return [...owners].toSorted();
 }

@@ -17,6 +17,7 @@ import { serviceWords } from "./service-words.ts";
 import { troubleWords } from "./trouble-words.ts";
 import type { AppNote } from "../../../../core/apps/app.ts";
 import { keepText } from "../../../../protocol/apps/keep-text.ts";
+import { hookWords } from "./hook-words.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
@@ -84,6 +85,9 @@ export function noteWords(
     case "schedule.skipped":
     case "schedule.missed":
       return { ...nobody, kind, ...scheduleWords(note) };
+    case "hook.changed":
+    case "hook.refused":
+      return { ...nobody, kind, ...hookWords(note) };
     case "trouble.began":
     case "trouble.ended":
       return { ...nobody, kind, ...troubleWords(note) };
