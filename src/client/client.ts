@@ -20,6 +20,7 @@ import {
 } from "./job-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
 import type { NamedRequest } from "./named/tries.ts";
+import { namedCalls, type NamedClient } from "./named-calls.ts";
 import type { MomentReads, PastReads } from "./past-types.ts";
 import { scheduleCalls, type ScheduleClient } from "./schedule-calls.ts";
 import { serviceCalls, type ServiceClient } from "./service-calls.ts";
@@ -62,6 +63,7 @@ export type PastClient = PastReads<PresentClient> &
 /** The calls that came after 0.6.0, which a mock of a past client may lack. */
 type LaterCall =
   | keyof GroupClient
+  | keyof NamedClient
   | keyof HookClient
   | "jobCounts"
   | "jobErrors"
@@ -73,6 +75,7 @@ export interface PresentClient
   extends
     JobClient,
     GroupClient,
+    NamedClient,
     ClusterClient,
     PayloadClient,
     DataClient,
@@ -109,6 +112,7 @@ export function createClient(options: ClientOptions): Client | PastClient {
     request: (request, given) => askByPath(caller, request, given),
     ...submitCalls(ask, keys, options.SubmitGroups && new options.SubmitGroups(ask)),
     ...jobCalls(ask, keys),
+    ...namedCalls(ask, keys),
     ...streamCalls(caller),
     ...groupCalls(caller),
     ...clusterCalls(ask, caller),

@@ -64,7 +64,11 @@ export interface JobClient {
     options?: CallOptions & { readonly waitMs?: number | undefined },
   ): Promise<JobView>;
   cancelJob(job: string, body?: RouteBody<"cancelJob">, options?: CallOptions): Promise<JobView>;
-  retryJob(job: string, options?: CallOptions): Promise<JobView>;
+  /** Only a named job takes `fromStart` and `again`. */
+  retryJob(
+    job: string,
+    options?: CallOptions & NonNullable<RouteBody<"retryJob">>,
+  ): Promise<JobView>;
   /** Cancels all unfinished jobs that match a filter. With `dryRun`, it only lists them. */
   cancelJobs(body: RouteBody<"cancelJobs">, options?: CallOptions): Promise<BulkView>;
   /** Retries all matching jobs that ended without success. The call is idempotent across its own retries. */
@@ -197,9 +201,9 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
     },
     cancelJob: (job, body = {}, options) =>
       ask("cancelJob", { params: { job }, json: body }, options),
-    retryJob: (job, options = {}) =>
+    retryJob: (job, { fromStart, again, ...options } = {}) =>
       keys.use(options.signal, (key) =>
-        ask("retryJob", { params: { job }, json: {}, key }, options),
+        ask("retryJob", { params: { job }, json: { fromStart, again }, key }, options),
       ),
     cancelJobs: (body, options) => ask("cancelJobs", { json: body, waitMs: bulkMs }, options),
     retryJobs: (body, options = {}) =>

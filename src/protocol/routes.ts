@@ -5,6 +5,7 @@ import { z } from "zod";
 import { may } from "./access/may.ts";
 import { probeRoute } from "./access/probe-route.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
+import { enqueueRoutes, namedRetryFields } from "./apps/enqueue-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
 import { workerId } from "./fields.ts";
@@ -174,7 +175,7 @@ export const routes = {
     summary:
       "Create a new job from the inputs whose tasks did not succeed; if the job has not ended, retry its held tasks",
     params: jobPath,
-    body: z.strictObject({}).default({}),
+    body: z.strictObject(namedRetryFields).default({}),
     answer: jobSchema,
   },
   cancelJobs: {
@@ -193,7 +194,11 @@ export const routes = {
     only: ownJobs,
     summary: "Retry all jobs that match a filter and ended without success, or have held tasks",
     // With the `upTo` of a dry run, a request that is sent twice does not retry its own retries.
-    body: z.strictObject({ ...bulkBody, upTo: z.int().min(0).optional() }),
+    body: z.strictObject({
+      ...bulkBody,
+      fromStart: namedRetryFields.fromStart,
+      upTo: z.int().min(0).optional(),
+    }),
     answer: bulkSchema,
   },
   deleteJob: {
@@ -501,6 +506,7 @@ export const routes = {
     answer: queueSchema,
   },
   ...flowRoutes,
+  ...enqueueRoutes,
   ...dataRoutes,
   ...serviceRoutes,
   ...scheduleRoutes,

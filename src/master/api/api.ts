@@ -29,6 +29,7 @@ import { createAuthCheck, createOriginCheck, handleCors, turnAway } from "./http
 import type { AuthCheck, OriginCheck } from "./http/auth.ts";
 import { createRouter } from "./http/guard.ts";
 import type { ApiContext } from "./http/handler.ts";
+import { IdLocks } from "./http/id-locks.ts";
 import { Login } from "./http/login.ts";
 import { OpenRequests } from "./http/open-requests.ts";
 import { PackageDownload } from "./http/package-download.ts";
@@ -90,6 +91,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     requests: new TokenRequests(master, clock, passes),
     open: new OpenRequests(),
     poisoned: new PoisonedBodies(clock),
+    idLocks: new IdLocks(),
     reads: new Reads(master, clock),
     hasOwnCertificate: options.hasOwnCertificate ?? false,
   };

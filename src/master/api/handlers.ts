@@ -44,6 +44,10 @@ import { handleJobCounts, handleJobErrors, handleQueueActivity } from "./jobs/su
 import { handleJobLogs } from "./logs/job-logs.ts";
 import { handlePushLogs } from "./logs/push-logs.ts";
 import { handleLogs } from "./logs/task-logs.ts";
+import { handleCancelNamedJob, handleChangeJob } from "./named/by-id.ts";
+import { handleNamedJob, handleRetryNamedJob } from "./named/by-id.ts";
+import { handleEnqueue } from "./named/enqueue.ts";
+import { handleNamedResult } from "./named/result.ts";
 import { handleMoment } from "./past/handle-moment.ts";
 import { handleWhatIf } from "./past/what-if.ts";
 import { handleErrors } from "./pictures/errors.ts";
@@ -97,6 +101,14 @@ const handlers = {
   retryJobs: handleRetryJobs,
   outcomes: handleOutcomes,
   results: handleResults,
+
+  enqueue: handleEnqueue,
+  namedJob: handleNamedJob,
+  namedResult: handleNamedResult,
+  cancelNamedJob: handleCancelNamedJob,
+  retryNamedJob: handleRetryNamedJob,
+  changeNamedJob: handleChangeJob,
+  changeJob: handleChangeJob,
 
   putPayload: handlePutPayload,
   payload: handlePayload,

@@ -59,6 +59,7 @@ export function bindRoutes(
   const bytesMax: Partial<Record<RouteName, number>> = {
     submit: submitBytesMax,
     submitJobs: limits.groupBytesMax,
+    enqueue: limits.enqueueBytesMax,
     waitJobs: limits.groupBytesMax,
     part: limits.partBytesMax,
     putSmallPayloads: 2 * limits.smallPayloadsMax * limits.blobBytesAbove,

@@ -45,6 +45,11 @@ export function createRouter(app: FastifyInstance, requests: TokenRequests): Rou
 export const acts: Partial<Record<RouteName, string>> = {
   submit: "submit a job",
   submitJobs: "submit jobs",
+  enqueue: "enqueue jobs",
+  cancelNamedJob: "cancel a job",
+  retryNamedJob: "retry a job",
+  changeNamedJob: "change a job",
+  changeJob: "change a job",
   part: "add inputs to a job",
   close: "close a job",
   cancelJob: "cancel a job",

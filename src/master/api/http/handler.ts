@@ -9,6 +9,7 @@ import type { Bearers } from "../../access/bearers.ts";
 import type { JournalEnd } from "../../access/journal-end.ts";
 import type { Passes } from "../../access/passes.ts";
 import type { Master } from "../../wiring/parts.ts";
+import type { IdLocks } from "./id-locks.ts";
 import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";
@@ -32,6 +33,7 @@ export interface ApiContext {
   /** The streams and long polls that must end when the master stops. */
   readonly open: OpenRequests;
   readonly poisoned: PoisonedBodies;
+  readonly idLocks: IdLocks;
   readonly reads: Reads;
   /** The master runs with --cert. */
   readonly hasOwnCertificate: boolean;
@@ -57,7 +59,7 @@ export interface Call<Name extends RouteName> {
 }
 
 /** Routes whose body is more than one JSON object. */
-export const rawRoutes = ["submit", "part", "putPayload", "pushLogs"] as const;
+export const rawRoutes = ["submit", "enqueue", "part", "putPayload", "pushLogs"] as const;
 export type RawRoute = (typeof rawRoutes)[number];
 
 /** A handler returns this after it has sent the response itself. */

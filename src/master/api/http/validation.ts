@@ -102,16 +102,7 @@ const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Parses a JSON body. Returns undefined for an empty one. */
 export function parseJson(bytes: Uint8Array): unknown {
-  if (bytes.length === 0) return undefined;
-  let value: unknown;
-  try {
-    value = JSON.parse(utf8.decode(bytes));
-  } catch (error) {
-    const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
-    // V8 quotes the text around some mistakes, and that may be a secret.
-    const said = why.endsWith("is not valid JSON") ? "it has an unexpected character" : why;
-    throw new SkeinError("bad_request", `The body is not JSON: ${said}`);
-  }
+  const { value } = decodeJson(bytes);
   if (!isDeeper(value, limits.nestingMax)) return value;
   throw new SkeinError(
     "bad_request",
@@ -119,7 +110,18 @@ export function parseJson(bytes: Uint8Array): unknown {
   );
 }
 
-function isDeeper(value: unknown, levels: number): boolean {
+/** Like `parseJson`, for a caller that checks the depth itself. */
+export function decodeJson(bytes: Uint8Array): { readonly text: string; readonly value: unknown } {
+  try {
+    const text = utf8.decode(bytes);
+    return { text, value: bytes.length === 0 ? undefined : JSON.parse(text) };
+  } catch (error) {
+    const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
+    throw new SkeinError("bad_request", `The body is not JSON: ${why}`);
+  }
+}
+
+export function isDeeper(value: unknown, levels: number): boolean {
   if (typeof value !== "object" || value === null) return false;
   if (levels === 0) return true;
   if (Array.isArray(value)) return value.some((one) => isDeeper(one, levels - 1));

@@ -29,6 +29,7 @@ const smallTasksMax = 100;
 interface Eligible {
   readonly states: readonly JobView["state"][];
   readonly terms: readonly Term[];
+  readonly skipsRetried?: true;
 }
 
 interface Selection {
@@ -39,7 +40,7 @@ interface Selection {
 
 const retriable: readonly Eligible[] = [
   { states: liveStates, terms: [{ kind: "is", field: "asks", not: false, values: ["true"] }] },
-  { states: ["failed", "cancelled"], terms: [] },
+  { states: ["failed", "cancelled"], terms: [], skipsRetried: true },
 ];
 
 export async function handleCancelJobs(
@@ -87,7 +88,12 @@ export async function handleRetryJobs(
       const text = key.kind === "user" ? key.key : `${key.client}:${key.n}`;
       return { kind: "user", key: `${scope} all/${text}/${id}`, fingerprint: key.fingerprint };
     };
-    const { id: job } = await retry(context, number, { actor, keyOf, trace });
+    const { id: job } = await retry(context, number, {
+      actor,
+      keyOf,
+      trace,
+      fromStart: body.fromStart,
+    });
     return { job };
   };
   const small = fitting.filter(({ tasks }) => tasks <= smallTasksMax);
@@ -119,9 +125,9 @@ export async function fittingJobs(
   const ordinary = [...own, { ...inServices, not: true }];
   // A job that ends between two lists is in both.
   const found = new Map<number, Match>();
-  for (const { states, terms } of eligible) {
+  for (const { states, terms, skipsRetried } of eligible) {
     for (const job of await matchingJobs(context, [...asked, ...ordinary, ...terms], states)) {
-      if (job.number <= upTo) found.set(job.number, job);
+      if (job.number <= upTo && !(skipsRetried && job.retriedBy)) found.set(job.number, job);
     }
   }
   const fitting = [...found.values()];

@@ -63,7 +63,7 @@ export async function listJobs(
 }
 
 /** What a bulk change needs to know of a job. */
-export type Match = Pick<JobView, "id" | "number" | "tasks" | "by">;
+export type Match = Pick<JobView, "id" | "number" | "tasks" | "by" | "retriedBy">;
 
 /** The jobs that one read of the archive returns to `matchingJobs`. */
 const matchesAtOnce = 4_000;
@@ -86,8 +86,8 @@ export async function matchingJobs(
   const ended = { ...ofArchive(terms, states), order: "newest", limit: matchesAtOnce } as const;
   for (let beyond = Number.MAX_SAFE_INTEGER; ended.states.length > 0;) {
     const { items } = await master.archive.jobs({ ...ended, beyond });
-    for (const { id, number, tasks, by } of items.map(viewOfRow)) {
-      found.set(number, { id, number, tasks, by });
+    for (const { id, number, tasks, by, retriedBy } of items.map(viewOfRow)) {
+      found.set(number, { id, number, tasks, by, retriedBy });
       beyond = number;
     }
     if (items.length < matchesAtOnce) break;

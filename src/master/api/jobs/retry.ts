@@ -29,6 +29,8 @@ import { piecesOf } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { checkCapacity, newJobId } from "./submit.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
+import { retryNamed, type NamedRetry } from "./retry-named.ts";
+import type { Enqueued } from "../../../core/ids/entries.ts";
 
 /** The number of parts sent with the submit. They fit easily into one batch. */
 const partsAtOnce = 4;
@@ -37,6 +39,7 @@ interface Source {
   readonly id: string;
   readonly spec: JobSpec;
   readonly ended: boolean;
+  readonly tasks: number;
   readonly hasChildren?: boolean;
 }
 
@@ -45,15 +48,15 @@ export async function handleRetryJob(
   call: Call<"retryJob">,
 ): Promise<JobView> {
   const number = await findOwnJob(context, call);
-  const { request, bearer: actor } = call;
+  const { request, bearer: actor, body } = call;
   const keyOf: KeyOf = (scope, content) => requestKey({ request, own: undefined, scope, content });
-  return retry(context, number, { actor, keyOf, trace: request.headers["traceparent"] });
+  return retry(context, number, { ...body, actor, keyOf, trace: request.headers["traceparent"] });
 }
 
 /** Returns the request's idempotency key for a scope and content. */
 export type KeyOf = (scope: string, content: Uint8Array) => RequestKey | null;
 
-export interface RetryRequest {
+export interface RetryRequest extends NamedRetry {
   /** The new job belongs to whoever asks for the retry. */
   readonly actor: Bearer;
   readonly keyOf: KeyOf;
@@ -76,9 +79,10 @@ export async function retry(
       id: job.id,
       spec: wholeSpec(job),
       ended: job.ended !== "",
+      tasks: job.tasks.count,
       hasChildren: Boolean(job.flow?.children),
     }),
-    (row) => ({ id: row.id, spec: specOfRow(row), ended: true }),
+    (row) => ({ id: row.id, spec: specOfRow(row), ended: true, tasks: viewOfRow(row).tasks }),
   );
   if (source.spec.serves) throw toError(refuseVersion(source));
   const key = request.keyOf(`${source.spec.namespace} retry`, Buffer.from(`retry ${source.id}`));
@@ -93,13 +97,38 @@ export async function retry(
         : "Wait for it to end, or cancel it first.",
     });
   }
+  const submit = (enqueued?: Enqueued) =>
+    submitRetry(context, request, source, { number, key, enqueued });
+  if (source.spec.code.kind === "app" && source.tasks === 1) {
+    return retryNamed(context, number, request, submit);
+  }
+  if (!request.again) return submit();
+  const message = `Job ${source.id} is not a named job, so only its failed tasks can run again.`;
+  throw new SkeinError("invalid", message, { hint: "Submit a new job." });
+}
+
+interface Retrying {
+  readonly number: number;
+  readonly key: RequestKey | null;
+  /** Set for a named job, whose only task runs again however it ended. */
+  readonly enqueued: Enqueued | undefined;
+}
+
+async function submitRetry(
+  context: ApiContext,
+  request: RetryRequest,
+  source: Source,
+  { number, key, enqueued }: Retrying,
+): Promise<JobView> {
+  const { master } = context;
   const { code } = source.spec;
   const pieces = piecesOf(code);
   await securePayloads(master, code.kind === "function" ? [code.bundle] : pieces, {
     code,
     retryOf: source.id,
   });
-  const parts = failedParts(master.archive, number, pieces);
+  const tasks = enqueued ? Uint32Array.of(0) : await failedTasks(master.archive, number);
+  const parts = partsOf(master.archive, number, tasks, pieces);
   const first = await some(parts, partsAtOnce);
   if (first.items.length === 0) {
     throw new SkeinError("conflict", `All tasks of job ${source.id} succeeded.`, {
@@ -108,7 +137,11 @@ export async function retry(
   }
   const decision = await decisionFor(context, request, source, { first, key });
   const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, 512);
-  const { job, skipped } = await propose(master, { ...decision, actor: request.actor }, bytes);
+  const { job, skipped } = await propose(
+    master,
+    { ...decision, enqueued, actor: request.actor },
+    bytes,
+  );
   if (skipped) throw nameIsTaken(await seeJob(context, job, jobView, viewOfRow));
   // The key may belong to an earlier retry that is already closed.
   if (!first.done && (await isOpen(context, job))) await addRest(context, job, parts);
@@ -193,12 +226,12 @@ async function some(parts: AsyncGenerator<PartInput>, most: number): Promise<Som
 // ── inputs of what did not succeed ───────────────────────────────────────────────────────
 
 /** Yields the inputs to retry. Each part also lists `pieces`, the payloads that commands read on stdin. */
-async function* failedParts(
+async function* partsOf(
   archive: Archive,
   job: number,
+  tasks: Uint32Array,
   pieces: readonly string[],
 ): AsyncGenerator<PartInput> {
-  const tasks = await failedTasks(archive, job);
   let lines: Uint8Array[] = [];
   let bytes = 0;
   for (let i = 0; i < tasks.length;) {
@@ -210,7 +243,7 @@ async function* failedParts(
     const offsets = splitLines(found.bytes, found.count);
     for (let n = 0; n < found.count; n++) {
       const line = found.bytes.subarray(offsets[n], offsets[n + 1]);
-      if (bytes + line.length > limits.partBytesMax) {
+      if (bytes > 0 && bytes + line.length > limits.partBytesMax) {
         yield partOf(lines, pieces);
         lines = [];
         bytes = 0;

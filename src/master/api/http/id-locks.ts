@@ -1,0 +1,33 @@
+// Lets one request at a time make a job for a caller's id (I2). Otherwise the job of one request could end and
+// leave the state while another, which has found the id free, still waits for the archive or for its turn.
+
+import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
+
+export class IdLocks {
+  readonly #held = new Map<string, Promise<void>>();
+
+  /** No task's name has a space. */
+  static nameOf({ task, id }: CallerRef): string {
+    return `${task} ${id}`;
+  }
+
+  /** Takes all names at once, so that two requests never wait for each other. Holds them until `work` is over. */
+  async holding<T>(names: readonly string[], work: () => Promise<T>): Promise<T> {
+    for (let other = this.#holder(names); other; other = this.#holder(names)) await other;
+    let release = () => {};
+    const over = new Promise<void>((resolve) => (release = resolve));
+    for (const name of names) this.#held.set(name, over);
+    try {
+      return await work();
+    } finally {
+      for (const name of names) this.#held.delete(name);
+      release();
+    }
+  }
+
+  #holder(names: readonly string[]): Promise<void> | undefined {
+    if (this.#held.size === 0) return undefined;
+    const taken = names.find((name) => this.#held.has(name));
+    return taken === undefined ? undefined : this.#held.get(taken);
+  }
+}

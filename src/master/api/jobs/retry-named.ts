@@ -1,0 +1,51 @@
+// The retry of a named job is a new job that takes over the caller's id. A job has at most one retry, so a second
+// request returns the first's (I3).
+
+import type { Enqueued } from "../../../core/ids/entries.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { JobView } from "../../../protocol/views.ts";
+import { propose } from "../../deciding/loop/propose.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { IdLocks } from "../http/id-locks.ts";
+import { findJob, seeJob } from "./lookup.ts";
+import { jobView, viewOfRow } from "./view.ts";
+
+export interface NamedRetry {
+  readonly fromStart?: boolean | undefined;
+  readonly again?: boolean | undefined;
+}
+
+/** Waits for an election. @throws SkeinError `not_leading` on a standby, whose state may lack the newest ids */
+export async function requireLead({ master }: ApiContext): Promise<void> {
+  if (!master.loop.leads || master.loop.rebuilding) await propose(master, { kind: "mayEnqueue" });
+}
+
+/** `submit` makes the new job. The old one must have ended. */
+export async function retryNamed(
+  context: ApiContext,
+  number: number,
+  { again = false }: NamedRetry,
+  submit: (enqueued: Enqueued) => Promise<JobView>,
+): Promise<JobView> {
+  const see = (job: number) => seeJob(context, job, jobView, viewOfRow);
+  await requireLead(context);
+  const { id, task, callerId } = await see(number);
+  return context.idLocks.holding([IdLocks.nameOf({ task, id: callerId ?? id })], async () => {
+    const term = context.master.loop.peek((state) => state.term);
+    const { retriedBy, state } = await see(number);
+    if (retriedBy !== undefined) return see(await findRetry(context, id, retriedBy));
+    if (state === "succeeded" && !again) {
+      const hint = `To run it once more from its start: \`skein job retry ${id} --again\`, or the option again.`;
+      throw new SkeinError("conflict", `Job ${id} has succeeded.`, { hint });
+    }
+    return submit({ callerId: callerId ?? "", term, atWall: 0, retries: number });
+  });
+}
+
+function findRetry(context: ApiContext, id: string, retriedBy: string): Promise<number> {
+  return findJob(context, retriedBy).catch((error: unknown) => {
+    if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
+    const message = `Job ${id} was retried by job ${retriedBy}, which is no longer kept.`;
+    throw new SkeinError("conflict", message, { hint: "Enqueue the work again." });
+  });
+}

@@ -1,0 +1,60 @@
+// The routes under /v1/tasks/:task/jobs/:id, which do with a named job what those under /v1/jobs/:job do, and the
+// change of its time or priority.
+
+import { isEndState } from "../../../protocol/model.ts";
+import type { JobView } from "../../../protocol/views.ts";
+import { propose } from "../../deciding/loop/propose.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { handleCancelJob } from "../jobs/cancel.ts";
+import { handleJob } from "../jobs/get.ts";
+import { requestKey } from "../jobs/idempotency-key.ts";
+import { seeJob } from "../jobs/lookup.ts";
+import { retry, type KeyOf } from "../jobs/retry.ts";
+import { jobView, viewOfRow } from "../jobs/view.ts";
+import { findByCaller, findNamedJob } from "./find.ts";
+import { readAt } from "./members.ts";
+
+export async function handleNamedJob(
+  context: ApiContext,
+  call: Call<"namedJob">,
+): Promise<JobView> {
+  const { id: job } = await findByCaller(context, call);
+  return handleJob(context, { ...call, params: { job } });
+}
+
+export async function handleCancelNamedJob(
+  context: ApiContext,
+  call: Call<"cancelNamedJob">,
+): Promise<JobView> {
+  const { id: job } = await findByCaller(context, call);
+  return handleCancelJob(context, { ...call, params: { job } });
+}
+
+/** A repeat of this request finds the retry under the id, and must not take it for the job to retry (I3). */
+export async function handleRetryNamedJob(
+  context: ApiContext,
+  call: Call<"retryNamedJob">,
+): Promise<JobView> {
+  const { request, bearer: actor, body, params } = call;
+  const { number } = await findByCaller(context, call);
+  const job = await seeJob(context, number, jobView, viewOfRow);
+  const isDue = job.state === "succeeded" ? body.again : isEndState(job.state) || job.asks;
+  if (job.retryOf !== null && !isDue) return job;
+  const content = Buffer.from(`retry ${params.task} ${params.id}`);
+  const keyOf: KeyOf = (scope) => requestKey({ request, own: undefined, scope, content });
+  return retry(context, number, { ...body, actor, keyOf, trace: request.headers["traceparent"] });
+}
+
+export async function handleChangeJob(
+  context: ApiContext,
+  call: Call<"changeJob"> | Call<"changeNamedJob">,
+): Promise<JobView> {
+  const { request, bearer: actor, body, params } = call;
+  const { at, priority } = body;
+  const atWall = at === undefined ? undefined : readAt(at, context.clock.wall());
+  const job = await findNamedJob(context, call);
+  const content = Buffer.from(JSON.stringify([params, body]));
+  const key = requestKey({ request, own: undefined, scope: "change", content });
+  await propose(context.master, { kind: "changeJob", job, atWall, priority, key, actor });
+  return seeJob(context, job, jobView, viewOfRow);
+}

@@ -1,0 +1,199 @@
+// POST /v1/enqueue: makes a job for each member whose caller's id has none (I1). All that must be awaited comes
+// first, so the members reach the loop together and in their order. Usually nothing must: the filter of ids says
+// that the archive has never seen these (I2).
+
+import { namedSpec } from "../../../core/apps/named-spec.ts";
+import { jobStateOf } from "../../../core/explain/job-status.ts";
+import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
+import type { SubmitRequest } from "../../../core/jobs/create.ts";
+import type { Submitted } from "../../../core/jobs/submit.ts";
+import type { Request } from "../../../core/machine.ts";
+import { present } from "../../../core/invariants.ts";
+import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
+import type { EnqueuedView } from "../../../protocol/apps/enqueue-routes.ts";
+import { SkeinError, toProblem } from "../../../protocol/errors.ts";
+import type { GivenOptions, JobSpec } from "../../../protocol/model.ts";
+import { toError } from "../../deciding/loop/propose.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { IdLocks } from "../http/id-locks.ts";
+import { heldIfFull } from "../http/problems.ts";
+import { resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
+import { requireLead } from "../jobs/retry-named.ts";
+import { isOfCluster } from "../jobs/submit-group.ts";
+import { traceSubmit } from "../jobs/submit-trace.ts";
+import { checkCapacity, newJobId } from "../jobs/submit.ts";
+import { findAll, findArchived, type FoundJob } from "./find.ts";
+import { readMembers, type Member } from "./members.ts";
+
+type Answer = EnqueuedView | SkeinError;
+
+/** A member on its way. `id` is the job's own if the caller gave none. */
+interface Wanted extends CallerRef {
+  readonly member: Member;
+  readonly jobId: string;
+  upstream: ResolvedAfter | undefined;
+  answer: Answer | undefined;
+}
+
+export async function handleEnqueue(
+  context: ApiContext,
+  call: Call<"enqueue">,
+): Promise<RouteResponse<"enqueue">> {
+  const { master, clock, idLocks } = context;
+  checkCapacity(master);
+  context.poisoned.check(call.bytes);
+  const members = readMembers(call.bytes, Math.floor(clock.wall()));
+  // Of the members with one id, only the first is decided.
+  const firsts = new Map<string, Wanted>();
+  const places = members.map((member) => (member instanceof SkeinError ? member : want(member)));
+  function want(member: Member): Wanted {
+    const jobId = newJobId();
+    const { task, id = jobId } = member;
+    const name = IdLocks.nameOf({ task, id });
+    const known = firsts.get(name);
+    const wanted = known ?? { task, id, member, jobId, upstream: undefined, answer: undefined };
+    firsts.set(name, wanted);
+    return wanted;
+  }
+  await requireLead(context);
+  await idLocks.holding([...firsts.keys()], () => decideAll(context, call, [...firsts.values()]));
+  const answers = places.map((place, i) => {
+    if (place instanceof SkeinError) return place;
+    const answer = present(place.answer, "the answer for a member");
+    const isFirst = place.member === members[i] || answer instanceof SkeinError;
+    return isFirst ? answer : { ...answer, created: false };
+  });
+  const [first] = answers;
+  const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));
+  if (isRefused && first instanceof SkeinError) throw first;
+  const problemOf = (error: SkeinError) => toProblem(heldIfFull(master, call.request, error));
+  return {
+    items: answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
+  };
+}
+
+/** Gives each an answer. No other request makes a job for these ids meanwhile. */
+async function decideAll(context: ApiContext, call: Call<"enqueue">, all: readonly Wanted[]) {
+  const { master } = context;
+  const { term, live } = master.loop.peek((state) => {
+    const known = all.filter(({ task, id }) => jobOfCaller(state, task, id));
+    return { term: state.term, live: new Set(known) };
+  });
+  const doubtful = all.filter(
+    (one) => one.member.id !== undefined && !live.has(one) && master.archive.mayHave(one),
+  );
+  if (doubtful.length > 0) await answerFrom(doubtful, findArchived(master, doubtful));
+  const fresh = all.filter((one) => !one.answer && !live.has(one));
+  const dependent = fresh.filter(({ member }) => member.own?.after?.length);
+  if (dependent.length > 0) await Promise.all(dependent.map((one) => findUpstream(context, one)));
+  const specs: Specs = new Map();
+  const unanswered = fresh.filter(({ answer }) => !answer);
+  let open = unanswered.length;
+  const decided = new Promise<void>((resolve) => {
+    if (open === 0) resolve();
+    const done = () => --open === 0 && resolve();
+    for (const wanted of unanswered) send(context, call, wanted, { term, specs, done });
+  });
+  await Promise.all([decided, live.size > 0 && answerRepeats(context, [...live])]);
+}
+
+/** The job that was seen in the state may not have been durable, and may have left since. */
+async function answerRepeats({ master }: ApiContext, repeats: readonly Wanted[]): Promise<void> {
+  const finding = findAll(master, repeats).then((jobs) => {
+    return new Map(repeats.map((wanted, i) => [wanted, jobs[i]]));
+  });
+  await answerFrom(repeats, finding);
+  const message = "The job with this id went away just now. Send it again.";
+  for (const one of repeats) one.answer ??= new SkeinError("stalled", message, { retryAfter: 0 });
+}
+
+/** Answers those that have a job. If the lookup fails, all get its error. */
+async function answerFrom(
+  some: readonly Wanted[],
+  finding: Promise<ReadonlyMap<Wanted, FoundJob | undefined>>,
+): Promise<void> {
+  const found = await finding.catch(asAnswer);
+  for (const wanted of some) {
+    if (found instanceof SkeinError) wanted.answer = found;
+    else {
+      const job = found.get(wanted);
+      wanted.answer = job && { id: wanted.id, jobId: job.id, created: false, state: job.state };
+    }
+  }
+}
+
+async function findUpstream(context: ApiContext, wanted: Wanted): Promise<void> {
+  try {
+    wanted.upstream = await resolveAfter(context, wanted.member.own?.after ?? []);
+  } catch (error) {
+    wanted.answer = asAnswer(error);
+  }
+}
+
+function asAnswer(error: unknown): SkeinError {
+  if (error instanceof SkeinError) return error;
+  throw error;
+}
+
+/** Members with the same policy and task share a spec, so the core finds their kind at once. */
+type Specs = Map<GivenOptions, Map<string, JobSpec | SkeinError>>;
+
+interface Sending {
+  readonly term: number;
+  readonly specs: Specs;
+  readonly done: () => void;
+}
+
+const noneArchived: ReadonlyMap<string, string> = new Map();
+
+function send(context: ApiContext, call: Call<"enqueue">, wanted: Wanted, sending: Sending): void {
+  const { master } = context;
+  const { member, jobId, upstream } = wanted;
+  const common = specOf(context, member, call.bearer.name, sending.specs);
+  if (common instanceof SkeinError) {
+    wanted.answer = common;
+    return sending.done();
+  }
+  const after = upstream && { after: upstream.after };
+  const whole = member.own ? Object.assign({}, common, member.own, after) : common;
+  const trace = member.traceparent ?? call.request.headers["traceparent"];
+  const { spec, span } = traceSubmit(trace, whole, jobId);
+  // It has no parent even with a pass, so code that enqueues works the same inside a task.
+  const request: SubmitRequest & Request = {
+    kind: "submit",
+    actor: call.bearer,
+    id: jobId,
+    spec,
+    open: false,
+    key: null,
+    parts: [member.input],
+    archived: upstream?.archived ?? noneArchived,
+    strictQueues: master.settings.strictQueues,
+    enqueued: { callerId: wanted.id, term: sending.term, atWall: member.atWall },
+  };
+  master.loop.request(request, member.input.bytes.length + 512, (submitted) => {
+    span?.end();
+    wanted.answer = answerOf(context, wanted, submitted);
+    context.poisoned.note(call.bytes, wanted.answer);
+    sending.done();
+  });
+}
+
+function specOf({ master }: ApiContext, { task, policy }: Member, by: string, specs: Specs) {
+  const ofPolicy = specs.get(policy) ?? new Map<string, JobSpec | SkeinError>();
+  const known = ofPolicy.get(task);
+  if (known) return known;
+  const named = master.loop.peek((state) => namedSpec(state, task, policy, by));
+  const spec = named.ok ? named.spec : toError(named);
+  specs.set(policy, ofPolicy.set(task, spec));
+  return spec;
+}
+
+/** Call this inside the callback of the batch, while the state is durable. */
+function answerOf({ master }: ApiContext, { id }: Wanted, submitted: Submitted): Answer {
+  if (!submitted.ok) return toError(submitted);
+  const job = master.loop.peek(({ jobs }) => jobs.get(submitted.job));
+  if (!job) return new SkeinError("stalled", "The job went away just now. Send it again.");
+  const view = { id, jobId: job.id, created: submitted.isNew, state: jobStateOf(job) };
+  return submitted.skipped ? { ...view, skipped: true } : view;
+}

@@ -1,0 +1,88 @@
+// Finds a named job by its task and its caller's id, first in the state and then in the archive (I1).
+
+import { jobStateOf } from "../../../core/explain/job-status.ts";
+import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
+import { checkCallerId, type CallerRef } from "../../../protocol/apps/caller-id.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { JobState } from "../../../protocol/model.ts";
+import { readState } from "../../deciding/loop/propose.ts";
+import type { Master } from "../../wiring/parts.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { findOwnJob } from "../jobs/owner.ts";
+import { requireLead } from "../jobs/retry-named.ts";
+
+export interface FoundJob {
+  readonly number: number;
+  /** The id that Skein made. */
+  readonly id: string;
+  readonly state: JobState;
+}
+
+type Finding = Pick<Call<"job">, "bearer" | "request">;
+
+/**
+ * Returns the number of the job that a route names in either way, if the bearer may change it. Everybody whom
+ * the route admits may change a named job. @throws SkeinError `not_found`, `forbidden`
+ */
+export async function findNamedJob(
+  context: ApiContext,
+  call: Finding & { readonly params: CallerRef | { readonly job: string } },
+): Promise<number> {
+  const { bearer, request, params } = call;
+  if ("job" in params) return findOwnJob(context, { bearer, params });
+  return (await findByCaller(context, { request, params })).number;
+}
+
+/** @throws SkeinError `not_found` */
+export async function findByCaller(
+  context: ApiContext,
+  { request, params }: Pick<Finding, "request"> & { readonly params: CallerRef },
+): Promise<FoundJob> {
+  const caller = { task: params.task, id: checkCallerId(params.id) };
+  // A standby that lags would call a new job missing, and the sender would not try again.
+  if (request.method !== "GET" && request.method !== "HEAD") await requireLead(context);
+  const [found] = await findAll(context.master, [caller]);
+  if (found) return found;
+  const message = `The task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
+  throw new SkeinError("not_found", message, {
+    hint: "It was never enqueued, or it was deleted, or its retention is over.",
+  });
+}
+
+/** Returns only what is durable. @throws SkeinError `stalled` if the archive cannot answer */
+export async function findAll(
+  master: Master,
+  callers: readonly CallerRef[],
+): Promise<(FoundJob | undefined)[]> {
+  const live = await readState(master, (state) =>
+    callers.map(({ task, id }) => {
+      const job = jobOfCaller(state, task, id);
+      return job && { number: job.number, id: job.id, state: jobStateOf(job) };
+    }),
+  );
+  const rest = callers.filter((caller, i) => !live[i] && master.archive.mayHave(caller));
+  const archived = await findArchived(master, rest);
+  return callers.map((caller, i) => live[i] ?? archived.get(caller));
+}
+
+/** @throws SkeinError `stalled` if the archive cannot answer */
+export async function findArchived<Caller extends CallerRef>(
+  { archive }: Master,
+  callers: readonly Caller[],
+): Promise<Map<Caller, FoundJob>> {
+  const found = new Map<Caller, FoundJob>();
+  if (callers.length === 0) return found;
+  const asked = callers.map(({ task, id }) => ({ task, id }));
+  const rows = await archive.callerJobs(asked).catch((cause: unknown) => {
+    throw new SkeinError("stalled", "The archive cannot say whether this id has a job.", {
+      hint: "Send it again. If this lasts, `skein status` says what is wrong with the archive.",
+      retryAfter: 1,
+      cause,
+    });
+  });
+  for (const [i, caller] of callers.entries()) {
+    const row = rows[i];
+    if (row) found.set(caller, { number: row.number, id: row.id, state: row.state ?? "waiting" });
+  }
+  return found;
+}

@@ -1,0 +1,195 @@
+// Reads the body of an enqueue. Each member is checked by itself, and those with the same policy share its check.
+
+import { crc32 } from "node:zlib";
+import { z } from "zod";
+import type { PartInput } from "../../../core/jobs/create.ts";
+import { checkCallerId } from "../../../protocol/apps/caller-id.ts";
+import { enqueuedJobSchema } from "../../../protocol/apps/enqueue-routes.ts";
+import { givenSchema } from "../../../protocol/apps/given-options.ts";
+import { isRounded, isWhole, JsonNumber } from "../../../protocol/data/exact-json.ts";
+import { parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
+import { exactTime } from "../../../protocol/data/time.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { namePattern } from "../../../protocol/ids.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { GivenOptions } from "../../../protocol/model.ts";
+import { withOlderNames } from "../../../protocol/policy/older-names.ts";
+import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
+import { checkNames, givenSpec, policyNames } from "../../../protocol/policy/policy-spec.ts";
+import { parseDuration, type Duration } from "../../../protocol/policy/units.ts";
+import { sizeText } from "../../../protocol/text.ts";
+import { decodeJson, isDeeper, isObject, parseBody } from "../http/validation.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export interface Member {
+  readonly task: string;
+  /** Undefined if the caller gave none. */
+  readonly id: string | undefined;
+  readonly input: PartInput;
+  readonly atWall: number | undefined;
+  /** The options that make its kind. Members with the same ones have the same object. */
+  readonly policy: GivenOptions;
+  /** The options that differ between most jobs, if it has any. */
+  readonly own: GivenOptions | undefined;
+  readonly traceparent: string | undefined;
+}
+
+const bodySchema = z.strictObject({ jobs: z.array(z.unknown()).max(limits.enqueueJobsMax) });
+const fieldNames = Object.keys(enqueuedJobSchema.shape);
+const knownNames = new Set(fieldNames);
+const kindNames = new Set<string>(policyNames.filter((name) => name !== "concurrency"));
+const ownNames = new Set(["labels", "tenant", "unique", "overlap", "after", "concurrency"]);
+const optionsSchema = z.compile(givenSchema);
+const noOptions: GivenOptions = {};
+
+/** @throws SkeinError if the body as a whole is wrong. The error of a member takes its place. */
+export function readMembers(bytes: Uint8Array, wall: number): (Member | SkeinError)[] {
+  const { text, value } = decodeJson(bytes);
+  // A bad member must fail by itself, so `parseBody` does not get to see the members.
+  const { jobs } = parseBody(bodySchema, withoutMembers(value));
+  const given = (value as { readonly jobs: readonly unknown[] }).jobs; // the schema has checked this
+  const exact = losesDigits(text) ? (parseExact(text) as { readonly jobs: unknown[] }).jobs : given;
+  const policies = new Map<string, GivenOptions>();
+  return jobs.map((_, i) => {
+    try {
+      return readMember(given[i], exact[i], { wall, policies });
+    } catch (error) {
+      if (error instanceof SkeinError) return error;
+      throw error;
+    }
+  });
+}
+
+function withoutMembers(body: unknown): unknown {
+  if (!isObject(body) || !Array.isArray(body["jobs"])) return body;
+  return { ...body, jobs: body["jobs"].map(() => null) };
+}
+
+/** `mayRound` would also take many a UUID for a number, and the exact parser is slow. */
+function losesDigits(json: string): boolean {
+  const long = /[:,[]\s*(-?\d(?:[\d.]{15,}(?:[eE][-+]?\d+)?|[\d.]{0,14}[eE][-+]?\d{3,}))/g;
+  for (const [, number = ""] of json.matchAll(long)) if (isRounded(number)) return true;
+  return false;
+}
+
+interface Reading {
+  readonly wall: number;
+  /** The checked policies of this request, by their JSON. */
+  readonly policies: Map<string, GivenOptions>;
+}
+
+/** `exact` is the same member with all digits of its numbers. */
+function readMember(member: unknown, exact: unknown, { wall, policies }: Reading): Member {
+  if (!isObject(member) || !isObject(exact)) {
+    throw invalid("A job must be an object.", 'Write one such as {"task": "order", "input": 7}.');
+  }
+  if (isDeeper(member, limits.nestingMax + 1)) {
+    const message = `The job is nested deeper than ${limits.nestingMax} levels.`;
+    throw invalid(message, "Send the deep part as a string.");
+  }
+  let policy: Record<string, unknown> | undefined;
+  let own: Record<string, unknown> | undefined;
+  for (const name of Object.keys(member)) {
+    if (!knownNames.has(name)) checkNames("", member, fieldNames);
+    // Many languages write an option that is not set as null.
+    if (member[name] === null) continue;
+    if (kindNames.has(name)) (policy ??= {})[name] = member[name];
+    else if (ownNames.has(name)) (own ??= {})[name] = member[name];
+  }
+  const { task, traceparent } = member;
+  if (typeof task !== "string" || !namePattern.test(task)) {
+    const hint = "Give the name from its defineTask: up to 128 letters, digits and _ . : @ # -.";
+    throw invalid(`The task of a job ${task === undefined ? "is missing" : "is no name"}.`, hint);
+  }
+  return {
+    task,
+    id: idOf(exact["id"] ?? undefined),
+    input: inputOf(exact["input"] ?? null, exact !== member),
+    atWall: timeOf(member, wall),
+    policy: policy ? policyOf(policy, policies) : noOptions,
+    own: own && ownOf(own),
+    traceparent: typeof traceparent === "string" ? traceparent : undefined,
+  };
+}
+
+function idOf(id: unknown): string | undefined {
+  if (id === undefined) return undefined;
+  if (id instanceof JsonNumber) return checkCallerId(isWhole(id.text) ? id.text : undefined);
+  // This number has all its digits, or it would be a `JsonNumber`.
+  return checkCallerId(typeof id === "number" && isWhole(String(id)) ? String(id) : id);
+}
+
+const noPayloads: readonly string[] = [];
+
+/** The input is journaled with its job. As a stored value, it would cost a round of copies among the masters. */
+function inputOf(input: unknown, isExact: boolean): PartInput {
+  const line = `${isExact ? stringifyExact(input) : JSON.stringify(input)}\n`;
+  const bytes = Buffer.from(line);
+  const most = limits.enqueueInputBytesMax;
+  if (bytes.length - 1 > most) {
+    const message = `The input has ${bytes.length - 1} bytes as JSON, which is more than ${sizeText(most)}.`;
+    const hint = "Store the data elsewhere, and enqueue its address.";
+    throw new SkeinError("too_large", message, { hint });
+  }
+  // A slot would take it for a file or a date.
+  if (/[{,]"\$skein":/.test(line)) {
+    throw invalid('The input has the key "$skein", which Skein keeps for itself.', "Rename it.");
+  }
+  return { bytes, count: 1, sum: crc32(bytes), payloads: noPayloads };
+}
+
+function timeOf({ at = null, delay = null }: Fields, wall: number): number | undefined {
+  if (delay === null) return at === null ? undefined : readAt(at, wall);
+  if (at !== null) throw invalid("A job cannot have both at and delay.", "Leave one out.");
+  const delayMs = parseDuration(delay as Duration, "delay"); // it checks the type
+  return delayMs === 0 ? undefined : notTooFar("delay", wall + delayMs, wall);
+}
+
+/** Returns the wall-clock time that `at` names. @throws SkeinError `invalid` */
+export function readAt(at: unknown, wall: number): number {
+  const atWall = at === "now" ? 0 : typeof at === "string" ? exactTime(at) : undefined;
+  if (atWall !== undefined) return notTooFar("at", atWall, wall);
+  const shown = JSON.stringify(at).slice(0, 64);
+  throw invalid(
+    `at: ${shown} is not a time with a zone.`,
+    'Write one such as "2027-03-01T09:00:00Z" or "2027-03-01T10:00:00+01:00". Without a zone, machines would disagree.',
+  );
+}
+
+function notTooFar(what: string, atWall: number, wall: number): number {
+  if (atWall - wall <= limits.enqueueAheadMaxMs) return atWall;
+  throw invalid(`${what} is more than 5 years ahead.`, "Check its unit, or use a schedule.");
+}
+
+function policyOf(fields: Fields, known: Reading["policies"]): GivenOptions {
+  const text = JSON.stringify(fields);
+  const policy = known.get(text) ?? parseBody(optionsSchema, specOf(fields));
+  known.set(text, policy);
+  return policy;
+}
+
+function ownOf(own: Record<string, unknown>): GivenOptions {
+  const { after, concurrency } = own;
+  if (concurrency !== undefined) own["concurrency"] = specOf({ concurrency }).concurrency;
+  if (after !== undefined) {
+    own["after"] = [after].flat().map((job) => (typeof job === "string" ? { job } : job));
+  }
+  return parseBody(optionsSchema, own);
+}
+
+/** Reads options as the SDK spells them. A schema checks the result. */
+function specOf(fields: Fields): ReturnType<typeof givenSpec> {
+  try {
+    return givenSpec(withOlderNames(fields as TaskPolicy)); // it is made for programs without types
+  } catch (cause) {
+    if (!(cause instanceof TypeError)) throw cause;
+    const names = Object.keys(fields).join(", ");
+    const hint = "GET /v1/reference shows what each option takes.";
+    throw new SkeinError("invalid", `A value in ${names} has the wrong type.`, { hint, cause });
+  }
+}
+
+function invalid(message: string, hint: string): SkeinError {
+  return new SkeinError("invalid", message, { hint });
+}

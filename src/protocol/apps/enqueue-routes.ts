@@ -1,0 +1,153 @@
+// The routes that enqueue jobs by name, and that find and change them by their callers' ids.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { jobRef, labels, name } from "../fields.ts";
+import { jobSpecSchema } from "../job-spec.ts";
+import { limits } from "../limits.ts";
+import { jobStates, overlaps } from "../model.ts";
+import type { Route } from "../route.ts";
+import { waitQuery } from "../routes/time-queries.ts";
+import { jobSchema } from "../views.ts";
+
+/** The handler checks the id, so that a wrong one gets the same sentence as in an enqueue. */
+export const callerPath = z.object({ task: name, id: z.string() });
+
+const at = z.string().meta({
+  description:
+    'A time with a zone, such as "2027-03-01T09:00:00Z", or "now". A past one means now.',
+});
+const priority = jobSpecSchema.shape.priority.unwrap();
+const duration = z.union([z.string(), z.number()]);
+const option = (description: string) => z.looseObject({}).meta({ description });
+const dependency = jobSpecSchema.shape.after.unwrap().element;
+
+/** It only describes a member. The handler reads each by itself, so that a bad one fails alone. */
+export const enqueuedJobSchema = z
+  .strictObject({
+    input: z.unknown().meta({ description: "Any JSON. It defaults to null." }),
+    id: z.union([z.string(), z.int()]).meta({
+      description:
+        "The caller's id. While its job is kept, a repeat returns that job. Without it, a repeat makes a second job.",
+    }),
+    at,
+    delay: duration.meta({ description: 'Such as "5m", or milliseconds. Not together with at.' }),
+    tenant: jobSpecSchema.shape.tenant,
+    labels,
+    unique: jobSpecSchema.shape.unique,
+    overlap: z.enum(overlaps),
+    after: z.array(z.union([jobRef, dependency])),
+    traceparent: z.string().meta({ description: "It replaces the request's header." }),
+    queue: name,
+    priority,
+    needs: option('Such as {"cpu": 2, "memory": "1GiB"}.'),
+    timeouts: option('Such as {"run": "10m"}.'),
+    retry: option('Such as {"attempts": 5, "backoff": "10s"}.'),
+    concurrency: option('Such as {"key": "stripe", "limit": 5, "rate": "100/1s"}.'),
+    onFailure: z.enum(["continue", "stop", "hold", "ask"]),
+    fenced: z.boolean(),
+    scratch: z.boolean(),
+    gang: z.boolean(),
+    perSlot: z.int(),
+  })
+  .partial()
+  .extend({ task: name });
+
+const enqueuedSchema = z.object({
+  id: z.string(),
+  jobId: z.string(),
+  /** False if the id had a job already. */
+  created: z.boolean(),
+  state: z.enum(jobStates),
+  /** With `overlap: "skip"`: this is the earlier job of the `unique` name, and the id stays free. */
+  skipped: z.literal(true).optional(),
+});
+export type EnqueuedView = z.infer<typeof enqueuedSchema>;
+
+const changeSchema = z
+  .strictObject({ at: at.optional(), priority: priority.optional() })
+  .refine((body) => (body.at ?? body.priority) !== undefined, "give at, priority or both");
+
+/** What the retry of a named job takes. */
+export const namedRetryFields = {
+  /** The new job repeats the steps that the old one had finished. It still gets the events. */
+  fromStart: z.boolean().optional(),
+  /** Also runs a job that has succeeded, from its start. */
+  again: z.boolean().optional(),
+};
+
+const path = "/v1/tasks/:task/jobs/:id";
+const mayRead = [...may.view, "producer"] as const;
+
+export const enqueueRoutes = {
+  enqueue: {
+    method: "POST",
+    path: "/v1/enqueue",
+    may: may.produce,
+    summary: "Enqueue jobs by their tasks' names, in order; each gets its job or its own problem",
+    body: z.strictObject({ jobs: z.array(enqueuedJobSchema).max(limits.enqueueJobsMax) }),
+    answer: z.object({
+      items: z.array(z.union([enqueuedSchema, z.object({ problem: z.unknown() })])),
+    }),
+  },
+  namedJob: {
+    method: "GET",
+    path,
+    may: mayRead,
+    summary: "The job that has this caller's id; ?wait=MS waits up to that long for it to end",
+    params: callerPath,
+    query: z.object({ wait: waitQuery.optional() }),
+    answer: jobSchema,
+  },
+  namedResult: {
+    method: "GET",
+    path: `${path}/result`,
+    may: mayRead,
+    summary: "The state of that job, with its result or error; ?wait=MS waits for its end",
+    params: callerPath,
+    query: z.object({ wait: waitQuery.optional() }),
+    answer: z.object({
+      jobId: z.string(),
+      state: z.enum(jobStates),
+      result: z.unknown().optional(),
+      error: z.unknown().optional(),
+    }),
+  },
+  cancelNamedJob: {
+    method: "POST",
+    path: `${path}/cancel`,
+    may: may.produce,
+    summary: "Cancel the job that has this caller's id",
+    params: callerPath,
+    body: z.strictObject({ reason: z.string().max(200).optional() }).default({}),
+    answer: jobSchema,
+  },
+  retryNamedJob: {
+    method: "POST",
+    path: `${path}/retry`,
+    may: may.produce,
+    summary: "Retry the job that has this caller's id, as a new job that takes the id over",
+    params: callerPath,
+    body: z.strictObject(namedRetryFields).default({}),
+    answer: jobSchema,
+  },
+  changeNamedJob: {
+    method: "PATCH",
+    path,
+    may: may.produce,
+    summary: "Change the time or priority of the job that has this caller's id, unless it runs",
+    params: callerPath,
+    body: changeSchema,
+    answer: jobSchema,
+  },
+  changeJob: {
+    method: "PATCH",
+    path: "/v1/jobs/:job",
+    may: may.produce,
+    only: "Only a named job can be changed.",
+    summary: "Change the time or priority of a named job, unless it runs",
+    params: z.object({ job: jobRef }),
+    body: changeSchema,
+    answer: jobSchema,
+  },
+} as const satisfies Record<string, Route>;
