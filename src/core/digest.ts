@@ -11,7 +11,7 @@ import { describeGang } from "./gangs/gang.ts";
 import type { Schedule } from "./schedules/schedule.ts";
 import { sumKey } from "./sums.ts";
 import { describeApp } from "./apps/records.ts";
-import { describeTurns } from "./tenants.ts";
+import { describeTickets } from "./tenants.ts";
 import { hasRetention } from "./jobs/queue.ts";
 import type { Hook } from "./hooks/hook.ts";
 
@@ -281,7 +281,7 @@ function describeRest(state: State): string {
     queue.waiting,
     queue.jobs,
     ...(hasRetention(queue.settings) ? [queue.settings.keepMs, queue.settings.keepFailedMs] : []),
-    ...describeTurns(queue),
+    ...describeTickets(queue),
   ]);
   return JSON.stringify([
     state.journalId,

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import fc from "fast-check";
 import { Cluster } from "./cluster.fixture.ts";
 import {
-  byTurn,
+  byTicket,
   firstOf,
   insertJob,
   jobsIn,
@@ -28,10 +28,10 @@ it("a line keeps its jobs in the order of their tickets and their age, whoever c
       const there = new Set<Job>();
       for (const [from, count] of runs) {
         for (const job of jobs.slice(from, from + count)) {
-          if (there.delete(job)) removeJob(line, job, byTurn);
+          if (there.delete(job)) removeJob(line, job, byTicket);
           else {
             there.add(job);
-            insertJob(line, job, byTurn);
+            insertJob(line, job, byTicket);
           }
         }
         const sorted = numbersOf(

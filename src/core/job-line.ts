@@ -11,7 +11,7 @@ export type Order = (a: Job, b: Job) => boolean;
 export const byAge: Order = (a, b) => a.number < b.number;
 
 /** The order in which jobs start. Without tenants, all tickets are 0. */
-export const byTurn: Order = (a, b) =>
+export const byTicket: Order = (a, b) =>
   a.ticket === b.ticket ? a.number < b.number : a.ticket < b.ticket;
 
 const blockJobsMax = 256;

@@ -1,24 +1,24 @@
 // Maintains the jobs of a class that placement considers: all jobs without a concurrency key, and the first
 // job of each key that has room. Jobs that wait for a full key therefore never block other jobs.
 
-import { byTurn, frontOf, insertJob, removeJob } from "./job-line.ts";
+import { byTicket, frontOf, insertJob, removeJob } from "./job-line.ts";
 import type { Job, KeyLine, State, TaskClass } from "./state.ts";
 
 /** Called when the job gets its first ready task. */
 export function openJob(state: State, own: TaskClass, job: Job): void {
-  if (job.spec.concurrency === null) return insertJob(own.open, job, byTurn);
+  if (job.spec.concurrency === null) return insertJob(own.open, job, byTicket);
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key);
-  insertJob(line, job, byTurn);
+  insertJob(line, job, byTicket);
   show(state, key, line);
 }
 
 /** Called when the job has no ready tasks left. */
 export function closeJob(state: State, own: TaskClass, job: Job): void {
-  if (job.spec.concurrency === null) return removeJob(own.open, job, byTurn);
+  if (job.spec.concurrency === null) return removeJob(own.open, job, byTicket);
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key);
-  removeJob(line, job, byTurn);
+  removeJob(line, job, byTicket);
   show(state, key, line);
   if (line.size > 0) return;
   const lines = state.keyLines.get(key);
@@ -45,7 +45,7 @@ function show(state: State, key: string, line: KeyLine): void {
   const hasRoom = (!use || use.active < use.limit) && !state.keyPauses.has(key);
   const shown = hasRoom && state.keyPaces.get(key)?.waits !== true ? frontOf(line) : undefined;
   if (shown === line.shown) return;
-  if (line.shown) removeJob(line.own.open, line.shown, byTurn);
-  if (shown) insertJob(line.own.open, shown, byTurn);
+  if (line.shown) removeJob(line.own.open, line.shown, byTicket);
+  if (shown) insertJob(line.own.open, shown, byTicket);
   line.shown = shown;
 }

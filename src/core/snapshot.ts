@@ -24,7 +24,7 @@ import { restorePaces, storedPaces } from "./rates/rates.ts";
 import { deriveGang } from "./gangs/life.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { restoreSchedules } from "./schedules/records.ts";
-import { decodeTurns } from "./tenants.ts";
+import { decodeTickets } from "./tenants.ts";
 import { sumAnew, sumKey } from "./sums.ts";
 import { createState, idleWorker } from "./state.ts";
 import type { Election, Job, State, Worker } from "./state.ts";
@@ -130,9 +130,9 @@ export function encodeState(state: State): Plain {
     return [number, Object.fromEntries(kept)];
   });
   const queues = [...state.queues].map(
-    ([name, { held: _held, pace: _pace, asleep: _sleeping, turns, ...kept }]) => [
+    ([name, { held: _held, pace: _pace, asleep: _sleeping, tickets, ...kept }]) => [
       name,
-      turns ? { ...kept, turns } : kept,
+      tickets ? { ...kept, tickets } : kept,
     ],
   );
   const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
@@ -233,7 +233,7 @@ export function decodeState(data: Plain): State {
     held: 0,
     asleep: 0,
     pace: null,
-    turns: decodeTurns(queue["turns"]),
+    tickets: decodeTickets(queue["tickets"]),
     used: new Map(pairs(queue["used"])),
   }));
   fill(state.concurrency, loose["concurrency"]);

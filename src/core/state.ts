@@ -411,7 +411,7 @@ export interface Queue {
   /** Null unless the settings have a rate. */
   pace: Pace | null;
   /** Priority → its tenants. Null unless ready jobs have tickets. */
-  turns: Map<number, Turns> | null;
+  tickets: Map<number, Tickets> | null;
   paused: boolean;
   pausedReason: string;
   /** Amounts assigned now, in thousandths. An attempt in a shared slot counts with its part. */
@@ -426,7 +426,7 @@ export interface Queue {
 }
 
 /** The tenants that have ready jobs in one queue and priority. Jobs without a tenant have the name "". */
-export interface Turns {
+export interface Tickets {
   /** The highest ticket that the starts so far have reached. */
   serving: number;
   readonly tenants: Map<string, Tenant>;

@@ -1,7 +1,7 @@
 // The tenants of one queue and priority take turns (S10). Each ready job has a ticket, and lines are ordered by
 // ticket before age. A ticket stands for the job's first ready task, and its other tasks have the numbers after it.
 //
-// - Turns exist from a tenant's first ready job until no job is ready. Meanwhile, jobs without a tenant count as one.
+// - Tickets exist from a tenant's first ready job until no job is ready. Meanwhile, jobs without a tenant count as one.
 // - A tenant is known only while it has ready jobs. A job that waits in any other way gets its ticket later.
 // - Tickets are part of the state. So they never depend on a class's `open` line, which follows the leader's timers.
 
@@ -10,7 +10,7 @@ import { taskState } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { frontOf, jobsIn } from "./job-line.ts";
 import { pairs, type Loose } from "./plain.ts";
-import type { Job, Queue, State, TaskClass, Tenant, Turns } from "./state.ts";
+import type { Job, Queue, State, TaskClass, Tenant, Tickets } from "./state.ts";
 
 /**
  * Called before a job enters its lines with `ready` tasks. It gets a ticket after its tenant's last. A job that
@@ -19,36 +19,36 @@ import type { Job, Queue, State, TaskClass, Tenant, Turns } from "./state.ts";
 export function takeTicket(state: State, job: Job, ready: number, isBack: boolean): void {
   const { queue: name, priority, tenant } = job.spec;
   const queue = state.queues.get(name);
-  if (!queue || (queue.turns === null && tenant === undefined)) return;
-  const known = queue.turns?.get(priority);
+  if (!queue || (queue.tickets === null && tenant === undefined)) return;
+  const known = queue.tickets?.get(priority);
   if (!known && tenant === undefined) return;
-  const turns = known ?? beginTurns(state, queue, priority);
-  const served = beingServed(state, queue, turns, job);
-  const own = join(turns, job);
+  const tickets = known ?? beginTickets(state, queue, priority);
+  const served = beingServed(state, queue, tickets, job);
+  const own = join(tickets, job);
   job.ticket = Math.max(1, isBack ? served : Math.max(own.last, served) + 1);
   own.last = Math.max(own.last, job.ticket + ready - 1);
   state.touched.jobs.add(job.number);
 }
 
 /** The jobs that are ready get their tickets by age, so every line stays sorted. */
-function beginTurns(state: State, queue: Queue, priority: number): Turns {
-  const turns: Turns = { serving: 0, tenants: new Map() };
-  (queue.turns ??= new Map()).set(priority, turns);
+function beginTickets(state: State, queue: Queue, priority: number): Tickets {
+  const tickets: Tickets = { serving: 0, tenants: new Map() };
+  (queue.tickets ??= new Map()).set(priority, tickets);
   const jobs = classesAt(state, queue, priority).flatMap((own) => [...jobsIn(own)]);
   for (const job of jobs.sort((a, b) => a.number - b.number)) {
-    const own = join(turns, job);
+    const own = join(tickets, job);
     job.ticket = own.last + 1;
     own.last += job.tasks.counts[taskState.ready] ?? 0;
     state.touched.jobs.add(job.number);
   }
-  return turns;
+  return tickets;
 }
 
 function classesAt(state: State, queue: Queue, priority: number): TaskClass[] {
   return [...(state.classesOf.get(queue) ?? [])].filter((own) => own.priority === priority);
 }
 
-function join({ tenants }: Turns, { spec: { tenant = "" } }: Job): Tenant {
+function join({ tenants }: Tickets, { spec: { tenant = "" } }: Job): Tenant {
   let own = tenants.get(tenant);
   if (!own) tenants.set(tenant, (own = { last: 0, jobs: 0 }));
   own.jobs++;
@@ -59,7 +59,7 @@ function join({ tenants }: Turns, { spec: { tenant = "" } }: Job): Tenant {
  * The ticket from which a newcomer counts. `serving` follows the fastest line, and may be far ahead of the jobs
  * that wait for the same key or the same workers as this one. It must not end up behind all of those.
  */
-function beingServed(state: State, queue: Queue, { serving }: Turns, job: Job): number {
+function beingServed(state: State, queue: Queue, { serving }: Tickets, job: Job): number {
   const { concurrency, priority } = job.spec;
   let least = Infinity;
   for (const line of (concurrency && state.keyLines.get(concurrency.key)?.values()) ?? []) {
@@ -84,45 +84,48 @@ function oldestTicket(own: TaskClass | undefined): number {
 
 /** Called when more tasks of a job with a ticket become ready. */
 export function extendTicket(state: State, job: Job, added: number): void {
-  tenantOf(turnsOf(state, job), job).last += added;
+  tenantOf(ticketsOf(state, job), job).last += added;
 }
 
 /** Called when `count` tasks of a job with a ticket are assigned. One late ticket does not skip all before it. */
 export function noteServed(state: State, job: Job, count: number): void {
-  const turns = turnsOf(state, job);
-  turns.serving = Math.max(turns.serving, Math.min(turns.serving + 1, job.ticket) + count - 1);
+  const tickets = ticketsOf(state, job);
+  tickets.serving = Math.max(
+    tickets.serving,
+    Math.min(tickets.serving + 1, job.ticket) + count - 1,
+  );
 }
 
 /** Called after a job with a ticket has left its lines. */
 export function dropTicket(state: State, job: Job): void {
-  const turns = turnsOf(state, job);
+  const tickets = ticketsOf(state, job);
   job.ticket = 0;
-  if (--tenantOf(turns, job).jobs > 0) return;
-  turns.tenants.delete(job.spec.tenant ?? "");
-  if (turns.tenants.size > 0) return;
+  if (--tenantOf(tickets, job).jobs > 0) return;
+  tickets.tenants.delete(job.spec.tenant ?? "");
+  if (tickets.tenants.size > 0) return;
   const queue = present(state.queues.get(job.spec.queue), "queue");
-  queue.turns?.delete(job.spec.priority);
-  if (queue.turns?.size === 0) queue.turns = null;
+  queue.tickets?.delete(job.spec.priority);
+  if (queue.tickets?.size === 0) queue.tickets = null;
 }
 
-function turnsOf({ queues }: State, { spec }: Job): Turns {
-  return present(queues.get(spec.queue)?.turns?.get(spec.priority), "turns of a ticket");
+function ticketsOf({ queues }: State, { spec }: Job): Tickets {
+  return present(queues.get(spec.queue)?.tickets?.get(spec.priority), "tickets of a queue");
 }
 
-function tenantOf({ tenants }: Turns, { spec }: Job): Tenant {
+function tenantOf({ tenants }: Tickets, { spec }: Job): Tenant {
   return present(tenants.get(spec.tenant ?? ""), "tenant of a ticket");
 }
 
 /** For the digest. A tenant's last ticket is left out, because it shows in the ticket of its next job. */
-export function describeTurns({ turns }: Queue): number[][] {
-  if (turns === null) return [];
-  const all = [...turns].map(([priority, one]) => [priority, one.serving, one.tenants.size]);
+export function describeTickets({ tickets }: Queue): number[][] {
+  if (tickets === null) return [];
+  const all = [...tickets].map(([priority, one]) => [priority, one.serving, one.tenants.size]);
   return all.toSorted(([a = 0], [b = 0]) => a - b);
 }
 
-export function decodeTurns(stored: unknown): Queue["turns"] {
+export function decodeTickets(stored: unknown): Queue["tickets"] {
   if (stored === undefined) return null;
-  const all = new Map<number, Turns>();
+  const all = new Map<number, Tickets>();
   for (const [priority, { serving, tenants }] of pairs<number, Loose>(stored)) {
     const copies = pairs<string, Tenant>(tenants).map(([name, own]) => [name, { ...own }] as const);
     all.set(priority, { serving: Number(serving), tenants: new Map(copies) });

@@ -19,6 +19,7 @@ import {
   bytesPerChild,
   bytesPerCopies,
   bytesPerLack,
+  bytesPerLaterRetries,
   bytesPerSuspect,
   bytesPerPayload,
   bytesPerUse,
@@ -247,8 +248,8 @@ function checkClasses(state: State, counted: Counted): void {
 function openOf(state: State, jobs: readonly number[]): number[] {
   const seen = new Set<string>();
   const ticketOf = (number: number) => state.jobs.get(number)?.ticket ?? 0;
-  const byTurn = jobs.toSorted((a, b) => ticketOf(a) - ticketOf(b) || a - b);
-  return byTurn.filter((number) => {
+  const byTicket = jobs.toSorted((a, b) => ticketOf(a) - ticketOf(b) || a - b);
+  return byTicket.filter((number) => {
     const key = state.jobs.get(number)?.spec.concurrency?.key;
     if (key === undefined) return true;
     if (seen.has(key)) return false;
@@ -329,6 +330,7 @@ function checkData(state: State, counted: Counted): void {
   for (const { data, suspects } of state.jobs.values())
     counted.bytes +=
       (data?.lacks.size ?? 0) * bytesPerLack + (suspects?.size ?? 0) * bytesPerSuspect;
+  counted.bytes += (job.laterRetries?.size ?? 0) * bytesPerLaterRetries;
 }
 
 function checkFinished(state: State): void {

@@ -7,7 +7,7 @@ import { stateOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { couldEverRun, isPassedBy } from "../placement/filters.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
-import { byTurn, frontOf, jobsIn } from "../job-line.ts";
+import { byTicket, frontOf, jobsIn } from "../job-line.ts";
 
 /** Ready tasks of one job that go first. */
 export interface Before {
@@ -39,7 +39,7 @@ export function inLine(state: State, job: Job, task: number, takers: readonly Wo
     for (const other of jobsIn(own)) {
       if (other === job || isPassedBy(state, other, job)) continue;
       const ready = other.tasks.counts[taskState.ready] ?? 0;
-      const tasks = lead > 0 ? ready : Math.min(ready, turnsBefore(other, job, older));
+      const tasks = lead > 0 ? ready : Math.min(ready, ticketsBefore(other, job, older));
       if (tasks > 0) before.push({ job: other, tasks });
     }
   }
@@ -49,7 +49,7 @@ export function inLine(state: State, job: Job, task: number, takers: readonly Wo
 }
 
 /** The most tasks of `other` that go before the task which has `place` ready ones of its own job before it. */
-function turnsBefore(other: Job, job: Job, place: number): number {
+function ticketsBefore(other: Job, job: Job, place: number): number {
   const isOlder = other.number < job.number;
   if (job.ticket === 0) return isOlder ? Infinity : 0;
   return job.ticket + place - other.ticket + Number(isOlder);
@@ -59,7 +59,7 @@ function turnsBefore(other: Job, job: Job, place: number): number {
 export function orderText(state: State, own: TaskClass, job: Job): string {
   let before = 0;
   for (const other of jobsIn(own)) {
-    if (byTurn(other, job) && !isPassedBy(state, other, job)) before++;
+    if (byTicket(other, job) && !isPassedBy(state, other, job)) before++;
   }
   const queue = `queue "${job.spec.queue}"`;
   if (before === 0) return `It is next in ${queue}.`;

@@ -100,7 +100,7 @@ export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]):
     by: entry.by,
     settings: entry.settings,
     pace: null,
-    turns: null,
+    tickets: null,
     paused: entry.paused,
     pausedReason: entry.pausedReason,
     used: new Map(),

@@ -3,7 +3,7 @@
 
 import { servicesQueue } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
-import { byTurn, frontOf } from "../job-line.ts";
+import { byTicket, frontOf } from "../job-line.ts";
 import { amountEach } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { queueRoom, runningOf } from "./filters.ts";
@@ -57,7 +57,7 @@ export function standAgain(
   isDone: boolean,
 ): void {
   // Another class may have the next tenant's job.
-  const yields = !isDone && line.queue.turns !== null && line.others !== null;
+  const yields = !isDone && line.queue.tickets !== null && line.others !== null;
   if (yields) line.others?.push(line.first);
   const first = isDone || yields ? line.others?.pop() : line.first;
   if (!first) return;
@@ -73,7 +73,7 @@ function isMoreUrgent(a: TaskClass, b: TaskClass): boolean {
   if (a.depth !== b.depth) return a.depth > b.depth;
   const headA = headOf(a);
   const headB = headOf(b);
-  return headA && headB ? byTurn(headA, headB) : byText(a.key, b.key) < 0;
+  return headA && headB ? byTicket(headA, headB) : byText(a.key, b.key) < 0;
 }
 
 /** With tenants, a job that waits for its key must not win the turn for the other jobs of its class. */

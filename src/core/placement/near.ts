@@ -24,7 +24,7 @@ import { chooseWorker, emptiness, hasRoom, preferredCount, roomAhead, shapeOf } 
 import type { Choice, Room } from "./choose.ts";
 import { isEligible, isKept } from "./filters.ts";
 import type { LocalBytes, Nearness } from "./nearness.ts";
-import { byTurn, jobsIn } from "../job-line.ts";
+import { byTicket, jobsIn } from "../job-line.ts";
 
 interface Task {
   readonly job: Job;
@@ -167,7 +167,7 @@ function* firstJobs(state: State, { job, own }: Head): Generator<Job> {
   yield job;
   for (const other of jobsIn(own.open, limits.headTasksMax)) {
     const behind = job.ticket > 0 ? other.ticket - job.ticket : other.number - job.number;
-    if (!byTurn(job, other) || behind >= passedMax) continue;
+    if (!byTicket(job, other) || behind >= passedMax) continue;
     if (other.data !== null && other.stopping === null && mayGoAhead(state, other)) yield other;
   }
 }
