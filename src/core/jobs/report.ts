@@ -211,7 +211,9 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
     const { task, attempt, code } = said;
     const item =
       code === endReasons.retryLater.code && isCurrent(job, task, attempt, worker.number)
-        ? heedRetryAfter(turn, job, said, (retries) => backoff(job, task, attempt, retries))
+        ? heedRetryAfter(turn, job, said, (retries) =>
+            backoff(job, task, attempt, retries, policyOf(turn.state, job.spec).retry),
+          )
         : said;
     const verdict = judge(turn, job, worker, item);
     if (verdict === "nothing") continue;
