@@ -1720,12 +1720,6 @@ export const limits = {
    */
   appLoadMs: 120_000,
   /**
-   * How long an app's attempts may go on after its files have changed. A stop signal gives them as long.
-   * @reached They are killed, and run again with the new code, uncharged.
-   * @user
-   */
-  appDrainMs: 10_000,
-  /**
    * The apps that the state keeps.
    * @reached The one that has had no worker for longest is forgotten. If all have workers, the new worker exits.
    */

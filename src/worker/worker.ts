@@ -318,6 +318,7 @@ class WorkerProcess implements Life {
       log: this.#o.log,
       executor: this.#replicas,
       watch: this.#o.app?.watch ?? false,
+      drainMs: this.#o.app?.graceMs ?? 10_000,
       onAiling: () => this.#sayAiling(),
       onVersion: () => this.#sessions.renew(this.agent.leader, "its app has a new version"),
     });

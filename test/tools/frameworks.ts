@@ -11,7 +11,10 @@ export const registryEnv = {
 };
 
 /** Copies an app into the terminal's project and installs it there. Without a registry it returns false. */
-export async function installApp(terminal: Terminal, app: "servers" | "next"): Promise<boolean> {
+export async function installApp(
+  terminal: Terminal,
+  app: "servers" | "next" | "apps",
+): Promise<boolean> {
   const source = fileURLToPath(new URL(`../frameworks/${app}`, import.meta.url));
   await cp(source, terminal.project, { recursive: true });
   const flags = "--prefer-offline --ignore-scripts --no-audit --no-fund --fetch-retries 1";

@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import type { WorkerApp } from "../../worker/apps/app-options.ts";
 import { collected } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
+import { graceMsOf } from "./grace-flag.ts";
 
 export interface AppFlags {
   readonly app?: string | undefined;
@@ -13,6 +14,7 @@ export interface AppFlags {
   readonly import?: readonly string[] | undefined;
   readonly envFile?: readonly string[] | undefined;
   readonly watch?: boolean | undefined;
+  readonly grace?: string | undefined;
 }
 
 export function appOptions(command: Command): Command {
@@ -27,7 +29,8 @@ export function appOptions(command: Command): Command {
 /** @throws SkeinError `usage` */
 export function appOf(flags: AppFlags): WorkerApp | undefined {
   const { app: file, appDir: dir, appVersion: version, envFile: envFiles, watch } = flags;
-  if (file !== undefined) return { file, dir, version, imports: flags.import, envFiles, watch };
+  const more = { imports: flags.import, envFiles, watch, graceMs: graceMsOf(flags) };
+  if (file !== undefined) return { file, dir, version, ...more };
   const [flag] = [...companions(flags), ...(watch ? ["--watch"] : [])];
   if (flag === undefined) return undefined;
   throw usageError(`${flag} works only with an app.`, "Add --app FILE.");

@@ -69,7 +69,10 @@ export function workerOptions(command: Command): Command {
           "pass this environment variable to commands; may be repeated",
           collected,
         )
-        .option("--grace <time>", "how long tasks may go on after SIGTERM (default: 10s)")
+        .option(
+          "--grace <time>",
+          "how long tasks may go on after SIGTERM or a reload (default: 10s)",
+        )
         .option("--pool <name>", "name for a group of similar workers", "default"),
     ),
   );

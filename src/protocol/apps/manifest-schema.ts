@@ -8,7 +8,7 @@ import { limits } from "../limits.ts";
 /** It may be the name of a package, such as @acme/shop. */
 const label = z.string().regex(/^[!-~]{1,214}$/, "1 to 214 ASCII characters, without spaces");
 
-const manifestTaskSchema = jobSpecSchema
+export const manifestTaskSchema = jobSpecSchema
   .pick({
     queue: true,
     priority: true,

@@ -225,6 +225,7 @@ export class FakeResults implements ResultKeeper {
 }
 
 export interface WorldOptions {
+  readonly app?: AgentPorts["app"];
   readonly amounts?: Amounts;
   readonly slotsMax?: number;
   readonly predecessor?: readonly WorkerReport[];
@@ -267,6 +268,7 @@ export class World {
     const ports: AgentPorts = {
       clock: this.clock,
       executor,
+      app: options.app,
       spool: this.spool,
       results: this.results,
       resolveInput: options.resolveInput ?? (() => () => {}),

@@ -3,7 +3,6 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import { SkeinError } from "../../protocol/errors.ts";
-import { namePattern } from "../../protocol/ids.ts";
 
 /** The application whose tasks a worker offers by name. */
 export interface WorkerApp {
@@ -19,6 +18,8 @@ export interface WorkerApp {
   readonly envFiles?: readonly string[] | undefined;
   /** Reloads as soon as a file changes. Otherwise the worker notices a change when it starts a slot. */
   readonly watch?: boolean | undefined;
+  /** How long attempts may go on after a change, before they restart with the new code. The default is 10,000. */
+  readonly graceMs?: number | undefined;
 }
 
 /** The same with absolute paths and defaults. */
@@ -29,14 +30,14 @@ export interface AppPlace {
   readonly envFiles: readonly string[];
 }
 
-/** A version gets a suffix when its files change, and must then still be a name. */
-const versionCharsMax = 100;
+/** A version gets a suffix when its files change, and masters must then still take it. */
+const versionPattern = /^[!-~]{1,128}$/;
 
 /** @throws SkeinError `usage` */
 export function checkApp({ version, dir }: WorkerApp): void {
-  if (version !== undefined && !(namePattern.test(version) && version.length <= versionCharsMax)) {
+  if (version !== undefined && !versionPattern.test(version)) {
     throw new SkeinError("usage", `${JSON.stringify(version)} cannot be the version of an app.`, {
-      hint: `Use letters, digits and _ . : @ # -, at most ${versionCharsMax}.`,
+      hint: "Use 1 to 128 ASCII characters without spaces, such as the hash of a commit.",
     });
   }
   if (dir === undefined || statSync(dir, { throwIfNoEntry: false })?.isDirectory()) return;

@@ -22,6 +22,8 @@ export interface AppSlotsOptions {
   readonly loader: Pick<AppLoader, "load">;
   readonly first: LoadedApp;
   readonly watch: boolean;
+  /** How long running attempts may delay a new version. */
+  readonly drainMs: number;
   /** Called when `ailing` has changed. */
   readonly onAiling: () => void;
   /** Called when `manifest` has changed, and before the worker takes work again. */
@@ -151,7 +153,7 @@ export class AppSlots implements Executor, AppOffer {
     const isEmpty = () => this.#slots.size === 0;
     for (const slot of this.#slots) slot.stop(false);
     // A parent may wait for a child that only this worker can run.
-    await this.#until(isEmpty, limits.appDrainMs);
+    await this.#until(isEmpty, this.#o.drainMs);
     for (const slot of this.#slots) slot.stop(true);
     await this.#until(isEmpty, Infinity);
   }

@@ -2,9 +2,9 @@
 
 import { readFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
+import { manifestTaskSchema } from "../../protocol/apps/manifest-schema.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
-import { jobSpecSchema } from "../../protocol/job-spec.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest, ManifestTask } from "../../protocol/model.ts";
 import { withOlderNames } from "../../protocol/policy/older-names.ts";
@@ -15,20 +15,6 @@ import { count, sizeText } from "../../protocol/text.ts";
 import { type AppExports, type ExportedTask, functionText } from "../slots/shared/app-launch.ts";
 import { appFailed } from "./app-options.ts";
 import { nearest } from "./own-files.ts";
-
-const policySchema = jobSpecSchema.pick({
-  queue: true,
-  priority: true,
-  needs: true,
-  timeouts: true,
-  retry: true,
-  onFailure: true,
-  concurrency: true,
-  fenced: true,
-  scratch: true,
-  gang: true,
-  perSlot: true,
-});
 
 /** @throws SkeinError `app_failed` */
 export function manifestOf(file: string, exports: AppExports): Omit<Manifest, "version"> {
@@ -89,7 +75,10 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   // The next lines check the names and the values.
   const policy = withOlderNames((task.policy ?? {}) as TaskPolicy);
   checkNames("", policy, policyNames);
-  const parsed = policySchema.safeParse(policySpec(policy));
+  const parsed = manifestTaskSchema.safeParse({
+    ...policySpec(policy),
+    name: checkName(task.name),
+  });
   if (!parsed.success) {
     const issues = parsed.error.issues.map(({ path, message }) => `${path.join(".")}: ${message}`);
     throw invalid(`${issues.join("; ")}.`, "Correct the named setting.");
@@ -99,7 +88,7 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   const takesDefault = policy.perSlot === undefined && canShare(shared);
   const perSlot = takesDefault ? appPerSlot : own;
   const needs = perSlot === undefined ? fields.needs : sharedNeeds(shared);
-  return { name: checkName(task.name), ...fields, needs, ...defined({ scratch, gang, perSlot }) };
+  return { ...fields, needs, ...defined({ scratch, gang, perSlot }) };
 }
 
 function canShare(task: Parameters<typeof sharedNeeds>[0]): boolean {

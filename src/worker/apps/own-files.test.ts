@@ -1,0 +1,81 @@
+import { rmSync } from "node:fs";
+import { expect, test } from "vitest";
+import { placeOf } from "./app-options.ts";
+import { listOwnFiles } from "./own-files.ts";
+import { Project } from "./project.fixture.ts";
+
+function shop(): Project {
+  const project = new Project({
+    "pnpm-lock.yaml": "1",
+    "app/package.json": '{"name": "shop"}',
+    "app/tsconfig.json": '{"compilerOptions": {"paths": {"@/*": ["./lib/*"]}}}',
+    "app/jobs.ts": `import "@/alias.ts"; import "money"; import "left"; import "absent"; import "node:fs";
+      import "./page.html"; export const later = () => import("./later.ts");`,
+    "app/lib/alias.ts": "",
+    "app/later.ts": "",
+    "app/page.html": "",
+    "app/trace.mjs": "",
+    "app/unused.ts": "",
+    "app/.env": "",
+    "app/node_modules/left/index.js": "",
+    "money/index.js": "",
+  });
+  project.link("app/node_modules/money", "../../money");
+  return project;
+}
+
+function list(project: Project, file = "app/jobs.ts") {
+  const more = { imports: ["./trace.mjs"], envFiles: [project.path("app/.env")] };
+  return listOwnFiles(placeOf({ file: project.path(file), dir: project.path("app"), ...more }));
+}
+
+test("two copies of a project in different places have one digest", async () => {
+  const [one, other] = [await list(shop()), await list(shop())];
+  expect(one.problem).toBeUndefined();
+  expect(one.digest).toBe(other.digest);
+});
+
+test.each([
+  ["app/jobs.ts", true, true],
+  ["app/lib/alias.ts", true, true],
+  ["app/later.ts", true, true],
+  ["app/page.html", true, true],
+  ["app/trace.mjs", true, true],
+  ["money/index.js", true, true],
+  ["pnpm-lock.yaml", true, true],
+  ["app/.env", true, false],
+  ["app/unused.ts", false, false],
+  ["app/node_modules/left/index.js", false, false],
+])("a change of %s: noticed %s, a new version %s", async (name, isNoticed, isNew) => {
+  const project = shop();
+  const before = await list(project);
+  project.write(name, "// changed");
+  expect(before.areSame()).toBe(!isNoticed);
+  expect((await list(project)).digest !== before.digest).toBe(isNew);
+});
+
+test("a file that is written again with the same content is no change, and a removed one is", async () => {
+  const project = shop();
+  const files = await list(project);
+  project.write("pnpm-lock.yaml", "1");
+  expect([files.areSame(), files.writes]).toEqual([true, 1]);
+  rmSync(project.path("app/later.ts"));
+  expect(files.areSame()).toBe(false);
+});
+
+test("a link that is moved to another release is a change", async () => {
+  const project = shop();
+  project.link("current", "app");
+  const files = await list(project, "current/jobs.ts");
+  project.link("current", shop().path("app"));
+  expect(files.areSame()).toBe(false);
+});
+
+test("a file with a syntax error is listed, and the problem names its line", async () => {
+  const project = shop();
+  project.write("app/later.ts", "\nconst = 1");
+  const files = await list(project);
+  expect(files.problem).toMatch(/^later\.ts:2:/);
+  project.write("app/later.ts", "");
+  expect(files.areSame()).toBe(false);
+});

@@ -1,0 +1,102 @@
+// A worker that loads an app, typed as a user does: a fix reaches a queued job, and a saved file becomes new code.
+
+import { mkdir, symlink } from "node:fs/promises";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { afterAll, expect, test } from "vitest";
+import { connect } from "../../src/sdk/index.ts";
+import { Terminal } from "../tools/terminal.ts";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const terminal = await Terminal.open();
+afterAll(() => terminal[Symbol.asyncDispose]());
+await mkdir(join(terminal.project, "node_modules"));
+await symlink(root, join(terminal.project, "node_modules/skein"));
+await terminal.write("package.json", '{"name": "@acme/shop", "type": "module"}');
+await terminal.write(".env", "GREETING=hello");
+await terminal.write("first.js", "globalThis.first = true;");
+await terminal.write("price.js", "export const price = 1;");
+await terminal.write(
+  "jobs.js",
+  `import { connect, defineApp, defineTask } from "skein";
+  import { price } from "./price.js";
+  const wrapped = new WeakMap();
+  export const quote = defineTask({ name: "quote", run: () => price });
+  const about = (_, ctx) => [process.cwd(), process.env.GREETING, globalThis.first, wrapped.get(ctx)];
+  export const shared = defineTask({ name: "shared", run: about });
+  export const alone = defineTask({ name: "alone", perSlot: 1, run: about });
+  const hidden = defineTask({ name: "hidden", run: () => 0 });
+  export const parent = defineTask({
+    name: "parent",
+    run: async (_, ctx) => [
+      await (await connect()).run(quote, null),
+      await ctx.skein.run(hidden, null).catch((error) => error.message),
+    ],
+  });
+  const wrap = (ctx, next) => (wrapped.set(ctx, ctx.name), next());
+  export default defineApp({ perSlot: 10, wrap });`,
+);
+const up = await terminal.up("--app jobs.js --app-version v1 --env-file .env --import ./first.js");
+const skein = await connect({ url: up.url, dataDir: join(terminal.project, ".skein") });
+afterAll(() => skein.close());
+
+async function enqueue(task: string) {
+  return skein.job((await skein.enqueue(task, null)).jobId);
+}
+
+async function resultOf(task: string): Promise<unknown> {
+  return (await (await enqueue(task)).results())[0];
+}
+
+async function worker() {
+  return (await skein.client.workers()).items[0];
+}
+
+test("tasks run in the worker's directory, with their variables, imports and wrapper, in both kinds of slot", async () => {
+  expect(up.text.stderr).toContain("app acme-shop v1");
+  expect(await Promise.all([resultOf("shared"), resultOf("alone")])).toEqual([
+    [terminal.project, "hello", true, "shared"],
+    [terminal.project, "hello", true, "alone"],
+  ]);
+});
+
+test("an exported child runs by name, and another one is refused with the reason", async () => {
+  const refusal = "The app acme-shop does not export this task hidden.";
+  expect(await resultOf("parent")).toEqual([1, refusal]);
+  const { items } = await skein.client.jobs({ filter: "task:quote" });
+  expect(items).toMatchObject([{ app: "acme-shop", state: "succeeded" }]);
+});
+
+test("a job waits while the module is broken, and the fix reaches it under a new version", async () => {
+  const { pid } = (await worker()) ?? {};
+  await terminal.write("price.js", "export const price = ;");
+  await up.prints(/cannot be loaded.*price\.js:1:/s);
+  const job = await enqueue("quote");
+  const why = async () => (await terminal.ok(`skein why ${job.id}`)).stdout;
+  await expect.poll(why).toMatch(/cannot\s+load\s+the\s+app/);
+  await terminal.write("price.js", "export const price = 2;");
+  expect(await job.results()).toEqual([2]);
+  const version = expect.stringMatching(/^v1-[0-9a-f]{12}$/);
+  expect(await worker()).toMatchObject({ pid, app: { version } });
+});
+
+test.each([
+  ["absent.js", undefined, 1, /There is no file .*absent\.js/],
+  ["throws.js", 'throw new Error("no database")', 1, /Error: no database/],
+  ["exits.js", 'console.error("set DB_URL"); process.exit(3)', 1, /code 3.*set DB_URL/s],
+  ["typed.ts", "export const n: number = 1", 1, /Install tsx|exports no task/],
+  [
+    "other.cjs",
+    `const { defineApp, defineTask } = require("skein");
+    exports.quote = defineTask({ name: "quote", run: () => 0 });
+    exports.default = defineApp({ name: "other" });`,
+    5,
+    /conflict.*quote/,
+  ],
+])("a worker that cannot offer %s exits and says why", async (file, text, code, reason) => {
+  if (text !== undefined) await terminal.write(file, text);
+  const line = `skein worker --id second --port 0 --master ${up.url} --app ${file}`;
+  const { stderr, ...ended } = await terminal.type(line);
+  expect(stderr).toMatch(reason);
+  expect(ended.code).toBe(code);
+});
