@@ -43,6 +43,7 @@ const files = {
     "src/master/storage/{archive/archive,archive/sqlite/sqlite-archive,backup/quiet-days,disk/data-dir}.test.ts",
     "src/master/{two-masters,worker-clones,wrong-clock,masters/keying}.test.ts",
     "src/payloads/payload-store.test.ts",
+    "src/producer/size.test.ts",
     "src/protocol/command-line.test.ts",
     "src/sdk/{laptop,bundling/*}.test.ts",
     "src/testing/*.test.ts",

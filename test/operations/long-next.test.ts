@@ -1,7 +1,9 @@
 // A Next.js app is built and served as docs/services.md says. Its folder has hundreds of megabytes.
 
+import { cp } from "node:fs/promises";
+import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { installApp } from "../tools/frameworks.ts";
+import { installApp, linkSkein } from "../tools/frameworks.ts";
 import { Terminal } from "../tools/terminal.ts";
 
 const terminal = await Terminal.open();
@@ -9,10 +11,19 @@ afterAll(() => terminal[Symbol.asyncDispose]());
 const installed = await installApp(terminal, "next");
 
 test.skipIf(!installed)(
-  "a Next.js app serves pages, scripts and routes (needs the npm registry)",
+  "a Next.js app serves pages, scripts and routes, and enqueues jobs (needs the npm registry)",
   async () => {
+    const root = join(import.meta.dirname, "..", "..");
+    // Next.js follows no link that leaves its project.
+    for (const part of ["package.json", "dist/producer", "dist/client", "dist/protocol"]) {
+      const to = join(terminal.project, "node_modules", "skein", part);
+      await cp(join(root, part), to, { recursive: true });
+    }
     await terminal.ok("npm run build", { NEXT_TELEMETRY_DISABLED: "1" });
-    await terminal.up();
+    const app = join(terminal.home, "app");
+    await cp(join(root, "test", "frameworks", "producers"), app, { recursive: true });
+    await linkSkein(app);
+    await terminal.up(`--app ${join(app, "jobs.js")}`);
     const line = "skein serve --name shop --route / --dir . -- npm start";
     const url = await terminal.serve(line);
 
@@ -24,6 +35,17 @@ test.skipIf(!installed)(
     expect(await asset.text()).toContain("function");
     const answer = await fetch(`${url}api/hello`, { method: "POST", body: "[1]" });
     expect(await answer.json()).toEqual({ got: [1], host: new URL(url).host });
+
+    // The replica has a pass. A server elsewhere has a producer's token.
+    const made = await terminal.ok("skein token create web --role producer --json");
+    const { url: SKEIN_URL, token: SKEIN_TOKEN } = JSON.parse(made.stdout);
+    const env = { SKEIN_URL, SKEIN_TOKEN, NEXT_TELEMETRY_DISABLED: "1" };
+    const next = terminal.start("node_modules/.bin/next start -H 127.0.0.1 -p 0", env);
+    const [own] = await next.prints(/http:\/\/127\.0\.0\.1:\d+(?=[^]*Ready)/);
+    for (const base of [url, own]) {
+      const order = await fetch(new URL("/api/order", base), { method: "POST", body: "12" });
+      expect(await order.text()).toBe("144");
+    }
 
     expect((await terminal.ok(line)).stderr).toContain("Nothing differs");
   },

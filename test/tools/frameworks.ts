@@ -1,6 +1,7 @@
 /** Installs the apps in test/frameworks. They are packages of their own, so that `npm ci` here stays small. */
 import { spawnSync } from "node:child_process";
-import { cp } from "node:fs/promises";
+import { cp, mkdir, symlink } from "node:fs/promises";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Terminal } from "./terminal.ts";
 
@@ -13,13 +14,19 @@ export const registryEnv = {
 /** Copies an app into the terminal's project and installs it there. Without a registry it returns false. */
 export async function installApp(
   terminal: Terminal,
-  app: "servers" | "next" | "apps",
+  app: "servers" | "next" | "producers" | "apps",
 ): Promise<boolean> {
   const source = fileURLToPath(new URL(`../frameworks/${app}`, import.meta.url));
   await cp(source, terminal.project, { recursive: true });
   const flags = "--prefer-offline --ignore-scripts --no-audit --no-fund --fetch-retries 1";
   const { code, stderr } = await terminal.type(`npm ci ${flags}`, registryEnv);
   return code === 0 || unlessCi(`the app ${app} cannot be installed: ${stderr}`);
+}
+
+/** Lets the programs in a folder import this build of Skein. */
+export async function linkSkein(folder: string): Promise<void> {
+  await mkdir(join(folder, "node_modules"), { recursive: true });
+  await symlink(join(import.meta.dirname, "..", ".."), join(folder, "node_modules", "skein"));
 }
 
 export function hasUvicorn(): boolean {

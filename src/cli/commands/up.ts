@@ -17,7 +17,8 @@ import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration, plural } from "../../protocol/text.ts";
 import { spaceOptions, spaceWords, type SpaceFlags } from "../daemon/space-flags.ts";
-import { drainMs, LaptopCluster } from "../daemon/laptop-cluster.ts";
+import { graceMsOf } from "../daemon/grace-flag.ts";
+import { LaptopCluster } from "../daemon/laptop-cluster.ts";
 import {
   checkSharedFlags,
   listenOptions,
@@ -40,6 +41,7 @@ import { homePath } from "../text/render.ts";
 
 interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, SpaceFlags, AppFlags {
   readonly logLevel: string;
+  readonly grace?: string | undefined;
   readonly allowHost?: readonly string[];
   readonly data?: string;
   readonly port: number;
@@ -88,6 +90,7 @@ export function defineUp(up: Command, cli: Cli): void {
       wholeNumber(0, 64),
       1,
     )
+    .option("--grace <time>", "how long tasks may go on after Ctrl-C (default: 10s)")
     .option("--allow-host <name>", "a Host header to accept; may be repeated", collected)
     .option("--no-restart", "do not restart processes that die; print how to instead")
     // For a parent process that may die before it can clean up.
@@ -115,7 +118,14 @@ function wordsForMasters(options: UpOptions): string[] {
 function wordsForWorkers(options: UpOptions): string[] {
   // A cluster that is confined to one network must not serve its data on the others.
   const listen = typeof options.listen === "string" ? ["--listen", options.listen] : [];
-  return [...sandboxWords(options), ...limitWords(options), ...appWords(options), ...listen];
+  const grace = options.grace === undefined ? [] : ["--grace", `${graceMsOf(options)}ms`];
+  return [
+    ...grace,
+    ...sandboxWords(options),
+    ...limitWords(options),
+    ...appWords(options),
+    ...listen,
+  ];
 }
 
 class Up {
@@ -381,7 +391,7 @@ class Up {
       .flat()
       .join(" and ");
     const { symbols } = this.#cli.err;
-    const wait = `waiting up to ${drainMs / 1_000} s, press Ctrl-C again to force`;
+    const wait = `waiting up to ${this.#cluster.graceMs / 1_000} s, press Ctrl-C again to force`;
     this.#note(running !== "" ? `\n${running} running: ${wait}` : `\nStopping ${symbols.ellipsis}`);
     await this.#cluster.end();
   }

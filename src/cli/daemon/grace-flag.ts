@@ -12,3 +12,9 @@ export function graceMsOf({ grace = "10s" }: { readonly grace?: string | undefin
   if (ms <= dayMs) return Math.max(1, ms);
   throw usageError("--grace can be a day at most.", "For longer tasks, use `skein worker drain`.");
 }
+
+/** For whoever starts a worker with these words, and must not kill it sooner. */
+export function graceMsAmong(words: readonly string[] = []): number {
+  const at = words.lastIndexOf("--grace");
+  return graceMsOf({ grace: at === -1 ? undefined : words[at + 1] });
+}

@@ -8,6 +8,7 @@ import { usable } from "../../lib/capacity.ts";
 import { startChild, type Child, type Ready } from "./children.ts";
 import type { Io } from "../process/io.ts";
 import { httpTransport } from "../connection/http-transport.ts";
+import { graceMsAmong } from "./grace-flag.ts";
 import { firstService, Gateway } from "./laptop-gateway.ts";
 import { hasPort, listenWords, type ListenFlags } from "./listen-flags.ts";
 import type { Service } from "./supervisor.ts";
@@ -39,8 +40,6 @@ export interface MasterService extends Service {
   readonly address: string | undefined;
 }
 
-/** How long running tasks may take to finish at shutdown. */
-export const drainMs = 10_000;
 /** Extra time for workers to get their reports recorded. */
 const reportMs = 8_000;
 const masterStopMs = 5_000;
@@ -192,9 +191,14 @@ export class LaptopCluster {
     for (const child of this.children) child.announceEnd();
   }
 
+  /** How long running tasks may take to finish at shutdown. */
+  get graceMs(): number {
+    return graceMsAmong(this.#options.workerWords);
+  }
+
   /** Drains the workers, then stops the masters. The leader stops last, to avoid an election. */
   async end(): Promise<void> {
-    await endAll(this.workers, drainMs + reportMs);
+    await endAll(this.workers, this.graceMs + reportMs);
     // The gateway has told the leader when the replicas had no more calls. Those that remain have no replica.
     await endAll(this.#gateways, tellMs);
     // Give waiting clients time to receive the last outcomes.

@@ -1,5 +1,6 @@
 // Writes the text of a systemd unit. The quoting follows systemd.syntax(7) and systemd.service(5).
 
+import { graceMsAmong } from "../daemon/grace-flag.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { usageError } from "../text/errors.ts";
 
@@ -41,7 +42,7 @@ export function unitText(unit: Unit): string {
     "SyslogIdentifier=%N",
     "# Only the main process gets SIGTERM, so that running tasks can finish.",
     "KillMode=mixed",
-    "TimeoutStopSec=120",
+    `TimeoutStopSec=${Math.max(120, Math.ceil(graceMsAmong(unit.args) / 1_000) + 30)}`,
     "Restart=on-failure",
     "RestartSec=500ms",
     "# A restart does not help against wrong options or an ended token.",
