@@ -1,4 +1,6 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { applyQueueSet } from "../../../core/jobs/queue.ts";
+import type { JobsQuery } from "../archive/archive.ts";
 import { createState } from "../../../core/state.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
@@ -48,4 +50,35 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
   await retention.run();
   expect(freed).toContain("wanted");
   retention.stop();
+});
+
+test("a queue's jobs expire by the clock that doubts a jump, and an idle master still takes its snapshots", async () => {
+  const clock = new HandClock();
+  const state = createState("j");
+  const settings = { weight: 1, runningMax: 0, queuedMax: 0, keepMs: hour };
+  const queue = { name: "mail", namespace: "", by: "", paused: false, pausedReason: "" };
+  applyQueueSet(state, { kind: "queueSet", v: 3, ...queue, settings }, []);
+  const jobs = vi.fn(async (_query: JobsQuery) => ({ items: [] }));
+  const takeIfWanted = vi.fn<() => void>();
+  const prune = async () => ({ jobs: 0, bytes: 0, segments: 0 });
+  const retention = new MasterRetention({
+    loop: {
+      leads: true,
+      peek: <T>(see: (of: typeof state) => T) => see(state),
+      read: <T>(see: (of: typeof state) => T, then: (seen: T) => void) => then(see(state)),
+    },
+    archive: { prune, jobs },
+    clock,
+    retentionClock: { wall: () => 5 * hour },
+    log: silentLog,
+    logs: { prune },
+    history: { prune },
+    snapshots: { takeIfWanted },
+    payloads: { hashes: () => [] },
+    copies: { forgetWanted() {} },
+  } as unknown as RetentionOptions);
+  clock.advance(10 * 60_000);
+  await expect.poll(() => takeIfWanted).toHaveBeenCalled();
+  retention.stop();
+  expect(jobs.mock.calls[0]?.[0].terms).toContainEqual(expect.objectContaining({ at: 4 * hour }));
 });

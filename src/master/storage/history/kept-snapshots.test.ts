@@ -106,6 +106,17 @@ test("a quiet cluster always reaches back a week, and never much further", async
   expect(history.oldest()).toEqual(history.begins());
 });
 
+test("a large state with few batches is kept each day, so that no batch stays for more than nine", async () => {
+  await open(week);
+  for (; wall <= 13 * day; wall += 12 * hour) {
+    await add(1);
+    await tidy();
+    if (history.wantsSnapshot) await write(100_000);
+    await tidy();
+    expect(history.oldest()?.wall).toBeGreaterThanOrEqual(wall - 9 * day);
+  }
+});
+
 test("a full history gives up whole spans between snapshots, and has no limit of age", async () => {
   await open({ ms: Infinity, bytes: 13_000 });
   await snapshotsEvery(4, 2, 100);

@@ -1,0 +1,166 @@
+// Deleting and keeping through the API.
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { MemoryStore } from "../../../journal/memory.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { expireByQueue } from "../../storage/disk/queue-retention.ts";
+import { ApiWorld } from "../api-world.fixture.ts";
+import {
+  fail,
+  jobsThat,
+  listed,
+  running,
+  succeed,
+  viewOf,
+  w1,
+} from "../jobs/flow-world.fixture.ts";
+import { OutcomeFeed } from "../jobs/outcome-feed.ts";
+import { holder, replicaOf, said, submitAs, type Holder } from "../tokens/holders.fixture.ts";
+
+const hour = 3_600_000;
+const once = { retry: { attempts: 1 } };
+const nowhere = { needs: { amounts: { gpu: 1_000 } } };
+
+let store: MemoryStore;
+let world: ApiWorld;
+beforeEach(async () => {
+  store = new MemoryStore();
+  world = await ApiWorld.open({}, "m1", store);
+  world.master.sessions.stop();
+  await world.register("w1", { cpu: 8_000, memory: 8_000_000 });
+});
+afterEach(() => world[Symbol.asyncDispose]());
+
+const remove = (job: string, who?: Holder) => world.call("DELETE", `/v1/jobs/${job}`, who);
+const left = () => jobsThat(world, "");
+const stopped = (job: string) => world.report(w1, job, [{ code: endReasons.cancelled.code }]);
+
+test("a job goes with its retries from every route and from a standby, and a repeat changes nothing", async () => {
+  const id = await world.submit(["ana@example.com"], {}, once);
+  await fail(world, id);
+  const retry = String((await world.post(`/v1/jobs/${id}/retry`, {})).json["id"]);
+  await succeed(world, retry);
+  const other = await world.submit([1]);
+  expect((await world.get("/v1/events")).text).toContain("no luck");
+  const { number } = await viewOf(world, retry);
+  expect(world.master.hub.recent(number)).toHaveLength(1);
+  expect((await remove(id.slice(0, 8))).json).toEqual({ id, jobs: 2, pending: 0 });
+  for (const path of ["", "/results", "/outcomes", "/logs", "/tasks/0", "/tasks/0/logs"]) {
+    expect((await world.get(`/v1/jobs/${id}${path}`)).status, path).toBe(404);
+  }
+  expect((await world.get("/v1/events")).text).not.toContain("no luck");
+  expect([await left(), world.master.hub.recent(number)]).toEqual([[other], []]);
+  const { index } = store.head;
+  expect([(await remove(id)).json, store.head.index]).toEqual([{ id, jobs: 0, pending: 0 }, index]);
+  expect((await remove(id.slice(0, 8))).status).toBe(404);
+  await using absent = await ApiWorld.open({}, "m2", store);
+  expect(await absent.archive.job("")).toMatchObject([{ id: other }]);
+  expect((await absent.call("DELETE", `/v1/jobs/${id}`)).json["code"]).toBe("not_leading");
+});
+
+test("deleting a retry keeps the original, which has the other results", async () => {
+  const id = await world.submit([1], {}, once);
+  await fail(world, id);
+  const retry = String((await world.post(`/v1/jobs/${id}/retry`, {})).json["id"]);
+  await succeed(world, retry);
+  await remove(retry);
+  expect(await left()).toEqual([id]);
+});
+
+test("a running flow is cancelled, its waiter is told why, and it goes when its attempts have stopped", async () => {
+  const id = await world.submit([1]);
+  const child = await submitAs(world, await running(world, id));
+  const grandchild = await submitAs(world, await running(world, child));
+  await succeed(world, grandchild);
+  await succeed(world, child);
+  expect(said(await remove(child))).toBe(`409 Job ${id} has not ended, and needs job ${child}.`);
+  const waiting = world.get(`/v1/jobs/${id}?wait=20000`);
+  expect((await remove(id)).json).toEqual({ id, jobs: 3, pending: 1 });
+  const reason = expect.stringContaining("it was deleted");
+  expect((await waiting).json).toMatchObject({ state: "cancelled", reason });
+  await stopped(id);
+  await expect.poll(left).toEqual([]);
+});
+
+test("a refusal cancels nothing", async () => {
+  const id = await world.submit([1]);
+  await world.submit([1], {}, { after: [{ job: id, mode: "all" }] });
+  expect((await remove(id)).status).toBe(409);
+  expect((await viewOf(world, id)).ended).toBeNull();
+});
+
+test("a reader that is behind gets an error, and not an end without outcomes", async () => {
+  const id = await world.submit([1]);
+  await succeed(world, id);
+  const { number: job } = await viewOf(world, id);
+  const options = { master: world.master, job, after: { index: 0, n: 0 }, follow: true };
+  const early = new OutcomeFeed({ ...options, onWait() {} });
+  expect(await early.next()).toMatchObject({ kind: "blocks" });
+  await remove(id);
+  for (const feed of [early, new OutcomeFeed({ ...options, onWait() {} })]) {
+    await expect(feed.next()).rejects.toMatchObject({ code: "not_found" });
+    feed.stop();
+  }
+});
+
+test("only its owner or an operator deletes a job, nobody a version of a service, and the audit stays", async () => {
+  const ana = await holder(world, "submitter", "ana");
+  const id = await submitAs(world, ana);
+  await succeed(world, id);
+  for (const role of ["submitter", "producer", "viewer"]) {
+    expect((await remove(id, await holder(world, role, `a-${role}`))).status).toBe(403);
+  }
+  expect((await remove(id, ana)).status).toBe(200);
+  expect(await listed(world, "/v1/events", `job:${id}`)).toMatchObject([
+    { text: `ana deleted job ${id}` },
+    { kind: "job.created" },
+  ]);
+  const spec = { ...(await replicaOf(world, "ana")) };
+  expect(said(await remove(spec.id.slice(0, 16)))).toMatch(/^409 .* a version of the service web/);
+});
+
+test("a filter deletes a whole chain, spares later jobs, and names what another job needs", async () => {
+  const labels = { customer: "7" };
+  const submit = (more: object) => world.submit([1], {}, { ...nowhere, ...more });
+  const after = (job: string) => ({ after: [{ job, mode: "all" }] });
+  let last = await submit({ labels });
+  for (let n = 0; n < 5; n++) last = await submit({ labels, ...after(last) });
+  const needed = await submit({ labels });
+  const needer = await submit(after(needed));
+  const ask = (body: object) =>
+    world.post("/v1/jobs:delete", { filter: "label.customer=7", ...body });
+  const { json: plan } = await ask({ dryRun: true });
+  expect(plan).toMatchObject({ matched: 7, done: 0 });
+  expect((await ask({ expectedCount: 6 })).json["code"]).toBe("count_differs");
+  const later = await submit({ labels });
+  const { json } = await ask({ upTo: plan["upTo"], expectedCount: 7 });
+  expect(json).toMatchObject({ matched: 7, done: 6 });
+  expect(json["items"]).toContainEqual(expect.objectContaining({ id: needed, code: "conflict" }));
+  await expect.poll(left).toEqual([later, needer, needed]);
+});
+
+test("a queue keeps its jobs for its own time, and failed ones for theirs", async () => {
+  const set = (body: object) =>
+    world.call("PATCH", "/v1/queues/mail", { body: JSON.stringify(body) });
+  for (const keepMs of [hour - 1, 721 * hour]) {
+    expect(said(await set({ keepMs }))).toContain("between an hour and 30 days");
+  }
+  const kept = { keepMs: hour, keepFailedMs: 24 * hour };
+  expect((await set(kept)).json).toMatchObject(kept);
+  expect((await world.get("/v1/events")).text).toContain(
+    "keeps jobs for 1h, and failed ones for 1d",
+  );
+  const mail = { queue: "mail", ...once };
+  const sent = await world.submit([1], { key: "a" }, mail);
+  const failed = await world.submit([1], {}, mail);
+  const waiting = await world.submit([1], {}, { ...mail, ...nowhere });
+  const other = await world.submit([1]);
+  await fail(world, failed);
+  for (const id of [sent, other]) await succeed(world, id);
+  const after = (ms: number) => expireByQueue(world.master, Date.now() + ms);
+  expect([await after(hour / 2), await after(2 * hour)]).toEqual([0, 1]);
+  expect(await left()).toEqual([other, waiting, failed]);
+  expect(await after(25 * hour)).toBe(1);
+  expect(await left()).toEqual([other, waiting]);
+  expect(await world.submit([1], { key: "a" }, mail)).not.toBe(sent);
+});

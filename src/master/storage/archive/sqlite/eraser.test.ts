@@ -1,0 +1,144 @@
+// Searches the bytes of the archive's files for what was deleted.
+
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { parseFilter } from "../../../../protocol/filter.ts";
+import { endReasons } from "../../../../protocol/model.ts";
+import type { Archive, ArchiveEvent } from "../archive.ts";
+import { outcome, outcomesEvent } from "../conformance.fixture.ts";
+import { endEvent, jobEvent } from "../job-events.fixture.ts";
+import { kinOf } from "../job-kin.ts";
+import { openArchiveConnection, single } from "./connection.ts";
+import { openArchive } from "./sqlite-archive.ts";
+import { ArchiveStore } from "./store.ts";
+
+let dir = "";
+beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "skein-eraser-"))));
+afterEach(() => rmSync(dir, { recursive: true, force: true }));
+
+const optionsOf = (folder: string) => ({ path: join(folder, "archive.db"), journalId: "j1" });
+const mark = (job: number) => `MARK${job}.`;
+const made = (job: number) => ({ labels: { customer: mark(job) }, failed: 1 });
+const idOf = (job: number) => job.toString(16).padStart(16, "0");
+
+/** Some texts fit into their job's row, some into a page, and some need several pages. */
+function textOf(job: number): string {
+  const length = job % 49 === 0 ? 4_000 : job % 7 === 0 ? 300 : 1 + ((job * 13) % 40);
+  return mark(job).repeat(length);
+}
+
+function start(job: number): ArchiveEvent[] {
+  const bytes = Buffer.from(`"${textOf(job)}"\n`);
+  return [jobEvent(job, made(job)), { kind: "inputs", job, first: 0, count: 1, bytes }];
+}
+
+function failure(job: number): ArchiveEvent[] {
+  const { code } = endReasons.error;
+  const error = Buffer.from(JSON.stringify({ name: "Error", message: textOf(job) }));
+  const ran = { task: 0, attempt: 1, worker: "w1", started: 1, micros: 2, logBytes: 0 };
+  const attempt = { kind: "attempt", job, code, charged: true, error, ...ran } as const;
+  const ends = [
+    outcomesEvent(job, 0, [{ ...outcome(0), code, value: error }]),
+    endEvent(job, "failed", made(job)),
+    { kind: "retired", job } as const,
+  ];
+  return job % 3 === 0 ? [attempt, ...ends] : ends;
+}
+
+const deleted = (job: number): ArchiveEvent => ({ kind: "deleted", job });
+
+/** The jobs of which any file in the folder has a trace. */
+function traces(folder: string): number[] {
+  const text = readdirSync(folder).map((name) => readFileSync(join(folder, name), "latin1"));
+  const found = new Set(text.join().match(/(?<=MARK)\d+(?=\.)/g));
+  return [...found].map(Number).sort((a, b) => a - b);
+}
+
+test("a sweep leaves no byte of deleted jobs among rows that have grown and moved, and harms no other", () => {
+  const connection = openArchiveConnection(optionsOf(dir));
+  const store = new ArchiveStore(connection);
+  const add = (events: ArchiveEvent[]) =>
+    store.add({ index: store.added + 1, wall: store.added * 1_000, events });
+  const all = Array.from({ length: 1_500 }, (_, n) => n + 1);
+  add(all.flatMap(start));
+  store.commit();
+  for (const n of all) {
+    add(failure(((n * 277) % all.length) + 1));
+    if (n % 300 === 0) store.commit();
+  }
+  const [gone, kept] = [all.filter((job) => job % 4 === 0), all.filter((job) => job % 4 > 0)];
+  add(gone.map(deleted));
+  while (store.eraser.overwriting(() => store.clearSlice(64)));
+  store.commit();
+  connection.db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+  // This is why SQLite's own overwriting is not enough.
+  expect(traces(dir).length).toBeGreaterThan(kept.length);
+  store.eraser.beginSweep();
+  while (store.eraser.sweepSlice());
+  store.commit();
+  expect([traces(dir), store.eraser.isWanted]).toEqual([kept, false]);
+  // Pages that are written again must not bring back what SQLite had cached.
+  add(kept.map((job) => ({ kind: "retried", job, by: idOf(job) })));
+  store.commit();
+  expect(traces(dir)).toEqual(kept);
+  expect(single(connection.db, "PRAGMA integrity_check")).toBe("ok");
+  for (const job of kept) {
+    expect(Buffer.from(store.reads.inputs(job, 0, 1).bytes).toString()).toBe(`"${textOf(job)}"\n`);
+  }
+  connection.db.close();
+  store.eraser.close();
+});
+
+async function withJobs(folder: string): Promise<Archive> {
+  const archive = await openArchive(optionsOf(folder));
+  for (const job of [1, 21, 49])
+    archive.add(archive.added + 1, 1, [...start(job), ...failure(job)]);
+  await archive.flush();
+  return archive;
+}
+
+test("the archive erases by itself, also after a read that stopped early, and keeps only the audit", async () => {
+  await using archive = await withJobs(dir);
+  await archive.endedAttempts({ of: { worker: "w1" }, limit: 1 });
+  const row = { level: "info", job: idOf(21), worker: "", queue: "", master: "" } as const;
+  const audit = { kind: "note", about: "user.asked", text: "ana deleted", by: "ana" } as const;
+  const reason = { kind: "note", about: "job.cancelled", text: mark(21) } as const;
+  archive.add(4, 2, [deleted(21), deleted(49), { ...row, ...audit }, { ...row, ...reason }]);
+  archive.add(5, 3, [deleted(21)]);
+  await expect.poll(() => traces(dir)).toEqual([1]);
+  const terms = parseFilter("events", `job:${idOf(21)}`, 0);
+  expect((await archive.timeline({ limit: 10, terms })).rows).toMatchObject([{ by: "ana" }]);
+  expect([await archive.job(21), await archive.job(idOf(49))]).toEqual([[], []]);
+  expect(await archive.jobCounts([])).toMatchObject({ failed: 1 });
+  archive.add(6, 4, [deleted(1)]);
+  await expect.poll(() => traces(dir)).toEqual([]);
+  expect([(await archive.usage()).bytes, archive.trouble]).toEqual([0, undefined]);
+});
+
+test("a master that is killed before its sweep does it after the restart", async () => {
+  const [first, second] = [join(dir, "first"), join(dir, "second")];
+  mkdirSync(first);
+  const connection = openArchiveConnection(optionsOf(first));
+  const store = new ArchiveStore(connection);
+  store.add({ index: 1, wall: 1, events: [...start(49), ...failure(49)] });
+  store.commit();
+  store.add({ index: 2, wall: 2, events: [deleted(49)] });
+  store.commit();
+  cpSync(first, second, { recursive: true });
+  connection.db.close();
+  expect(traces(second)).toEqual([49]);
+  await using archive = await openArchive(optionsOf(second));
+  await expect.poll(() => traces(second)).toEqual([]);
+  expect(archive.watermark).toBe(2);
+});
+
+test("the index finds the retries of a job, and their children", async () => {
+  await using archive = await withJobs(dir);
+  const retry = { own: { retryOf: idOf(21), unique: "a" } };
+  const child = { own: { childOf: { job: idOf(50), task: 0, depth: 1, keeps: false } } };
+  archive.add(4, 2, [jobEvent(50, retry), jobEvent(51, child), jobEvent(52)]);
+  const kin = await Promise.all((await archive.job(21)).map((row) => kinOf(archive, row)));
+  expect(kin.flat().map(({ number }) => number)).toEqual([21, 50, 51]);
+});
