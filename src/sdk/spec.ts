@@ -50,12 +50,22 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
 
 type Code = JobSpecInput["code"];
 
-/** Builds everything except `after`. Throws SkeinError `invalid` with the name of an invalid field. */
+/**
+ * Builds everything except `after`. Without code the task goes by its name, and the master reads its definition.
+ * @throws SkeinError `invalid` with the name of an invalid field.
+ */
 export function toSpec(
   task: Task<never, unknown>,
-  code: Code,
+  code: Code | undefined,
   submitted: SubmitOptions<Cores>,
 ): JobSpecInput {
+  if (!code) {
+    const named: object = Object.assign(toNamedSpec(task.name, submitted), {
+      code: { kind: "app" },
+    });
+    // Every submit route takes this form. The public type leaves it out, because programs switch over its `code`.
+    return named as JobSpecInput;
+  }
   const policy = withOlderNames(task.policy);
   const options = withOlderNames(submitted);
   checkNames("", policy, policyNames);

@@ -21,8 +21,8 @@ export interface Parent {
   readonly onWaits: () => void;
   /** Delays the attempt's success until the change has been made or has failed. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
-  /** Returns the hash of the parent's bundle. @throws SkeinError `unknown_task` */
-  readonly bundleOf: (task: Task<never, unknown>) => string;
+  /** Returns the hash of the parent's bundle, or undefined if the task is one of its app. @throws SkeinError `unknown_task` */
+  readonly bundleOf: (task: Task<never, unknown>) => string | undefined;
   /** Makes files that are read through the worker, as those of the task's own input are. */
   readonly makeFile: (ref: FileRef) => StoredFile;
   /** Whether the attempt has stored this file with `ctx.put`. */

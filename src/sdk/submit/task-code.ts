@@ -7,7 +7,8 @@ import type { Parent } from "./parent.ts";
 import type { Payloads } from "./uploads.ts";
 
 export interface TaskCode {
-  readonly code: JobSpecInput["code"];
+  /** Undefined for a task of an app, which goes by its name. */
+  readonly code: JobSpecInput["code"] | undefined;
   readonly bundle: Payloads;
 }
 
@@ -30,9 +31,9 @@ export function codeOf(
     };
     return { code: { kind: "command", argv: [...argv], env, stdin, ...more }, bundle: noBundle };
   }
-  if (parent)
-    return { code: { kind: "function", bundle: parent.bundleOf(task) }, bundle: noBundle };
-  return bundled.get(task) ?? bundle(task);
+  if (!parent) return bundled.get(task) ?? bundle(task);
+  const hash = parent.bundleOf(task);
+  return { code: hash === undefined ? hash : { kind: "function", bundle: hash }, bundle: noBundle };
 }
 
 async function bundle(task: Task<never, unknown>): Promise<TaskCode> {

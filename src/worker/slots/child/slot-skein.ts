@@ -13,7 +13,7 @@ import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
 import type { AttemptFiles } from "./slot-files.ts";
-import { checkInBundle } from "./slot-module.ts";
+import { checkInBundle, slotApp } from "./slot-module.ts";
 import { standIn } from "./stand-in.ts";
 
 export interface SlotSkeinOptions {
@@ -138,7 +138,7 @@ export class SlotSkein {
       track: this.track,
       bundleOf: (task) => {
         checkInBundle(task, name);
-        return bundle;
+        return slotApp() ? undefined : bundle;
       },
       makeFile: files.makeFile,
       hasPut: (hash) => files.hasPut(hash),
