@@ -46,6 +46,7 @@ const byHand = [
   /^examples\/[\w-]+\.ts$/,
   /^examples\/data\/(samples|dataset|shuffle|sql)\.ts$/,
   /^examples\/(ci\/ci|nightly\/nightly|weather\/weather)\.ts$/,
+  /^examples\/shop\/src\/(api|jobs)\.ts$/,
   /^bench\/[\w-]+\.ts$/,
   /^bench\/[\w-]+\/main\.ts$/,
   /^test\/golden\/make\.ts$/,

@@ -12,12 +12,16 @@ export const registryEnv = {
 };
 
 /** Copies an app into the terminal's project and installs it there. Without a registry it returns false. */
-export async function installApp(
+export function installApp(
   terminal: Terminal,
   app: "servers" | "next" | "producers" | "apps",
 ): Promise<boolean> {
-  const source = fileURLToPath(new URL(`../frameworks/${app}`, import.meta.url));
-  await cp(source, terminal.project, { recursive: true });
+  return installFrom(terminal, fileURLToPath(new URL(`../frameworks/${app}`, import.meta.url)));
+}
+
+export async function installFrom(terminal: Terminal, app: string): Promise<boolean> {
+  const filter = (path: string) => path !== join(app, "node_modules");
+  await cp(app, terminal.project, { recursive: true, filter });
   const flags = "--prefer-offline --ignore-scripts --no-audit --no-fund --fetch-retries 1";
   const { code, stderr } = await terminal.type(`npm ci ${flags}`, registryEnv);
   return code === 0 || unlessCi(`the app ${app} cannot be installed: ${stderr}`);

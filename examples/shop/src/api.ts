@@ -1,0 +1,64 @@
+// The shop's web server. Its bundle contains none of the jobs' code. A real one would also check who calls it.
+
+import { serve } from "@hono/node-server";
+import { Hono } from "hono";
+import { createProducer, SkeinError } from "skein/producer";
+import { db, findOrder, type Order } from "@/db.ts";
+import type * as app from "./jobs.ts";
+
+const jobs = createProducer<typeof app>();
+const api = new Hono();
+
+/** The id makes this safe to repeat, so a client that got no answer just sends its request again. */
+function begin({ id, seller, customer }: Order, payWithin = "3d") {
+  const options = { id: String(id), tenant: seller, labels: { customer } };
+  return jobs.enqueue("order", { id, payWithin }, options);
+}
+
+api.put("/orders/:id", async (c) => {
+  const { payWithin, ...given } = await c.req.json<Order & { payWithin?: string }>();
+  const order = { ...given, id: Number(c.req.param("id")) };
+  const values = [order.id, order.seller, order.customer, order.cents];
+  await db.query("INSERT INTO orders VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", values);
+  return c.json(await begin(order, payWithin));
+});
+
+// The payment provider calls this, perhaps twice, and perhaps after the order has expired.
+api.post("/payments", async (c) => {
+  const { order: number, id } = await c.req.json<{ order: number; id: string }>();
+  const order = await findOrder(number);
+  if (!order) return c.notFound();
+  // The server may have died between storing the order and enqueueing it.
+  await begin(order);
+  const outcome = await jobs.job("order", String(order.id)).send("paid", { id });
+  if (outcome === "late") await jobs.enqueue("refund", { id }, { id });
+  return c.json({ outcome });
+});
+
+// Sellers take turns, so a long list of one does not hold up the mails of another.
+api.post("/sellers/:seller/newsletters", async (c) => {
+  const { to, text } = await c.req.json<{ to: string[]; text: string }>();
+  const tenant = c.req.param("seller");
+  const sent = await jobs.enqueueMany(
+    to.map((one) => ({ task: "mail", input: { to: one, text }, tenant })),
+  );
+  return c.json({ mails: sent.length });
+});
+
+api.delete("/customers/:name", async (c) => {
+  const name = [c.req.param("name")];
+  const { rows } = await db.query<Order>("SELECT id FROM orders WHERE customer = $1", name);
+  for (const { id } of rows) await jobs.job("order", String(id)).delete();
+  await db.query("DELETE FROM orders WHERE customer = $1", name);
+  return c.json({ orders: rows.length });
+});
+
+api.onError((error, c) => {
+  console.error(error);
+  const isPassing = error instanceof SkeinError && error.code === "outcome_unknown";
+  return c.json({ error: error.message }, isPassing ? 503 : 500);
+});
+
+serve({ fetch: api.fetch, hostname: "127.0.0.1", port: Number(process.env.PORT) }, ({ port }) =>
+  console.log(`The shop listens on http://127.0.0.1:${port}`),
+);
