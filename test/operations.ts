@@ -139,6 +139,9 @@ function dataCallsOf(client: Client) {
     keep: () => client.keep("genome", "1"),
     save: () => client.save(1, "1"),
     saved: () => client.saved(),
+    steps: () => client.steps("4f2a"),
+    sendEvent: () => client.sendEvent("4f2a", "paid", { value: 1 }),
+    attemptSteps: () => client.attemptSteps({ after: 0 }),
     removeName: () => client.removeName("genome"),
     freeResults: () => client.freeResults("4f2a"),
   };

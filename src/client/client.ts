@@ -28,6 +28,7 @@ import type { SubmitGroups } from "./submit-groups.ts";
 import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import { fetchTransport, type Transport } from "./transport.ts";
 import { hookCalls, type HookClient } from "./hook-calls.ts";
+import { stepCalls, type StepClient } from "./step-calls.ts";
 
 /** The options of `createClient`. */
 export interface ClientOptions extends Looking, Omit<CallerOptions, "transport"> {
@@ -63,6 +64,7 @@ export type PastClient = PastReads<PresentClient> &
 /** The calls that came after 0.6.0, which a mock of a past client may lack. */
 type LaterCall =
   | keyof GroupClient
+  | keyof StepClient
   | keyof NamedClient
   | keyof HookClient
   | "jobCounts"
@@ -82,6 +84,7 @@ export interface PresentClient
     ScheduleClient,
     HookClient,
     ServiceClient,
+    StepClient,
     TokenClient {
   readonly clientId: string;
   /** Its token is the pass of an attempt, which sleeps while this client waits for a child. */
@@ -121,6 +124,7 @@ export function createClient(options: ClientOptions): Client | PastClient {
     ...dataCalls(ask, caller, keys),
     ...serviceCalls(ask, keys),
     ...scheduleCalls(ask, keys),
+    ...stepCalls(ask),
     ...hookCalls(ask, keys),
   } satisfies PresentClient;
 }

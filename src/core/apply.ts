@@ -47,6 +47,7 @@ import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
 import { applyJobsDeleted } from "./deletion/deleted.ts";
 import { applyHookChanged } from "./hooks/change.ts";
 import { applyHookFired } from "./hooks/fire.ts";
+import { applyStepsAdded } from "./steps/append.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -158,6 +159,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyHookChanged(state, entry, effects);
     case "hookFired":
       return applyHookFired(state, entry, effects);
+    case "stepsAdded":
+      return applyStepsAdded(state, entry, effects);
     case "troubleSet":
       return applyTroubleSet(state, entry, effects);
     case "elected":

@@ -8,6 +8,8 @@ import { armRates } from "./rates/rates.ts";
 import type { Job, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
 import { armWallWaits } from "./wall-waits.ts";
+import { armSteps } from "./steps/snapshot.ts";
+import { isSuspended } from "./steps/steps.ts";
 
 /** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
@@ -34,6 +36,7 @@ export function armTimers(state: State): void {
       addTimer(timers, { at: job.wakeTime, kind: "wake", job: job.number });
     armTasks(state, job);
     armWallWaits(state, job);
+    if (job.steps) armSteps(state, job);
     if (job.flow?.asking)
       addTimer(timers, { at: job.flow.askUntil, kind: "asks", job: job.number, first: 0 });
     const { queuedMs } = job.spec.timeouts;
@@ -61,6 +64,7 @@ function armTasks(state: State, job: Job): void {
   if (run === null || (job.tasks.counts[taskState.backoff] ?? 0) === 0) return;
   for (let task = 0; task < job.tasks.count; task++) {
     if (job.tasks.state[task] !== taskState.backoff || isAsking(job, task)) continue;
+    if (isSuspended(job, task)) continue;
     const at = job.createdTime + (run.since[task] ?? 0);
     addTimer(state.timers, { at, kind: "backoff", job: job.number, task });
   }

@@ -56,8 +56,8 @@ export function bytesOfJob(job: Job): number {
 
 /** The memory of a job's columns. */
 export function bytesOfColumns(job: Job): number {
-  const { count, run } = job.tasks;
-  if (run === null) return count * stateBytesPerTask;
+  const { count, run, shared } = job.tasks;
+  if (run === null || shared) return count * stateBytesPerTask;
   return count * (stateBytesPerTask + runBytesPerTask) + (isLean(job) ? bytesPerRun : 0);
 }
 
@@ -105,9 +105,30 @@ export function oneTask(isReady: boolean): Columns {
   return isReady ? oneReady : oneWaiting;
 }
 
+/** Sharing only saves memory, so this cache may be emptied at any time. */
+const parked = new Map<string, Columns>();
+const parkedMax = 4_096;
+
+/** The columns of a job whose only task is suspended (see steps/hold.ts). */
+export function parkedColumns(attempt: number, failures: number): Columns {
+  const key = `${attempt} ${failures}`;
+  const known = parked.get(key);
+  if (known) return known;
+  if (parked.size >= parkedMax) parked.clear();
+  const columns = sharedColumns(taskState.backoff);
+  const run = runColumns(columns);
+  [run.attempt[0], run.failures[0]] = [attempt, failures];
+  parked.set(key, columns);
+  return columns;
+}
+
+export function isParked({ tasks }: Pick<Job, "tasks">): boolean {
+  return tasks.shared && tasks.run !== null;
+}
+
 /** The job's columns, for writing. */
 export function ownColumns(job: Job): Columns {
-  const { count, state, counts, shared } = job.tasks;
+  const { count, state, counts, run, shared } = job.tasks;
   if (!shared) return job.tasks;
   const [own, ownCounts] = [new Uint8Array(count), new Int32Array(7)];
   if (count > 0) {
@@ -117,7 +138,7 @@ export function ownColumns(job: Job): Columns {
   job.tasks = {
     count,
     state: own,
-    run: null,
+    run: run && growRun(run, count),
     readyFrom: 0,
     counts: ownCounts,
     held: 0,

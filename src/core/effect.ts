@@ -2,7 +2,7 @@
 // leader performs them, and every master feeds its archive from them. They are facts, never decisions.
 
 import type { JobNumber, WorkerNumber } from "../protocol/ids.ts";
-import type { JobSpec } from "../protocol/model.ts";
+import type { JobSpec, StepRecord } from "../protocol/model.ts";
 import type { Note } from "./note.ts";
 
 export type Effect =
@@ -75,6 +75,14 @@ export type Effect =
       readonly micros: number;
       readonly logBytes: number;
       readonly error: Uint8Array | null;
+    }
+  /** Records of a task's steps, whose numbers begin with `first`. */
+  | {
+      readonly kind: "steps";
+      readonly job: JobNumber;
+      readonly task: number;
+      readonly first: number;
+      readonly records: readonly StepRecord[];
     }
   | { readonly kind: "jobEnded"; readonly job: JobNumber }
   /** The job with the id `by` retries this one, which may have left the state. */

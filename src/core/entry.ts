@@ -21,6 +21,7 @@ import type { TroubleSet } from "./troubles/trouble.ts";
 import type { AppSet } from "./apps/app.ts";
 import type { JobChanged, JobRetried } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
+import type { StepsAdded } from "./steps/steps.ts";
 
 export type { RequestKey };
 
@@ -543,6 +544,7 @@ export type Entry =
   | FlowEntry
   | GangEntry
   | StepSaved
+  | StepsAdded
   | ServiceSet
   | ReplicaChanged
   | ScheduleChanged<RequestKey>

@@ -62,6 +62,8 @@ import { deleteJobs, expireJobs } from "./deletion/delete.ts";
 import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";
 import { changeHook, type ChangeHookRequest } from "./hooks/change.ts";
 import { withHookOfSender } from "./hooks/occurrences.ts";
+import { sendEvent, type SendEventRequest } from "./steps/events.ts";
+import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
 
 /** A request that came through the API says who sent it. */
 export type Request = Command & { readonly actor?: Actor | undefined };
@@ -100,6 +102,8 @@ type Command =
   | EndDrillRequest
   | SetTroubleRequest
   | SaveRequest
+  | RecordStepsRequest
+  | SendEventRequest
   | FreePayloadsRequest
   | KeepRequest
   | RemoveNameRequest
@@ -141,6 +145,8 @@ export interface Answers {
   readonly wait: ReturnType<typeof wait>;
   readonly answer: ReturnType<typeof answer>;
   readonly save: Answer;
+  readonly recordSteps: ReturnType<typeof recordSteps>;
+  readonly sendEvent: ReturnType<typeof sendEvent>;
   readonly cancelJob: Answer;
   readonly cancelTask: Answer;
   readonly deleteJobs: ReturnType<typeof deleteJobs>;
@@ -260,6 +266,10 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return setTrouble(turn, request);
     case "save":
       return save(turn, request);
+    case "recordSteps":
+      return recordSteps(turn, request);
+    case "sendEvent":
+      return sendEvent(turn, request);
     case "freePayloads":
       return freePayloads(turn, request);
     case "keep":

@@ -35,6 +35,7 @@ import { restoreApps, storedApps, type StoredApp } from "./apps/records.ts";
 import { holdCallerId } from "./ids/caller-ids.ts";
 import { addReader } from "./deletion/readers.ts";
 import { hasRetention } from "./jobs/queue.ts";
+import { deriveSteps } from "./steps/snapshot.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -130,10 +131,18 @@ export function encodeState(state: State): Plain {
     return [number, Object.fromEntries(kept)];
   });
   const queues = [...state.queues].map(
-    ([name, { held: _held, pace: _pace, asleep: _sleeping, tickets, ...kept }]) => [
+    ([
       name,
-      tickets ? { ...kept, tickets } : kept,
-    ],
+      {
+        held: _held,
+        pace: _pace,
+        asleep: _sleeping,
+        suspended: _suspended,
+        parked: _parked,
+        tickets,
+        ...kept
+      },
+    ]) => [name, tickets ? { ...kept, tickets } : kept],
   );
   const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
   const services = [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
@@ -199,6 +208,7 @@ function versionFor(state: State): number {
     if (job.data !== null) needs(levelOf("partAdded", 2));
     if (job.flow !== null) needs(levelOf("childAdded"));
     if (job.laterRetries) needs(levelOf("keyPaused"));
+    if (job.steps) needs(levelOf("stepsAdded"));
     if (job.saves) needs(levelOf("stepSaved"));
     if (job.ignoresWall ?? job.backoffWalls) needs(levelOf("delayEnded"));
   }
@@ -232,6 +242,8 @@ export function decodeState(data: Plain): State {
     ...queue,
     held: 0,
     asleep: 0,
+    suspended: 0,
+    parked: 0,
     pace: null,
     tickets: decodeTickets(queue["tickets"]),
     used: new Map(pairs(queue["used"])),
@@ -285,6 +297,7 @@ function restoreJob(state: State, job: Job): void {
   deriveTasksOn(state, job);
   if (job.gang) deriveGang(state, job);
   deriveFlow(state, job);
+  if (job.steps) deriveSteps(state, job);
   if (job.flow?.hasSlept) job.kind.sleeps = true;
 }
 

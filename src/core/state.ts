@@ -14,6 +14,7 @@ import type { KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
 import type { App, Definition } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
+import type { JobSteps } from "./steps/steps.ts";
 
 export interface State {
   readonly journalId: string;
@@ -268,6 +269,8 @@ export interface Job {
   /** Absent unless the job is a gang. */
   gang?: Gang;
   saves?: JobSaves;
+  /** Set while one of its unfinished tasks has steps or events. */
+  steps?: JobSteps | undefined;
   /** Absent until an attempt has died with its shared slot or with that slot's worker. */
   suspects?: Map<number, Suspect>;
   /** By task. Absent until an attempt was told to retry later. */
@@ -421,6 +424,9 @@ export interface Queue {
   held: number;
   /** Derived: assigned tasks that sleep. They do not count toward `runningMax`. */
   asleep: number;
+  /** Derived: waiting tasks that are suspended, and so do not count toward `queuedMax`. Most of them are parked. */
+  suspended: number;
+  parked: number;
   waiting: number;
   jobs: number;
 }

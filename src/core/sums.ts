@@ -4,6 +4,7 @@
 import type { PayloadHash } from "../protocol/ids.ts";
 import type { Job, KeyUse, State, Lack, LaterRetries, Part, Suspect } from "./state.ts";
 import type { Save } from "./saves/entry.ts";
+import { allSteps, type TaskSteps } from "./steps/steps.ts";
 
 type Sign = 1 | -1;
 
@@ -50,6 +51,13 @@ export function sumSave(job: Job, task: number, save: Save, sign: Sign): void {
   sumPayload(job, `${task} ${save.attempt} ${save.step}`, save.value.length, sign);
 }
 
+export function sumSteps(job: Job, steps: TaskSteps, sign: Sign): void {
+  const { task, used, bytes, attempt, request, lastEnd, isSuspended, events, missed } = steps;
+  const waits = steps.waits.reduce((sum, { time, child }) => (sum + time + child) | 0, 0);
+  const facts = [task, used, bytes, attempt, request, lastEnd, isSuspended, waits];
+  sumPayload(job, `${facts.join()} ${events.length} ${missed.length}`, steps.count, sign);
+}
+
 /** Adds a concurrency key to the state's sums. There may be a million, so no digest walks through them. */
 export function sumKey({ sums }: State, key: string, use: KeyUse, sign: Sign): void {
   let a = Math.imul(use.limit, 0x9e3779b1) ^ Math.imul(use.active + 1, 0x85ebca6b);
@@ -70,6 +78,7 @@ export function sumAnew(job: Job): void {
   for (const [task, lack] of job.data?.lacks ?? []) sumLack(job, task, lack, 1);
   for (const [task, suspect] of job.suspects ?? []) sumSuspect(job, task, suspect, 1);
   for (const [task, retries] of job.laterRetries ?? []) sumLaterRetries(job, task, retries, 1);
+  for (const steps of allSteps(job)) sumSteps(job, steps, 1);
   for (const [task, saves] of job.saves?.byTask ?? []) {
     for (const save of saves) sumSave(job, task, save, 1);
   }

@@ -34,6 +34,7 @@ import { sumPart, sumKey } from "./sums.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
 import { beginBackoff, endBackoff } from "./wall-waits.ts";
 import { noteUnderway } from "./jobs/underway.ts";
+import { dropSteps, enterSuspension, leaveSuspension } from "./steps/hold.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -56,6 +57,7 @@ export function wake(state: State, job: Job, first: number, count: number): numb
   for (let task = first; task < first + count; task++) {
     const before = stateOf(job.tasks, task);
     if (before !== taskState.waiting && before !== taskState.backoff) continue;
+    if (job.steps) leaveSuspension(state, job, task);
     move(job, task, before, taskState.ready);
     woken++;
   }
@@ -161,6 +163,12 @@ export function unassign(state: State, job: Job, task: number, until: number): v
   beginBackoff(state, job, task, until);
 }
 
+/** Moves an assigned task to a backoff that has no timer. The end of one of its waits wakes it (Q5). */
+export function suspend(state: State, job: Job, task: number): void {
+  takeBack(state, job, { first: task, count: 1, to: taskState.backoff, since: state.time });
+  enterSuspension(state, job, task);
+}
+
 /** Makes a range of assigned tasks ready again. The range can be very large when a worker is lost. */
 export function unassignRange(state: State, job: Job, first: number, many: number): void {
   takeBack(state, job, { first, count: many, to: taskState.ready, since: state.time });
@@ -225,6 +233,7 @@ export function endTask(
 ): void {
   const before = stateOf(job.tasks, task);
   if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has ended before`);
+  if (job.steps) dropSteps(state, job, task);
   if (job.flow !== null) leaveFlow(state, job, task);
   endBackoff(job, task);
   if (job.saves) setSaves(state, job, task, []);
@@ -281,6 +290,14 @@ export function chargeFailure(state: State, job: Job, task: number): void {
   const run = runOf(state, job);
   sumTask(job, task, -1);
   run.failures[task] = (run.failures[task] ?? 0) + 1;
+  sumTask(job, task, 1);
+}
+
+/** Gives the task all its attempts again, because it has finished a step (Q3). */
+export function forgetFailures(state: State, job: Job, task: number): void {
+  const run = runOf(state, job);
+  sumTask(job, task, -1);
+  run.failures[task] = 0;
   sumTask(job, task, 1);
 }
 

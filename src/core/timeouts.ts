@@ -26,6 +26,8 @@ import { delayEndWall, hasWallWaits } from "./wall-waits.ts";
 import { wholeIfGang } from "./gangs/gang.ts";
 import { finishDeletions } from "./deletion/delete.ts";
 import { fireHooks } from "./hooks/fire.ts";
+import { endWaitsAt, endWaitsAtWall } from "./steps/deadlines.ts";
+import { isSuspended } from "./steps/steps.ts";
 
 const timersPerTurn = 5_000;
 
@@ -73,7 +75,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   if (timer.kind === "backoff") {
     const job = state.jobs.get(timer.job);
     if (!job || stateOf(job.tasks, timer.task) !== taskState.backoff) return;
-    if (isAsking(job, timer.task)) return;
+    if (isAsking(job, timer.task) || isSuspended(job, timer.task)) return;
     if (dueOf(job, timer.task) <= turn.time) {
       emit(turn, { kind: "woken", v: 1, job: timer.job, ...wholeIfGang(job, timer.task, 1) });
     }
@@ -85,6 +87,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
     freePayloads(turn, { kind: "freePayloads", hashes: freeable(turn, timer.hash) });
   else if (timer.kind === "key") forgetUserKey(turn, timer.key);
   else if (timer.kind === "keys") forgetClient(turn, timer.client);
+  else if (timer.kind === "step") endWaitsAt(turn, timer);
   else if (timer.kind === "rate") fireRate(turn, timer);
   else if (timer.kind === "pause") resumeKey(turn, timer.key);
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
@@ -97,6 +100,11 @@ function endWaitsByWall(turn: Turn): boolean {
   if (!hasWallWaits(turn.state)) return false;
   for (let left = timersPerTurn; left > 0; left--) {
     const [timer] = wallTimers.heap;
+    if (timer?.kind === "step") {
+      if (timer.at > turn.wall || !endWaitsAtWall(turn, timer)) return false;
+      takeTimer(wallTimers, turn.wall);
+      continue;
+    }
     if ((timer?.kind !== "wake" && timer?.kind !== "backoff") || timer.at > turn.wall) return false;
     const job = jobs.get(timer.job);
     const task = timer.kind === "backoff" ? timer.task : undefined;

@@ -7,6 +7,7 @@ export type Timer =
   | { readonly at: number; readonly kind: "backoff"; readonly job: number; readonly task: number }
   | QueuedTimer
   | AsksTimer
+  | StepTimer
   | RateTimer
   | { readonly at: number; readonly kind: "wake"; readonly job: number }
   | { readonly at: number; readonly kind: "hook" }
@@ -32,6 +33,14 @@ export interface AsksTimer {
   readonly kind: "asks";
   readonly job: number;
   readonly first: number;
+}
+
+/** The deadline of one of a task's waits. */
+export interface StepTimer {
+  readonly at: number;
+  readonly kind: "step";
+  readonly job: number;
+  readonly task: number;
 }
 
 export interface Timers {

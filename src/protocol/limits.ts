@@ -1514,6 +1514,50 @@ export const limits = {
    * @user
    */
   askMs: 7 * 86_400_000,
+  /**
+   * The steps and waits of one task. Each of its attempts reads them all.
+   * @reached The task fails with `too_large`, which is final. Enqueue a successor.
+   * @user
+   */
+  stepsMax: 1_000,
+  /**
+   * The inline values of one task's steps and events. A value above 16 KiB is stored, and counts only with its
+   * reference.
+   * @reached The task fails with `too_large`, which is final. An event is refused with `too_large`.
+   * @user
+   */
+  stepBytesMax: 4 * mib,
+  /**
+   * The name of a step or of an event. A master keeps those of open waits and of events in memory.
+   * @reached `invalid`.
+   * @user
+   */
+  stepNameCharsMax: 255,
+  /**
+   * One `ctx.sleep` or `ctx.waitFor`. A longer one is probably in the wrong unit.
+   * @reached The task fails with `invalid`, which is final.
+   * @user
+   */
+  stepWaitMaxMs: 1_827 * 86_400_000,
+  /**
+   * How long an attempt stays in its process after an `invoke`, or when one of several waits has ended. The child
+   * may be quick, and after a race the function may go on without the other waits.
+   * @reached The task is suspended.
+   * @user
+   */
+  stepLingerMs: 5_000,
+  /**
+   * The events of one job. A master keeps their names in memory.
+   * @reached `too_large`.
+   * @user
+   */
+  jobEventsMax: 100,
+  /**
+   * The value of one event, as JSON. It is journaled inline.
+   * @reached `too_large`.
+   * @user
+   */
+  jobEventBytesMax: 256 * kib,
 
   // Schedules
 

@@ -260,6 +260,47 @@ export const webhookTask = ":webhook";
 /** How the input of a hook's job begins. */
 export const hookInputStart = '{"skeinHook":';
 
+// ── steps ────────────────────────────────────────────────────────────────────────────────
+
+/** A wait is for a time, for an event, or for a child. */
+const waitTypes = ["sleep", "wait", "child"] as const;
+export type WaitType = (typeof waitTypes)[number];
+
+export function isWaitType(type: string): type is WaitType {
+  return waitTypes.some((one) => one === type);
+}
+
+export const stepTypes = ["value", "error", "event", ...waitTypes, "over"] as const;
+
+/**
+ * One line in the log of a task's steps. Its `value` depends on its type:
+ *
+ * - `value`, `error` and `event`: JSON, or a reference line (see lines.ts). It is empty for undefined.
+ * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
+ * - `over` ends a wait without an event, and has the type of that wait.
+ */
+export interface StepRecord {
+  readonly type: (typeof stepTypes)[number];
+  readonly name: string;
+  readonly value: string;
+}
+
+/** What an attempt asks to record. The leader turns `ms` or `at` into a deadline. */
+export type StepAsk =
+  | { readonly type: "value" | "error" | "child"; readonly name: string; readonly value: string }
+  | {
+      readonly type: "sleep" | "wait";
+      readonly name: string;
+      readonly ms?: number | undefined;
+      readonly at?: number | undefined;
+    };
+
+export const eventOutcomes = ["accepted", "duplicate", "late"] as const;
+export type EventOutcome = (typeof eventOutcomes)[number];
+
+/** The label of a child that `ctx.invoke` has made. Its value is the name of the step. */
+export const stepLabel = "skein.step";
+
 // ── drills ───────────────────────────────────────────────────────────────────────────────
 
 /** The queue of a drill's tasks, and the pool of its workers. Users' names cannot begin with a colon. */
@@ -458,6 +499,7 @@ export const endReasons = {
   roundOver: end(72, "round_over", "cancelled", true, false, "another member of its gang ended"),
   slotDied: end(73, "slot_died", "failed", true, false, "the process that it shared died"),
   retryLater: end(80, "retry_later", "failed", true, false, "it was told to retry later"),
+  suspended: end(74, "suspended", "cancelled", true, false, "it was suspended"),
 } as const satisfies Record<string, EndReason>;
 
 const byCode = new Map<number, EndReason>(

@@ -42,6 +42,7 @@ import {
 import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
 import { deletedSchema } from "./apps/deleted-view.ts";
 import { hookRoutes } from "./hooks/hook-routes.ts";
+import { stepRoutes } from "./apps/step-routes.ts";
 
 /** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();
@@ -506,6 +507,7 @@ export const routes = {
     answer: queueSchema,
   },
   ...flowRoutes,
+  ...stepRoutes,
   ...enqueueRoutes,
   ...dataRoutes,
   ...serviceRoutes,

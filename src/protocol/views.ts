@@ -5,6 +5,7 @@ import { eventKinds, eventLevels } from "./event.ts";
 import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
 import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
+import { waitSchema } from "./apps/step-views.ts";
 
 export const counts = z.object({
   waiting: z.int(),
@@ -69,6 +70,8 @@ export const jobSchema = z.object({
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
   /** The tasks that wait for children. `counts` has them under `assigned`. Absent without any. */
   asleep: z.int().optional(),
+  /** The tasks that wait without a process, and up to 10 waits of one of them. `counts` has them under `backoff`. */
+  suspended: z.object({ tasks: z.int(), task: z.int(), waits: z.array(waitSchema) }).optional(),
   /** The delay that it was submitted with, and the time at which that ends. Both are absent without one. */
   delayMs: z.int().optional(),
   due: z.string().optional(),
@@ -131,6 +134,8 @@ export const taskSchema = z.object({
   asks: z.literal(true).optional(),
   /** It waits for children, and lends its cpu and memory meanwhile. */
   asleep: z.literal(true).optional(),
+  /** Set if the task is in `backoff` because it waits without a process. It has up to 10 of its waits. */
+  suspended: z.array(waitSchema).optional(),
 });
 export type TaskView = z.infer<typeof taskSchema>;
 

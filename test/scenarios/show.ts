@@ -75,6 +75,8 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
     case "stepSaved":
     case "keyNoted":
       return taskWords(names, entry);
+    case "stepsAdded":
+      return `${names.job(entry.job)}/${entry.task}: ${entry.records.map(({ type, name }) => `${type} ${name}`).join(", ")}`;
     case "nameSet":
     case "resultsFreed":
       return dataWords(names, entry);

@@ -28,6 +28,8 @@ import { orderText } from "./in-line.ts";
 import { keyPauseText, retryLaterText } from "./retry-later.ts";
 import { policyOf } from "../apps/policy.ts";
 import { unofferedText } from "./apps.ts";
+import { isSuspended } from "../steps/steps.ts";
+import { waitTexts, type WaitWords } from "./steps.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -45,7 +47,7 @@ export interface Reason {
 }
 
 /** Facts that the journal does not hold, mostly from workers. The caller omits those it does not know. */
-export interface WorkerFacts {
+export interface WorkerFacts extends WaitWords {
   /** The wall-clock time. It may have moved on since the last batch by more than cluster time has. */
   readonly wall?: number;
   /** Whether the attempt is running. */
@@ -90,6 +92,8 @@ function reasonsFor(
     return [reason("stopping", `The job is being stopped: ${stoppedText(job.stopping)}.`)];
   }
   if (isAsking(job, task)) return [reason("asks", askText(job, task, time))];
+  if (isSuspended(job, task))
+    return waitTexts(state, job, task, said).map((text) => reason("suspended", text));
   if (byte === taskState.ready) return ready(state, job, time, said);
   const left = waitLeft(state, job, task, { time, wall });
   return byte === taskState.backoff

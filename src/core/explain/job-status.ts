@@ -1,7 +1,7 @@
 // A job's state and task counts as users see them.
 
 import { taskState, type JobState, type TaskCounts } from "../../protocol/model.ts";
-import { unended } from "../columns.ts";
+import { isParked, unended } from "../columns.ts";
 import type { Job } from "../state.ts";
 
 export function countsOf(job: Job): TaskCounts {
@@ -19,6 +19,7 @@ export function countsOf(job: Job): TaskCounts {
 
 export function jobStateOf(job: Job): JobState {
   if (job.ended !== "") return job.ended;
+  if (isParked(job)) return "waiting";
   if (job.startedWall !== 0) return job.open && unended(job) === 0 ? "open" : "running";
   return job.open ? "open" : "waiting";
 }

@@ -15,6 +15,7 @@ import { inLine, type InLine } from "./in-line.ts";
 import { rateForecast } from "./rates.ts";
 import { waitLeft } from "./wait-left.ts";
 import { pauseForecast } from "./retry-later.ts";
+import { isSuspended } from "../steps/steps.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
@@ -35,7 +36,7 @@ export function outlook(
   { ailing = new Map(), wall }: WorkerFacts = {},
 ): Outlook {
   const byte = stateOf(job.tasks, task);
-  if (job.stopping !== null || isAsking(job, task)) return nothing;
+  if (job.stopping !== null || isAsking(job, task) || isSuspended(job, task)) return nothing;
   if (byte === taskState.backoff || (byte === taskState.waiting && job.waitsFor.size === 0)) {
     const left = waitLeft(state, job, task, { time, wall });
     if (left === "unconfirmed" || (left === 0 && byte === taskState.waiting)) return nothing;

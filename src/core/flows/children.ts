@@ -2,7 +2,7 @@
 // its earlier attempts (F2).
 
 import { limits } from "../../protocol/limits.ts";
-import type { JobSpec } from "../../protocol/model.ts";
+import { endReasons, stepLabel, type JobSpec } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
 import { sortedAmounts } from "../classes.ts";
 import { isEnded, workerOf } from "../columns.ts";
@@ -33,7 +33,7 @@ export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent)
     queue: inherits.queue ? job.spec.queue : spec.queue,
     priority: inherits.priority ? job.spec.priority : spec.priority,
     labels: { flow: labelsOf(job)["flow"] ?? job.id, ...spec.labels },
-    childOf: { job: job.id, task, depth, keeps: keeperOf(state, job, task) !== undefined },
+    childOf: { job: job.id, task, depth, keeps: keeperFor(state, spec, job, task) !== undefined },
   });
 }
 
@@ -70,16 +70,32 @@ export function gangCannotWait({ id }: Job): Refusal {
 function checkKept(state: State, spec: JobSpec, job: Job, task: number): Refusal | undefined {
   const needed = spec.childOf?.keeps ? unlendable(spec) : undefined;
   if (needed === undefined) return undefined;
-  const keeper = keeperOf(state, job, task) ?? "";
+  const keeper = keeperFor(state, spec, job, task) ?? "";
   return refuse("cannot_wait", `${keeper} while it waits, and this child needs ${needed}.`, {
     hint: "Let only the child need it, or submit the job with `detached` and do not wait for it.",
   });
+}
+
+/** A task that invokes a child gives up all that it holds when it is suspended, so only those above it count (Q6). */
+function keeperFor(state: State, child: JobSpec, job: Job, task: number): string | undefined {
+  return child.labels[stepLabel] === undefined
+    ? keeperOf(state, job, task)
+    : keeperAbove(state, job);
+}
+
+/** Whether an invoked child may be unable to start for as long as its parent is in its process. */
+export function isHeldUpBy(child: Job, parent: Job): boolean {
+  return unlendable(child.spec) !== undefined && unlendable(parent.spec) !== undefined;
 }
 
 /** Says which task at or above this one keeps something, such as `4f2a/3 keeps key "db"`. */
 function keeperOf(state: State, job: Job, task: number): string | undefined {
   const kept = unlendable(job.spec);
   if (kept !== undefined) return `Task ${job.id}/${task} keeps ${kept}`;
+  return keeperAbove(state, job);
+}
+
+function keeperAbove(state: State, job: Job): string | undefined {
   const { childOf } = job.spec;
   const above = childOf?.keeps ? parentOf(state, job) : undefined;
   // A task that has ended waits for nothing, and neither do those above it through this task.
@@ -113,9 +129,22 @@ export function claimable(state: State, job: Job, parent: Parent): Job | undefin
     // Each child with changing parts would cost a new start, and would be stale again after it.
     if (inParts && family.startedOver > 0) continue;
     const child = state.jobs.get(number);
-    if (child && !isInVain(child)) return child;
+    if (child && (!isInVain(child) || isOutcomeOfStep(child, body))) return child;
   }
   return undefined;
+}
+
+const stepPrefix = "step ";
+
+/** What stands for the body of an invoked child, which is found by the name of its step whatever its input is. */
+export function stepBody(name: string): string {
+  return stepPrefix + name;
+}
+
+/** The failure of an invoked child is its step's, unless the child never got its inputs from its parent. */
+function isOutcomeOfStep({ stopping }: Job, body: string): boolean {
+  const lacksInputs = [endReasons.clientGone.code, endReasons.replaced.code];
+  return body.startsWith(stepPrefix) && !lacksInputs.includes(stopping?.reason ?? 0);
 }
 
 /** Whether the job has ended without success, or is about to. */

@@ -15,6 +15,7 @@ import { freeTask } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { beginDelay } from "../wall-waits.ts";
 import type { JobChanged } from "./entries.ts";
+import { isSuspended } from "../steps/steps.ts";
 
 export interface ChangeJobRequest {
   readonly kind: "changeJob";
@@ -62,6 +63,7 @@ function checkTime(job: Job): Refusal | undefined {
   if (job.tasks.count !== 1 || job.open || job.gang) {
     return only("has several tasks", "Cancel it and submit it again.");
   }
+  if (isSuspended(job, 0)) return only("is suspended", "A wait that has begun keeps its deadline.");
   if (isAsking(job, 0)) return only("is held after a failure", "Retry it to run it now.");
   return undefined;
 }

@@ -185,10 +185,11 @@ function roomFor(
   }
   const queue = isDue ? undefined : state.queues.get(name);
   const most = queue?.settings.queuedMax ?? 0;
-  if (queue && most > 0 && queue.waiting >= most && parts.some(({ count }) => count > 0)) {
+  const waiting = queue ? queue.waiting - queue.suspended : 0;
+  if (most > 0 && waiting >= most && parts.some(({ count }) => count > 0)) {
     return refuse(
       "queue_full",
-      `Queue "${name}" allows ${most} waiting tasks and has ${queue.waiting}.`,
+      `Queue "${name}" allows ${most} waiting tasks and has ${waiting}.`,
       { retryAfter: 5 },
     );
   }

@@ -30,6 +30,7 @@ import { dropCallerId } from "../ids/caller-ids.ts";
 import { forgetCommand, removeRetired } from "../deletion/deleted.ts";
 import { dropReader } from "../deletion/readers.ts";
 import { noteJobForHooks } from "../hooks/occurrences.ts";
+import { invokedEnded } from "../steps/append.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
@@ -62,6 +63,7 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   if (job.spec.scheduled) noteRunEnded(state, job, effects);
   if (state.hooks.size > 0) noteJobForHooks(state, job, job.ended);
   if (job.spec.childOf) childEnded(state, job, effects);
+  if (job.spec.childOf) invokedEnded(state, job, effects);
   if (job.spec.unique !== undefined) dropUnique(state, job);
   state.touched.jobs.add(job.number);
   effects.push({ kind: "jobEnded", job: job.number });

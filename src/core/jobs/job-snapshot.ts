@@ -1,9 +1,9 @@
 // Converts a job to plain data and back. A state may hold millions of small jobs that only wait, so each of
-// those is one short row. Any other job is an object with all its fields.
+// those is one short row. A suspended one has a second row, about its past. Any other job is an object with all its fields.
 
 import { taskState, type JobSpec } from "../../protocol/model.ts";
 import { copyAs } from "../arrays.ts";
-import { oneTask, sumTask } from "../columns.ts";
+import { isParked, oneTask, parkedColumns, sumTask } from "../columns.ts";
 import { decodeFlow, encodeFlow } from "../flows/snapshot.ts";
 import { noDeaths, noJobs, noNumbers, setOf } from "../lean.ts";
 import { plain, pairs, type Loose, type Plain } from "../plain.ts";
@@ -12,6 +12,7 @@ import { kindNumbered, takeApart } from "./kind-table.ts";
 import { rareOf, wholeSpec } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
 import { newJob, type HeldSpec } from "./new-job.ts";
+import { encodeSteps, restoreSteps } from "../steps/snapshot.ts";
 
 type Row = readonly [
   number: number,
@@ -27,6 +28,12 @@ type Row = readonly [
   sum: number,
   line: string,
   callerId?: string,
+];
+
+// oxfmt-ignore
+type ParkedRow = readonly [
+  row: Row, attempt: number, failures: number, startedWall: number, attempts: number,
+  attemptsLost: number, runMicros: number, runCount: number, steps: unknown,
 ];
 
 /** The fields of a job that `newJob` makes, and that no snapshot has as they are. */
@@ -60,9 +67,16 @@ export function encodeJob(job: Job): Plain {
       part.bytes,
     ];
     if (job.callerId !== "") row.push(job.callerId);
-    return row;
+    if (!isParked(job)) return row;
+    const past = [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount];
+    return [row, ...parkingOf(job), ...past, encodeSteps(job)];
   }
-  const stored: Loose = { ...job, tasks: encodeColumns(job.tasks) };
+  const stored: Loose = {
+    ...job,
+    tasks: isParked(job) ? parkingOf(job) : encodeColumns(job.tasks),
+  };
+  if (job.steps) stored["steps"] = encodeSteps(job);
+  else delete stored["steps"];
   for (const name of derived) delete stored[name];
   if (job.ticket === 0) delete stored["ticket"];
   if (!data) delete stored["data"];
@@ -79,8 +93,14 @@ function isUntouched(job: Job, part: Part): boolean {
   if (!job.tasks.shared || job.open || job.stopping !== null || job.parts.length > 1) return false;
   if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
+  if ((job.suspects ?? job.laterRetries) || job.deaths.size > 0) return false;
+  if (job.steps && !isParked(job)) return false;
   const isAtOnce = part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
   return isAtOnce && job.wakeTime === job.createdTime + job.delayMs;
+}
+
+function parkingOf({ tasks: { run } }: Job): [attempt: number, failures: number] {
+  return [run?.attempt[0] ?? 0, run?.failures[0] ?? 0];
 }
 
 function encodeColumns({ count, state, counts, held, readyFrom, run }: Columns) {
@@ -104,9 +124,20 @@ function encodeColumns({ count, state, counts, held, readyFrom, run }: Columns) 
 // The casts below trust the snapshot, whose hash was verified before.
 
 export function decodeJob(state: State, item: Plain): Job {
-  return Array.isArray(item)
-    ? decodeRow(state, item as unknown as Row)
-    : decodeWhole(state, item as Loose);
+  if (!Array.isArray(item)) return decodeWhole(state, item as Loose);
+  return Array.isArray(item[0])
+    ? decodeParked(state, item as unknown as ParkedRow)
+    : decodeRow(state, item as unknown as Row);
+}
+
+function decodeParked(state: State, [row, attempt, failures, ...past]: ParkedRow): Job {
+  const job = decodeRow(state, row);
+  [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount] = past;
+  sumTask(job, 0, -1);
+  job.tasks = parkedColumns(attempt, failures);
+  sumTask(job, 0, 1);
+  restoreSteps(job, past[5]);
+  return job;
 }
 
 function decodeRow(state: State, row: Row): Job {
@@ -122,7 +153,7 @@ function decodeRow(state: State, row: Row): Job {
 }
 
 function decodeWhole(state: State, item: Loose): Job {
-  const { spec, classKey: _classKey, amounts: _amounts, ...rest } = item;
+  const { spec, classKey: _classKey, amounts: _amounts, steps, ...rest } = item;
   const [of = 0, labels, delayMs, rare] = Array.isArray(spec) ? (spec as unknown[]) : [];
   const split =
     of === 0
@@ -133,6 +164,8 @@ function decodeWhole(state: State, item: Loose): Job {
   const [payloads, deaths] = [pairs<string, number>(item["payloads"]), pairs(item["deaths"])];
   const isUsual = ([hash, uses]: [string, number]) => job.payloads.get(hash) === uses;
   const hasUsual = payloads.length === job.payloads.size && payloads.every(isUsual);
+  if (steps) restoreSteps(job, steps);
+  const { tasks } = item;
   return Object.assign(job, rest, {
     waitsFor: setOf(item["waitsFor"] as number[]),
     pairedWith: pairs(pairedWith).length === 0 ? noNumbers : pairedWith,
@@ -147,7 +180,9 @@ function decodeWhole(state: State, item: Loose): Job {
     ...("suspects" in item && { suspects: new Map(pairs(item["suspects"])) }),
     deaths: deaths.length === 0 ? noDeaths : new Map(deaths),
     parts: (item["parts"] as Loose[]).map(decodePart),
-    tasks: decodeColumns(item["tasks"] as Loose),
+    tasks: Array.isArray(tasks)
+      ? parkedColumns(...(tasks as [number, number]))
+      : decodeColumns(tasks as Loose),
   });
 }
 

@@ -107,6 +107,8 @@ export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]):
     assigned: 0,
     held: 0,
     asleep: 0,
+    suspended: 0,
+    parked: 0,
     waiting: 0,
     jobs: 0,
   };

@@ -36,6 +36,7 @@ import {
   isCurrent,
   isHolding,
   release,
+  suspend,
   touch,
   unassign,
   unassignRange,
@@ -55,6 +56,8 @@ import { heedRetryAfter, noteRetryLater } from "../rates/retry-later.ts";
 import { mayFitOtherVersion, policyOf } from "../apps/policy.ts";
 import type { Retry } from "../../protocol/model.ts";
 import { limits } from "../../protocol/limits.ts";
+import { suspensionMs } from "../steps/deadlines.ts";
+import { stepsOf } from "../steps/steps.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -263,7 +266,8 @@ function judge(
   if (isCurrent(job, task, attempt, workerOf(job.tasks, task))) return "nothing";
   const older = attempt > 0 && attempt <= attemptOf(job.tasks, task);
   // A parent that lost its pass could not read its children's results, and may have caught that error.
-  const isFenced = job.spec.fenced || job.flow?.families.has(task) === true;
+  const isFenced =
+    job.spec.fenced || job.flow?.families.has(task) === true || stepsOf(job, task) !== undefined;
   const wins = reason.state === "succeeded" && older && !isFenced;
   return wins && !isEnded(job.tasks, task) ? "final" : "nothing";
 }
@@ -287,7 +291,9 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void
   const charged = reason.charged && !isDeploying;
   const failures = (job.tasks.run?.failures[item.task] ?? 0) + (charged ? 1 : 0);
   const { retry } = policyOf(turn.state, job.spec);
-  const pause = isDeploying ? limits.otherVersionDelayMs : delayAfter(job, item);
+  const usual =
+    reason === endReasons.suspended ? suspensionMs(turn, job, item) : delayAfter(job, item);
+  const pause = isDeploying ? limits.otherVersionDelayMs : usual;
   const delay = charged ? backoff(job, item.task, item.attempt, failures, retry) : pause;
   const { lacked } = item;
   emit(turn, {
@@ -388,7 +394,9 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);
   if (entry.reason === endReasons.retryLater.code)
     noteRetryLater(state, job, entry.task, entry.attempt);
-  unassign(state, job, entry.task, entry.until);
+  if (entry.reason === endReasons.suspended.code && entry.until > state.time)
+    suspend(state, job, entry.task);
+  else unassign(state, job, entry.task, entry.until);
   unbook(state, worker, job, 1);
   noteEnds(worker, state.time, 1);
   const { task, attempt, lacked: hash } = entry;

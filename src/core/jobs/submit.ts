@@ -2,7 +2,7 @@
 // whose unique name is taken.
 
 import { limits } from "../../protocol/limits.ts";
-import type { JobSpec } from "../../protocol/model.ts";
+import { stepLabel, type JobSpec } from "../../protocol/model.ts";
 import { findKey } from "./keys.ts";
 import { stopJob } from "./stop.ts";
 import { checkJob, createJob, type SubmitRequest } from "./create.ts";
@@ -19,6 +19,7 @@ import {
   claimable,
   isInVain,
   runningJob,
+  stepBody,
 } from "../flows/children.ts";
 import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
 import { enqueue } from "../ids/caller-ids.ts";
@@ -52,7 +53,9 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
       ? strangerWait("a job with `detached`")
       : submitJob(turn, request);
   }
-  const answer = claim(turn, request, job, parent) ?? addChild(turn, request, job, parent);
+  const step = request.spec.labels[stepLabel];
+  const named = step === undefined ? parent : { ...parent, body: stepBody(step) };
+  const answer = claim(turn, request, job, named) ?? addChild(turn, request, job, named);
   return answer.ok || !isCommand ? answer : submitJob(turn, request);
 }
 
@@ -91,7 +94,8 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent): void {
   const children: number[] = [];
   for (const [number, record] of all) {
     const child = present(turn.state.jobs.get(number), `child ${number}`);
-    if (record.attempt < attempt && isInVain(child)) children.push(number);
+    const isInvoked = record.body.startsWith(stepBody(""));
+    if (record.attempt < attempt && isInVain(child) && !isInvoked) children.push(number);
   }
   if (children.length > 0)
     emit(turn, { kind: "childrenLeft", v: 1, job: job.number, task, children });

@@ -3,9 +3,10 @@
 
 import type { Job, State } from "../state.ts";
 
-/** Call this when a job is added, closes, gets its run columns, or ends. */
+/** Call this when a job is added, closes, gets its run columns, is parked or wakes, or ends. */
 export function noteUnderway({ underway }: State, job: Job): void {
-  if (job.ended === "" && (job.open || job.tasks.run !== null)) underway.add(job);
+  if (job.ended === "" && (job.open || (job.tasks.run !== null && !job.tasks.shared)))
+    underway.add(job);
   else underway.delete(job);
 }
 

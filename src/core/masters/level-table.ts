@@ -54,6 +54,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   unassigned: { 1: 1 },
   reported: { 1: 1 },
   stepSaved: { 1: 5 },
+  stepsAdded: { 1: 7 },
 
   // Workers
   workerRegistered: { 1: 1 },

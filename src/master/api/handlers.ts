@@ -83,6 +83,9 @@ import { handleDeleteJobs } from "./deletion/delete-jobs.ts";
 import { handlePauseHook, handleRemoveHook, handleSetHook } from "./hooks/change.ts";
 import { handleHook, handleHooks } from "./hooks/get.ts";
 import { handleHookWork } from "./hooks/work.ts";
+import { handleAttemptSteps } from "./steps/attempt.ts";
+import { handleSendEvent } from "./steps/events.ts";
+import { handleSteps } from "./steps/list.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -124,6 +127,9 @@ const handlers = {
   keep: handleKeep,
   saved: handleSaved,
   save: handleSave,
+  steps: handleSteps,
+  sendEvent: handleSendEvent,
+  attemptSteps: handleAttemptSteps,
   removeName: handleRemoveName,
   freeResults: handleFreeResults,
 

@@ -72,6 +72,8 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
         ...(found && isAsking(found, task) && { asks: true }),
       };
     }
+    case "steps":
+      return effect;
     case "jobEnded": {
       const job = state.jobs.get(effect.job);
       if (!job || job.ended === "") return undefined;
@@ -124,6 +126,7 @@ export function notifyHub(state: State, batch: FedBatch, hub: Hub): void {
   for (const [n, effect] of batch.effects.entries()) {
     if (effect.kind === "outcomes") hub.block(effect.job, { index: batch.index, n }, effect.block);
     else if (effect.kind === "deleted") hub.deleted(effect.job);
+    else if (effect.kind === "steps") hub.steps(effect.job, effect.task);
     else if (effect.kind === "jobEnded") {
       const ended = state.jobs.get(effect.job)?.ended;
       if (ended) hub.end(effect.job, { index: batch.index, n }, ended);

@@ -13,6 +13,8 @@ export interface HubListener {
   readonly onEnd?: (at: Position, state: "succeeded" | "failed" | "cancelled") => void;
   /** The job has ended before, and now the archive has lost its outcomes. */
   readonly onDeleted?: () => void;
+  /** The task has new records of steps. */
+  readonly onSteps?: (task: number) => void;
   /** Notifications may have been missed. The listener must check the state and the archive. */
   readonly onMissed?: () => void;
 }
@@ -67,6 +69,10 @@ export class Hub {
   block(job: JobNumber, at: Position, block: Uint8Array): void {
     const listeners = this.#listeners.get(job);
     if (listeners) for (const listener of listeners) listener.onBlock?.(at, block);
+  }
+
+  steps(job: JobNumber, task: number): void {
+    for (const listener of this.#listeners.get(job) ?? []) listener.onSteps?.(task);
   }
 
   /** Keeps the block for a while, if it is small. */

@@ -122,6 +122,13 @@ function addFlows({ registry }: Metrics, see: See): void {
   );
   registry.gauge(
     {
+      name: "skein_tasks_suspended",
+      help: `Tasks that wait for a time, an event or a child, and hold no process. They also count as waiting. ${sameOnAll}`,
+    },
+    () => see((state) => [[jobQueues(state).reduce((sum, queue) => sum + queue.suspended, 0)]]),
+  );
+  registry.gauge(
+    {
       name: "skein_tasks_asleep",
       help: `Tasks that wait for children and lend their cpu and memory. They also count as assigned. ${sameOnAll}`,
     },

@@ -140,6 +140,7 @@ function countTasks(state: State): TaskCounts {
   for (const own of state.classes.values()) if (isJobQueue(own.queue)) ready += own.ready;
   for (const job of state.underway)
     if (isJobQueue(job.spec.queue)) backoff += countsOf(job).backoff;
+  for (const { parked } of state.queues.values()) backoff += parked;
   const waiting = unassigned - ready - backoff;
   return { waiting, ready, backoff, assigned, succeeded, failed, cancelled };
 }

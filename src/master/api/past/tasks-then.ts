@@ -18,6 +18,7 @@ import { previewOf } from "../jobs/previews.ts";
 import { pageInState, readTasksListing } from "../tasks/list.ts";
 import { inputLine, noSuchTask, recordedTaskView, type TaskSight } from "../tasks/view.ts";
 import { whyView } from "../tasks/why.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
 
 const recorded: TaskSight = { isRunning: () => false, view: recordedTaskView };
 
@@ -61,7 +62,7 @@ export function taskThen(state: State, job: Job, task: number): StateView<"task"
 
 export function whyThen(state: State, job: Job, task: number, time: number): StateView<"why"> {
   if (task >= job.tasks.count) throw noSuchTask(job.id, task);
-  const said = explain(state, job, task, time);
+  const said = explain(state, job, task, time, { timeText: sentenceTime });
   const view = whyView(job.id, task, { ...said, ...outlook(state, job, task, time) });
   if (isEnded(job.tasks, task)) return view;
   const stuck = said.state === "ready" && isStuck(state, job, new Map());

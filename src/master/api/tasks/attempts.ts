@@ -213,7 +213,7 @@ async function ownerOf(context: ApiContext, job: number): Promise<Owner> {
 function endedView({ id, definition }: Owner, attempt: EndedAttempt): ListedAttemptView {
   const { task, attempt: number, worker, code, charged, started, ended, logBytes } = attempt;
   const state = attemptStateOf(code);
-  const ran = state !== "lost" && state !== "given_back";
+  const ran = code === endReasons.suspended.code || (state !== "lost" && state !== "given_back");
   return {
     job: id,
     task,

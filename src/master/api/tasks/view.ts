@@ -14,6 +14,8 @@ import type { TaskView } from "../../../protocol/views.ts";
 import type { RecordedOutcome } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
+import { isSuspended } from "../../../core/steps/steps.ts";
+import { waitViews } from "../jobs/wait-views.ts";
 
 /** How a list sees the tasks in the state. Only a running master has the reports of workers. */
 export interface TaskSight {
@@ -41,6 +43,7 @@ export function liveTaskView(master: Master, state: State, job: Job, task: numbe
 export function recordedTaskView(state: State, job: Job, task: number): TaskView {
   const view = taskView(state, job, task);
   if (isAsking(job, task)) return { ...view, asks: true };
+  if (isSuspended(job, task)) return { ...view, suspended: waitViews(job, task) };
   return view.state === "assigned" && isAsleep(job, task) ? { ...view, asleep: true } : view;
 }
 

@@ -26,6 +26,7 @@ import { isRunning, noSuchTask, ownLabels } from "./view.ts";
 import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
@@ -65,6 +66,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const [ailing, wall] = [conditions.ailing(state), context.clock.wall()];
       const known = explain(state, found, task, time, {
         started: running,
+        timeText: sentenceTime,
         ailing,
         wall,
         unstored: waits?.why,

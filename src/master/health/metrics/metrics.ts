@@ -165,7 +165,8 @@ export class Metrics {
         this.#assigned(state, effect);
       } else if (effect.kind === "outcomes") this.#outcomes(state, effect);
       else if (effect.kind === "attempt" && !state.jobs.get(effect.job)?.spec.serves) {
-        this.#retries.add(1, endReason(effect.reason).name);
+        const { name } = endReason(effect.reason);
+        if (name !== "suspended") this.#retries.add(1, name);
       }
     }
     if (assigned === 0) return;

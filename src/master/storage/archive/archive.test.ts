@@ -12,6 +12,7 @@ import { listCases } from "./conformance-lists.fixture.ts";
 import { endEvent, jobEvent, type TestJob } from "./job-events.fixture.ts";
 import { MemoryArchive, MemoryArchiveDisk } from "./memory-archive.fixture.ts";
 import { openArchive } from "./sqlite/sqlite-archive.ts";
+import { stepCases } from "./conformance-steps.fixture.ts";
 
 const folders: string[] = [];
 afterEach(() => {
@@ -33,7 +34,7 @@ describe.each([
   ["sqlite", sqlite],
   ["memory", memory],
 ])("an archive in %s", (name, make) => {
-  const cases = [...archiveCases, ...listCases, ...timelineCases];
+  const cases = [...archiveCases, ...listCases, ...stepCases, ...timelineCases];
   test.each(cases.map((each) => [each.name, each] as const))("%s", async (title, each) => {
     // This case needs an archive that commits by itself.
     if (name === "memory" && title.startsWith("the watermark is reported")) {

@@ -30,6 +30,7 @@ import type { RanTask } from "./ran-tasks.ts";
 import type { EventFacts, EventKind, EventLevel } from "../../../protocol/event.ts";
 import type { EventView } from "../../../protocol/views.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
+import type { ArchivedStep, StepsRecorded } from "./step-records.ts";
 
 export interface Archive extends ArchiveReads {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
@@ -65,6 +66,8 @@ export interface ArchiveReads {
   blocks(job: JobNumber, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]>;
   results(job: JobNumber, query: ResultsQuery): Promise<ResultsPage>;
   task(job: JobNumber, task: TaskNumber): Promise<TaskRecord>;
+  /** The records of a task's steps whose numbers are above `after`, in order. */
+  steps(job: JobNumber, task: TaskNumber, after: number): Promise<readonly ArchivedStep[]>;
   /** Input lines, verbatim. Returns fewer than `count` if they exceed 8 MiB or are missing. */
   inputs(job: JobNumber, first: TaskNumber, count: number): Promise<InputLines>;
   /** Ended tasks in recorded order. */
@@ -129,6 +132,7 @@ export type ArchiveEvent =
   | InputsAdded
   | OutcomesRecorded
   | AttemptEnded
+  | StepsRecorded
   | JobEnded
   | JobRetired
   | JobRetried

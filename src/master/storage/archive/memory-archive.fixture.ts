@@ -53,6 +53,7 @@ import { taskStreamPicture } from "./pictures/task-stream.ts";
 import { ranTasksOf, type RanTask } from "./ran-tasks.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { CallerJob } from "./archive.ts";
+import { bytesOfRecords, type ArchivedStep } from "./step-records.ts";
 
 export class MemoryArchiveDisk {
   readonly log: (AddedBatch | IndexRange)[] = [];
@@ -81,6 +82,7 @@ export class MemoryArchive implements Archive {
   readonly #lines = new Map<number, Map<number, Uint8Array>>();
   readonly #attempts: { seq: number; job: number; task: number; record: AttemptRecord }[] = [];
   readonly #happened: { queue: string; wall: number; what: "submitted" | EndState }[] = [];
+  #steps: { job: number; task: number; record: ArchivedStep }[] = [];
   #seq = 0;
   readonly #listeners = new Set<(watermark: number) => void>();
   #blocks: Block[] = [];
@@ -176,6 +178,10 @@ export class MemoryArchive implements Archive {
         this.#attempts.push({ seq: ++this.#seq, job, task, record: { ...record, ended: wall } });
         return this.#grow(job, 64 + (event.error?.length ?? 0));
       }
+      case "steps":
+        for (const [i, one] of event.records.entries())
+          this.#steps.push({ ...event, record: { n: event.first + i, wall, ...one } });
+        return this.#grow(event.job, bytesOfRecords(event));
       case "jobEnded": {
         const { state } = event;
         const json = encodeJob(event.job, event.facts);
@@ -261,6 +267,11 @@ export class MemoryArchive implements Archive {
       items.push(item);
     }
     return { items, missing, next: until };
+  }
+
+  async steps(job: number, task: number, after: number): Promise<readonly ArchivedStep[]> {
+    const own = this.#steps.filter((one) => one.job === job && one.task === task);
+    return own.map(({ record }) => record).filter(({ n }) => n > after);
   }
 
   async task(job: number, task: number): Promise<TaskRecord> {
@@ -451,6 +462,7 @@ export class MemoryArchive implements Archive {
   #drop(job: number): void {
     this.#jobs.delete(job);
     this.#lines.delete(job);
+    this.#steps = this.#steps.filter((one) => one.job !== job);
     this.#blocks = this.#blocks.filter((block) => block.job !== job);
     const kept = this.#attempts.filter((attempt) => attempt.job !== job);
     this.#attempts.splice(0, this.#attempts.length, ...kept);

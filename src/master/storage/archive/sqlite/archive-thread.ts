@@ -92,6 +92,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     return { bytes: encodeOutcomes(items), missing, next };
   },
   task: (job, task) => readable().reads.task(job, task),
+  steps: (job, task, after) => readable().store.records.after(job, task, after),
   inputs: (job, first, count) => readable().reads.inputs(job, first, count),
   endedTasks: (job, query) => readable().reads.endedTasks(job, query),
   endedInOrder(job, query) {

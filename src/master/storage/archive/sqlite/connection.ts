@@ -20,6 +20,7 @@ import {
   narrowAnew,
   narrowLayout,
   narrowTables,
+  stepRecords,
 } from "./layouts.ts";
 import { describeCause, StoreError } from "../../store-error.ts";
 
@@ -118,6 +119,7 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
         continue;
       db.exec(`ALTER TABLE timeline ADD COLUMN ${name} TEXT NOT NULL DEFAULT ''`);
     }
+    db.exec(stepRecords);
     if (version < narrowLayout) prepareNarrow(db);
     db.exec("COMMIT");
   } catch (error) {

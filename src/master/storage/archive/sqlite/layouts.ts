@@ -150,3 +150,13 @@ export const narrowAnew = `
   UPDATE meta SET value = 0 WHERE key IN ('old_from', 'unretired_bytes');
   UPDATE meta SET value = (SELECT value FROM meta WHERE key = 'watermark') WHERE key = 'narrow_at';
 `;
+
+/** Only a cluster without old masters has steps, so this needs no numbered layout. `batch` is for a take-back. */
+export const stepRecords = `
+  CREATE TABLE IF NOT EXISTS step_records (
+    seq INTEGER PRIMARY KEY, job INTEGER NOT NULL, task INTEGER NOT NULL, n INTEGER NOT NULL,
+    batch INTEGER NOT NULL, wall INTEGER NOT NULL, type TEXT NOT NULL, name TEXT NOT NULL,
+    value TEXT NOT NULL
+  ) STRICT;
+  CREATE INDEX IF NOT EXISTS step_records_task ON step_records (job, task, n);
+`;

@@ -51,6 +51,7 @@ class SqliteArchive implements Archive {
 
   readonly blocks = this.#remote("blocks");
   readonly task = this.#remote("task");
+  readonly steps = this.#remote("steps");
   readonly inputs = this.#remote("inputs");
   readonly endedTasks = this.#remote("endedTasks");
   readonly endedInOrder = this.#remote("endedInOrder");

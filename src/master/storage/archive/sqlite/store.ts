@@ -15,6 +15,8 @@ import { TimelineTable } from "./timeline-table.ts";
 import { scanBlock } from "../block-scan.ts";
 import { firstFailure } from "../job-summaries.ts";
 import { Eraser } from "./eraser.ts";
+import { bytesOfRecords } from "../step-records.ts";
+import { StepTable } from "./step-table.ts";
 
 export class ArchiveStore {
   readonly connection: ArchiveConnection;
@@ -22,6 +24,7 @@ export class ArchiveStore {
   readonly reads: TaskReads;
   readonly steps: QueueSteps;
   readonly timeline: TimelineTable;
+  readonly records: StepTable;
   readonly eraser: Eraser;
   readonly #maker: TimelineMaker;
   readonly #statements: ReturnType<typeof prepareAll>;
@@ -37,6 +40,7 @@ export class ArchiveStore {
     });
     this.reads = new TaskReads(connection, (job) => this.jobs.row(job));
     this.timeline = new TimelineTable(connection);
+    this.records = new StepTable(connection);
     this.eraser = new Eraser(connection);
     this.#maker = new TimelineMaker(this.jobs);
     this.#maker.recall(this.timeline.memory);
@@ -158,6 +162,9 @@ export class ArchiveStore {
         );
         return this.jobs.spill(job, attemptBytes + (error?.length ?? 0));
       }
+      case "steps":
+        this.records.insert(event, index, wall);
+        return this.jobs.spill(event.job, bytesOfRecords(event));
       case "jobEnded":
         return this.jobs.end(event, index, wall);
       case "retried":
@@ -189,6 +196,7 @@ export class ArchiveStore {
       removeBlocks.run(job, rows),
       removeInputs.run(inputAt(job, 0), inputAt(job + 1, 0), rows),
       removeAttempts.run(job, rows),
+      this.records.remove(job, rows),
     ];
     if (gone.every(({ changes }) => Number(changes) < rows)) forgetDeleted.run(job);
     return true;

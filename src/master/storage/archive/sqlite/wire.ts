@@ -6,7 +6,7 @@
 //   event   a kind byte, then its fields: varints, length-prefixed bytes, and the lengths of texts
 //   spec    its place in the list of specs that both sides keep, and its text, which is empty if it is known
 
-import type { EndState } from "../../../../protocol/model.ts";
+import type { EndState, StepRecord } from "../../../../protocol/model.ts";
 import { endStates } from "../../../../protocol/model.ts";
 import { ByteReader, ByteWriter } from "../../../../protocol/varint.ts";
 import { eventKinds, eventLevels } from "../../../../protocol/event.ts";
@@ -51,6 +51,7 @@ const kinds = [
   "inputs",
   "outcomes",
   "attempt",
+  "steps",
   "jobEnded",
   "retired",
   "deleted",
@@ -124,6 +125,10 @@ export class PackWriter {
         out.byte(event.asks ? 1 : 0);
         out.byte(event.error ? 1 : 0);
         return event.error ? this.#bytes(event.error) : undefined;
+      case "steps":
+        out.varint(event.task);
+        out.varint(event.first);
+        return this.#string(JSON.stringify(event.records));
       case "jobEnded":
         out.byte(endStates.indexOf(event.state));
         return this.#facts(event.facts);
@@ -239,6 +244,11 @@ export class PackReader {
           asks: from.byte() === 1,
           error: from.byte() === 1 ? this.#bytes() : null,
         };
+      case "steps": {
+        const [task, first] = [from.varint(), from.varint()];
+        // `PackWriter` wrote this JSON.
+        return { kind, job, task, first, records: JSON.parse(this.#string()) as StepRecord[] };
+      }
       case "jobEnded":
         return { kind, job, state: endStateAt(from.byte()), facts: this.#facts() };
       case "retried":

@@ -1,0 +1,36 @@
+// The calls about steps and events.
+
+import type { StepsView } from "../protocol/apps/step-views.ts";
+import type { EventOutcome } from "../protocol/model.ts";
+import type { Answer, AskRoute, RouteBody } from "./ask.ts";
+import type { CallOptions } from "./calls.ts";
+
+export interface StepClient {
+  /** The steps, waits and events of a job's task, which is task 0 by default. */
+  steps(
+    job: string,
+    options?: CallOptions & { readonly task?: number | undefined },
+  ): Promise<StepsView>;
+  /** Sends an event to a job. After a lost response, the outcome of the repeat is `duplicate`. */
+  sendEvent(
+    job: string,
+    name: string,
+    body?: RouteBody<"sendEvent">,
+    options?: CallOptions,
+  ): Promise<{ readonly outcome: EventOutcome }>;
+  /** Records and reads the steps of the task whose pass this client has. */
+  attemptSteps(
+    body: RouteBody<"attemptSteps">,
+    options?: CallOptions,
+  ): Promise<Answer<"attemptSteps">>;
+}
+
+export function stepCalls(ask: AskRoute) {
+  return {
+    steps: (job, options) =>
+      ask("steps", { params: { job }, query: { task: options?.task } }, options),
+    sendEvent: (job, name, json = {}, options) =>
+      ask("sendEvent", { params: { job, name }, json }, options),
+    attemptSteps: (json, options) => ask("attemptSteps", { json, waitMs: json.wait }, options),
+  } satisfies StepClient;
+}

@@ -1,0 +1,42 @@
+// The sentences about tasks that are suspended.
+
+import { shortId } from "../../protocol/text.ts";
+import type { Job, State } from "../state.ts";
+import { stepsOf, type OpenWait } from "../steps/steps.ts";
+
+const shownMax = 5;
+
+export interface WaitWords {
+  /** Writes a wall-clock time. The core has no calendar, so without it a sentence says how long is left. */
+  readonly timeText?: ((wall: number) => string) | undefined;
+}
+
+/** One sentence for each of the first open waits. Events come first, because somebody can end such a wait. */
+export function waitTexts(state: State, job: Job, task: number, { timeText }: WaitWords): string[] {
+  const waits = (stepsOf(job, task)?.waits ?? []).toSorted(
+    (a, b) => Number(b.type === "wait") - Number(a.type === "wait") || a.time - b.time,
+  );
+  const until = ({ wall, time }: OpenWait) =>
+    timeText ? `until ${timeText(wall)}` : `for ${Math.ceil((time - state.time) / 1_000)} s more`;
+  const target = job.tasks.count > 1 ? `${shortId(job.id)}/${task}` : shortId(job.id);
+  const texts = waits.slice(0, shownMax).map((wait) => {
+    const name = JSON.stringify(wait.name);
+    if (wait.type === "wait") {
+      return `It waits for the event ${name} ${until(wait)}. To send it: skein job send ${target} ${shellWord(wait.name)}`;
+    }
+    if (wait.type === "sleep") {
+      return `It is suspended in the step ${name} ${until(wait)}, and holds no process.`;
+    }
+    const child = state.jobs.get(wait.child);
+    return `It is suspended in the step ${name} until its child has ended, and holds no process. The child is a job of ${child?.spec.task}: skein why ${child?.id}`;
+  });
+  const more = waits.length - shownMax;
+  return more > 0
+    ? [...texts, `It has ${more} more waits: skein job get ${shortId(job.id)}`]
+    : texts;
+}
+
+function shellWord(name: string): string {
+  const word = /^[\w:.@/+=-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
+  return name.startsWith("-") ? `-- ${word}` : word;
+}

@@ -1,0 +1,107 @@
+// Applies records. Each one is folded into the task's steps, and passed on to the archive. A record that ends a
+// wait wakes the task if it is suspended.
+
+import { isWaitType, type StepRecord, type WaitType } from "../../protocol/model.ts";
+import { markBlobs } from "../data/blobs.ts";
+import { dataOf } from "../data/job-data.ts";
+import { useStored } from "../data/payload-uses.ts";
+import type { Effect } from "../effect.ts";
+import { parentOf } from "../flows/families.ts";
+import { jobNumbered } from "../invariants.ts";
+import type { Job, State } from "../state.ts";
+import { forgetFailures, wake } from "../tasks.ts";
+import { addTimer } from "../timers.ts";
+import { isWallDoubted } from "../wall-waits.ts";
+import { changeSteps } from "./hold.ts";
+import { nothing, stepsOf, type OpenWait, type StepsAdded, type TaskSteps } from "./steps.ts";
+
+export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect[]): void {
+  const { task, attempt, request, records, blobs } = entry;
+  const job = jobNumbered(state, entry.job);
+  markBlobs(state, blobs, "lasting", effects);
+  // A backup finds the blobs of a job by this record.
+  if (blobs.length > 0) dataOf(state, job);
+  for (const hash of entry.payloads) useStored(state, job, hash);
+  append(state, job, { task, records }, effects);
+  if (attempt === 0) return;
+  changeSteps(state, job, task, (steps) => void Object.assign(steps, { attempt, request }));
+  // A gang counts its failures by rounds, and one member's step says nothing about the others.
+  if (!job.gang && records.some(isFinished)) forgetFailures(state, job, task);
+}
+
+/** Called when a child has ended. That ends the wait of the `invoke` that made it. */
+export function invokedEnded(state: State, child: Job, effects: Effect[]): void {
+  const job = parentOf(state, child);
+  const task = child.spec.childOf?.task ?? 0;
+  const wait = job && stepsOf(job, task)?.waits.find((one) => one.child === child.number);
+  if (job && wait) append(state, job, { task, records: [endOf(wait)] }, effects);
+}
+
+export function endOf({ type, name }: Pick<OpenWait, "type" | "name">): StepRecord {
+  return { type: "over", name, value: type };
+}
+
+export function isFinished({ type }: Pick<StepRecord, "type">): boolean {
+  return type === "value" || type === "error";
+}
+
+/** Whether a record counts toward the limit of steps. An `invoke` counts when it has finished. */
+export function isCounted(record: Pick<StepRecord, "type">): boolean {
+  return isFinished(record) || record.type === "sleep" || record.type === "wait";
+}
+
+export function armWait(state: State, job: number, task: number, wait: OpenWait): void {
+  if (wait.type === "child") return;
+  addTimer(state.timers, { at: wait.time, kind: "step", job, task });
+  if (wait.byWall) addTimer(state.wallTimers, { at: wait.wall, kind: "step", job, task });
+}
+
+function append(
+  state: State,
+  job: Job,
+  { task, records }: Pick<StepsAdded, "task" | "records">,
+  effects: Effect[],
+): void {
+  const first = (stepsOf(job, task)?.count ?? 0) + 1;
+  changeSteps(state, job, task, (steps) => {
+    for (const record of records) fold(state, job, steps, record);
+  });
+  effects.push({ kind: "steps", job: job.number, task, first, records });
+  const steps = stepsOf(job, task);
+  if (steps?.isSuspended && steps.lastEnd >= first) wake(state, job, task, 1);
+}
+
+function fold(state: State, job: Job, steps: TaskSteps, record: StepRecord): void {
+  const { type, name, value } = record;
+  steps.count++;
+  steps.bytes += value.length;
+  if (isCounted(record)) steps.used++;
+  // `concat` makes arrays without spare room.
+  if (isWaitType(type)) {
+    const wait = openWait(state, type, record);
+    steps.waits = steps.waits.concat(wait);
+    armWait(state, job.number, steps.task, wait);
+  } else if (type === "event") {
+    steps.events = steps.events.concat(name);
+    close(steps, "wait", name);
+  } else if (type === "over") {
+    if (value === "wait") steps.missed = steps.missed.concat(name);
+    close(steps, value, name);
+  }
+}
+
+function openWait(state: State, type: WaitType, { name, value }: StepRecord): OpenWait {
+  if (type === "child") {
+    return { type, name, time: 0, wall: 0, byWall: false, child: state.jobNumbers.get(value) ?? 0 };
+  }
+  const wall = Number(value);
+  const time = state.time + Math.max(0, wall - state.wall);
+  return { type, name, time, wall, byWall: !isWallDoubted(state), child: 0 };
+}
+
+function close(steps: TaskSteps, type: string, name: string): void {
+  const open = steps.waits.filter((one) => one.type !== type || one.name !== name);
+  if (open.length === steps.waits.length) return;
+  steps.waits = open.length === 0 ? nothing : open;
+  steps.lastEnd = steps.count;
+}

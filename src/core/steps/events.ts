@@ -1,0 +1,69 @@
+// Records an event among the steps of a task. A task gets either an event or its timeout, and never both (Q4).
+
+import { limits } from "../../protocol/limits.ts";
+import type { EventOutcome } from "../../protocol/model.ts";
+import { isEnded } from "../columns.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import type { Job } from "../state.ts";
+import type { Turn } from "../turn.ts";
+import { noSteps } from "./hold.ts";
+import { addRecords, checkRoom } from "./record.ts";
+import { stepsOf } from "./steps.ts";
+
+export interface SendEventRequest {
+  readonly kind: "sendEvent";
+  readonly job: number;
+  /** It may be left out for a job of one task. */
+  readonly task: number | undefined;
+  readonly name: string;
+  /** JSON. */
+  readonly value: string;
+}
+
+/** With `ended`, only the archive knows whether the task had got the event. */
+export function sendEvent(
+  turn: Turn,
+  request: SendEventRequest,
+): Answer<{ outcome: EventOutcome | "ended" }> {
+  const { state } = turn;
+  const { task = 0, name, value } = request;
+  const job = state.jobs.get(request.job);
+  const refusal =
+    checkLevel(state, levelOf("stepsAdded"), "events") ?? (job && checkTarget(job, request.task));
+  if (refusal) return refusal;
+  if (!job || isEnded(job.tasks, task)) return { ok: true, outcome: "ended" };
+  const steps = stepsOf(job, task) ?? noSteps(task);
+  if (steps.events.includes(name)) return { ok: true, outcome: "duplicate" };
+  if (steps.missed.includes(name) || job.stopping !== null) return { ok: true, outcome: "late" };
+  if (steps.events.length >= limits.jobEventsMax) {
+    return refuse(
+      "too_large",
+      `Job ${job.id} has ${limits.jobEventsMax} events, the most allowed.`,
+      {
+        hint: "Let the task enqueue a successor, and send further events to that.",
+      },
+    );
+  }
+  const records = [{ type: "event", name, value }] as const;
+  const full = checkRoom(state, steps, records);
+  if (full) return full;
+  addRecords(turn, { job: job.number, task, records });
+  return { ok: true, outcome: "accepted" };
+}
+
+function checkTarget({ id, spec, tasks }: Job, task: number | undefined): Refusal | undefined {
+  if (spec.serves || spec.gang || spec.code.kind === "command") {
+    return refuse("cannot_wait", `Job ${id} cannot wait for events.`, {
+      hint: "Commands, gangs and services get none. Send it to a job whose function calls ctx.waitFor.",
+    });
+  }
+  if (task === undefined && tasks.count > 1) {
+    return refuse("invalid", `Job ${id} has ${tasks.count} tasks, and an event goes to one.`, {
+      hint: `Name the task, as in \`skein job send ${id}/0\`, or with "task" in the body.`,
+    });
+  }
+  if ((task ?? 0) < tasks.count) return undefined;
+  return refuse("not_found", `There is no task ${id}/${task ?? 0}.`);
+}

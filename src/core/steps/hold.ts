@@ -1,0 +1,95 @@
+// Changes what a job holds about its steps, and keeps the memory, the digest and the counts in step with that.
+//
+// The columns of a task that has run take more memory than all the rest of its job. So a job whose only task is
+// suspended is parked: it shares its columns with all such jobs that have had as many attempts and failures (Q8).
+
+import { bytesOfColumns, isLean, isParked, ownColumns, parkedColumns } from "../columns.ts";
+import { present } from "../invariants.ts";
+import { noteUnderway } from "../jobs/underway.ts";
+import type { Job, State } from "../state.ts";
+import { sumSteps } from "../sums.ts";
+import { bytesOfSteps, nothing, stepsOf, suspendedIn, type TaskSteps } from "./steps.ts";
+
+/** Calls `change` with the task's steps, which are created on first use. Only `apply` may call this. */
+export function changeSteps(
+  state: State,
+  job: Job,
+  task: number,
+  change: (steps: TaskSteps) => void,
+): void {
+  const known = stepsOf(job, task);
+  if (known) count(state, job, known, -1);
+  const steps = known ?? addSteps(job, noSteps(task));
+  change(steps);
+  count(state, job, steps, 1);
+}
+
+/** All are made here, so that V8 gives them one shape. */
+export function noSteps(task: number): TaskSteps {
+  // oxfmt-ignore
+  return {
+    task, count: 0, used: 0, bytes: 0, attempt: 0, request: 0, lastEnd: 0, isSuspended: false,
+    waits: nothing, events: nothing, missed: nothing,
+  };
+}
+
+export function addSteps(job: Job, steps: TaskSteps): TaskSteps {
+  const before = job.steps;
+  if (!before) return (job.steps = steps);
+  const many =
+    "byTask" in before
+      ? before
+      : { byTask: new Map([[before.task, before]]), suspended: suspendedIn(job) };
+  many.byTask.set(steps.task, steps);
+  many.suspended += Number(steps.isSuspended);
+  job.steps = many;
+  return steps;
+}
+
+/** Called just before a task ends. The payloads of its values stay with the job, as those of results do. */
+export function dropSteps(state: State, job: Job, task: number): void {
+  leaveSuspension(state, job, task);
+  const steps = stepsOf(job, task);
+  if (!steps || !job.steps) return;
+  count(state, job, steps, -1);
+  if ("byTask" in job.steps) job.steps.byTask.delete(task);
+  if (!("byTask" in job.steps) || job.steps.byTask.size === 0) job.steps = undefined;
+}
+
+/** Called when the task has just gone into backoff. */
+export function enterSuspension(state: State, job: Job, task: number): void {
+  setSuspended(state, job, task, true);
+  const { count: tasks, run } = job.tasks;
+  if (tasks > 1 || job.open || !isLean(job) || !run) return;
+  swapColumns(state, job, 1, () => {
+    job.tasks = parkedColumns(run.attempt[0] ?? 0, run.failures[0] ?? 0);
+  });
+}
+
+/** Must be called before the columns of a task in backoff change. */
+export function leaveSuspension(state: State, job: Job, task: number): void {
+  if (!stepsOf(job, task)?.isSuspended) return;
+  setSuspended(state, job, task, false);
+  if (isParked(job)) swapColumns(state, job, -1, () => void ownColumns(job));
+}
+
+function setSuspended(state: State, job: Job, task: number, is: boolean): void {
+  changeSteps(state, job, task, (steps) => void (steps.isSuspended = is));
+  const sign = is ? 1 : -1;
+  if (job.steps && "byTask" in job.steps) job.steps.suspended += sign;
+  present(state.queues.get(job.spec.queue), "queue").suspended += sign;
+}
+
+function swapColumns(state: State, job: Job, parked: 1 | -1, swap: () => void): void {
+  state.bytes -= bytesOfColumns(job);
+  swap();
+  state.bytes += bytesOfColumns(job);
+  present(state.queues.get(job.spec.queue), "queue").parked += parked;
+  noteUnderway(state, job);
+}
+
+function count(state: State, job: Job, steps: TaskSteps, sign: 1 | -1): void {
+  state.bytes += sign * bytesOfSteps(steps);
+  sumSteps(job, steps, sign);
+  state.touched.jobs.add(job.number);
+}

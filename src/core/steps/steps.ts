@@ -1,0 +1,95 @@
+// What the state knows about the steps of a task (Q1). The records themselves are in the archive, and the state
+// keeps only what the core decides by: their number, the open waits, and the names of events.
+
+import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
+import type { StepRecord, WaitType } from "../../protocol/model.ts";
+
+export interface TaskSteps {
+  readonly task: number;
+  /** The number of its records, which are numbered from 1. */
+  count: number;
+  /** What counts toward the limits: the steps and waits, and the size of their inline values. */
+  used: number;
+  bytes: number;
+  /** The last request that was recorded, by its attempt and its number in that attempt. */
+  attempt: number;
+  request: number;
+  /** The number of the last record that ended a wait. */
+  lastEnd: number;
+  /** The task is in backoff, and only the end of a wait wakes it. */
+  isSuspended: boolean;
+  waits: readonly OpenWait[];
+  /** The names of the events that it has received, and of those that it no longer accepts. */
+  events: readonly string[];
+  missed: readonly string[];
+}
+
+export interface OpenWait {
+  readonly type: WaitType;
+  readonly name: string;
+  /** The deadline in cluster time and on the wall clock. Both are 0 for a child. */
+  readonly time: number;
+  readonly wall: number;
+  /** False if the wall clock had been set back, so that only cluster time ends the wait (T1). */
+  readonly byWall: boolean;
+  readonly child: JobNumber;
+}
+
+/** Most jobs have one task, and a map would take more memory than its steps. */
+export type JobSteps = TaskSteps | ManySteps;
+
+export interface ManySteps {
+  readonly byTask: Map<number, TaskSteps>;
+  /** Derived: how many of these tasks are suspended. */
+  suspended: number;
+}
+
+/** Appends records to those of a task. */
+export interface StepsAdded {
+  readonly kind: "stepsAdded";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly task: number;
+  /** The attempt that asked for them, and the number of its request. Both are 0 if no attempt did. */
+  readonly attempt: number;
+  readonly request: number;
+  readonly records: readonly StepRecord[];
+  /** The stored payloads that the values name, and those of them that workers keep. */
+  readonly payloads: readonly PayloadHash[];
+  readonly blobs: readonly PayloadHash[];
+}
+
+interface HasSteps {
+  readonly steps?: JobSteps | undefined;
+}
+
+export const nothing: readonly never[] = [];
+
+export function stepsOf({ steps }: HasSteps, task: number): TaskSteps | undefined {
+  if (!steps) return undefined;
+  if ("byTask" in steps) return steps.byTask.get(task);
+  return steps.task === task ? steps : undefined;
+}
+
+export function allSteps({ steps }: HasSteps): Iterable<TaskSteps> {
+  if (!steps) return nothing;
+  return "byTask" in steps ? steps.byTask.values() : [steps];
+}
+
+export function isSuspended(job: HasSteps, task: number): boolean {
+  return stepsOf(job, task)?.isSuspended === true;
+}
+
+/** How many of the job's tasks are suspended. */
+export function suspendedIn({ steps }: HasSteps): number {
+  if (!steps) return 0;
+  return "byTask" in steps ? steps.suspended : Number(steps.isSuspended);
+}
+
+/** The estimated memory. A wait has two timers. */
+export function bytesOfSteps({ waits, events, missed }: TaskSteps): number {
+  let bytes = 130;
+  for (const { name } of waits) bytes += 240 + 2 * name.length;
+  for (const name of [...events, ...missed]) bytes += 40 + 2 * name.length;
+  return bytes;
+}

@@ -1,0 +1,76 @@
+// POST /v1/attempt/steps: an attempt records steps and waits, and reads the records that it does not know yet.
+
+import type { ServerResponse } from "node:http";
+import type { AttemptName } from "../../../core/flows/flow.ts";
+import { present } from "../../../core/invariants.ts";
+import { steppingJob, type StepsRecorded } from "../../../core/steps/record.ts";
+import { stepsOf } from "../../../core/steps/steps.ts";
+import { propose, readState, toError } from "../../deciding/loop/propose.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { notLeading } from "../http/not-leading.ts";
+import { awaitEnd } from "../jobs/long-poll.ts";
+import { securePayloads } from "../jobs/named-payloads.ts";
+import { checkCapacity } from "../jobs/submit.ts";
+import { payloadsOf, wholeRecords } from "./records.ts";
+
+export async function handleAttemptSteps(
+  context: ApiContext,
+  { bearer, body, reply }: Call<"attemptSteps">,
+): Promise<RouteResponse<"attemptSteps">> {
+  const { job, task, attempt } = present(bearer.pass, "the pass that the route demands");
+  const name = { job, task, attempt };
+  const { after } = body;
+  if (!context.master.loop.leads) throw notLeading(context.master);
+  const { count, records, holdsUp } =
+    body.add.length > 0
+      ? await record(context, name, body)
+      : { count: await countLater(context, name, body, reply.raw), records: [], holdsUp: false };
+  // Usually nothing else has happened, and a step need not wait for the archive's thread.
+  if (after + records.length >= count) return { records: [...records], holdsUp };
+  return { records: await wholeRecords(context.master, name, { after, count }), holdsUp };
+}
+
+async function record(
+  { master }: ApiContext,
+  attempt: AttemptName,
+  { request, add: asks }: Call<"attemptSteps">["body"],
+): Promise<StepsRecorded> {
+  checkCapacity(master);
+  const lines = asks.flatMap((ask) => (ask.type === "value" ? [ask.value] : []));
+  const payloads = payloadsOf(lines);
+  if (payloads.length > 0)
+    await securePayloads(master, payloads, { lines: Buffer.from(lines.join("\n")) });
+  const bytes = JSON.stringify(asks).length + payloads.length * 140 + 256;
+  return propose(master, { kind: "recordSteps", ...attempt, request, asks, payloads }, bytes);
+}
+
+/** The number of the task's records, once there are more than `after`, or `wait` is over. */
+async function countLater(
+  context: ApiContext,
+  attempt: AttemptName,
+  { after, wait: ms }: Call<"attemptSteps">["body"],
+  response: ServerResponse,
+): Promise<number> {
+  const countNow = () =>
+    readState(context.master, (state) => {
+      const job = steppingJob(state, attempt);
+      if ("ok" in job) throw toError(job);
+      return stepsOf(job, attempt.task)?.count ?? 0;
+    });
+  if (ms === 0) return countNow();
+  // Subscribe before reading, so that a record in between is not missed.
+  const stops: (() => void)[] = [];
+  const changed = new Promise<void>((resolve) => {
+    const onSteps = (task: number) => void (task === attempt.task && resolve());
+    stops.push(context.master.hub.listen(attempt.job, { onSteps }));
+    stops.push(awaitEnd(context, { job: attempt.job, ms, response }, () => resolve()));
+  });
+  try {
+    const count = await countNow();
+    if (count > after) return count;
+    await changed;
+    return await countNow();
+  } finally {
+    for (const stop of stops) stop();
+  }
+}

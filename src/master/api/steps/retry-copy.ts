@@ -1,0 +1,72 @@
+// Reads what the retry of a job takes over from its steps (Q9). The copy is one entry, so that the new job never
+// runs with half of it. Values that would make that entry too large are stored first.
+
+import { Readable } from "node:stream";
+import { recordsForRetry, type StepsCopy } from "../../../core/steps/copy.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { filesIn } from "../../../protocol/lines.ts";
+import type { StepRecord } from "../../../protocol/model.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { lackingPart } from "../jobs/lookup.ts";
+import { securePayloads } from "../jobs/named-payloads.ts";
+import { payloadsOf, wholeRecords } from "./records.ts";
+
+/** A reference is about this long, so a shorter value stays inline. */
+const referenceBytes = 128;
+
+/** Returns undefined if the job has nothing to copy. @throws SkeinError `archive_gone`, `payload_missing` */
+export async function stepsForRetry(
+  master: Master,
+  { number: job, id }: { readonly number: number; readonly id: string },
+  fromStart: boolean,
+): Promise<StepsCopy | undefined> {
+  if (!fromStart) await checkNoneLost(master, job, id);
+  const all = fromStart
+    ? (await master.archive.steps(job, 0, 0)).map(({ type, name, value }) => ({
+        type,
+        name,
+        value,
+      }))
+    : await wholeRecords(master, { job, task: 0 }, { after: 0, count: 0 });
+  const records = await shrunk(master, recordsForRetry(all, fromStart));
+  if (records.length === 0) return undefined;
+  // An event is plain JSON, whose text may only look like a file.
+  const named = records.filter(({ type, value }) => type === "value" || value.startsWith("@"));
+  const payloads = payloadsOf(named.map(({ value }) => value));
+  await securePayloads(master, payloads, { retryOf: id });
+  return { records, payloads };
+}
+
+/** The count of an ended task's records is gone, so only its attempts show that the last ones are missing. */
+async function checkNoneLost({ archive }: Master, job: number, id: string): Promise<void> {
+  const lacking = lackingPart(archive);
+  if (lacking === undefined) return;
+  const { outcome, attempts } = await archive.task(job, 0);
+  if (outcome && attempts.length >= outcome.attempt - 1) return;
+  throw new SkeinError("archive_gone", `Steps of job ${id} may be missing. ${lacking}`, {
+    hint: "Retry it with --from-start, if all of its steps may run again.",
+  });
+}
+
+async function shrunk({ relay }: Master, records: readonly StepRecord[]): Promise<StepRecord[]> {
+  const result = [...records];
+  const sizes = records.map(({ value }) => Buffer.byteLength(value));
+  let bytes = sizes.reduce((sum, size) => sum + size, 0);
+  const largestFirst = [...records.entries()].toSorted(
+    ([a], [b]) => (sizes[b] ?? 0) - (sizes[a] ?? 0),
+  );
+  for (const [i, { type, name, value }] of largestFirst) {
+    const size = sizes[i] ?? 0;
+    if (bytes <= limits.partBytesMax || size <= referenceBytes) break;
+    if (value.startsWith("@")) continue;
+    const json = Buffer.from(value);
+    const { hash } = await relay.uploads.store(Readable.from([json]), { size });
+    const inside = type === "value" ? filesIn(json) : [];
+    const files = inside.map((file) => ({ $skein: "File", hash: file.hash, size: file.size }));
+    const reference = { stored: { hash, size }, ...(files.length > 0 && { files }) };
+    result[i] = { type, name, value: `@${JSON.stringify(reference)}` };
+    bytes -= size - referenceBytes;
+  }
+  return result;
+}

@@ -1,0 +1,25 @@
+// The records of steps and events, as the archive takes and returns them.
+
+import type { JobNumber, TaskNumber } from "../../../protocol/ids.ts";
+import type { StepRecord } from "../../../protocol/model.ts";
+
+/** The records first … first + records.length - 1 of a task. */
+export interface StepsRecorded {
+  readonly kind: "steps";
+  readonly job: JobNumber;
+  readonly task: TaskNumber;
+  readonly first: number;
+  readonly records: readonly StepRecord[];
+}
+
+export interface ArchivedStep extends StepRecord {
+  /** A task's records are numbered from 1. An archive that has skipped batches may have gaps. */
+  readonly n: number;
+  /** The wall-clock time of its batch. */
+  readonly wall: number;
+}
+
+/** What these records add to the archive's size. */
+export function bytesOfRecords({ records }: StepsRecorded): number {
+  return records.reduce((sum, { name, value }) => sum + 48 + name.length + value.length, 0);
+}

@@ -1,0 +1,21 @@
+// The rule for the names of steps and events. Slots and masters share it.
+
+import { SkeinError } from "../errors.ts";
+import { limits } from "../limits.ts";
+
+/** A name must come back from the archive as it was, and that of an event must survive in a URL. */
+export function isStepName(name: unknown): name is string {
+  if (typeof name !== "string" || name.length > limits.stepNameCharsMax) return false;
+  return !/^\.{0,2}$|[\p{Cc}\p{Cs}]/u.test(name);
+}
+
+export const stepNameRule = `1 to ${limits.stepNameCharsMax} characters, without control characters, and neither "." nor ".."`;
+
+/** @throws SkeinError `invalid` */
+export function checkStepName(name: unknown): void {
+  if (isStepName(name)) return;
+  const shown = typeof name === "string" ? JSON.stringify(name.slice(0, 40)) : `A ${typeof name}`;
+  throw new SkeinError("invalid", `${shown} cannot be the name of a step or an event.`, {
+    hint: `The first argument is a name of ${stepNameRule}.`,
+  });
+}

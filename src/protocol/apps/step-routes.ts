@@ -1,0 +1,77 @@
+// The routes of steps and events.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { jobRef, milliseconds } from "../fields.ts";
+import { limits } from "../limits.ts";
+import { eventOutcomes, stepTypes } from "../model.ts";
+import type { Route } from "../route.ts";
+import { isStepName, stepNameRule } from "./step-name.ts";
+import { stepsSchema } from "./step-views.ts";
+
+const name = z.string().refine(isStepName, stepNameRule);
+const task = z.coerce.number().int().min(0);
+
+const askSchema = z.union([
+  z.strictObject({
+    type: z.enum(["value", "error", "child"]),
+    name,
+    value: z.string().max(limits.partBytesMax),
+  }),
+  z.strictObject({
+    type: z.enum(["sleep", "wait"]),
+    name,
+    ms: milliseconds.optional(),
+    at: z.int().min(0).optional(),
+  }),
+]);
+
+const event = {
+  /** Any JSON but null, which `ctx.waitFor` returns for a timeout. It defaults to true. */
+  value: z.unknown().optional(),
+};
+const sentSchema = z.object({ outcome: z.enum(eventOutcomes) });
+
+export const stepRoutes = {
+  steps: {
+    method: "GET",
+    path: "/v1/jobs/:job/steps",
+    may: may.view,
+    summary: "The steps, waits and events of a job's task",
+    params: z.object({ job: jobRef }),
+    query: z.strictObject({ task: task.default(0) }),
+    answer: stepsSchema,
+  },
+  sendEvent: {
+    method: "POST",
+    path: "/v1/jobs/:job/events/:name",
+    may: may.submit,
+    only: "A submitter may change only the jobs of its own name.",
+    summary: "Send an event to a job, which reads it with ctx.waitFor",
+    params: z.object({ job: jobRef, name }),
+    /** `task` is needed only if the job has several. */
+    body: z.strictObject({ ...event, task: z.int().min(0).optional() }).default({}),
+    answer: sentSchema,
+  },
+  attemptSteps: {
+    method: "POST",
+    path: "/v1/attempt/steps",
+    may: ["pass"],
+    summary: "Record steps and waits of the attempt's task, and read its records",
+    body: z.strictObject({
+      /** The number of records that the attempt has read. */
+      after: z.int().min(0),
+      /** Counts the attempt's requests that have `add`, from 1. A repeat changes nothing. */
+      request: z.int().min(0).default(0),
+      add: z.array(askSchema).max(limits.stepsMax).default([]),
+      /** Without `add`: hold the request for this many milliseconds, or until there is a new record. */
+      wait: z.int().min(0).max(30_000).default(0),
+    }),
+    answer: z.object({
+      /** All records that follow `after`. */
+      records: z.array(z.object({ type: z.enum(stepTypes), name: z.string(), value: z.string() })),
+      /** A child may need what the attempt holds, so the attempt should suspend at once. */
+      holdsUp: z.boolean(),
+    }),
+  },
+} as const satisfies Record<string, Route>;

@@ -1,0 +1,41 @@
+// The views of steps and waits.
+
+import { z } from "zod";
+
+/** A wait that has not ended. It is a `ctx.sleep`, a `ctx.waitFor` or a `ctx.invoke`. */
+export const waitSchema = z.object({
+  name: z.string(),
+  kind: z.enum(["sleep", "event", "child"]),
+  /** Its deadline. It is null for a child. */
+  until: z.string().nullable(),
+});
+export type WaitView = z.infer<typeof waitSchema>;
+
+export const stepSchema = z.object({
+  name: z.string(),
+  kind: z.enum(["step", "sleep", "event", "child"]),
+  /** `abandoned` is a wait that was open when its task ended. An event is `done` as soon as it has arrived. */
+  state: z.enum(["waiting", "done", "failed", "timed_out", "abandoned"]),
+  /** When a wait began. It is null for a step, and for an event that nothing had waited for. */
+  began: z.string().nullable(),
+  ended: z.string().nullable(),
+  /** The deadline of a sleep or of the wait for an event. */
+  until: z.string().optional(),
+  /** The id of the job that an `invoke` has made. */
+  child: z.string().optional(),
+  /** The recorded value as JSON, with its tags. A large one has `stored` instead. */
+  value: z.unknown().optional(),
+  stored: z.object({ hash: z.string(), size: z.int() }).optional(),
+  error: z.object({ name: z.string(), message: z.string() }).optional(),
+});
+export type StepView = z.infer<typeof stepSchema>;
+
+export const stepsSchema = z.object({
+  job: z.string(),
+  task: z.int(),
+  /** In the order in which they were first recorded. */
+  items: z.array(stepSchema),
+  /** The reason that the items may be incomplete. */
+  partial: z.string().optional(),
+});
+export type StepsView = z.infer<typeof stepsSchema>;
