@@ -109,7 +109,7 @@ export const checkPackages: Rule = (sources) => {
   // The dashboard ships as a bundle, so it declares its own packages.
   const page = manifestOf(sources, "dashboard/package.json").devDependencies ?? {};
   return sources
-    .filter(({ path }) => isCode(path) && !path.startsWith("bench/peers/"))
+    .filter(({ path }) => isCode(path) && !ownPackages.some((folder) => path.startsWith(folder)))
     .flatMap((source) =>
       importsOf(source).flatMap(({ specifier, line, typeOnly }) => {
         const name = packageOf(specifier);
@@ -121,6 +121,9 @@ export const checkPackages: Rule = (sources) => {
       }),
     );
 };
+
+/** These are installed by themselves, where an undeclared package cannot be found. */
+const ownPackages = ["bench/peers/", "examples/shop/"];
 
 function undeclared(path: string, line: number, name: string): Finding {
   const what = `the package ${name} is not among the dependencies that users install.`;
