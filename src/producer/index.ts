@@ -19,6 +19,7 @@ export type {
   NamedJob,
   NamedJobOptions,
   NamedResultOptions,
+  NamedRetryOptions,
 } from "../client/named/types.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export type { JobView } from "../protocol/views.ts";

@@ -333,10 +333,10 @@ describe("a job", () => {
     const job = producer([json({ id: "j" }), broken, refusing("not_found")]).job("t", "a/b?");
     expect([await ended(job.delete()), await job.delete()]).toEqual([true, false]);
     expect(sent.map(({ line }) => line)).toEqual([
-      `GET ${path}`,
+      `GET ${path}?strong=true`,
       "DELETE /v1/jobs/j",
       "DELETE /v1/jobs/j",
-      `GET ${path}`,
+      `GET ${path}?strong=true`,
     ]);
   });
 

@@ -79,6 +79,7 @@ const everyCall = {
   result: 9,
   callerId: true,
   deleted: [true, false],
+  plain: [["a", "1"]],
   sent: ["accepted", "duplicate"],
   paid: { cents: 5 },
   failed: "RangeError: out of stock",

@@ -63,7 +63,7 @@ async function enqueueOne(task: string, text: string | undefined, flags: Enqueue
   await client.version({ signal: call.signal });
   const jobs = namedJobsOf(client);
   const job = await jobs.enqueue(task, input, { ...settings, ...call });
-  if (!job.created) cli.say(existsText(task, job, flags));
+  if (!job.created) cli.say(existsText(task, job));
   const { wait, waitTimeout: timeout } = flags;
   if (!wait && timeout === undefined) {
     if (flags.json) return cli.json({ task, ...job });
@@ -85,11 +85,14 @@ function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
   if (flags.at !== undefined && flags.delay !== undefined) {
     throw usageError("--at and --delay both say when the job starts.", "Leave out one of them.");
   }
+  if (flags.overlap === "skip" && (flags.wait || flags.waitTimeout !== undefined)) {
+    throw usageError("--overlap skip may leave no job to wait for.", "Leave out one of them.");
+  }
   const at = flags.at === undefined ? undefined : parseDatedTime(flags.at, "--at", cli.io.now());
   return { ...settings, id: flags.id, at };
 }
 
-function existsText(task: string, { jobId, id, state }: Enqueued, flags: EnqueueFlags): string {
-  const has = id === flags.id ? `of ${task} has this id already` : "has not ended";
+function existsText(task: string, { jobId, skipped, state }: Enqueued): string {
+  const has = skipped ? "has the same unique name" : `of ${task} has this id already`;
   return `Job ${shortId(jobId)} ${has}, so no new one was made. Its state is ${state}.`;
 }

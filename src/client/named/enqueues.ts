@@ -17,7 +17,7 @@ export interface EncodedJob {
   readonly id: string;
   readonly json: string;
   readonly bytes: number;
-  /** Only this call can have made a job with the id, and only such a job can be its answer. */
+  /** The id is random, so only this call can have made a job with it. */
   readonly isOwn: boolean;
 }
 
@@ -126,8 +126,8 @@ export class Enqueues {
   #answered(member: Member, item: Item | undefined): void {
     if (!item || !member.done) return;
     if (!("problem" in item)) {
-      const { id, jobId, created, state } = item;
-      return settle(member, { id, jobId, created: created || member.job.isOwn, state });
+      const isResent = member.job.isOwn && !item.created && !item.skipped;
+      return settle(member, isResent ? { ...item, created: true } : item);
     }
     const error = fromProblem(item.problem);
     if (!isPassing(error)) return settle(member, error);

@@ -26,6 +26,8 @@ interface Ending {
 
 /** Proxies commonly end a request that is silent for 30 s or more. */
 const pollMs = 20_000;
+/** A standby that lags would call a job missing that has just been enqueued. */
+const strong = "?strong=true";
 
 export function namedJob<Output>(line: Line, task: string, id: string): NamedJob<Output> {
   const path = `/v1/tasks/${segment(task, "A task's name")}/jobs/${segment(id, "A job's id")}`;
@@ -37,7 +39,9 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
   const remove = async (options: NamedCallOptions) => {
     const [limit, begin] = [limitOf(options), performance.now()];
     // A request that comes late then spares a newer job with this id.
-    const job = await read<JobView>({ method: "GET", path }, limit).catch(unlessMissing);
+    const job = await read<JobView>({ method: "GET", path: path + strong }, limit).catch(
+      unlessMissing,
+    );
     if (!job) return false;
     const left = { ...limit, ms: Math.max(1, Math.round(limit.ms - performance.now() + begin)) };
     await read({ method: "DELETE", path: `/v1/jobs/${job.id}` }, left).catch(unlessMissing);
@@ -46,12 +50,12 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
   return {
     task,
     id,
-    view: async (options = {}) => read({ method: "GET", path }, limitOf(options)),
+    view: async (options = {}) => read({ method: "GET", path: path + strong }, limitOf(options)),
     // Types do not cross the wire, so trust the task's definition.
     result: (options = {}) => resultOf(read, `${path}/result`, options) as Promise<Output>,
     cancel: async (options = {}) => change("POST", "/cancel", {}, options),
     retry: async (options = {}) =>
-      change("POST", "/retry", { fromStart: options.fromStart }, options),
+      change("POST", "/retry", { fromStart: options.fromStart, again: options.again }, options),
     change: async (wanted, options = {}) => {
       const json = { ...wanted, at: timeText(wanted.at) };
       checkPlain(json, "The change");
@@ -135,7 +139,7 @@ async function resultOf(
   const end = performance.now() + timeoutMs;
   for (;;) {
     const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, end - performance.now())));
-    const request = { method: "GET", path: `${path}?wait=${waitMs}`, waitMs };
+    const request = { method: "GET", path: `${path}${strong}&plain=true&wait=${waitMs}`, waitMs };
     const { jobId, state, result = null, error } = await read(request, limitOf(options));
     if (state === "succeeded") return result;
     if (state === "failed" || state === "cancelled") {

@@ -73,9 +73,8 @@ function encode(job: JobToEnqueue, which = ""): EncodedJob {
   checkPlain(input, `The input of ${task}${which}`);
   checkPlain(settings, `An option of ${task}${which}`);
   const json = JSON.stringify({ task, id, input, at: timeText(at), ...settings });
-  const isOwn = given === undefined && settings.overlap !== "skip";
   const bytes = /^[ -~]*$/.test(json) ? json.length : utf8.encode(json).length;
-  return { task, id, json, bytes, isOwn };
+  return { task, id, json, bytes, isOwn: given === undefined };
 }
 
 function partly(

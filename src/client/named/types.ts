@@ -24,6 +24,8 @@ export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang"> {
   readonly at?: Date | string | undefined;
   /** The job waits at least this long. */
   readonly delay?: Duration | undefined;
+  /** The W3C trace context that the job's spans continue. */
+  readonly traceparent?: string | undefined;
   /** The tenants of a queue take turns. */
   readonly tenant?: string | undefined;
   /** Lists can filter by them, and the task finds them in `ctx.labels`. */
@@ -58,12 +60,22 @@ export interface Enqueued {
   /** It is false if a job had this id already. That can also be an earlier try of this very call. */
   readonly created: boolean;
   readonly state: JobState;
+  /** With `overlap: "skip"`: `jobId` is the earlier job of the `unique` name, and no job has `id`. */
+  readonly skipped?: true;
 }
 
 /** The options of a named job's `result`. */
 export interface NamedResultOptions extends NamedCallOptions {
   /** How long to wait for the job's end. By default there is no limit. */
   readonly timeout?: Duration | undefined;
+}
+
+/** The options of a named job's `retry`. */
+export interface NamedRetryOptions extends NamedCallOptions {
+  /** The new job repeats the steps that the old one had finished. It still gets the events. */
+  readonly fromStart?: boolean | undefined;
+  /** Also runs a job that has succeeded, from its start. */
+  readonly again?: boolean | undefined;
 }
 
 /** The job of a task that has a caller's id. Making this handle sends nothing. */
@@ -74,14 +86,12 @@ export interface NamedJob<Output = unknown> {
   readonly id: string;
   /** Returns the job's state and progress. @throws SkeinError `not_found` */
   view(options?: NamedCallOptions): Promise<JobView>;
-  /** Waits until the job ends. @throws SkeinError `task_failed`, whose cause is the task's error; `wait_expired` */
+  /** Waits until the job ends, and returns its result as plain JSON. @throws SkeinError `task_failed`, whose cause is the task's error; `wait_expired` */
   result(options?: NamedResultOptions): Promise<Output>;
   /** Cancels the job, unless it has ended. */
   cancel(options?: NamedCallOptions): Promise<JobView>;
   /** Runs a job that did not succeed again, as a new job that takes over the id and the finished steps. */
-  retry(
-    options?: NamedCallOptions & { readonly fromStart?: boolean | undefined },
-  ): Promise<JobView>;
+  retry(options?: NamedRetryOptions): Promise<JobView>;
   /** Moves a job that waits to another time or priority. @throws SkeinError `conflict` */
   change(
     change: Pick<NamedJobOptions, "at" | "priority">,

@@ -105,7 +105,13 @@ export const enqueueRoutes = {
     may: mayRead,
     summary: "The state of that job, with its result or error; ?wait=MS waits for its end",
     params: callerPath,
-    query: z.object({ wait: waitQuery.optional() }),
+    query: z.object({
+      wait: waitQuery.optional(),
+      plain: z.literal("true").optional().meta({
+        description:
+          "Gives a Map or a Set as an array, and a bigint or bytes as text, without tags.",
+      }),
+    }),
     answer: z.object({
       jobId: z.string(),
       state: z.enum(jobStates),

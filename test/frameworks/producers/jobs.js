@@ -11,6 +11,8 @@ export const order = defineTask({
   run: (_, ctx) => ctx.waitFor("paid", { timeout: "1h" }),
 });
 
+export const count = defineTask({ name: "count", run: () => new Map([["a", 1n]]) });
+
 export const refuse = defineTask({
   name: "refuse",
   run: () => Promise.reject(new RangeError("out of stock")),

@@ -16,7 +16,8 @@ seen.result = await square.result();
 seen.callerId = (await square.view()).callerId === id;
 seen.deleted = [await square.delete(), await square.delete()];
 
-await jobs.enqueueMany(["order", "refuse"].map((task) => ({ task, id })));
+await jobs.enqueueMany(["order", "count", "refuse"].map((task) => ({ task, id })));
+seen.plain = await jobs.job("count", id).result();
 const order = jobs.job("order", id);
 seen.sent = [await order.send("paid", { cents: 5 }), await order.send("paid", { cents: 6 })];
 seen.paid = await order.result();

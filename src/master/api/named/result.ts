@@ -1,6 +1,7 @@
 // GET /v1/tasks/:task/jobs/:id/result: the state of a named job, and its result or error as the slot wrote it. A
 // stored result is inlined, because a producer may not read payloads.
 
+import { toPlain } from "../../../protocol/data/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isEndState, type StoredPayload } from "../../../protocol/model.ts";
 import { sizeText } from "../../../protocol/text.ts";
@@ -26,7 +27,8 @@ export async function handleNamedResult(
   }
   const stored = storedOf(outcome);
   const value = stored ? await readStored(context, jobId, stored) : Buffer.from(outcome.value);
-  const result = value.length === 0 ? "null" : value.toString();
+  const written = value.length === 0 ? "null" : value.toString();
+  const result = call.query.plain ? toPlain(written) : written;
   return new JsonText(`{"jobId":"${jobId}","state":"${state}","result":${result}}`);
 }
 
