@@ -58,7 +58,8 @@ export function expire(turn: Turn): boolean {
   const fresh = new Set<number>();
   for (const effect of turn.effects) if (effect.kind === "jobEnded") fresh.add(effect.job);
   retireSome(turn, fresh);
-  if (finishDeletions(turn, fresh)) return true;
+  const hasMoreHooks = turn.state.hooks.size > 0 && fireHooks(turn);
+  if (finishDeletions(turn, fresh) || hasMoreHooks) return true;
   const { timers, sweeping, unsettled, orphans } = turn.state;
   if (hasMoreWaits) return true;
   return nextTimerAt(timers) <= turn.time || sweeping.size + unsettled.size + orphans.size > 0;

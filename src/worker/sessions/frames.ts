@@ -193,6 +193,7 @@ const hash: Check = (value) => typeof value === "string" && hashPattern.test(val
 const jobId: Check = (value) => typeof value === "string" && jobIdPattern.test(value);
 const functionCode = fields({ kind: (value) => value === "function", bundle: hash });
 const appCode = fields({ kind: (value) => value === "app", app: isString });
+const webhookCode = fields({ kind: (value) => value === "webhook" });
 const commandCode = fields({
   kind: (value) => value === "command",
   argv: (value) => listOf(isString)(value) && Array.isArray(value) && value.length > 0,
@@ -202,7 +203,8 @@ const commandCode = fields({
 
 const kindChecks: Readonly<Record<string, Check>> = {
   task: isString,
-  code: (value) => functionCode(value) || appCode(value) || commandCode(value),
+  code: (value) =>
+    functionCode(value) || appCode(value) || commandCode(value) || webhookCode(value),
   needs: fields({ amounts: recordOf(isCount), required: labels, preferred: labels }),
   timeouts: fields({ queuedMs: isCount, runMs: isCount, silenceMs: isCount }),
   killGraceMs: isCount,

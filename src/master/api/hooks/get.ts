@@ -4,7 +4,7 @@ import { byText } from "../../../core/classes.ts";
 import { noSuchHook } from "../../../core/hooks/change.ts";
 import type { Hook } from "../../../core/hooks/hook.ts";
 import type { State } from "../../../core/state.ts";
-import { iso, systemClock } from "../../../lib/clock.ts";
+import { systemClock } from "../../../lib/clock.ts";
 import type { HookView } from "../../../protocol/hooks/hook-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
@@ -51,8 +51,8 @@ function hookView(state: State, hook: Hook, token: string): HookView {
     lost: isTask ? more : 0,
     jobs,
     failures,
-    last: last && { job: last.job, created: iso(last.wall) },
-    set: iso(hook.setWall),
+    last: last && { job: last.job, created: new Date(last.wall).toISOString() },
+    set: new Date(hook.setWall).toISOString(),
   };
 }
 

@@ -5,7 +5,6 @@ import { z } from "zod";
 import { attemptOver, runningJob } from "../../../core/flows/children.ts";
 import type { Occurrence } from "../../../core/hooks/hook.ts";
 import { present } from "../../../core/invariants.ts";
-import { iso } from "../../../lib/clock.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hash } from "../../../protocol/fields.ts";
@@ -152,4 +151,8 @@ function jobEvent(
 
 function troubleEvent(hook: string, { type, wall, trouble }: z.infer<typeof troubleSeen>) {
   return { type, hook, timestamp: iso(wall), trouble: { ...trouble, since: iso(trouble.since) } };
+}
+
+function iso(time: number): string {
+  return new Date(time).toISOString();
 }

@@ -5,7 +5,7 @@ import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
-import { endReasons, type TaskError } from "../../../protocol/model.ts";
+import { endReasons, hookInputStart, type TaskError } from "../../../protocol/model.ts";
 import { errorFields } from "../shared/error-fields.ts";
 import { phase } from "../shared/rows.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
@@ -21,11 +21,12 @@ import {
 import { runWrapped } from "./slot-wrap.ts";
 import { traceAttempt } from "./slot-trace.ts";
 import { endTooLarge, endWithText, serialise } from "./slot-result.ts";
-import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
+import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
 import { Unanswered } from "./slot-files.ts";
 import type { AttemptPerformer, Runner } from "./slot-runner.ts";
 import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
 import type { SlotJob } from "../shared/wire.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -93,13 +94,32 @@ export class FunctionRunner {
   }
 
   run(attempt: RunnerAttempt): void {
+    if (attempt.input.startsWith(hookInputStart)) void this.#runForHook(attempt);
+    else this.#runWith(attempt, attempt.input);
+  }
+
+  /** Never rejects. An attempt that cannot get its event has not begun, so it is not charged. */
+  async #runForHook(attempt: RunnerAttempt): Promise<void> {
+    const runner = this.#runner;
+    try {
+      const { fetchHookInput } = await import("../hooks/hook-input.ts");
+      const json = await fetchHookInput(await skeinOf(runner, attempt).client());
+      if (!runner.endsUnstarted(attempt)) this.#runWith(attempt, json);
+    } catch (error) {
+      if (runner.endsUnstarted(attempt)) return;
+      if (error instanceof SkeinError && error.code === "invalid") {
+        return this.#refuse(attempt, "only the input of a hook's job may begin with skeinHook");
+      }
+      runner.end(attempt, endReasons.noInput.code, errorJson(toTaskError(error)));
+    }
+  }
+
+  #runWith(attempt: RunnerAttempt, json: string): void {
     const ready = this.#ready;
     let input: unknown;
     try {
       const codec = ready.task[codecMark];
-      input = codec
-        ? codec.decode(attempt.input, this.#runner.files.makeFile)
-        : JSON.parse(attempt.input);
+      input = codec ? codec.decode(json, this.#runner.files.makeFile) : JSON.parse(json);
     } catch (error) {
       if (isBadValue(error)) return this.#refuse(attempt, error.message);
       return this.#refuse(attempt, `the input is not JSON: ${(error as Error).message}`);

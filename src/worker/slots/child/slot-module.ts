@@ -12,6 +12,7 @@ import type { codecMark, ValueCodec } from "../../../protocol/data/codec.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { slotFolder } from "./own-folder.ts";
 import type { Wrap } from "./slot-wrap.ts";
+import { webhookTask } from "../../../protocol/model.ts";
 
 const taskMark = Symbol.for("skein.task");
 
@@ -117,6 +118,8 @@ export function slotApp(): SlotApp | undefined {
 }
 
 export async function loadTask(file: string, name: string): Promise<TaskDefinition> {
+  if (name === webhookTask)
+    return { name, run: (await import("../hooks/webhook-task.ts")).callWebhook };
   if (!app) await loadModule(file);
   return loadedTask(name);
 }

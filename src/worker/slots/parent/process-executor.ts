@@ -223,6 +223,8 @@ class ProcessExecutor implements SlotExecutor {
       if (!app) throw new Error(`this worker does not run the app ${code.app}`);
       return { kind: "function", file: app.order.file };
     }
+    // The slot has this task built in.
+    if (code.kind === "webhook") return { kind: "function", file: "" };
     const { bundle } = code;
     let file = this.#files.get(bundle);
     if (!file) {
