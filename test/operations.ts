@@ -156,6 +156,7 @@ function serviceCallsOf(client: Client) {
     waitForVersion: () => client.waitForVersion("web", 1),
     removeService: () => client.removeService("web"),
     whatIf: () => client.whatIf({ workers: 1 }),
+    apps: () => client.apps(),
     schedules: () => client.schedules(),
     schedule: () => client.schedule("nightly"),
     setSchedule: () =>

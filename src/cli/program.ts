@@ -152,6 +152,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/why.ts")).defineWhy,
     },
     {
+      name: "app",
+      summary: "list the apps of workers, with their versions and tasks",
+      load: async () => (await import("./commands/app.ts")).defineAppCommand,
+    },
+    {
       name: "queue",
       summary: "list, get, set, pause, resume queues",
       load: async () => (await import("./commands/queue.ts")).defineQueue,

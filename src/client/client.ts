@@ -67,6 +67,7 @@ type LaterCall =
   | keyof StepClient
   | keyof NamedClient
   | keyof HookClient
+  | "apps"
   | "jobCounts"
   | "jobErrors"
   | "queueActivity"

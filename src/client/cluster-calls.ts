@@ -15,6 +15,7 @@ import type { Caller, CallOptions } from "./calls.ts";
 import { eventsType, pathOf } from "./paths.ts";
 import { clusterEvents, type ClusterEvent, type EventsOptions } from "./streams.ts";
 import type { TransportResponse } from "./transport.ts";
+import type { AppView } from "../protocol/apps/app-routes.ts";
 
 export type VersionView = Answer<"version">;
 export type LoginCode = Answer<"loginCode">;
@@ -53,6 +54,8 @@ export interface ClusterClient {
   /** What `skein drill` says first and last. Both calls can be repeated. */
   beginDrill(id: string, body: RouteBody<"beginDrill">, options?: CallOptions): Promise<BegunDrill>;
   endDrill(id: string, options?: CallOptions): Promise<{ readonly id: string }>;
+  /** The apps that workers have loaded, with their versions and tasks. */
+  apps(options?: CallOptions): Promise<{ readonly items: readonly AppView[] }>;
   workers(query?: Partial<Query<"workers">>, options?: CallOptions): Promise<Page<WorkerView>>;
   worker(worker: string, options?: CallOptions): Promise<WorkerDetailView>;
   workerAttempts(
@@ -132,6 +135,7 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
       (await import("./past-calls.ts")).askWhatIf(caller, body, options),
     beginDrill: (drill, json, options) => ask("beginDrill", { params: { drill }, json }, options),
     endDrill: (drill, options) => ask("endDrill", { params: { drill } }, options),
+    apps: (options) => ask("apps", {}, options),
     workers: (query, options) => ask("workers", { query }, options),
     worker: (worker, options) => ask("worker", { params: { worker } }, options),
     workerAttempts: (worker, query, options) =>

@@ -75,6 +75,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   setService: ["PATCH", "/v1/services/:service"],
   removeService: ["DELETE", "/v1/services/:service"],
   whatIf: ["POST", "/v1/what-if"],
+  apps: ["GET", "/v1/apps"],
   schedules: ["GET", "/v1/schedules"],
   schedule: ["GET", "/v1/schedules/:schedule"],
   setSchedule: ["PUT", "/v1/schedules/:schedule"],

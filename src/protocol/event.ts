@@ -50,6 +50,8 @@ export type EventLevel = (typeof eventLevels)[number];
 
 /** What code needs to know of a row, so that it never reads the row's text. Archives store this as JSON. */
 export interface EventFacts {
+  /** With `app.changed` about a worker: the version that it runs from now on. */
+  readonly version?: string;
   /** With `service.changed`: the service's name. */
   readonly service?: string;
   /** With `worker.lost`: how the loss was found, and how many tasks the worker held. */
@@ -76,9 +78,10 @@ export function isEventKind(text: string): text is EventKind {
 }
 
 /** Each group is pruned by itself, so that a flood in one cannot push out another. Archives store the numbers. */
-export const eventGroups = { cluster: 0, jobs: 1, requests: 2, names: 3 } as const;
+export const eventGroups = { cluster: 0, jobs: 1, requests: 2, names: 3, apps: 4 } as const;
 
 export function eventGroupOf(kind: EventKind): number {
+  if (kind === "app.changed") return eventGroups.apps;
   if (kind === "data.named" || kind === "schedule.changed") return eventGroups.names;
   if (kind === "user.asked" || kind === "data.freed") return eventGroups.requests;
   return jobEventKinds.some((each) => each === kind) ? eventGroups.jobs : eventGroups.cluster;

@@ -43,6 +43,7 @@ import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
 import { deletedSchema } from "./apps/deleted-view.ts";
 import { hookRoutes } from "./hooks/hook-routes.ts";
 import { stepRoutes } from "./apps/step-routes.ts";
+import { appRoutes } from "./apps/app-routes.ts";
 
 /** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();
@@ -511,6 +512,7 @@ export const routes = {
   ...enqueueRoutes,
   ...dataRoutes,
   ...serviceRoutes,
+  ...appRoutes,
   ...scheduleRoutes,
   ...hookRoutes,
   ...poolRoutes,

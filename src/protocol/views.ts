@@ -25,6 +25,8 @@ export const jobSchema = z.object({
   reason: z.string().nullable(),
   task: z.string(),
   kind: z.enum(["function", "command"]),
+  /** For a named job: the app that had its task when it was made. */
+  app: z.string().optional(),
   /** For a command: the shell-quoted command line. A long one is truncated with "…". */
   command: z.string().optional(),
   /** For a command, except in lists: all arguments, with `{}` standing for the input. */
@@ -93,6 +95,8 @@ export type JobView = z.infer<typeof jobSchema>;
 const attemptSchema = z.object({
   attempt: z.int(),
   worker: z.string(),
+  /** For a named job, except in lists: the version of the app that the worker ran. */
+  version: z.string().optional(),
   state: z.enum(attemptStates),
   reason: z.string().nullable(),
   charged: z.boolean(),
@@ -221,6 +225,7 @@ export const workerSchema = z.object({
   pid: z.int(),
   version: z.string(),
   node: z.string(),
+  app: z.object({ name: z.string(), version: z.string() }).optional(),
   address: z.string(),
   pool: z.string(),
   labels: z.record(z.string(), z.string()),

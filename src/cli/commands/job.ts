@@ -152,6 +152,7 @@ function jobPage(job: JobView, failure: readonly PageField[], cli: Cli): string 
       ["took", between(job.started, job.ended, now)],
       ["labels", labelText(job.labels)],
       ["after", after],
+      ["app", job.app],
       ["unique", job.unique],
       ["tenant", job.tenant],
       ["schedule", job.schedule],

@@ -212,11 +212,16 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
 function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
   const style = cli.out;
   const now = cli.now();
+  const versions = {
+    title: "VERSION",
+    cell: (one: (typeof attempts)[number]) => one.version ?? "",
+  };
   return table<TaskDetailView["attempts"][number]>(
     [
       { title: "ATTEMPT", cell: (one) => String(one.attempt), align: "right" },
       { title: "STATE", cell: (one) => state(one.state, style) },
       { title: "WORKER", cell: (one) => one.worker, shrinks: true },
+      ...(attempts.some(({ version }) => version) ? [versions] : []),
       { title: "REASON", cell: (one) => one.reason ?? "", shrinks: true },
       {
         title: "TOOK",

@@ -71,6 +71,7 @@ function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
           : undefined,
       ],
       ["host", `${worker.hostname}, process ${worker.pid}${address}`],
+      ["app", worker.app && `${worker.app.name}, version ${worker.app.version}`],
       ["pool", worker.pool],
       ["labels", labelText(worker.labels)],
       ["version", `${worker.version}, node ${worker.node}`],

@@ -118,6 +118,11 @@ function workerTable(workers: readonly Listed[], cli: Cli): string {
       .filter(([name]) => name !== "cpu" && name !== "memory")
       .map(([name, n]) => `${name}=${amount(name, n)}`)
       .join(" ");
+  const apps = {
+    title: "APP",
+    cell: ({ app }: Listed) => (app ? `${app.name} ${app.version}` : ""),
+    shrinks: true,
+  };
   return table<Listed>(
     [
       { title: "WORKER", cell: (worker) => worker.id, shrinks: true },
@@ -132,6 +137,7 @@ function workerTable(workers: readonly Listed[], cli: Cli): string {
       { title: "CPU", cell: use("cpu"), align: "right" },
       { title: "MEMORY", cell: use("memory"), align: "right" },
       { title: "RUNNING", cell: (worker) => count(worker.running), align: "right" },
+      ...(workers.some(({ app }) => app) ? [apps] : []),
       { title: "POOL", cell: (worker) => worker.pool, shrinks: true },
       { title: "LABELS", cell: (worker) => labelText(worker.labels), shrinks: true, spare: true },
       { title: "MORE", cell: others, shrinks: true, spare: true },

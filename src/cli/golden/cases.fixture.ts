@@ -78,6 +78,8 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("what-if --queue film:weight=0"),
     line("what-if --since tomorrow"),
   ],
+  app: [line("app")],
+  "app list": [line("app list"), line("app list", { real: true })],
   schedule: [line("schedule")],
   "schedule set": [
     line("schedule set nightly --cron '30 2 * * *' --timezone Europe/Berlin -- /srv/nightly.sh"),

@@ -28,6 +28,7 @@ import { serviceRoutes } from "./services.fixture.ts";
 import { tokenRoutes } from "./tokens.fixture.ts";
 import { runUntil, type Case, type Run } from "./transcript.fixture.ts";
 import { machine, worldRoutes } from "./world.fixture.ts";
+import { appRoutes } from "./apps.fixture.ts";
 
 const program = await wholeProgram(
   new Cli(fakeIo(), { noColor: true, ascii: false, debug: false }),
@@ -61,6 +62,7 @@ beforeAll(async () => {
     ...tokenRoutes,
     ...enqueueRoutes,
     ...dataRoutes,
+    ...appRoutes,
     ...scheduleRoutes,
     ...incidentRoutes,
     ...whatIfRoutes,

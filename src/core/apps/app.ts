@@ -49,7 +49,17 @@ export interface AppSet {
   readonly current: string;
 }
 
-export interface AppNote {
+export type AppNote = CurrentNote | WorkerNote;
+
+/** A worker has taken up a version. */
+interface WorkerNote {
+  readonly about: "app.changed";
+  readonly app: string;
+  readonly version: string;
+  readonly worker: string;
+}
+
+interface CurrentNote {
   readonly about: "app.changed";
   readonly app: string;
   /** The version that is current now. */

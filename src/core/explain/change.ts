@@ -34,8 +34,13 @@ export type Change =
       readonly amounts: Amounts;
       readonly labels: Labels;
     }
-  /** Add a worker of at least this size. */
-  | { readonly kind: "worker"; readonly amounts: Amounts; readonly labels: Labels };
+  /** Add a worker of at least this size. For a named job, its app must have `task`. */
+  | {
+      readonly kind: "worker";
+      readonly amounts: Amounts;
+      readonly labels: Labels;
+      readonly task?: string;
+    };
 
 /** Workers that cannot start anything: worker number → reason. */
 type Ailing = ReadonlyMap<number, string>;
@@ -84,7 +89,7 @@ function refusalsOf(state: State, job: Job, ailing: Ailing): Refused[] {
 }
 
 function isAble({ by }: Refused): boolean {
-  return !by.includes("labels") && !by.includes("size");
+  return !by.includes("app") && !by.includes("labels") && !by.includes("size");
 }
 
 function drains({ state }: Worker): boolean {
@@ -128,6 +133,7 @@ function changeOfWorkers(job: Job, all: readonly Refused[]): Change {
   return { kind: "worker", ...needsOf(job) };
 }
 
-function needsOf(job: Job): { readonly amounts: Amounts; readonly labels: Labels } {
-  return { amounts: Object.fromEntries(job.amounts), labels: { ...job.spec.needs.required } };
+function needsOf({ amounts, spec }: Job): Omit<Extract<Change, { kind: "worker" }>, "kind"> {
+  const named = spec.code.kind === "app" && { task: spec.task };
+  return { amounts: Object.fromEntries(amounts), labels: { ...spec.needs.required }, ...named };
 }

@@ -36,6 +36,7 @@ test.each<[spec: Partial<JobSpec>, level: number, v: number]>([
   [{ scratch: true, gang: true }, 5, 4],
   [{ unique: "u" }, 5, 4],
   [{ perSlot: 200 }, 7, 1],
+  [{ code: { kind: "app", app: "shop" } }, 7, 1],
   [{ tenant: "acme" }, 7, 1],
   [{ onFailure: "ask" }, 5, 4],
   [{ concurrency: { key: "k", limit: 1 } }, 1, 1],

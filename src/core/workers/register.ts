@@ -96,6 +96,7 @@ export function applyWorkerRegistered(
   const { info } = entry;
   const known = state.workers.get(entry.worker);
   noteRegistered(known, info, effects);
+  noteVersion(known?.info, info, effects);
   const total = new Map(
     Object.keys(info.amounts)
       .toSorted(byText)
@@ -166,6 +167,16 @@ function noteRegistered(known: Worker | undefined, info: WorkerInfo, effects: Ef
   if (same && known.state !== "suspect" && !isAway(known)) return;
   const about = same ? "worker.back" : "worker.joined";
   effects.push({ kind: "note", note: { about, worker: info.id } });
+}
+
+function noteVersion(
+  before: WorkerInfo | undefined,
+  { id, app }: WorkerInfo,
+  effects: Effect[],
+): void {
+  if (!app || (before?.app?.name === app.name && before.app.version === app.version)) return;
+  const note = { about: "app.changed", app: app.name, version: app.version, worker: id } as const;
+  effects.push({ kind: "note", note });
 }
 
 function setTotal(worker: Worker, total: Map<string, number>): void {

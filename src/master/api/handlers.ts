@@ -86,6 +86,7 @@ import { handleHookWork } from "./hooks/work.ts";
 import { handleAttemptSteps } from "./steps/attempt.ts";
 import { handleSendEvent } from "./steps/events.ts";
 import { handleSteps } from "./steps/list.ts";
+import { handleApps } from "./apps/list.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -182,6 +183,7 @@ const handlers = {
   poolBeat: handlePoolBeat,
   beginDrill: handleBeginDrill,
   endDrill: handleEndDrill,
+  apps: handleApps,
   schedules: handleSchedules,
   schedule: handleSchedule,
   setSchedule: handleSetSchedule,

@@ -5,7 +5,13 @@ import { explain, type Reason } from "../../core/explain/explain.ts";
 import { inLine } from "../../core/explain/in-line.ts";
 import { nextStartAt } from "../../core/rates/pace.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
-import { couldEverRun, isSuitable, quantity, words } from "../../core/placement/filters.ts";
+import {
+  couldEverRun,
+  hasCode,
+  isSuitable,
+  quantity,
+  words,
+} from "../../core/placement/filters.ts";
 import type { Amount, Job, State, Worker } from "../../core/state.ts";
 import { isHiddenLabel } from "../../protocol/model.ts";
 import { shortId } from "../../protocol/text.ts";
@@ -56,6 +62,8 @@ function upstreamOf({ spec: { after } }: Job): string {
 function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reason[]): WaitReason {
   const all = regularWorkers(state).filter((worker) => worker.state !== "gone");
   if (all.length === 0) return { rule: "workers", text: "for a worker to join" };
+  if (!all.some((worker) => hasCode(state, job, worker)))
+    return { rule: "needs", text: `for a worker whose app has the task ${job.spec.task}` };
   const suitable = all.filter((worker) => isSuitable(state, job, worker));
   if (suitable.length === 0) {
     return all.some((worker) => couldEverRun(state, job, worker))

@@ -19,6 +19,7 @@ import { addServiceMetrics } from "../services/metrics.ts";
 import { askingTasks } from "../../health/troubles/of-asking.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import { addHookMetrics } from "../hooks/get.ts";
+import { addAppMetrics } from "../apps/list.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<
@@ -64,6 +65,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addProcess(metrics, master);
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);
+  addAppMetrics(metrics.registry, master);
   addScheduleMetrics(metrics.registry, master);
   addHookMetrics(metrics.registry, master);
 }

@@ -186,6 +186,7 @@ export function recordedWorker(worker: Worker): AnyItem<"workers"> {
     pid: info.pid,
     version: info.version,
     node: info.node,
+    ...(info.app && { app: info.app }),
     pool: info.pool,
     labels: ownLabels(info.labels),
     amounts: info.amounts,

@@ -5,13 +5,15 @@ import { namedSpec } from "../../../core/apps/named-spec.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { SubmitHead } from "./submit-body.ts";
+import { notLeading } from "../http/not-leading.ts";
 
 /** Any other head is returned as it is. @throws SkeinError `unknown_task`, `invalid`, `not_yet` */
-export function resolveHead({ loop }: Pick<Master, "loop">, head: SubmitHead): SubmitHead {
+export function resolveHead(master: Master, head: SubmitHead): SubmitHead {
   const { given, inherits } = head;
   if (!given) return head;
-  const named = loop.peek((state) => namedSpec(state, head.spec.task, given, head.spec.by));
-  if (!named.ok) throw toError(named);
+  const named = master.loop.peek((state) => namedSpec(state, head.spec.task, given, head.spec.by));
+  // A standby may not know the newest version yet.
+  if (!named.ok) throw master.loop.leads ? toError(named) : notLeading(master);
   const { spec } = named;
   // A manifest has its defaults filled in, so a child takes its parent's value in place of a default.
   const queue = inherits.queue && spec.queue === "default";

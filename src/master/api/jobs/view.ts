@@ -56,8 +56,16 @@ export function specOfRow(row: JobRow): JobSpec {
   return decodeJob(row.json).spec;
 }
 
-function optionsOf({ childOf, unique, scheduled, tenant, perSlot }: Job["spec"]): Partial<JobView> {
+function optionsOf({
+  code,
+  childOf,
+  unique,
+  scheduled,
+  tenant,
+  perSlot,
+}: Job["spec"]): Partial<JobView> {
   const view: Partial<JobView> = {};
+  if (code.kind === "app") view.app = code.app;
   if (childOf) view.childOf = { job: childOf.job, task: childOf.task };
   if (unique !== undefined) view.unique = unique;
   if (tenant !== undefined) view.tenant = tenant;

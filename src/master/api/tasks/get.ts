@@ -16,6 +16,7 @@ import { specOfRow } from "../jobs/view.ts";
 import { taskCommandOf } from "./command-line.ts";
 import { memberAttempt } from "./members.ts";
 import { endedTaskView, isRunning, liveTaskView, logFile, noSuchTask, ranOf } from "./view.ts";
+import { withVersions } from "./versions.ts";
 
 type AttemptView = TaskDetailView["attempts"][number];
 
@@ -52,10 +53,11 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
   if (outcome && outcome.attempt > 0) all.push(lastView(id, number, outcome, live?.worker ?? ""));
   const isArchived = all.some(({ attempt }) => attempt === live?.current?.attempt);
   if (live?.current && !outcome && !isArchived) all.push(live.current);
+  const sorted = all.toSorted((a, b) => a.attempt - b.attempt);
   return {
     ...view,
     ...(outcome && outcome.worker !== "" && ranOf(outcome)),
-    attempts: all.toSorted((a, b) => a.attempt - b.attempt),
+    attempts: code.kind === "app" ? await withVersions(archive, sorted) : sorted,
     ...taskCommandOf(code, lines.bytes),
     ...sentOf(code),
     ...(lines.count > 0 && { input: inputOf(lines.bytes) }),

@@ -224,11 +224,14 @@ export function toStep(change: Change): WhyView["change"][number] {
         text: `Start ${change.count === 1 ? "another worker" : `${change.count} more workers`}. A flow that waits for days needs no process if it submits its next step with a delay, and returns.`,
         command: `skein worker${amountOptions(change.amounts)}${labelOptions(change.labels)}`,
       };
-    case "worker":
+    case "worker": {
+      const { amounts, labels, task } = change;
+      const [has, app] = task ? [`, whose app has the task ${task}`, " --app FILE"] : ["", ""];
       return {
-        text: `Start another worker with at least ${needWords(change.amounts, change.labels)}.`,
-        command: `skein worker${amountOptions(change.amounts)}${labelOptions(change.labels)}`,
+        text: `Start another worker with at least ${needWords(amounts, labels)}${has}.`,
+        command: `skein worker${app}${amountOptions(amounts)}${labelOptions(labels)}`,
       };
+    }
   }
 }
 

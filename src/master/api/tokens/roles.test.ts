@@ -10,12 +10,12 @@ import { patch, server } from "../services/service-world.fixture.ts";
 import { browserOf, endName, holder, invitation, stateOf } from "./holders.fixture.ts";
 import { stranger, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
 
-// Viewer, Submitter, Operator, Admin, Worker, Gateway, Invitation, and the Cluster's own token. The job belongs to S,
+// Viewer, Submitter, Operator, Admin, Worker, Gateway, Producer, Invitation, and the Cluster's own token. The job belongs to S,
 // and the worker in the path is W. A small letter is another holder of that role.
 const people = "VSsOAC";
 const table: Readonly<Record<string, string>> = {
-  "GET /v1/whoami": "VSsOACWwGI",
-  "GET /v1/version": "VSsOACWwG",
+  "GET /v1/whoami": "VSsOACWwGPI",
+  "GET /v1/version": "VSsOACWwGP",
   "GET /v1/openapi.json": people,
   "GET /v1/reference": people,
   "GET /v1/status": people,
@@ -88,6 +88,7 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/incidents": people,
   "GET /v1/report": people,
   "POST /v1/what-if": "SsOAC",
+  "GET /v1/apps": people,
   "GET /v1/schedules": people,
   "GET /v1/schedules/:schedule": people,
   "PUT /v1/schedules/:schedule": "SOAC",
@@ -141,6 +142,7 @@ beforeAll(async () => {
     A: await holder(world, "admin", "ada"),
     W: await holder(world, "worker", "w1"),
     w: await holder(world, "worker", "w2"),
+    P: await holder(world, "producer", "web"),
     G: await holder(world, "gateway", "gw"),
     I: await invitation(world, "admin", "ines", { uses: 2 }),
     C: { hash: "", headers: { authorization: `Bearer ${token}` } },

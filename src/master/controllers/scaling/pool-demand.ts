@@ -39,6 +39,7 @@ export interface Shape {
   /** Unknown until a machine has joined. */
   readonly protocol?: number;
   readonly slotsMax?: number;
+  readonly app?: string | undefined;
 }
 
 export interface DemandQuery {
@@ -73,7 +74,7 @@ export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" 
   let blocked = 0;
   for (const own of state.classes.values()) {
     const first = frontOf(own);
-    if (!first || !fits(first, query.shape)) continue;
+    if (!first || !fits(state, first, query.shape)) continue;
     const slots = slotsOf(running, first, query.shape);
     const { work, room } = waitingSlots(state, own, rooms, query);
     const wanted = Math.max(0, work - slots.elsewhere);
@@ -86,8 +87,14 @@ export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" 
   return { work, blocked };
 }
 
-export function fits({ amounts, spec }: Job, { total, labels, protocol }: Shape): boolean {
+export function fits(state: State, { amounts, spec }: Job, shape: Shape): boolean {
+  const { total, labels, protocol, app } = shape;
   const isKnown = protocol !== undefined;
+  if (spec.code.kind === "app") {
+    // A new machine is expected to come with the app's current version.
+    const definition = state.definitions.get(spec.task);
+    if (!definition?.isOffered || (isKnown && definition.app.name !== app)) return false;
+  }
   if (spec.serves && isKnown && protocol < replicasProtocol) return false;
   if (spec.gang && isKnown && protocol < flowsProtocol) return false;
   const hasLabels = Object.entries(spec.needs.required).every(

@@ -28,7 +28,7 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: Asked): Poo
   const { name, beat } = pool;
   const members = pool.members(state, time);
   const bad = (text: string) => ({ text, helps: false });
-  if (!fits(job, pool.shape)) return isServed ? pool.warnings(members).map(bad) : [];
+  if (!fits(state, job, pool.shape)) return isServed ? pool.warnings(members).map(bad) : [];
   if (!isServed)
     return [bad(`Pool ${name} adds no machines: its \`skein autoscale\` has stopped.`)];
   const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));

@@ -140,8 +140,14 @@ export class Pool {
   /** Work that a real machine cannot run would stay in line, and add one machine after another. */
   #learn({ worker }: PoolMember): void {
     if (worker.registeredTime <= (this.#newest?.time ?? this.#since)) return;
-    const { id, labels, protocol } = worker.info;
-    this.shape = { total: new Map(worker.total), labels, protocol, slotsMax: worker.slotsMax };
+    const { id, labels, protocol, app } = worker.info;
+    this.shape = {
+      total: new Map(worker.total),
+      labels,
+      protocol,
+      slotsMax: worker.slotsMax,
+      app: app?.name,
+    };
     const lacks = [
       ...Object.entries(this.beat.amounts)
         .filter(([name, amount]) => (worker.total.get(name) ?? 0) < amount)

@@ -35,6 +35,8 @@ export class Novelties {
 
   /** The first code that is seen of a task is not new, because nothing is known to compare it with. */
   #isNew(task: string, code: Code): boolean {
+    // A new version of an app has a row in the timeline.
+    if (code.kind === "app") return false;
     const text = code.kind === "function" ? code.bundle : JSON.stringify(code);
     const known = this.#codes.get(task);
     if (known?.includes(text)) return false;

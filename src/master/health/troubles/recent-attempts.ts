@@ -154,7 +154,8 @@ export class RecentAttempts {
       record.streak = { ...newStreak(job, now), sound: new Set() };
     }
     const { streak, worked } = record;
-    if (worked && !streak.newCode && streak.lastJob !== job.number) {
+    // The code of a named job says nothing about the version that runs it.
+    if (worked && worked.kind !== "app" && !streak.newCode && streak.lastJob !== job.number) {
       const { number, id, spec } = job;
       if (!isDeepStrictEqual(worked, spec.code)) streak.newCode = { number, id };
     }

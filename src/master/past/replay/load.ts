@@ -25,6 +25,7 @@ const loadKinds = [
   "tokenMade",
   "tokenEnded",
   // Workers come and go.
+  "appSet",
   "workerRegistered",
   "workerChanged",
   "workerLost",

@@ -96,6 +96,10 @@ export class Recorder {
       case "tokenEnded":
       case "scheduleChanged":
         return void arrivals.push({ time, kind: "entry", entry });
+      case "appSet":
+        // Only a new version is load. The core decides again which ones are live and kept.
+        if (entry.added) arrivals.push({ time, kind: "entry", entry: { ...entry, dropped: [] } });
+        return;
       case "scheduleFired": {
         const job = typeof entry.run === "string" ? this.load.jobs.get(entry.run) : undefined;
         if (job) job.isFired = true;

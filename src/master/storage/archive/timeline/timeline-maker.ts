@@ -75,6 +75,8 @@ export class TimelineMaker {
         // Programs keep values as often as they submit jobs, so these rows are limited in the same way.
         if (about === "data.named")
           return this.#addRow(about, () => ({ ...row, kind: about }), row.by);
+        // The versions of attempts are read from these rows, so none may be left out (U7).
+        if (about === "app.changed") return this.#push({ ...row, kind: about });
         // The audit must be complete, and so must the records of freed results and troubles. They have no rate limit.
         if (row.by !== undefined || about === "data.freed" || row.trouble)
           return this.#push({ ...row, kind: about });

@@ -78,7 +78,7 @@ export function noteWords(
     case "data.freed":
       return { ...nobody, kind, level: "info", ...dataWords(note) };
     case "app.changed":
-      return { ...nobody, kind, level: "info", text: appText(note) };
+      return appWords(note);
     case "service.changed":
       return { ...nobody, kind, ...serviceWords(note), facts: { service: note.record.name } };
     case "schedule.changed":
@@ -234,10 +234,15 @@ function messageOf(error: Uint8Array | null): string {
   }
 }
 
-function appText({ app, version, before, isNew, tasks }: AppNote): string {
-  if (!isNew) return `Version ${version} of the app ${app} is current again, in place of ${before}`;
-  const after = before === "" ? "" : `, in place of ${before}`;
-  return `Version ${version} of the app ${app} came with ${plural(tasks, "task")}${after}`;
+function appWords(note: AppNote): TimelineEvent {
+  const { about: kind, app, version } = note;
+  if ("worker" in note) {
+    const row = ofWorker(note.worker, kind, "info", `runs version ${version} of ${app}`);
+    return { ...row, facts: { version } };
+  }
+  const what = note.isNew ? `came with ${plural(note.tasks, "task")}` : "is current again";
+  const after = note.before === "" ? "" : `, in place of ${note.before}`;
+  return { ...nobody, kind, level: "info", text: `Version ${version} of ${app} ${what}${after}` };
 }
 
 // ── what is left out ─────────────────────────────────────────────────────────────────────

@@ -1,0 +1,104 @@
+// GET /v1/apps, and what the metrics say about apps.
+
+import type { App, Definition } from "../../../core/apps/app.ts";
+import { offers, workersOf } from "../../../core/apps/versions.ts";
+import { byText } from "../../../core/classes.ts";
+import { frontOf } from "../../../core/job-line.ts";
+import type { State } from "../../../core/state.ts";
+import { iso } from "../../../lib/clock.ts";
+import type { AppView } from "../../../protocol/apps/app-routes.ts";
+import { readState } from "../../deciding/loop/propose.ts";
+import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
+import type { Master } from "../../wiring/parts.ts";
+import type { ApiContext, RouteResponse } from "../http/handler.ts";
+import { ownLabels } from "../tasks/view.ts";
+
+export function handleApps({ master }: ApiContext): Promise<RouteResponse<"apps">> {
+  return readState(master, (state) => {
+    const ready = readyByName(state);
+    const apps = [...state.apps.values()].toSorted((a, b) => byText(a.name, b.name));
+    return { items: apps.map((app) => appView(state, app, ready)) };
+  });
+}
+
+/** Each class of named jobs has one name. */
+function readyByName({ classes }: State): Map<string, number> {
+  const ready = new Map<string, number>();
+  for (const own of classes.values()) {
+    const spec = frontOf(own)?.spec;
+    if (spec?.code.kind === "app") ready.set(spec.task, (ready.get(spec.task) ?? 0) + own.ready);
+  }
+  return ready;
+}
+
+function appView(state: State, app: App, ready: ReadonlyMap<string, number>): AppView {
+  const workers = workersOf(state, app.name);
+  const versions = [...app.versions.values()].toReversed().map((one) => ({
+    version: one.name,
+    workers: workers
+      .filter(({ info }) => info.app?.version === one.name)
+      .map(({ info }) => info.id),
+    tasks: one.byName.size,
+    seen: new Date(one.seenWall).toISOString(),
+    left: iso(one.leftWall),
+  }));
+  const tasks = [...state.definitions]
+    .filter(([name, one]) => one.app === app && (one.isOffered || ready.has(name)))
+    .toSorted(([a], [b]) => byText(a, b))
+    .map(([name, definition]) => ({
+      ...taskView(definition),
+      workers: workers.filter((worker) => offers(state, worker, name)).length,
+      ready: ready.get(name) ?? 0,
+    }));
+  return { name: app.name, current: app.current, versions, tasks };
+}
+
+function taskView({ task, version, isOffered }: Definition) {
+  const { name, queue, priority, needs, timeouts, retry, concurrency, perSlot = 1 } = task;
+  return {
+    name,
+    version: version.name,
+    offered: isOffered,
+    queue,
+    priority,
+    needs: { ...needs, required: ownLabels(needs.required) },
+    timeouts,
+    retry: { ...retry, finalErrors: [...retry.finalErrors] },
+    concurrency,
+    perSlot,
+  };
+}
+
+export function addAppMetrics(registry: Registry, { loop }: Pick<Master, "loop">): void {
+  const same = "The same on every master that keeps up: use the maximum.";
+  registry.gauge(
+    {
+      name: "skein_app_workers",
+      help: `The workers of each live or current version of an app. ${same}`,
+      labels: ["app", "version"],
+    },
+    () =>
+      loop.peek((state) => [...state.apps.values()].flatMap((app) => workerSamples(state, app))),
+  );
+  registry.gauge(
+    {
+      name: "skein_app_unoffered_tasks",
+      help: `The ready tasks of named jobs whose name no worker has. ${same}`,
+    },
+    () =>
+      loop.peek((state): GaugeSample[] => {
+        const unoffered = [...readyByName(state)].filter(
+          ([name]) => state.definitions.get(name)?.version.leftWall !== 0,
+        );
+        return [[unoffered.reduce((sum, [, ready]) => sum + ready, 0)]];
+      }),
+  );
+}
+
+function workerSamples(state: State, { name, current }: App): GaugeSample[] {
+  const counts = new Map([[current, 0]]);
+  for (const { info } of workersOf(state, name)) {
+    if (info.app) counts.set(info.app.version, (counts.get(info.app.version) ?? 0) + 1);
+  }
+  return [...counts].map(([version, count]) => [count, name, version]);
+}

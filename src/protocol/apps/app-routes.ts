@@ -1,0 +1,70 @@
+// The route that lists apps, and its views.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import type { Route } from "../route.ts";
+
+const labels = z.record(z.string(), z.string());
+
+const versionSchema = z.object({
+  version: z.string(),
+  /** The ids of its workers that are neither lost nor gone. */
+  workers: z.array(z.string()),
+  /** The number of its tasks. */
+  tasks: z.int(),
+  /** When it was first seen, and when its last worker left. `left` is null while it has one. */
+  seen: z.string(),
+  left: z.string().nullable(),
+});
+
+const taskSchema = z.object({
+  name: z.string(),
+  /** The version whose definition holds for this name. */
+  version: z.string(),
+  /** False for a task that was removed, and is listed only because its jobs wait. */
+  offered: z.boolean(),
+  /** The number of workers that have it. */
+  workers: z.int(),
+  /** Its tasks that are ready and wait for a worker. */
+  ready: z.int(),
+  queue: z.string(),
+  priority: z.int(),
+  /** Amounts are in thousandths. */
+  needs: z.object({ amounts: z.record(z.string(), z.int()), required: labels, preferred: labels }),
+  timeouts: z.object({ queuedMs: z.int(), runMs: z.int(), silenceMs: z.int() }),
+  retry: z.object({
+    attempts: z.int(),
+    backoffMs: z.int(),
+    backoffMaxMs: z.int(),
+    finalErrors: z.array(z.string()),
+  }),
+  concurrency: z
+    .object({
+      key: z.string(),
+      limit: z.int(),
+      rate: z.object({ count: z.int(), perMs: z.int() }).optional(),
+    })
+    .nullable(),
+  perSlot: z.int(),
+});
+
+const appSchema = z.object({
+  name: z.string(),
+  /** The version that new jobs and new attempts take their policy from. */
+  current: z.string(),
+  /** Newest first. */
+  versions: z.array(versionSchema),
+  /** Sorted by name. */
+  tasks: z.array(taskSchema),
+});
+export type AppView = z.infer<typeof appSchema>;
+
+export const appRoutes = {
+  apps: {
+    method: "GET",
+    path: "/v1/apps",
+    may: may.view,
+    summary: "The apps that workers have loaded, with their versions and tasks, sorted by name",
+    answer: z.object({ items: z.array(appSchema) }),
+  },
+} as const satisfies Record<string, Route>;
