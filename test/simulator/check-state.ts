@@ -330,7 +330,8 @@ function checkData(state: State, counted: Counted): void {
   for (const { data, suspects } of state.jobs.values())
     counted.bytes +=
       (data?.lacks.size ?? 0) * bytesPerLack + (suspects?.size ?? 0) * bytesPerSuspect;
-  counted.bytes += (job.laterRetries?.size ?? 0) * bytesPerLaterRetries;
+  for (const { laterRetries } of state.jobs.values())
+    counted.bytes += (laterRetries?.size ?? 0) * bytesPerLaterRetries;
 }
 
 function checkFinished(state: State): void {

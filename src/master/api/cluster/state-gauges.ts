@@ -112,6 +112,13 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
     },
     () => see((state) => oldestByQueue(state, time(), (name) => queues.of(name))),
   );
+  registry.gauge(
+    {
+      name: "skein_keys_paused",
+      help: `Concurrency keys that are paused, because a task was told to retry later. ${sameOnAll}`,
+    },
+    () => see((state) => [[state.keyPauses.size]]),
+  );
 }
 
 function addFlows({ registry }: Metrics, see: See): void {

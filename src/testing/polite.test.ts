@@ -1,0 +1,79 @@
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { loadTasks, type Task } from "../sdk/index.ts";
+import { startTestCluster, type TestCluster } from "./cluster.ts";
+
+let cluster: TestCluster;
+let dir: string;
+let call: Task<unknown, unknown>;
+let parent: Task<unknown, unknown>;
+
+beforeAll(async () => {
+  dir = await mkdtemp(join(tmpdir(), "skein-polite-"));
+  cluster = await startTestCluster({ cpus: 1 });
+  const file = join(dir, "calls.mjs");
+  await writeFile(
+    file,
+    `import { defineTask } from "skein";
+     export const call = defineTask({ name: "call", run: ({ told = [], fails = false }, ctx) => {
+       const header = told[ctx.attempt - 1];
+       if (header !== undefined) throw ctx.retryAfter(header, { pauseKey: true });
+       const fields = { status: 502, isLast: ctx.isLastAttempt, response: { secret: "x" } };
+       if (fails) throw Object.assign(new Error("bad gateway"), fields);
+       return ctx.attempt;
+     } });
+     export const parent = defineTask({ name: "parent", run: async (_, ctx) => {
+       return (await ctx.skein.submit(call, {})).id;
+     } });`,
+  );
+  const tasks = await loadTasks(file);
+  call = tasks.get("call") as typeof call;
+  parent = tasks.get("parent") as typeof parent;
+});
+afterAll(async () => {
+  await cluster[Symbol.asyncDispose]();
+  await rm(dir, { recursive: true, force: true });
+});
+
+test.each([1, 10])(
+  "a task that is told to retry later uses no attempt, knows its last one, and keeps its error's fields (perSlot %i)",
+  async (perSlot) => {
+    const options = { perSlot, retry: { attempts: 2, backoff: 10 } };
+    const job = await cluster.skein.submit(call, { told: ["0.01", null], fails: true }, options);
+    await expect(job.result()).rejects.toMatchObject({
+      cause: { message: "bad gateway", fields: { status: 502, isLast: true } },
+    });
+    const { attempts, error } = await cluster.skein.client.task(job.id, 0);
+    expect(attempts.slice(0, 3)).toMatchObject([
+      { reason: "retry_later", charged: false, error: { message: "retry in 10 ms" } },
+      {
+        reason: "retry_later",
+        charged: false,
+        error: { message: "retry after the usual backoff" },
+      },
+      { reason: "error", charged: true, error: { fields: { isLast: false } } },
+    ]);
+    expect(JSON.stringify(error)).not.toContain("secret");
+  },
+);
+
+test("a task that gets a 429 holds back the other jobs of its key, and only those", async () => {
+  const { skein } = cluster;
+  const options = { concurrency: { key: "stripe", limit: 5 } };
+  const told = await skein.submit(call, { told: ["3600"] }, options);
+  await expect.poll(async () => (await skein.client.task(told.id, 0)).state).toBe("backoff");
+  const held = await skein.submit(call, {}, options);
+  expect(await skein.run(call, {})).toBe(1);
+  expect((await skein.client.why(held.id, 0)).verdict).toMatch(
+    new RegExp(`^The key "stripe" is paused until .* job ${told.id.slice(0, 8)} was told`),
+  );
+  await Promise.all([told.cancel(), held.cancel()]);
+});
+
+test("a child inherits its parent's tenant, and a filter finds both", async () => {
+  const child = await cluster.skein.run(parent, null, { tenant: "acme inc" });
+  const { items } = await cluster.skein.client.jobs({ filter: 'tenant:"acme inc"' });
+  expect(items).toMatchObject([{ id: child, tenant: "acme inc" }, { task: "parent" }]);
+});
