@@ -40,6 +40,8 @@ export interface WorkerOptions extends DataOptions {
   readonly slotsMax?: number | undefined;
   /** The worker loads this app before it connects, and offers its tasks by name. */
   readonly app?: WorkerApp | undefined;
+  /** Called when the worker has loaded its app again, after a change or a failure. */
+  readonly onReload?: ((app: { name: string; version: string }) => void) | undefined;
   /** Runs every slot in bubblewrap. */
   readonly sandbox?: SandboxOptions | undefined;
   /** The time by which logs and bundles expire (T4). Without it, none expire on the worker's first day. */

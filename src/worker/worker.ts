@@ -320,6 +320,7 @@ class WorkerProcess implements Life {
       watch: this.#o.app?.watch ?? false,
       drainMs: this.#o.app?.graceMs ?? 10_000,
       onAiling: () => this.#sayAiling(),
+      onReload: ({ app: name, version }) => this.#o.onReload?.({ name, version }),
       onVersion: () => this.#sessions.renew(this.agent.leader, "its app has a new version"),
     });
   }

@@ -78,6 +78,7 @@ test("a job waits while the module is broken, and the fix reaches it under a new
   expect(await job.results()).toEqual([2]);
   const version = expect.stringMatching(/^v1-[0-9a-f]{12}$/);
   expect(await worker()).toMatchObject({ pid, app: { version } });
+  expect(up.text.stderr).toContain("reloaded the app acme-shop v1-");
 });
 
 test.each([

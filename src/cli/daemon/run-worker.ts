@@ -123,6 +123,11 @@ export async function runWorker(
     labels: options.label ?? {},
     sandbox: sandboxOf(options, cli.io.env),
     app: appOf(options),
+    // `skein up` shows only warnings of its workers' logs.
+    onReload: (app) =>
+      isText
+        ? cli.say(`${cli.err.symbols.ok} reloaded the app ${app.name} ${app.version}`)
+        : log.info("the app was reloaded", { app }),
     port: options.port,
     listenHost: options.listen === true ? undefined : options.listen,
     advertise: options.advertise,

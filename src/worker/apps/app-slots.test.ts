@@ -49,6 +49,7 @@ function world({ watch = false } = {}) {
     watch,
     drainMs: 10_000,
     onAiling: () => events.push(app.ailing === undefined ? "well" : "ailing"),
+    onReload: ignore,
     onVersion: () => events.push(`announce ${app.manifest.version}`),
   });
   onTestFinished(() => app.close());
@@ -111,6 +112,26 @@ test("a load that fails for a while makes the worker ailing, and spares the slot
   expect(app.ailing).toBe("it cannot load the app shop: it threw");
   disk.isBroken = false;
   expect(await after(1_000)).toEqual(["load", "well"]);
+});
+
+test("a task fails without a process only if its memory limit keeps stopping a module that loads", async () => {
+  const small = { ...named, needs: { ...named.needs, amounts: { memory: 100_000 } } };
+  for (const [job, isBroken, spawned] of [
+    [small, false, 3],
+    [named, false, 4],
+    [small, true, 4],
+  ] as const) {
+    const { start, after, processes, disk } = world();
+    for (let id = 0; id < 4; id++) {
+      start(id, job);
+      disk.isBroken = isBroken;
+      processes[id]?.onExit("it died");
+      await after();
+      disk.isBroken = false;
+      await after(1_000);
+    }
+    expect(processes).toHaveLength(spawned);
+  }
 });
 
 test("a slot that never finishes loading is killed", async () => {

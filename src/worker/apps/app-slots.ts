@@ -3,7 +3,8 @@
 // - A slot runs attempts only if the files were those of the announced version before and after it loaded them.
 // - All slots of the old version have exited before the new one is loaded. The worker is ailing meanwhile, so it gives
 //   back what has not started. Replicas and the running attempts of other jobs go on.
-// - A module that cannot be loaded fails no attempt. The worker stays ailing and tries again.
+// - A module that cannot be loaded fails no attempt. The worker stays ailing and tries again. Only a task whose own memory
+//   limit is the cause fails, because it would wait forever.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
@@ -14,6 +15,7 @@ import type { AppOffer, Executor, Slot, SlotHandlers } from "../slots/executor.t
 import { deadSlot } from "../slots/parent/process-executor.ts";
 import type { AppLaunch } from "../slots/shared/app-launch.ts";
 import type { AppLoader, FailedApp, LoadedApp } from "./app-loader.ts";
+import { failingSlot } from "./failing-slot.ts";
 
 export interface AppSlotsOptions {
   readonly clock: Clock;
@@ -28,16 +30,21 @@ export interface AppSlotsOptions {
   readonly onAiling: () => void;
   /** Called when `manifest` has changed, and before the worker takes work again. */
   readonly onVersion: () => void;
+  /** Called when the worker takes work again, with the same version or a new one. */
+  readonly onReload: (manifest: Manifest) => void;
 }
 
 const lookMs = 200;
 const retryMs = { first: 1_000, max: 10_000 };
+const misfitsMax = 3;
 const ailmentCharsMax = 300;
 
 export class AppSlots implements Executor, AppOffer {
   readonly #o: AppSlotsOptions;
   readonly #slots = new Set<Slot>();
   readonly #ending = new AbortController();
+  /** By memory limit, the slots in a row that did not load the module, since the worker was last ailing. */
+  readonly #misfits = new Map<number | undefined, { count: number; readonly reason: string }>();
   #app: LoadedApp;
   #names: ReadonlySet<string>;
   #ailing: string | undefined;
@@ -71,34 +78,61 @@ export class AppSlots implements Executor, AppOffer {
   }
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
-    const { executor, clock } = this.#o;
-    if (job.code.kind !== "app") return executor.start(job, id, handlers);
-    const { files } = this.#app;
-    if (this.#ailing !== undefined || !files.areSame()) {
+    if (job.code.kind !== "app") return this.#o.executor.start(job, id, handlers);
+    if (this.#ailing !== undefined || !this.#app.files.areSame()) {
       this.#renewSoon();
       return deadSlot(id, handlers, "the files of the app have changed");
     }
+    const onExit = (reason: string): void => {
+      this.#slots.delete(slot);
+      handlers.onExit(reason);
+      if (this.#slots.size === 0) this.#wake?.();
+    };
+    const tooSmall = this.#takeTooSmall(job);
+    const slot =
+      tooSmall === undefined
+        ? this.#startChecked(job, id, { ...handlers, onExit })
+        : failingSlot(id, { ...handlers, onExit }, tooSmall);
+    this.#slots.add(slot);
+    return slot;
+  }
+
+  #startChecked(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
+    const { files } = this.#app;
     const { writes } = files;
-    let isLoaded = false;
-    const slot = executor.start(job, id, {
+    const memory = job.needs.amounts["memory"];
+    let isReady = false;
+    const slot = this.#o.executor.start(job, id, {
       ...handlers,
       onReady: () => {
         cancelTimeout();
-        isLoaded = files.areSame() && files.writes === writes;
-        if (isLoaded) handlers.onReady();
-        else slot.stop(true);
+        isReady = true;
+        this.#misfits.delete(memory);
+        if (files.areSame() && files.writes === writes) return handlers.onReady();
+        slot.stop(true);
+        this.#renewSoon();
       },
       onExit: (reason) => {
         cancelTimeout();
-        this.#slots.delete(slot);
         handlers.onExit(reason);
-        if (!isLoaded) this.#renewSoon();
-        if (this.#slots.size === 0) this.#wake?.();
+        if (isReady) return;
+        this.#misfits.set(memory, { reason, count: (this.#misfits.get(memory)?.count ?? 0) + 1 });
+        this.#renewSoon();
       },
     });
-    const cancelTimeout = clock.after(limits.appLoadMs, () => slot.stop(true));
-    this.#slots.add(slot);
+    const cancelTimeout = this.#o.clock.after(limits.appLoadMs, () => slot.stop(true));
     return slot;
+  }
+
+  /** Says why the job's memory is too small for the module, if it is. The next slot then tries again. */
+  #takeTooSmall({ needs }: JobDescriptor): string | undefined {
+    const memory = needs.amounts["memory"];
+    const misfit = this.#misfits.get(memory);
+    // A load that is under way may still show that the module is at fault.
+    if (memory === undefined || !misfit || misfit.count < misfitsMax || this.#renewing)
+      return undefined;
+    misfit.count--;
+    return `the app loads without a memory limit, but not in this task's. Raise needs.memory. Its slot ended: ${misfit.reason}`;
   }
 
   /** Resolves when no load is under way. The executor stops the slots. */
@@ -144,8 +178,9 @@ export class AppSlots implements Executor, AppOffer {
     this.#app = next;
     this.#names = namesOf(next);
     if (isNew) this.#o.onVersion();
-    if (this.#ailing !== undefined) this.#o.log.info("the app was loaded again", { app, version });
+    if (this.#ailing === undefined) return;
     this.#ail(undefined);
+    this.#o.onReload(next.manifest);
   }
 
   async #drain(): Promise<void> {
@@ -171,6 +206,7 @@ export class AppSlots implements Executor, AppOffer {
   #ail(why: string | undefined): void {
     if (why === this.#ailing) return;
     this.#ailing = why;
+    this.#misfits.clear();
     this.#o.onAiling();
   }
 

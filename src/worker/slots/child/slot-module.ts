@@ -191,7 +191,7 @@ export async function whileLoading<T>(load: () => Promise<T>, { isApp = false } 
 
 /** Says what to do if a task has failed because its code runs in a bundle. */
 export function hintForTask(error: unknown): string | undefined {
-  return bundleHint(error, imported);
+  return app ? undefined : bundleHint(error, imported);
 }
 
 /** @throws ModuleProblem */
