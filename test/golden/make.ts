@@ -71,6 +71,14 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
   add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
+  const moved = { job: delayed?.number ?? 0, of: delayed?.kind.number ?? 0, waitMs: 3_600_000 };
+  add(term, { kind: "jobChanged", v: 1, ...moved, key: null });
+  add(term, {
+    kind: "jobRetried",
+    v: 1,
+    job: [...state.finished].at(-1) ?? 0,
+    by: delayed?.id ?? "",
+  });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
   const words = { text: "Master m3 is away.", hint: null };

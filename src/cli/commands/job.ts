@@ -44,6 +44,8 @@ import type { Step } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
 import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
 import { defineDelete } from "./job-delete.ts";
+import { defineChange } from "./job-change.ts";
+import { usageError } from "../text/errors.ts";
 
 const waitMsMax = 25_000;
 
@@ -58,6 +60,7 @@ export function defineJob(job: Command, cli: Cli): void {
   defineGet(job.command("get"), cli);
   defineCancel(job.command("cancel"), cli);
   defineRetry(job.command("retry"), cli);
+  defineChange(job.command("change"), cli);
   defineDelete(job.command("delete"), cli);
   defineReport(job.command("report"), cli);
 }
@@ -170,6 +173,7 @@ function jobPage(job: JobView, failure: readonly PageField[], cli: Cli): string 
 
 function steps(job: JobView): readonly Step[] {
   const id = shortId(job.id);
+  if (job.retriedBy) return [["its retry", `skein job get ${shortId(job.retriedBy)}`]];
   if (job.state === "succeeded") {
     const whole: Step = ["all results", `skein results ${id} --whole`];
     return [["results", `skein results ${id}`], ...(job.retryOf === null ? [] : [whole])];
@@ -242,12 +246,16 @@ function sayCancelled(before: JobView, dryRun: boolean, cli: Cli): void {
   cli.sayNext(`${ok} Job ${id}: ${left} cancelled.`, ["see", `skein job get ${id}`]);
 }
 
-type RetryOptions = ClusterOptions & BulkOptions;
+interface RetryOptions extends ClusterOptions, BulkOptions {
+  readonly fromStart?: true;
+  readonly again?: true;
+}
 
 function defineRetry(retry: Command, cli: Cli): void {
   const about =
     "Retry the tasks that did not succeed, as a new job.\n" +
-    "If the job has not ended, its held tasks get another attempt in the same job.";
+    "If the job has not ended, its held tasks get another attempt in the same job.\n" +
+    "A named job is retried only once. Its retry takes over its caller's id and its finished steps.";
   described(retry, about, [
     "skein job retry 4f2a",
     "skein job retry - < ids.txt",
@@ -259,18 +267,27 @@ function defineRetry(retry: Command, cli: Cli): void {
         bulkOptions(
           retry
             .argument("[job...]", 'ids, or "-" for ids on stdin')
-            .option("--failed", "retry only unsuccessful tasks (always the case)"),
+            .option("--failed", "retry only unsuccessful tasks (always the case)")
+            .option("--from-start", "for a named job: repeat its finished steps too")
+            .option("--again", "for a named job: run it from its start even if it succeeded"),
         ),
       ),
     ),
   ).action(async (words: readonly string[], options: RetryOptions) => {
     const { changeMatching, checkSelection } = await import("../invocation/bulk-jobs.ts");
     checkSelection(words, options);
+    const { fromStart, again } = options;
+    if (again && options.filter !== undefined) {
+      throw usageError(
+        "--again takes ids, and no --filter.",
+        "Pipe them in: `skein job retry - --again`.",
+      );
+    }
     const client = await cli.client(options);
     const { signal } = cli.io;
     if (options.filter !== undefined) {
       const ask: Parameters<typeof changeMatching>[2]["ask"] = (asked) =>
-        client.retryJobs(asked, { signal });
+        client.retryJobs({ ...asked, fromStart }, { signal });
       const change = { verb: "retry", done: "retried", ask };
       return changeMatching(options.filter, options, change, cli);
     }
@@ -278,19 +295,25 @@ function defineRetry(retry: Command, cli: Cli): void {
     const ids = (await idsFrom(words, cli)).map(jobArgument);
     const jobs = await forEach(ids, cli, async (id) => {
       const old = await client.job(id, { signal });
-      const again = plural(old.asks?.tasks ?? lostTasks(old), "task");
-      if (options.dryRun) {
-        if (!options.json) cli.say(`Would retry ${again} of job ${shortId(old.id)}.`);
+      const tasks = plural(old.asks?.tasks ?? (again ? old.tasks : lostTasks(old)), "task");
+      if (old.retriedBy !== undefined && !options.json) {
+        const first = shortId(old.retriedBy);
+        const text = `Job ${shortId(old.id)} has a retry already: job ${first}.`;
+        cli.sayNext(text, ["see", `skein job get ${first}`]);
         return old;
       }
-      const job = await client.retryJob(old.id, { signal });
+      if (options.dryRun) {
+        if (!options.json) cli.say(`Would retry ${tasks} of job ${shortId(old.id)}.`);
+        return old;
+      }
+      const job = await client.retryJob(old.id, { signal, fromStart, again });
       if (job.state === "cancelled" && job.after.length > 0) {
         if (!options.json) sayStillBlocked(old, job, cli);
         return job;
       }
       const { ok } = cli.err.symbols;
       const whose = job.id === old.id ? "that asked" : `of ${shortId(old.id)}`;
-      const text = `${ok} Job ${shortId(job.id)} retries ${again} ${whose}.`;
+      const text = `${ok} Job ${shortId(job.id)} retries ${tasks} ${whose}.`;
       if (!options.json) cli.sayNext(text, ...retriedSteps(old, job));
       return job;
     });
@@ -310,7 +333,7 @@ function sayStillBlocked(old: JobView, { id, reason }: JobView, cli: Cli): void 
 /** If an earlier job has results too, suggests the command that combines them with the retry's. */
 function retriedSteps(old: JobView, { id }: JobView): readonly Step[] {
   const watch: Step = ["watch", `skein watch ${shortId(id)}`];
-  if (id === old.id) return [watch];
+  if (id === old.id || old.callerId !== undefined) return [watch];
   const whole: Step = ["all results", `skein results ${shortId(id)} -f --whole`];
   return old.counts.succeeded > 0 || old.retryOf !== null ? [watch, whole] : [watch];
 }

@@ -178,7 +178,14 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   "job retry": [
     line("job retry 9b03"),
     line("job retry a5c5"),
+    line("job retry --filter state:succeeded --again"),
     line("job retry --filter state:failed --dry-run"),
+  ],
+  "job change": [
+    line("job change 77aa --at now --priority 10"),
+    line('job change 77aa --at "2099-03-01 09:00"'),
+    line("job change 77aa --at 09:00"),
+    line("job change 77aa"),
   ],
   "job report": [line("job report 4f2a job.html"), line("job report 4f2a none/job.html")],
   task: [line("task")],

@@ -5,6 +5,7 @@ import type { FakeRoutes } from "../fakes.fixture.ts";
 const jobId = "4f2a91c0aabbccdd";
 
 export const enqueueRoutes: FakeRoutes = {
+  "PATCH /v1/jobs/77aa": () => ({ id: "77aa00112233ffee", priority: 10 }),
   "POST /v1/enqueue": ({ body }) => {
     const [{ id }] = JSON.parse(body).jobs;
     return {

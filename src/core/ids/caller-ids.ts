@@ -43,6 +43,9 @@ export function enqueue(
   if (term !== turn.term) {
     return refuse("stalled", "The leader changed while the id was looked up.", { retryAfter: 1 });
   }
+  if (retries !== undefined && state.deleting.has(retries)) {
+    return refuse("not_found", "The job was deleted, so it cannot be retried.");
+  }
   const known = jobOfCaller(state, spec.task, callerId);
   if (known && known.number !== retries) return { ok: true, job: known.number, isNew: false };
   const delayMs = atWall === undefined ? spec.delayMs : Math.max(0, atWall - turn.wall);

@@ -11,6 +11,7 @@ export const troubleSubjects = {
   QueuePaused: "queue",
   NothingFits: "task",
   ArchiveTrouble: "master",
+  IdsForgotten: "master",
   FolderDeleted: "master",
   DiskFull: "master",
   JournalEngine: "master",

@@ -16,6 +16,7 @@ import { wholeId } from "../jobs/list.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { specOfRow } from "../jobs/view.ts";
+import { holdingIdOf } from "../jobs/retry-named.ts";
 
 export async function handleDeleteJob(
   context: ApiContext,
@@ -39,7 +40,12 @@ export function isNotFound(error: unknown): boolean {
 }
 
 /** @throws SkeinError `conflict` before anything has changed, or `not_found` */
-export async function deleteJob(
+export function deleteJob(context: ApiContext, asked: number, actor: Bearer): Promise<DeletedView> {
+  // A retry that came between the search and the removal would keep the job's input.
+  return holdingIdOf(context, asked, () => deleteWithKin(context, asked, actor));
+}
+
+async function deleteWithKin(
   context: ApiContext,
   asked: number,
   actor: Bearer,

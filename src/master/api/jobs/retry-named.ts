@@ -29,10 +29,9 @@ export async function retryNamed(
 ): Promise<JobView> {
   const see = (job: number) => seeJob(context, job, jobView, viewOfRow);
   await requireLead(context);
-  const { id, task, callerId } = await see(number);
-  return context.idLocks.holding([IdLocks.nameOf({ task, id: callerId ?? id })], async () => {
+  return holdingIdOf(context, number, async () => {
     const term = context.master.loop.peek((state) => state.term);
-    const { retriedBy, state } = await see(number);
+    const { id, callerId, retriedBy, state } = await see(number);
     if (retriedBy !== undefined) return see(await findRetry(context, id, retriedBy));
     if (state === "succeeded" && !again) {
       const hint = `To run it once more from its start: \`skein job retry ${id} --again\`, or the option again.`;
@@ -40,6 +39,16 @@ export async function retryNamed(
     }
     return submit({ callerId: callerId ?? "", term, atWall: 0, retries: number });
   });
+}
+
+/** Keeps the retries and deletions of one job apart, and apart from the enqueues with its caller's id. */
+export async function holdingIdOf<T>(
+  context: ApiContext,
+  number: number,
+  work: () => Promise<T>,
+): Promise<T> {
+  const { id, task, callerId = id } = await seeJob(context, number, jobView, viewOfRow);
+  return context.idLocks.holding([IdLocks.nameOf({ task, id: callerId })], work);
 }
 
 function findRetry(context: ApiContext, id: string, retriedBy: string): Promise<number> {

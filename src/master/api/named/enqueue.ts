@@ -29,6 +29,8 @@ type Answer = EnqueuedView | SkeinError;
 
 /** A member on its way. `id` is the job's own if the caller gave none. */
 interface Wanted extends CallerRef {
+  /** The name of its lock. */
+  readonly name: string;
   readonly member: Member;
   readonly jobId: string;
   upstream: ResolvedAfter | undefined;
@@ -39,7 +41,7 @@ export async function handleEnqueue(
   context: ApiContext,
   call: Call<"enqueue">,
 ): Promise<RouteResponse<"enqueue">> {
-  const { master, clock, idLocks } = context;
+  const { master, clock } = context;
   checkCapacity(master);
   context.poisoned.check(call.bytes);
   const members = readMembers(call.bytes, Math.floor(clock.wall()));
@@ -51,12 +53,13 @@ export async function handleEnqueue(
     const { task, id = jobId } = member;
     const name = IdLocks.nameOf({ task, id });
     const known = firsts.get(name);
-    const wanted = known ?? { task, id, member, jobId, upstream: undefined, answer: undefined };
+    if (known) return known;
+    const wanted = { task, id, name, member, jobId, upstream: undefined, answer: undefined };
     firsts.set(name, wanted);
     return wanted;
   }
   await requireLead(context);
-  await idLocks.holding([...firsts.keys()], () => decideAll(context, call, [...firsts.values()]));
+  await answerAll(context, call, [...firsts.values()]);
   const answers = places.map((place, i) => {
     if (place instanceof SkeinError) return place;
     const answer = present(place.answer, "the answer for a member");
@@ -72,13 +75,29 @@ export async function handleEnqueue(
   };
 }
 
+/** A repeat of a job in the state takes no lock, so an id that many requests name does not line them up. */
+async function answerAll(context: ApiContext, call: Call<"enqueue">, all: readonly Wanted[]) {
+  const live = inState(context, all);
+  const rest = live.size === 0 ? all : all.filter((one) => !live.has(one));
+  const names = rest.map(({ name }) => name);
+  await Promise.all([
+    context.idLocks.holding(names, () => decideAll(context, call, rest)),
+    live.size > 0 && answerRepeats(context, [...live]),
+  ]);
+}
+
+function inState({ master }: ApiContext, some: readonly Wanted[]): Set<Wanted> {
+  return master.loop.peek(
+    (state) => new Set(some.filter(({ task, id }) => jobOfCaller(state, task, id))),
+  );
+}
+
 /** Gives each an answer. No other request makes a job for these ids meanwhile. */
 async function decideAll(context: ApiContext, call: Call<"enqueue">, all: readonly Wanted[]) {
   const { master } = context;
-  const { term, live } = master.loop.peek((state) => {
-    const known = all.filter(({ task, id }) => jobOfCaller(state, task, id));
-    return { term: state.term, live: new Set(known) };
-  });
+  const term = master.loop.peek((state) => state.term);
+  // The request that had the lock before may have made some.
+  const live = inState(context, all);
   const doubtful = all.filter(
     (one) => one.member.id !== undefined && !live.has(one) && master.archive.mayHave(one),
   );

@@ -67,13 +67,15 @@ export async function findAll(
 
 /** @throws SkeinError `stalled` if the archive cannot answer */
 export async function findArchived<Caller extends CallerRef>(
-  { archive }: Master,
+  master: Master,
   callers: readonly Caller[],
 ): Promise<Map<Caller, FoundJob>> {
   const found = new Map<Caller, FoundJob>();
   if (callers.length === 0) return found;
   const asked = callers.map(({ task, id }) => ({ task, id }));
-  const rows = await archive.callerJobs(asked).catch((cause: unknown) => {
+  // The archive keeps a deleted job until its attempts have stopped, and until the batch that says so is durable.
+  const deleting = await readState(master, (state) => new Set(state.deleting));
+  const rows = await master.archive.callerJobs(asked).catch((cause: unknown) => {
     throw new SkeinError("stalled", "The archive cannot say whether this id has a job.", {
       hint: "Send it again. If this lasts, `skein status` says what is wrong with the archive.",
       retryAfter: 1,
@@ -82,7 +84,8 @@ export async function findArchived<Caller extends CallerRef>(
   });
   for (const [i, caller] of callers.entries()) {
     const row = rows[i];
-    if (row) found.set(caller, { number: row.number, id: row.id, state: row.state ?? "waiting" });
+    if (!row || deleting.has(row.number)) continue;
+    found.set(caller, { number: row.number, id: row.id, state: row.state ?? "waiting" });
   }
   return found;
 }

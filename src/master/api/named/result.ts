@@ -18,7 +18,7 @@ export async function handleNamedResult(
   context: ApiContext,
   call: Call<"namedResult">,
 ): Promise<JsonText> {
-  const { id: jobId, number, state } = await handleNamedJob(context, call);
+  const { id: jobId, number, state } = await handleNamedJob(context, { ...call });
   if (!isEndState(state)) return new JsonText(JSON.stringify({ jobId, state }));
   const { outcome } = await context.master.archive.task(number, 0);
   if (!outcome) throw gone(jobId, "is not in this master's archive");

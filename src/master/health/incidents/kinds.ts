@@ -73,6 +73,16 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (_, was) => `No master ${was} able to store the results of some tasks`,
     remedy: () => [say("Free space on the disks of the masters. The results are then stored.")],
   },
+  IdsForgotten: {
+    sentence: (about, was) =>
+      `${masters(about)} ${was} leading without the ids of some earlier jobs`,
+    remedy: () => [
+      say(
+        "Let a master with a whole archive lead, or restore the archive from a backup.",
+        "skein master step-down",
+      ),
+    ],
+  },
   RetentionCut: {
     sentence: (_, was) => `The archive ${was} too small to keep jobs for a day`,
     remedy: () => [

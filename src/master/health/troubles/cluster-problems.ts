@@ -22,6 +22,7 @@ import { askingProblems } from "./of-asking.ts";
 import { floodProblems } from "./of-floods.ts";
 import { ofRetention } from "./of-retention.ts";
 import { ofHooks } from "./of-hooks.ts";
+import { ofIds } from "./of-ids.ts";
 
 export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link">;
 
@@ -39,6 +40,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     leader: master.loop.leads ? [] : [warn(standsBy(master), null, "/masters")],
     self: found.self,
     lacking: ofLacking(master),
+    ids: found.ids,
     standbys: found.standbys,
     workers: found.workers,
     ailing: found.ailing.slice(0, eachMax),
@@ -101,6 +103,7 @@ function findWatched(master: Master, state: State, time: number) {
       master.archiveBytesMax,
       master.retentionClock.wall(),
     ),
+    ids: master.loop.leads ? ofIds(state, master.archive.lacks, time) : [],
     results: ofResults(master, state),
     data: unreadableBlobs(master),
     held: master.troubles.held.problems(state),

@@ -12,7 +12,10 @@ export interface TestJob {
   readonly priority?: number;
   readonly labels?: Labels;
   readonly own?: Partial<
-    Pick<JobSpec, "unique" | "tenant" | "scheduled"> & { readonly childOf: object }
+    Pick<JobSpec, "unique" | "tenant" | "scheduled"> & {
+      readonly childOf: object;
+      readonly callerId: string;
+    }
   >;
   readonly created?: number;
   readonly tasks?: number;
@@ -40,6 +43,7 @@ function factsOf(number: number, state: string, job: TestJob): JobFacts {
     own: JSON.stringify(job.own ?? {}),
     labels: JSON.stringify(job.labels ?? {}),
     created: job.created ?? 1_000,
+    ...(job.own?.callerId && { caller: { task, id: job.own.callerId } }),
     progress: JSON.stringify([state, tasks, 0, 0, 0, 0, 0, 0, failed, 0, 0, 0, 0, null, null]),
   };
 }

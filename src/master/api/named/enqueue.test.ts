@@ -1,0 +1,270 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { MemoryStore } from "../../../journal/memory.ts";
+import type { EnqueuedView } from "../../../protocol/apps/enqueue-routes.ts";
+import type { Problem } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { ApiWorld, settled, type Asked } from "../api-world.fixture.ts";
+import { holder } from "../tokens/holders.fixture.ts";
+
+let store: MemoryStore;
+let world: ApiWorld;
+let w1 = 0;
+
+beforeEach(async () => {
+  store = new MemoryStore();
+  world = await ApiWorld.open({}, "m1", store);
+  world.master.sessions.stop();
+  const manifest = manifestOf(["order", { name: "mail", queue: "mail", priority: 3 }]);
+  w1 = await world.register("w1", { cpu: 16_000 }, manifest);
+});
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await world[Symbol.asyncDispose]();
+});
+
+type Item = EnqueuedView & { readonly problem?: Problem };
+
+async function enqueue(...jobs: unknown[]): Promise<Item[]> {
+  return (await world.post("/v1/enqueue", { jobs })).json["items"] as Item[];
+}
+
+async function order(id: string, more: object = {}): Promise<Item> {
+  const [item] = await enqueue({ task: "order", id, input: 1, ...more });
+  if (!item || item.problem) throw new Error(JSON.stringify(item));
+  return item;
+}
+
+const pathOf = (id: string) => `/v1/tasks/order/jobs/${encodeURIComponent(id)}`;
+const view = async (id: string) => (await world.get(pathOf(id))).json;
+const patch = (path: string, body: object, asked: Asked = {}) =>
+  world.call("PATCH", path, { body: JSON.stringify(body), ...asked });
+const jobCount = () => world.master.loop.peek(({ totals }) => totals.submitted);
+const error = JSON.stringify({ name: "Error", message: "no stock" });
+const fail = (job: string) =>
+  world.work(w1, job, () => ({ code: endReasons.error.code, text: error }));
+
+/** As `retired` would do, but without waiting a day. */
+function retire(job: string): void {
+  world.retire(job);
+  world.master.loop.peek(({ callerIds }) => callerIds.clear());
+}
+
+test("jobs of several names are made in their order, with their definitions' options", async () => {
+  const jobs = Array.from({ length: limits.enqueueJobsMax }, (_, i) => {
+    return { task: i % 2 ? "mail" : "order", id: `j${i}`, delay: "1h" };
+  });
+  const items = await enqueue(...jobs);
+  const made = world.master.loop.peek((state) => [...state.jobs.values()]);
+  expect(made.map(({ id, callerId }) => ({ id: callerId, jobId: id, created: true }))).toEqual(
+    items.map(({ id, jobId, created }) => ({ id, jobId, created })),
+  );
+  expect(made.map(({ callerId }) => callerId)).toEqual(jobs.map(({ id }) => id));
+  expect(made[1]?.spec).toMatchObject({ queue: "mail", priority: 3 });
+  expect(made.every((job) => job.spec === job.kind.spec)).toBe(true);
+  expect((await world.post("/v1/enqueue", { jobs: [...jobs, {}] })).json["code"]).toBe("invalid");
+});
+
+test("options are spelled as in the SDK, and null means not set", async () => {
+  const { jobId: first } = await order("1", { queue: null, at: null, tenant: null });
+  const options = {
+    at: new Date(Date.now() + 3_600_000).toISOString(),
+    priority: 7,
+    tenant: "acme",
+    labels: { customer: "7" },
+    retry: { attempts: 3, backoff: "5m" },
+    concurrency: { key: "api", rate: "10/1s" },
+    after: first,
+  };
+  const { jobId } = await order("2", options);
+  const { at: due, labels } = options;
+  expect(await view("2")).toMatchObject({ callerId: "2", due, priority: 7, labels });
+  expect(
+    world.master.loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(jobId) ?? 0)?.spec),
+  ).toMatchObject({
+    tenant: "acme",
+    code: { retry: { attempts: 3, backoffMs: 300_000 } },
+    concurrency: { key: "api", rate: { count: 10, perMs: 1_000 } },
+    after: [{ job: first, mode: "all" }],
+  });
+});
+
+test("a bad member fails by itself, and says why", async () => {
+  const deep = JSON.parse(`${"[".repeat(300)}${"]".repeat(300)}`) as unknown;
+  const bad: [member: object, code: string, detail: RegExp][] = [
+    [{ task: "odrer" }, "unknown_task", /Did you mean "order"/],
+    [{ task: undefined }, "invalid", /task of a job is missing/],
+    [{ id: "" }, "invalid", /is empty/],
+    [{ id: "x".repeat(256) }, "invalid", /more than 255/],
+    [{ id: ".." }, "invalid", /URLs/],
+    [{ id: "a\ud83c" }, "invalid", /half an emoji/],
+    [{ id: 1.5 }, "invalid", /whole number/],
+    [{ at: "2027-03-01T09:00:00" }, "invalid", /zone/],
+    [{ at: 1_800_000_000 }, "invalid", /zone/],
+    [{ at: "2999-03-01T09:00:00Z" }, "invalid", /5 years/],
+    [{ delay: "2000d" }, "invalid", /5 years/],
+    [{ delay: {} }, "invalid", /delay/],
+    [{ at: "now", delay: "1s" }, "invalid", /both/],
+    [{ priority: 5_000 }, "invalid", /priority must be at most/],
+    [{ retry: 3 }, "invalid", /must be an object/],
+    [{ retry: { finalErrors: 3 } }, "invalid", /wrong type/],
+    [{ attempts: 3 }, "invalid", /no option attempts/],
+    [{ after: ["ffff"] }, "unknown_dependency", /ffff/],
+    [{ input: "x".repeat(limits.enqueueInputBytesMax - 1) }, "too_large", /256 KiB/],
+    [{ input: { $skein: "File" } }, "invalid", /\$skein/],
+    [{ input: deep }, "invalid", /nested/],
+  ];
+  const members = bad.map(([member]) => ({ task: "order", ...member }));
+  const items = await enqueue(...members, 7, { task: "order" });
+  expect(items.slice(0, -2).map(({ problem }) => [problem?.code, problem?.detail])).toEqual(
+    bad.map(([, code, detail]) => [code, expect.stringMatching(detail)]),
+  );
+  expect(items.slice(-2)).toMatchObject([{ problem: { code: "invalid" } }, { created: true }]);
+  expect(jobCount()).toBe(1);
+});
+
+test("long numbers keep their digits in inputs and ids, and the largest input can be retried", async () => {
+  const long = "12345678901234567890";
+  const body = `{"jobs": [{"task": "order", "id": ${long}, "input": {"n": ${long}}}, {"task": "order", "id": 7}]}`;
+  const { json } = await world.call("POST", "/v1/enqueue", { body });
+  const [first, second] = json["items"] as Item[];
+  expect([first?.id, second?.id]).toEqual([long, "7"]);
+  await world.work(w1, first?.jobId ?? "");
+  expect((await world.get(`${pathOf(long)}/result`)).text).toContain(`"result":{"n":${long}}`);
+  const input = "x".repeat(limits.enqueueInputBytesMax - 2);
+  await fail((await order("big", { input })).jobId);
+  const retried = (await world.post(`${pathOf("big")}/retry`)).json["id"] as string;
+  expect(world.assigned(w1, retried)).toMatchObject([{ input: `"${input}"` }]);
+});
+
+test.each(["a/b", "a.b", "...", "100%", "%2F", "a b?c#d;e+f", "result", "🎉".repeat(255)])(
+  "the id %s finds its job",
+  async (id) => {
+    const { jobId } = await order(id);
+    expect(await view(id)).toMatchObject({ id: jobId, callerId: id });
+  },
+);
+
+test("a job without an id is found by its own", async () => {
+  const [item] = await enqueue({ task: "order" });
+  expect(await view(item?.id ?? "")).toMatchObject({ id: item?.jobId });
+  expect(await view("none")).toMatchObject({ code: "not_found" });
+});
+
+test("a repeat gets the first job, in one request, from the state and from the archive", async () => {
+  const [first, twin] = await enqueue(
+    ...[1, 2].map((input) => ({ task: "order", id: "7", input })),
+  );
+  const jobId = first?.jobId ?? "";
+  expect(twin).toEqual({ ...first, created: false });
+  await fail(jobId);
+  const repeat = { id: "7", jobId, created: false, state: "failed" };
+  expect(await order("7")).toEqual(repeat);
+  retire(jobId);
+  expect(await order("7")).toEqual(repeat);
+  expect((await world.get(`${pathOf("7")}/result`)).json).toMatchObject({
+    state: "failed",
+    error: { message: "no stock" },
+  });
+  expect(jobCount()).toBe(1);
+});
+
+test("only the ids that the filter may have seen need the archive, and get 503 without it", async () => {
+  vi.spyOn(world.master.archive, "mayHave").mockImplementation(({ id }) => id.startsWith("old"));
+  const asked = vi.spyOn(world.archive, "callerJobs").mockRejectedValue(new Error("disk"));
+  const items = await enqueue(...["old 1", "new", "old 2"].map((id) => ({ task: "order", id })));
+  expect(items.map(({ problem }) => problem?.status)).toEqual([503, undefined, 503]);
+  expect(asked.mock.calls.map(([callers]) => callers.length)).toEqual([2]);
+  const alone = await world.post("/v1/enqueue", { jobs: [{ task: "order", id: "old 1" }] });
+  expect([alone.status, jobCount()]).toEqual([503, 1]);
+});
+
+test("a second request for an id waits while the first reads the archive", async () => {
+  const read = world.archive.callerJobs.bind(world.archive);
+  let answer = () => {};
+  const late = new Promise<void>((resolve) => (answer = resolve));
+  const asked = vi.spyOn(world.archive, "callerJobs").mockImplementationOnce(async (callers) => {
+    const [found] = await Promise.all([read(callers), late]);
+    return found;
+  });
+  const first = order("7");
+  await expect.poll(() => asked.mock.calls.length).toBe(1);
+  const second = order("7");
+  await order("another");
+  await settled();
+  expect(jobCount()).toBe(1);
+  answer();
+  expect(await second).toEqual({ ...(await first), created: false, state: "running" });
+});
+
+test("a deleted job frees its id at once, although its attempt still runs", async () => {
+  const { jobId } = await order("7");
+  expect((await world.call("DELETE", `/v1/jobs/${jobId}`)).json).toMatchObject({ pending: 1 });
+  expect(await view("7")).toMatchObject({ code: "not_found" });
+  expect((await world.post(`/v1/jobs/${jobId}/retry`)).status).toBe(404);
+  expect(await order("7")).toMatchObject({ created: true });
+});
+
+test("a standby reads a job by its id, and sends changes to the leader", async () => {
+  const { jobId } = await order("7");
+  await using standby = await ApiWorld.open({}, "m2", store);
+  expect((await standby.get(pathOf("7"))).json).toMatchObject({ id: jobId });
+  const answers = await Promise.all([
+    standby.post("/v1/enqueue", { jobs: [{ task: "order", id: "7" }] }),
+    standby.post(`${pathOf("8")}/cancel`),
+  ]);
+  expect(answers.map(({ json }) => json["code"])).toEqual(["not_leading", "not_leading"]);
+});
+
+test("a producer waits for a result, cancels, and changes a job, whoever sent it", async () => {
+  const web = await holder(world, "producer", "web");
+  const { jobId } = await order("7", { delay: "1d" });
+  expect((await world.get(`${pathOf("7")}/result`, web)).json).toEqual({ jobId, state: "waiting" });
+  const waiting = world.get(`${pathOf("7")}/result?wait=10000`, web);
+  expect((await patch(pathOf("7"), { at: "now", priority: 4 }, web)).json).toMatchObject({
+    id: jobId,
+    priority: 4,
+  });
+  expect((await patch(`/v1/jobs/${jobId}`, { priority: 5 }, web)).status).toBe(409);
+  await world.work(w1, jobId);
+  expect((await waiting).json).toEqual({ jobId, state: "succeeded", result: 1 });
+  await order("8", { delay: "1d" });
+  expect((await patch(pathOf("8"), {}, web)).json["code"]).toBe("invalid");
+  expect((await world.post(`${pathOf("8")}/cancel`, {}, web)).json["state"]).toBe("cancelled");
+});
+
+test.each([false, true])("a job is retried once, now, by any route (retired: %s)", async (gone) => {
+  const { jobId: old } = await order("7", { delay: "1d" });
+  await world.post(`/v1/jobs/${old}/cancel`);
+  if (gone) retire(old);
+  const paths = [`/v1/jobs/${old}/retry`, `${pathOf("7")}/retry`];
+  const retries = await Promise.all([...paths, ...paths].map((path) => world.post(path)));
+  const { id, counts } = await view("7");
+  expect(retries.map(({ json }) => json["id"])).toEqual([id, id, id, id]);
+  expect([jobCount(), counts]).toMatchObject([2, { assigned: 1 }]);
+  expect((await world.get(`/v1/jobs/${old}`)).json).toMatchObject({ retriedBy: id });
+  expect(await order("7")).toMatchObject({ jobId: id, created: false });
+  const bulk = await world.post("/v1/jobs:retry", { filter: "callerId:7", dryRun: true });
+  expect(bulk.json).toMatchObject({ matched: 0 });
+});
+
+test("a resent retry does not retry its own job, if that has failed meanwhile", async () => {
+  await fail((await order("7")).jobId);
+  const retry = async (key: string) => {
+    const headers = { "idempotency-key": key };
+    return (await world.post(`${pathOf("7")}/retry`, {}, { headers })).json["id"] as string;
+  };
+  const first = await retry("a");
+  await fail(first);
+  expect(await retry("a")).toBe(first);
+  expect(await retry("b")).not.toBe(first);
+});
+
+test("a job that has succeeded runs again only on request", async () => {
+  const { jobId } = await order("7");
+  await world.work(w1, jobId);
+  expect((await world.post(`${pathOf("7")}/retry`)).json["hint"]).toContain("--again");
+  const { json } = await world.post(`${pathOf("7")}/retry`, { again: true });
+  expect(json).toMatchObject({ retryOf: jobId, callerId: "7", state: "running" });
+});
