@@ -239,7 +239,7 @@ function withValuesEnclosed(source: string): string {
   // esbuild starts each module with a comment that holds its path.
   const modules = source.split(/^(?=\/\/ )/m);
   const isEnclosed = (text: string) =>
-    /^\/\/ (?:\S*\/)?(?:aliases|stored-file|task-codec|codec|encode|decode|binary|values)\.[jt]s\n/.test(
+    /^\/\/ (?:\S*\/)?(?:aliases|older-names|stored-file|task-codec|codec|encode|decode|binary|values)\.[jt]s\n/.test(
       text,
     );
   const names = "{ withCodec, StoredFile, withOlderNames, runWithAliases, skeinWithAliases }";
