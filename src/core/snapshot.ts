@@ -11,7 +11,7 @@ import { decodeJob, encodeJob } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
-import { featureLevels } from "./masters/feature-level.ts";
+import { featureLevels, safetyLevel } from "./masters/feature-level.ts";
 import { levelOf, roleLevel, specLevel } from "./masters/level-table.ts";
 import { pairs, plain, type Loose, type Plain } from "./plain.ts";
 import { isShared } from "./sharing.ts";
@@ -197,6 +197,7 @@ function versionFor(state: State): number {
   if (state.kinds.next > 1) needs(levelOf("kindAdded"));
   if (isWallDoubted(state)) needs(levelOf("delayEnded"));
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
+  for (const { info } of state.workers.values()) if (info.takes) needs(safetyLevel);
   for (const { settings } of state.schedules.values()) {
     needs(Math.max(levelOf("scheduleChanged"), specLevel(settings.spec)));
   }

@@ -218,7 +218,8 @@ describe("tenants", () => {
         const [plain, loaded] = [false, true].map((mayReload) => {
           const cluster = withOneSlot();
           for (const { tenant, spec, jobs, tasks, ends, cancels, reloads } of steps) {
-            cluster.add(tenant, jobs, spec, tasks);
+            // Each leader may choose the order in which it wakes jobs that are due in the same millisecond.
+            for (let i = 0; i < jobs; i++, cluster.time++) cluster.add(tenant, 1, spec, tasks);
             if (reloads && mayReload) cluster.reload();
             cluster.ask({ kind: "cancelJob", job: cancels, reason: "cancelled" });
             cluster.end(ends);

@@ -157,6 +157,14 @@ export const jobSpecSchema = z.strictObject({
   tenant: z.string().min(1).max(255).optional(),
 } satisfies Partial<Record<keyof JobSpec, z.ZodType>>);
 
+const priority = jobSpecSchema.shape.priority.unwrap().optional();
+
+export const takesSchema = z.object({
+  queues: z.array(name).min(1).max(limits.workerQueuesMax).optional(),
+  priorityMin: priority,
+  priorityMax: priority,
+});
+
 export type JobSpecInput = z.input<typeof jobSpecSchema>;
 
 /**

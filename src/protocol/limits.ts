@@ -486,6 +486,11 @@ export const limits = {
    */
   slotsMax: 10_000,
   /**
+   * The queues that a worker names with `--queue`. Placement looks through them for each class.
+   * @reached The worker does not start.
+   */
+  workerQueuesMax: 64,
+  /**
    * Attempts sent ahead, per slot.
    * @reached Further tasks wait on the master.
    */

@@ -578,6 +578,13 @@ export interface JournalPosition {
   readonly index: number;
 }
 
+/** Which jobs a worker takes. It takes any that no field rules out. */
+export interface Takes {
+  readonly queues?: readonly string[] | undefined;
+  readonly priorityMin?: number | undefined;
+  readonly priorityMax?: number | undefined;
+}
+
 export interface WorkerInfo {
   readonly id: WorkerId;
   readonly incarnation: Incarnation;
@@ -597,6 +604,8 @@ export interface WorkerInfo {
   readonly amounts: Amounts;
   /** The most attempts that it runs at once, however little they need. Absent before 0.7.0. */
   readonly slotsMax?: number;
+  /** Absent if it takes the jobs of every queue and priority. */
+  readonly takes?: Takes;
   /** The version of an app that it runs. The manifest is stored once, apart from its workers. */
   readonly app?: { readonly name: string; readonly version: string };
   readonly labels: Labels;

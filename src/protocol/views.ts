@@ -6,6 +6,7 @@ import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model
 import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
 import { waitSchema } from "./apps/step-views.ts";
+import { takesSchema } from "./job-spec.ts";
 
 export const counts = z.object({
   waiting: z.int(),
@@ -79,6 +80,8 @@ export const jobSchema = z.object({
   due: z.string().optional(),
   unique: z.string().optional(),
   tenant: z.string().optional(),
+  /** What the running task of a job of one task has reported last. Lists leave it out. */
+  progress: z.object({ percent: z.number(), message: z.string().optional() }).optional(),
   /** The most attempts that share one process. Absent if each has its own. */
   perSlot: z.int().optional(),
   /** The schedule that made this job. */
@@ -228,6 +231,8 @@ export const workerSchema = z.object({
   app: z.object({ name: z.string(), version: z.string() }).optional(),
   address: z.string(),
   pool: z.string(),
+  /** Absent if it takes the jobs of every queue and priority. */
+  takes: takesSchema.optional(),
   labels: z.record(z.string(), z.string()),
   amounts: z.record(z.string(), z.number()),
   used: z.record(z.string(), z.number()),

@@ -63,6 +63,9 @@ export interface JobProgress {
   readonly counts: JobView["counts"];
   /** Tasks that have succeeded, failed, or been cancelled. */
   readonly done: number;
+  /** For a job of one task, while that runs: what it has last given to `ctx.progress`. */
+  readonly percent?: number;
+  readonly message?: string | undefined;
 }
 
 export interface LogOptions extends WaitOptions {
@@ -218,7 +221,7 @@ export class JobHandle<out Output> {
     return this.#job(options);
   }
 
-  /** Yields the task counts whenever they change, until the job has ended. `every` defaults to 500 ms. */
+  /** Yields the task counts and the progress whenever they change, until the job has ended. `every` defaults to 500 ms. */
   async *progress(
     options: WaitOptions & { readonly every?: Duration } = {},
   ): AsyncGenerator<JobProgress, void, undefined> {
@@ -229,10 +232,10 @@ export class JobHandle<out Output> {
         ...(first ? {} : { waitMs }),
         signal: options.signal,
       });
-      const { state, tasks, counts } = job;
-      const now = JSON.stringify([state, tasks, counts]);
+      const { state, tasks, counts, progress } = job;
+      const now = JSON.stringify([state, tasks, counts, progress]);
       const done = counts.succeeded + counts.failed + counts.cancelled;
-      if (now !== before) yield { state, tasks, counts, done };
+      if (now !== before) yield { state, tasks, counts, done, ...progress };
       if (isEndState(job.state)) return;
       before = now;
     }

@@ -29,6 +29,7 @@ export function infoOf(options: WorkerOptions, incarnation: string, address: str
     network: networkId(),
     amounts,
     slotsMax: slotsMaxOf(options, amounts),
+    ...(options.takes && { takes: options.takes }),
     labels: labelsOf(options),
     pool: options.pool ?? "default",
     namespace: options.namespace ?? "default",

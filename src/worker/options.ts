@@ -12,6 +12,7 @@ import {
   sharingLabel,
   type Amounts,
   type Labels,
+  type Takes,
 } from "../protocol/model.ts";
 import { checkApp, type WorkerApp } from "./apps/app-options.ts";
 import type { DataOptions } from "./data/worker-data.ts";
@@ -38,6 +39,7 @@ export interface WorkerOptions extends DataOptions {
   readonly hostname?: string | undefined;
   /** The maximum number of slot processes, however small their needs. */
   readonly slotsMax?: number | undefined;
+  readonly takes?: Takes | undefined;
   /** The worker loads this app before it connects, and offers its tasks by name. */
   readonly app?: WorkerApp | undefined;
   /** Called when the worker has loaded its app again, after a change or a failure. */

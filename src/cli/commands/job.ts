@@ -137,6 +137,10 @@ function jobPage(job: JobView, failure: readonly PageField[], cli: Cli): string 
       ["caller's id", job.callerId === job.id ? undefined : job.callerId],
       ["state", `${state(job.state, style)}${job.reason === null ? "" : `: ${job.reason}`}`],
       ...failure,
+      [
+        "progress",
+        job.progress && `${Math.round(job.progress.percent)} % ${job.progress.message ?? ""}`,
+      ],
       ["task", `${job.task} (${job.kind})`],
       ["command", job.argv && commandLine(job.argv), "verbatim"],
       ["env", job.env?.join(", ")],

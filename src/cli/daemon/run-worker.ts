@@ -20,9 +20,10 @@ import type { LogFlags } from "./daemon.ts";
 import { graceMsOf } from "./grace-flag.ts";
 import { dataLimitsOf, limitOptions, type LimitFlags } from "./limit-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
+import { takesOf, takesOptions, type TakesFlags } from "./takes-flags.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
 
-export interface WorkerFlags extends LogFlags, SandboxFlags, LimitFlags, AppFlags {
+export interface WorkerFlags extends LogFlags, SandboxFlags, LimitFlags, AppFlags, TakesFlags {
   readonly data?: string | undefined;
   readonly json?: boolean | undefined;
   readonly id?: string;
@@ -56,7 +57,10 @@ export function workerOptions(command: Command): Command {
     logOptions(
       limitOptions(
         sandboxOptions(
-          appOptions(command).option("--watch", "reload the app when its files change"),
+          appOptions(takesOptions(command)).option(
+            "--watch",
+            "reload the app when its files change",
+          ),
         ),
       )
         .option("--id <name>", "worker id (default: the host name)")
@@ -133,6 +137,7 @@ export async function runWorker(
     advertise: options.advertise,
     ...dataLimitsOf(options),
     slotsMax: options.slotsMax,
+    takes: takesOf(options),
     onConnected: connect,
     onMasters,
     retentionClock,

@@ -89,7 +89,7 @@ function refusalsOf(state: State, job: Job, ailing: Ailing): Refused[] {
 }
 
 function isAble({ by }: Refused): boolean {
-  return !by.includes("app") && !by.includes("labels") && !by.includes("size");
+  return !["app", "takes", "labels", "size"].some((name) => by.includes(name));
 }
 
 function drains({ state }: Worker): boolean {

@@ -7,6 +7,7 @@ import { couldEverRun } from "../placement/filters.ts";
 import { present } from "../invariants.ts";
 import { isTooLarge, liveWorkers, roomEver } from "./gangs.ts";
 import { frontOf, jobsIn } from "../job-line.ts";
+import { anyIsChoosy, shapeAmong } from "../placement/takes.ts";
 
 /** Workers that cannot start anything: worker number → reason. */
 type Ailing = ReadonlyMap<number, string>;
@@ -35,6 +36,7 @@ export function isStuck(state: State, job: Job, ailing: Ailing): boolean {
 export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] {
   const workers = liveWorkers(state, ailing);
   const found = new Map<string, StuckTasks | null>();
+  const isChoosy = anyIsChoosy(workers);
   let looks = looksMax;
   let classes = classesMax;
   for (const own of state.classes.values()) {
@@ -49,7 +51,8 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
       found.set(own.key, stuckGangs(state, own, roomEver(state, job, workers)));
       continue;
     }
-    const known = found.get(own.shape);
+    const shape = shapeAmong(isChoosy, own);
+    const known = found.get(shape);
     if (known === null) continue;
     if (known === undefined) {
       if (looks <= 0) continue;
@@ -57,8 +60,8 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
         looks--;
         return couldEverRun(state, job, worker);
       });
-      found.set(own.shape, isTaken ? null : countOf(own, job));
-    } else found.set(own.shape, sumOf(known, countOf(own, job)));
+      found.set(shape, isTaken ? null : countOf(own, job));
+    } else found.set(shape, sumOf(known, countOf(own, job)));
   }
   return [...found.values()]
     .filter((one) => one !== null)

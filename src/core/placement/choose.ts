@@ -24,6 +24,7 @@ import { isKept, isOpen, isSuitable, queueRoom } from "./filters.ts";
 import { Heap } from "./heap.ts";
 import type { Nearness } from "./nearness.ts";
 import { goesByKind, smallWindow } from "./small-jobs.ts";
+import { anyIsChoosy, shapeAmong } from "./takes.ts";
 
 /** The workers' capacity, as seen by one placement call. */
 export interface Room {
@@ -33,6 +34,8 @@ export interface Room {
   readonly weights: number;
   /** The workers that may be given work. */
   readonly workers: readonly Worker[];
+  /** Some of them take only certain queues or priorities. */
+  readonly isChoosy: boolean;
   /** The largest free quantity of each amount on any worker. A task that needs more fits nowhere. */
   readonly mostFree: ReadonlyMap<string, number>;
   readonly shapes: Map<string, Shape>;
@@ -86,7 +89,18 @@ export function openRoom({ state, time }: Turn, looks: number, resting: Readonly
   for (const queue of state.classesOf.keys()) {
     if (queueRoom(queue) > 0 && queue.name !== servicesQueue) weights += queue.settings.weight;
   }
-  return { state, time, weights, workers, mostFree, shapes: new Map(), nearness: null, looks };
+  const isChoosy = anyIsChoosy(workers);
+  return {
+    state,
+    time,
+    weights,
+    workers,
+    isChoosy,
+    mostFree,
+    shapes: new Map(),
+    nearness: null,
+    looks,
+  };
 }
 
 /** `stuck` lists the earlier classes that found no room. */
@@ -156,8 +170,8 @@ export function mayReserve(room: Room, own: TaskClass): boolean {
 }
 
 /** A class that is set apart may have fewer workers than others with its needs (F8). */
-function shapeKey({ state }: Room, own: TaskClass): string {
-  return state.asleep.has(own.key) ? own.key : own.shape;
+function shapeKey({ state, isChoosy }: Room, own: TaskClass): string {
+  return state.asleep.has(own.key) ? own.key : shapeAmong(isChoosy, own);
 }
 
 export function shapeOf(room: Room, job: Job, own: TaskClass): Shape {

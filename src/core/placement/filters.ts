@@ -19,6 +19,7 @@ import { lacksWhatSleepersKeep } from "../flows/sleep.ts";
 import { openPlaces } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { offers } from "../apps/versions.ts";
+import { isTaken, notTakenText } from "./takes.ts";
 
 export interface WorkerFilter {
   readonly name: string;
@@ -46,6 +47,11 @@ export const workerFilters: readonly WorkerFilter[] = [
         ? `no task ${job.spec.task} in version ${app.version} of ${app.name}`
         : "runs no app";
     },
+  },
+  {
+    name: "takes",
+    passing: false,
+    refuses: (_state, job, _own, worker) => notTakenText(worker.info.takes, job.spec),
   },
   {
     name: "labels",
@@ -147,6 +153,7 @@ export function isEligible(state: State, job: Job, own: TaskClass, worker: Worke
 /** Checks state, labels, size, drills and apps. The result is the same for all classes of one shape. */
 export function isSuitable(state: State, job: Job, worker: Worker): boolean {
   const fits = isOpen(state, worker) && isLargeEnough(job, worker) && hasLabels(job, worker);
+  if (!isTaken(worker.info.takes, job.spec)) return false;
   return fits && isOnSameSide(job, worker) && hasCode(state, job, worker);
 }
 

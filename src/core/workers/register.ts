@@ -9,7 +9,7 @@ import type { WorkerRegistered } from "../entry.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import { idleWorker, type State, type Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { safetyLevel } from "../masters/feature-level.ts";
+import { checkLevel, safetyLevel } from "../masters/feature-level.ts";
 import { loseWorker } from "./lose-worker.ts";
 import { reportBlocks, type ReportedBlock } from "../jobs/report.ts";
 import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
@@ -43,7 +43,9 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
   if (isDrillWorker(info.id) && !isDrillOpen(state, drillOf(info.id))) {
     return refuse("conflict", `Worker ${info.id} belongs to no drill that is running.`);
   }
-  const refusal = manifest && checkManifest(state, info.id, manifest);
+  // An older master would give it any job.
+  const early = info.takes && checkLevel(state, safetyLevel, "workers that choose their jobs");
+  const refusal = early ?? (manifest && checkManifest(state, info.id, manifest));
   if (refusal) return refusal;
   const known = state.workers.get(state.workerNumbers.get(info.id) ?? 0);
   const another = known !== undefined && known.info.incarnation !== info.incarnation;

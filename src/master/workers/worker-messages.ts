@@ -41,6 +41,7 @@ import {
   type Fields,
 } from "../access/sockets/message-fields.ts";
 import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
+import { takesSchema } from "../../protocol/job-spec.ts";
 
 interface Life {
   readonly id: WorkerId;
@@ -152,6 +153,8 @@ function checkInfo(info: Fields): void {
   checkWhole(info, "protocol");
   checkWhole(info, "pid");
   if (info["slotsMax"] !== undefined) checkWhole(info, "slotsMax");
+  if (!takesSchema.optional().safeParse(info["takes"]).success)
+    throw wrong("takes", info["takes"], "names of queues and a range of priorities");
   for (const [name, amount] of Object.entries(asFields(info["amounts"], "amounts"))) {
     if (!namePattern.test(name) || !isWhole(amount)) {
       throw wrong(`amounts.${name}`, amount, "a whole number of thousandths with a valid name");

@@ -188,6 +188,7 @@ export function recordedWorker(worker: Worker): AnyItem<"workers"> {
     node: info.node,
     ...(info.app && { app: info.app }),
     pool: info.pool,
+    ...(info.takes && { takes: { ...info.takes, queues: info.takes.queues?.slice() } }),
     labels: ownLabels(info.labels),
     amounts: info.amounts,
     used: Object.fromEntries(worker.used),

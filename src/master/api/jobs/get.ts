@@ -1,5 +1,8 @@
 // GET /v1/jobs/:job: one job. With ?wait, the response is held until the job ends or the time is up.
 
+import { stateOf } from "../../../core/columns.ts";
+import type { Job } from "../../../core/state.ts";
+import { taskState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
@@ -9,7 +12,7 @@ import { wholeJobView, wholeViewOfRow } from "./view.ts";
 export async function handleJob(context: ApiContext, call: Call<"job">): Promise<JobView> {
   const number = await findJob(context, call.params.job);
   const ms = call.query.wait ?? 0;
-  const see = () => seeJob(context, number, wholeJobView, wholeViewOfRow);
+  const see = () => seeJob(context, number, (job) => liveView(context, job), wholeViewOfRow);
   if (ms === 0) return see();
   // Subscribe before reading, so that an end in between is not missed.
   let stop = () => {};
@@ -27,4 +30,10 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
     stop();
     release();
   }
+}
+
+function liveView({ master }: ApiContext, job: Job): JobView {
+  const runs = job.tasks.count === 1 && stateOf(job.tasks, 0) === taskState.assigned;
+  const progress = runs ? master.sessions.progressOf(job.number, 0) : undefined;
+  return Object.assign(wholeJobView(job), progress && { progress });
 }

@@ -7,6 +7,7 @@ import { awakeOn } from "../../../core/accounting.ts";
 import { isTooLarge, liveWorkers, roomEver } from "../../../core/explain/gangs.ts";
 import { nextStartAt } from "../../../core/rates/pace.ts";
 import { frontOf, jobsIn } from "../../../core/job-line.ts";
+import { isTaken } from "../../../core/placement/takes.ts";
 import { keyPaceOf } from "../../../core/rates/rates.ts";
 import { averageMicros } from "../../../core/placement/ahead.ts";
 import { hasRoom } from "../../../core/placement/choose.ts";
@@ -30,6 +31,7 @@ import {
   replicasProtocol,
   taskState,
   type Labels,
+  type Takes,
 } from "../../../protocol/model.ts";
 
 /** What one machine offers. */
@@ -39,6 +41,7 @@ export interface Shape {
   /** Unknown until a machine has joined. */
   readonly protocol?: number;
   readonly slotsMax?: number;
+  readonly takes?: Takes | undefined;
   readonly app?: string | undefined;
 }
 
@@ -95,6 +98,7 @@ export function fits(state: State, { amounts, spec }: Job, shape: Shape): boolea
     const definition = state.definitions.get(spec.task);
     if (!definition?.isOffered || (isKnown && definition.app.name !== app)) return false;
   }
+  if (!isTaken(shape.takes, spec)) return false;
   if (spec.serves && isKnown && protocol < replicasProtocol) return false;
   if (spec.gang && isKnown && protocol < flowsProtocol) return false;
   const hasLabels = Object.entries(spec.needs.required).every(

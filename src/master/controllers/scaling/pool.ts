@@ -146,6 +146,7 @@ export class Pool {
       labels,
       protocol,
       slotsMax: worker.slotsMax,
+      takes: worker.info.takes,
       app: app?.name,
     };
     const lacks = [

@@ -1,0 +1,46 @@
+// The options that say which jobs a worker takes.
+
+import type { Command } from "commander";
+import { namePattern } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Takes } from "../../protocol/model.ts";
+import { collected, wholeNumber } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
+
+export interface TakesFlags {
+  readonly queue?: readonly string[] | undefined;
+  readonly priorityMin?: number | undefined;
+  readonly priorityMax?: number | undefined;
+}
+
+export function takesOptions(command: Command): Command {
+  const priority = wholeNumber(-1_000, 1_000);
+  return command
+    .option("--queue <name>", "take only jobs of this queue; may be repeated", collected)
+    .option("--priority-min <n>", "take only jobs with this priority or more", priority)
+    .option("--priority-max <n>", "take only jobs with this priority or less", priority);
+}
+
+/** Returns undefined for a worker that takes any job. */
+export function takesOf({ queue, priorityMin, priorityMax }: TakesFlags): Takes | undefined {
+  const queues = [...new Set(queue)];
+  const wrong = queues.find((name) => !namePattern.test(name));
+  if (wrong !== undefined) {
+    const hint = "Repeat the option for each queue: --queue mail --queue hooks";
+    throw usageError(`--queue: ${JSON.stringify(wrong)} cannot be the name of a queue.`, hint);
+  }
+  if (queues.length > limits.workerQueuesMax) {
+    const hint = "Divide them among several workers.";
+    throw usageError(`A worker can name at most ${limits.workerQueuesMax} queues.`, hint);
+  }
+  if ((priorityMin ?? -Infinity) > (priorityMax ?? Infinity)) {
+    const message = "--priority-min is above --priority-max, so the worker would take no job.";
+    throw usageError(message, "Swap the two, or leave one out.");
+  }
+  const takes = {
+    ...(queues.length > 0 && { queues }),
+    ...(priorityMin !== undefined && { priorityMin }),
+    ...(priorityMax !== undefined && { priorityMax }),
+  };
+  return Object.keys(takes).length > 0 ? takes : undefined;
+}

@@ -1,0 +1,32 @@
+// A worker may take only some queues, or only a range of priorities (S12).
+
+import type { Takes } from "../../protocol/model.ts";
+import { listed } from "../../protocol/text.ts";
+import type { JobSettings, TaskClass, Worker } from "../state.ts";
+
+type Place = Pick<JobSettings, "queue" | "priority">;
+
+export function isTaken(takes: Takes | undefined, place: Place): boolean {
+  return takes === undefined || notTakenText(takes, place) === undefined;
+}
+
+/** Says why a worker does not take the job, or returns undefined if it does. */
+export function notTakenText(
+  takes: Takes | undefined,
+  { queue, priority }: Place,
+): string | undefined {
+  const { queues, priorityMin = priority, priorityMax = priority } = takes ?? {};
+  if (queues && !queues.includes(queue))
+    return `takes only ${queues.length === 1 ? "queue" : "queues"} ${listed(queues)}`;
+  if (priority < priorityMin) return `takes no priority below ${priorityMin}`;
+  return priority > priorityMax ? `takes no priority above ${priorityMax}` : undefined;
+}
+
+export function anyIsChoosy(workers: readonly Worker[]): boolean {
+  return workers.some(({ info }) => info.takes !== undefined);
+}
+
+/** Equal for classes that suit the same workers. Among choosy workers, equal needs are not enough for that. */
+export function shapeAmong(isChoosy: boolean, { shape, queue, priority }: TaskClass): string {
+  return isChoosy ? `${priority} ${queue} ${shape}` : shape;
+}
