@@ -14,6 +14,7 @@ export interface ReplicaAccess {
 }
 
 export class CallContext {
+  readonly name: string;
   readonly job: string;
   readonly task: number;
   readonly attempt: number;
@@ -33,9 +34,10 @@ export class CallContext {
   constructor(
     order: ReplicaOrder,
     { files, skein }: ReplicaAccess,
-    setup: unknown,
+    { name, setup }: { readonly name: string; readonly setup: unknown },
     traceparent: unknown,
   ) {
+    this.name = name;
     this.job = order.job;
     this.task = order.task;
     this.attempt = order.attempt;

@@ -120,7 +120,7 @@ export class FunctionCalls {
     const context = new CallContext(
       this.#order,
       this.#access,
-      setup,
+      { name: task.name, setup },
       request.headers["traceparent"],
     );
     response.on("close", () => response.writableEnded || context.abort("the caller has left"));
