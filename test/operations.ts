@@ -80,6 +80,7 @@ function callsOf(
     tasks: () => client.tasks("4f2a"),
     task: () => client.task("4f2a", 0),
     cancelTask: () => client.cancelTask("4f2a", 0),
+    markTask: () => client.markTask("4f2a", 0, { state: "failed" }),
     retryTask: () => client.retryTask("4f2a", 0),
     waits: () => client.waits("4f2a"),
     why: () => client.why("4f2a", 0),

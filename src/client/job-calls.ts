@@ -107,6 +107,13 @@ export interface JobClient {
     body?: RouteBody<"cancelTask">,
     options?: CallOptions,
   ): Promise<TaskView>;
+  /** Gives an unfinished task its outcome by hand, and cancels its attempt. */
+  markTask(
+    job: string,
+    task: number,
+    body: RouteBody<"markTask">,
+    options?: CallOptions,
+  ): Promise<TaskView>;
   /** Gives a task that asks another attempt. */
   retryTask(job: string, task: number, options?: CallOptions): Promise<TaskView>;
   /** Says that this attempt waits for a child, so that it lends its cpu and memory. It needs a pass. */
@@ -223,6 +230,8 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
     task: (job, task, options) => ask("task", { params: { job, task } }, options),
     cancelTask: (job, task, body = {}, options) =>
       ask("cancelTask", { params: { job, task }, json: body }, options),
+    markTask: (job, task, body, options) =>
+      ask("markTask", { params: { job, task }, json: body }, options),
     retryTask: (job, task, options = {}) =>
       keys.use(options.signal, (key) =>
         ask("retryTask", { params: { job, task }, json: {}, key }, options),

@@ -45,6 +45,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   findTasks: ["GET", "/v1/tasks"],
   task: ["GET", "/v1/jobs/:job/tasks/:task"],
   cancelTask: ["POST", "/v1/jobs/:job/tasks/:task/cancel"],
+  markTask: ["POST", "/v1/jobs/:job/tasks/:task/mark"],
   retryTask: ["POST", "/v1/jobs/:job/tasks/:task/retry"],
   waits: ["PUT", "/v1/attempt/waits/:job"],
   steps: ["GET", "/v1/jobs/:job/steps"],

@@ -13,6 +13,7 @@ import type { CancelJobRequest, CancelTaskRequest } from "./jobs/stop.ts";
 import type { CloseRequest } from "./jobs/create.ts";
 import { isDraining, type DrainRequest } from "./workers/worker.ts";
 import type { ChangeJobRequest } from "./ids/change.ts";
+import type { MarkTaskRequest } from "./jobs/mark.ts";
 
 /** The holder of the token that a request came with. */
 export interface Actor {
@@ -28,6 +29,7 @@ type Audited =
   | CancelJobRequest
   | ChangeJobRequest
   | CancelTaskRequest
+  | MarkTaskRequest
   | CloseRequest
   | SetQueueRequest
   | DrainRequest
@@ -73,7 +75,8 @@ function actionOf(
   }
   const job = state.jobs.get(request.job);
   if (!job) return undefined;
-  if (request.kind === "cancelTask") return { what: "cancelTask", on: `${job.id}/${request.task}` };
+  if (request.kind === "cancelTask" || request.kind === "markTask")
+    return { what: request.kind, on: `${job.id}/${request.task}` };
   if (request.kind === "cancelJob") return { what: "cancelJob", on: job.id };
   if (request.kind === "changeJob") return { what: "changeJob", on: job.id };
   if (request.kind === "answer") {

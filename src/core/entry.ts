@@ -156,7 +156,8 @@ export interface JobStopping {
 /** Ends the unfinished tasks in a range of at most one slice. */
 export interface Swept {
   readonly kind: "swept";
-  readonly v: 1;
+  /** Version 2: an operator has marked the task. `reason` may be a success, and `error` is then its result. */
+  readonly v: 1 | 2;
   readonly job: JobNumber;
   readonly first: number;
   readonly count: number;
@@ -384,6 +385,7 @@ export interface Asked {
     | "cancelJob"
     | "deleteJob"
     | "cancelTask"
+    | "markTask"
     | "closeJob"
     | "changeJob"
     | "answer"

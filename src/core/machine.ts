@@ -22,6 +22,7 @@ import { setQueue, type SetQueueRequest } from "./jobs/queue.ts";
 import { settleHeld, type SettleHeldRequest } from "./workers/reconcile.ts";
 import { register, type RegisterRequest } from "./workers/register.ts";
 import { report, type ReportRequest } from "./jobs/report.ts";
+import { markTask, type MarkTaskRequest } from "./jobs/mark.ts";
 import { cancelJob, cancelTask } from "./jobs/stop.ts";
 import type { CancelJobRequest, CancelTaskRequest } from "./jobs/stop.ts";
 import { close, part } from "./jobs/create.ts";
@@ -78,6 +79,7 @@ type Command =
   | AnswerRequest
   | CancelJobRequest
   | CancelTaskRequest
+  | MarkTaskRequest
   | DeleteJobsRequest
   | ExpireJobsRequest
   | SetQueueRequest
@@ -149,6 +151,7 @@ export interface Answers {
   readonly sendEvent: ReturnType<typeof sendEvent>;
   readonly cancelJob: Answer;
   readonly cancelTask: Answer;
+  readonly markTask: Answer;
   readonly deleteJobs: ReturnType<typeof deleteJobs>;
   readonly expireJobs: ReturnType<typeof expireJobs>;
   readonly setQueue: Answer;
@@ -216,6 +219,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return audited(turn, request, answer);
     case "cancelJob":
       return audited(turn, request, cancelJob);
+    case "markTask":
+      return audited(turn, request, markTask);
     case "cancelTask":
       return audited(turn, request, cancelTask);
     case "deleteJobs":

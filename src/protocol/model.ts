@@ -480,6 +480,7 @@ export const endReasons = {
   queueTimeout: end(13, "queue_timeout", "failed", false, false, "it waited too long in its queue"),
   poison: end(14, "poison", "failed", false, false, "workers died while running it"),
   payloadGone: end(15, "payload_gone", "failed", false, false, "a payload it needs is gone"),
+  markedFailed: end(16, "marked_failed", "failed", false, false, "an operator marked it as failed"),
   cancelled: end(32, "cancelled", "cancelled", false, false, "it was cancelled"),
   upstream: end(33, "upstream", "cancelled", false, false, "a task it needs did not succeed"),
   stopped: end(34, "stopped", "cancelled", false, false, "another task of its job failed"),

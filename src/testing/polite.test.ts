@@ -8,6 +8,7 @@ import { startTestCluster, type TestCluster } from "./cluster.ts";
 let cluster: TestCluster;
 let dir: string;
 let call: Task<unknown, unknown>;
+let slow: Task<unknown, unknown>;
 let parent: Task<unknown, unknown>;
 
 beforeAll(async () => {
@@ -24,12 +25,17 @@ beforeAll(async () => {
        if (fails) throw Object.assign(new Error("bad gateway"), fields);
        return ctx.attempt;
      } });
+     export const slow = defineTask({ name: "slow", run: (_, ctx) => {
+       ctx.progress(40, "page 2 of 5");
+       return new Promise((_, reject) => ctx.signal.addEventListener("abort", reject));
+     } });
      export const parent = defineTask({ name: "parent", run: async (_, ctx) => {
        return (await ctx.skein.submit(call, {})).id;
      } });`,
   );
   const tasks = await loadTasks(file);
   call = tasks.get("call") as typeof call;
+  slow = tasks.get("slow") as typeof slow;
   parent = tasks.get("parent") as typeof parent;
 });
 afterAll(async () => {
@@ -76,4 +82,31 @@ test("a child inherits its parent's tenant, and a filter finds both", async () =
   const child = await cluster.skein.run(parent, null, { tenant: "acme inc" });
   const { items } = await cluster.skein.client.jobs({ filter: 'tenant:"acme inc"' });
   expect(items).toMatchObject([{ id: child, tenant: "acme inc" }, { task: "parent" }]);
+});
+
+test("another program follows a job's progress, and an operator gives the job its result", async () => {
+  const { skein } = cluster;
+  const job = await skein.submit(slow, null);
+  const seen = [];
+  for await (const { percent, message, state } of skein.job(job.id).progress({ every: 20 })) {
+    seen.push([state, percent, message]);
+    if (percent === 40) await skein.client.markTask(job.id, 0, { state: "succeeded", result: [7] });
+  }
+  expect(seen.slice(-2)).toEqual([
+    ["running", 40, "page 2 of 5"],
+    ["succeeded", undefined, undefined],
+  ]);
+  expect(await job.result()).toEqual([7]);
+  await expect(skein.client.markTask(job.id, 0, { state: "failed" })).rejects.toMatchObject({
+    code: "conflict",
+  });
+});
+
+test("a job that never ran is marked as failed with a reason, and a result that is too large changes nothing", async () => {
+  const { client } = cluster.skein;
+  const job = await cluster.skein.submit(call, {}, { delay: "1h" });
+  const large = client.markTask(job.id, 0, { state: "succeeded", result: "x".repeat(20_000) });
+  await expect(large).rejects.toMatchObject({ code: "too_large" });
+  await client.markTask(job.id, 0, { state: "failed", reason: "the account is closed" });
+  await expect(job.result()).rejects.toThrow("the account is closed");
 });

@@ -208,6 +208,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   `skein task get ${job}/0`,
   `skein task retry ${waits}/0`,
   `skein task cancel ${waits}/0`,
+  `skein task mark ${job}/0 failed`,
   `skein why ${job}/0`,
   `skein logs ${job}`,
   `skein logs ${job}/0`,

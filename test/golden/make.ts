@@ -80,6 +80,8 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
     by: delayed?.id ?? "",
   });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
+  const marked = { job: delayed?.number ?? 0, first: 0, count: 1, reason: 0 };
+  add(term, { kind: "swept", v: 2, ...marked, error: Buffer.from("null") });
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
   const words = { text: "Master m3 is away.", hint: null };
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: null });

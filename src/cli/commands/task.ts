@@ -1,4 +1,4 @@
-// skein task list|get|cancel|retry
+// skein task list|get|cancel|retry|mark
 
 import type { Command } from "commander";
 import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
@@ -16,6 +16,7 @@ import {
   described,
   dryRunOption,
   jsonOption,
+  oneOf,
   someOf,
   wholeNumber,
 } from "../invocation/options.ts";
@@ -27,6 +28,7 @@ import { truncate, fieldList, state, table } from "../text/render.ts";
 import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
 import { answerSteps, hasEnded, shownState } from "../text/job-text.ts";
 import type { Step } from "../text/wrap.ts";
+import { usageError } from "../text/errors.ts";
 
 const valueCharsMax = 2_000;
 
@@ -39,6 +41,7 @@ export function defineTaskCommand(task: Command, cli: Cli): void {
   defineGet(task.command("get"), cli);
   defineCancel(task.command("cancel"), cli);
   defineRetry(task.command("retry"), cli);
+  defineMark(task.command("mark"), cli);
 }
 
 interface ListOptions extends ReadOptions, FilterOptions {
@@ -171,6 +174,49 @@ function defineRetry(retry: Command, cli: Cli): void {
       cli.sayNext(said, ["watch", `skein watch ${shortId(view.job)}`]);
     },
   );
+}
+
+interface MarkOptions extends ClusterOptions {
+  readonly result?: string;
+  readonly reason?: string;
+}
+
+function defineMark(mark: Command, cli: Cli): void {
+  const about =
+    "Mark an unfinished task as succeeded or failed.\n" +
+    "Its attempt is cancelled, and what waits for the task goes on as after that outcome.";
+  described(mark, about, [
+    `skein task mark 4f2a succeeded --result '{"paid": true}'`,
+    "skein task mark 4f2a/17 failed --reason 'the account is closed'",
+  ]);
+  oneTaskArgument(mark)
+    .argument("<outcome>", "succeeded or failed", oneOf("succeeded", "failed"))
+    .option("--result <json>", "the result of a success (default: null)")
+    .option("--reason <text>", "the error message of a failure");
+  clusterOptions(jsonOption(mark)).action(
+    async (text: string, outcome: string, options: MarkOptions) => {
+      const body = markOf(outcome, options);
+      const { client, job, task, signal } = await namedTask(await cli.client(options), text, cli);
+      const view = await client.markTask(job, task, body, { signal });
+      if (options.json) return cli.json(view);
+      cli.say(`${cli.err.symbols.ok} Task ${shortId(view.job)}/${task} has ${view.state}.`);
+    },
+  );
+}
+
+function markOf(outcome: string, { result, reason }: MarkOptions) {
+  if ((outcome === "failed" ? result : reason) !== undefined) {
+    const message = "--result goes with succeeded, and --reason with failed.";
+    throw usageError(message, "Leave the option out, or choose the other outcome.");
+  }
+  if (outcome === "failed") return { state: "failed", reason } as const;
+  try {
+    const value: unknown = JSON.parse(result ?? "null");
+    return { state: "succeeded", result: value } as const;
+  } catch {
+    // The parser's message would only repeat the text.
+    throw usageError("--result is not JSON.", `A text needs its own quotes: --result '"done"'`);
+  }
 }
 
 function taskPage(task: AnyView<"task">, cli: Cli): string {

@@ -197,6 +197,10 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("task get 4f2a"),
   ],
   "task cancel": [line("task cancel 77aa/17"), line("task cancel 77aa")],
+  "task mark": [
+    line("task mark 77aa/17 failed"),
+    line("task mark 77aa/17 succeeded --result done"),
+  ],
   "task retry": [line("task retry a5c5/1"), line("task retry a5c5")],
   logs: [
     line("logs 9b03"),

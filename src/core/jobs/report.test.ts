@@ -67,6 +67,13 @@ describe("back-off", () => {
     }
   });
 
+  it("is fixed if its maximum is the same as its first", () => {
+    const job = new Cluster().submit();
+    const retry = { ...job.spec.retry, backoffMs: 30_000, backoffMaxMs: 30_000 };
+    const waits = Array.from({ length: 20 }, (_, i) => backoff(job, i, i + 1, i + 1, retry));
+    expect(new Set(waits)).toEqual(new Set([30_000]));
+  });
+
   it("is never shorter than the job asked for, even with the maximum that 0.6.0 stored", () => {
     for (const backoffMaxMs of [3_600_000, 60_000]) {
       const hourly = { ...retry(9), backoffMs: 3_600_000, backoffMaxMs };

@@ -145,7 +145,7 @@ export function settlePairedLater(state: State, job: Job, first: number): void {
 export function applySwept(state: State, entry: Swept, effects: Effect[]): void {
   const job = jobNumbered(state, entry.job);
   const reason = endReason(entry.reason);
-  const end = reason.state === "failed" ? taskState.failed : taskState.cancelled;
+  const end = taskState[reason.state];
   const ended: OutcomeItem[] = [];
   const { error: value = noValue } = entry;
   const over = entry.first + entry.count;
@@ -163,7 +163,7 @@ export function applySwept(state: State, entry: Swept, effects: Effect[]): void 
         first: task,
         count: 1,
         attempt,
-        reason: entry.reason,
+        reason: entry.v === 2 ? endReasons.cancelled.code : entry.reason,
       });
     }
   }

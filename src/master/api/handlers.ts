@@ -68,6 +68,7 @@ import { handleSetService } from "./services/set.ts";
 import { handleServiceWhy } from "./services/why.ts";
 import { handleJobAttempts, handleWorkerAttempts } from "./tasks/attempts.ts";
 import { handleCancelTask } from "./tasks/cancel.ts";
+import { handleMarkTask } from "./tasks/mark.ts";
 import { handleFindTasks } from "./tasks/find.ts";
 import { handleTask } from "./tasks/get.ts";
 import { handleTasks } from "./tasks/list.ts";
@@ -139,6 +140,7 @@ const handlers = {
   findTasks: handleFindTasks,
   task: handleTask,
   cancelTask: handleCancelTask,
+  markTask: handleMarkTask,
   retryTask: handleRetryTask,
   waits: handleWaits,
   why: handleWhy,

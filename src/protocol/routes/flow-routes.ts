@@ -1,4 +1,4 @@
-// The routes of tasks that wait for children, and of tasks that ask what to do.
+// The routes of tasks that wait for children, and of tasks that a person retries or ends.
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
@@ -24,6 +24,18 @@ export const flowRoutes = {
     summary: "Give a held task another attempt in its own job",
     params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
     body: z.strictObject({}).default({}),
+    answer: taskSchema,
+  },
+  markTask: {
+    method: "POST",
+    path: "/v1/jobs/:job/tasks/:task/mark",
+    may: may.operate,
+    summary: "Mark an unfinished task as succeeded or failed; its attempt is cancelled",
+    params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
+    body: z.discriminatedUnion("state", [
+      z.strictObject({ state: z.literal("succeeded"), result: z.unknown().optional() }),
+      z.strictObject({ state: z.literal("failed"), reason: z.string().max(200).optional() }),
+    ]),
     answer: taskSchema,
   },
 } as const satisfies Record<string, Route>;

@@ -60,6 +60,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   deleteJobs: "delete jobs",
   cancelTask: "cancel a task",
   retryTask: "retry a task",
+  markTask: "set the outcome of a task",
   waits: "say that its attempt waits",
   pushLogs: "send logs",
   putPayload: "upload",

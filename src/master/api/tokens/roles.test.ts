@@ -69,6 +69,7 @@ const table: Readonly<Record<string, string>> = {
   "PUT /v1/jobs/:job/parts/:part": "SOAC",
   "POST /v1/jobs/:job/close": "SOAC",
   "POST /v1/jobs/:job/tasks/:task/cancel": "SOAC",
+  "POST /v1/jobs/:job/tasks/:task/mark": "OAC",
   "POST /v1/jobs/:job/tasks/:task/retry": "SOAC",
   "PUT /v1/attempt/waits/:job": "",
   "GET /v1/attempt/saves": "",

@@ -11,6 +11,7 @@ const actions = {
   cancelJob: ["cancelled job", "job"],
   deleteJob: ["deleted job", "job"],
   cancelTask: ["cancelled task", "job"],
+  markTask: ["set the outcome of task", "job"],
   closeJob: ["closed job", "job"],
   changeJob: ["changed job", "job"],
   answer: ["retried what asked in", "job"],

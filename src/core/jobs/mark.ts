@@ -1,0 +1,48 @@
+// An operator gives a task its outcome by hand, as when its work was done in another way (K13). What follows is the
+// same as after an attempt: dependents start or are cancelled, and hooks fire.
+
+import { endReasons, taskState, taskStates } from "../../protocol/model.ts";
+import { isEnded, stateOf } from "../columns.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
+import { refuse, type Answer } from "../refusal.ts";
+import { emit, type Turn } from "../turn.ts";
+import { refuseVersion, settlePairedLater, stopJob } from "./stop.ts";
+
+export interface MarkTaskRequest {
+  readonly kind: "markTask";
+  readonly job: number;
+  readonly task: number;
+  readonly state: "succeeded" | "failed";
+  /** The JSON of its result or its error. */
+  readonly value: Uint8Array;
+}
+
+export function markTask(turn: Turn, request: MarkTaskRequest): Answer {
+  const { task, state: wanted, value } = request;
+  const job = turn.state.jobs.get(request.job);
+  if (!job || task >= job.tasks.count) return refuse("not_found", "There is no such task.");
+  if (job.spec.serves) return refuseVersion(job);
+  const now = stateOf(job.tasks, task);
+  if (now === taskState[wanted]) return { ok: true };
+  if (isEnded(job.tasks, task))
+    return refuse("conflict", endedText(job.id, task, taskStates[now] ?? ""));
+  if (job.stopping !== null) return refuse("conflict", `Job ${job.id} is being stopped.`);
+  if (job.gang) {
+    const hint = "Cancel the job instead.";
+    return refuse("conflict", `The tasks of ${job.id} are a gang, and can only end together.`, {
+      hint,
+    });
+  }
+  const early = checkLevel(turn.state, levelOf("swept", 2), "marked tasks");
+  if (early) return early;
+  const reason = (wanted === "failed" ? endReasons.markedFailed : endReasons.succeeded).code;
+  emit(turn, { kind: "swept", v: 2, job: job.number, first: task, count: 1, reason, error: value });
+  settlePairedLater(turn.state, job, task);
+  if (wanted === "failed" && job.spec.onFailure === "stop") stopJob(turn, job.number, "stopped");
+  return { ok: true };
+}
+
+export function endedText(job: string, task: number, state: string): string {
+  return `Task ${job}/${task} has already ended as ${state}, and an outcome never changes.`;
+}
