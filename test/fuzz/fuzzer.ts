@@ -149,6 +149,7 @@ export class Fuzzer {
       routes: () => [`/${random.pick(["a", "b", this.#draws.text(100)])}`],
       service: oneOf("web", "api", "constructor"),
       schedule: oneOf("nightly", "constructor"),
+      hook: oneOf("constructor"),
       drill: oneOf("0123456789abcdef"),
       name: oneOf("a", "b", "constructor", "__proto__"),
     };
@@ -202,6 +203,11 @@ export class Fuzzer {
       // The schemas call these fields optional, but most requests are of no use without them.
       const drawn = this.#draws.of(route.body, ["inputs", "code", "cron", "name", "key"]) as Json;
       if (name === "submitJobs") return { body: toJson(this.#group()) };
+      if (name === "setHook") {
+        // A drawn address could be a stranger's.
+        const url = `${this.#cluster.url}/nowhere/${this.#draws.text(100)}`;
+        return { body: toJson({ on: ["trouble.ended"], url }) };
+      }
       if (name === "waitJobs") drawn["jobs"] = this.#jobs.slice(-3);
       if (name === "putSmallPayloads") drawn["payloads"] = [this.#bytes.toString("base64")];
       // The ids of tokens are their hashes, which must be new.

@@ -19,6 +19,7 @@ import { packBatches, replay, unpackBatches, untold } from "./golden.ts";
 import { tellOfServices } from "./service-story.ts";
 import { tellOfWork } from "./work-story.ts";
 import { manifestOf } from "../../src/core/apps/apps.fixture.ts";
+import { fireHooks } from "../../src/core/hooks/fire.ts";
 
 const folder = new URL(".", import.meta.url);
 const manifest = JSON.parse(
@@ -84,9 +85,13 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "swept", v: 2, ...marked, error: Buffer.from("null") });
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
   const words = { text: "Master m3 is away.", hint: null };
+  add(term, hookOnTroubles());
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: null });
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, about: "m4", until: null });
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: state.wall });
+  const firing = openTurn(state, term, state.time + 500, state.wall + 500);
+  fireHooks(firing);
+  made.push(encodeTurn(made.at(-1) ?? last, firing));
   const facts = { wasStopped: false, leavesNoStandby: true };
   add(term, { kind: "troubleSet", v: 2, ...away, ...words, about: "m5", facts, until: null });
   const [worker = 0] = state.workers.keys();
@@ -103,6 +108,13 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const elected = { term: term + 1, id: "m2", incarnation: "1", addresses };
   add(term + 1, { kind: "elected", v: 1, ...elected, digest: digestOf(state) });
   return made;
+}
+
+function hookOnTroubles(): Entry {
+  const target = { kind: "webhook", url: "sealed1.AAAA", secret: null } as const;
+  const settings = { on: ["trouble.began"], tasks: [], target, by: "token" } as const;
+  const change = { kind: "set", settings } as const;
+  return { kind: "hookChanged", v: 1, name: "chat", change, by: "token", key: null };
 }
 
 function encodeTurn(

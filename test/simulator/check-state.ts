@@ -32,6 +32,7 @@ import { taskState } from "../../src/protocol/model.ts";
 import { checkQueue, checkWaits, checkWorker, sleepersOf } from "./check-booking.ts";
 import { holds, same, type Counted } from "./counted.ts";
 import { jobsIn } from "../../src/core/job-line.ts";
+import { bytesPerOccurrence } from "../../src/core/hooks/occurrences.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
 
@@ -309,6 +310,8 @@ function checkData(state: State, counted: Counted): void {
     counted.bytes += bytesOfName(kept);
     for (const hash of kept.payloads) add(hash, 1);
   }
+  for (const { waiting } of state.hooks.values())
+    counted.bytes += waiting.length * bytesPerOccurrence;
   for (const { bytes, settings } of state.schedules.values()) {
     const { spec, input } = settings;
     counted.bytes += bytes;

@@ -29,6 +29,7 @@ import { tokenRoutes } from "./tokens.fixture.ts";
 import { runUntil, type Case, type Run } from "./transcript.fixture.ts";
 import { machine, worldRoutes } from "./world.fixture.ts";
 import { appRoutes } from "./apps.fixture.ts";
+import { hookRoutes } from "./hooks.fixture.ts";
 
 const program = await wholeProgram(
   new Cli(fakeIo(), { noColor: true, ascii: false, debug: false }),
@@ -64,6 +65,7 @@ beforeAll(async () => {
     ...dataRoutes,
     ...appRoutes,
     ...scheduleRoutes,
+    ...hookRoutes,
     ...incidentRoutes,
     ...whatIfRoutes,
     ...serviceRoutes(() => places.fake.url),

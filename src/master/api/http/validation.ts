@@ -117,7 +117,9 @@ export function decodeJson(bytes: Uint8Array): { readonly text: string; readonly
     return { text, value: bytes.length === 0 ? undefined : JSON.parse(text) };
   } catch (error) {
     const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
-    throw new SkeinError("bad_request", `The body is not JSON: ${why}`);
+    // V8 quotes the text around some mistakes, and that may be a secret.
+    const said = why.endsWith("is not valid JSON") ? "it has an unexpected character" : why;
+    throw new SkeinError("bad_request", `The body is not JSON: ${said}`);
   }
 }
 

@@ -96,6 +96,12 @@ const table: Readonly<Record<string, string>> = {
   "PATCH /v1/schedules/:schedule": "SOAC",
   "POST /v1/schedules/:schedule/run": "SOAC",
   "DELETE /v1/schedules/:schedule": "SOAC",
+  "GET /v1/hooks": people,
+  "GET /v1/hooks/:hook": people,
+  "PUT /v1/hooks/:hook": "SOAC",
+  "PATCH /v1/hooks/:hook": "SOAC",
+  "DELETE /v1/hooks/:hook": "SOAC",
+  "GET /v1/attempt/hook": "",
   "GET /v1/gateways": "SsOAC",
   "POST /v1/gateways/:gateway": "CG",
   "PATCH /v1/queues/:queue": "OAC",
@@ -168,6 +174,7 @@ beforeAll(async () => {
   params = { job, hash: hash("sha256", ""), worker: "w1", queue: "default", name: "target" };
   Object.assign(params, {
     schedule: "nightly",
+    hook: "chat",
     service: "web",
     gateway: "gw",
     drill: "d".repeat(16),
@@ -221,9 +228,15 @@ test("the OpenAPI document and the reference page say who may use a route", asyn
   );
 });
 
-/** Gives the name, the schedule or the service in the path back to S. */
+const chat = { on: ["trouble.ended"], url: "https://chat.example.test" };
+
+/** Gives the name, the schedule, the hook or the service in the path back to S. */
 async function keepAsOwner(route: string): Promise<void> {
   if (route.includes(":service")) await patch(world, "web", server, callers["S"]);
+  if (route.includes(":hook")) {
+    await world.call("DELETE", "/v1/hooks/chat");
+    await world.call("PUT", "/v1/hooks/chat", { ...callers["S"], body: JSON.stringify(chat) });
+  }
   if (route.includes(":schedule")) {
     await world.call("DELETE", "/v1/schedules/nightly");
     await world.call("PUT", "/v1/schedules/nightly", {
@@ -263,6 +276,8 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "PUT /v1/schedules/:schedule": json(daily),
     "PATCH /v1/schedules/:schedule": json({ paused: true }),
     "POST /v1/schedules/:schedule/run": json({}),
+    "PUT /v1/hooks/:hook": json(chat),
+    "PATCH /v1/hooks/:hook": json({ paused: true }),
     "POST /v1/gateways/:gateway": json(firstBeat),
     "POST /v1/tokens": json({ hash: stranger().hash, name: "ci", role: "admin" }),
     "POST /v1/pools/:pool": json({ command: "c", on: "atlas", min: 0, max: 0, amounts: {} }),
