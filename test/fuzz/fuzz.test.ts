@@ -4,11 +4,16 @@ import { expect, test } from "vitest";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
 import { installRelease } from "../released/releases.ts";
 import { changing, Fuzzer } from "./fuzzer.ts";
+import { startEchoApp } from "../processes/echo-app.ts";
 
 const seed = Number(process.env["FUZZ_SEED"] ?? 1);
 
 test("after odd requests to every changing route, a restarted master has the same state", async () => {
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 4 });
+  await startEchoApp(cluster, "w3", ["a", "b", "constructor"]);
+  // The task that lends its pass must run on w1.
+  await using skein = await cluster.connect();
+  await skein.client.cordonWorker("w3");
   const fuzzer = new Fuzzer(cluster, seed);
   await fuzzer.run(8);
   expect([...fuzzer.faults, ...cluster.errors]).toEqual([]);

@@ -140,6 +140,7 @@ export class Fuzzer {
       dryRun: oneOf(false),
       after: () => [{ job: job(), on: "ended" }],
       since: oneOf("1h"),
+      at: oneOf("now", "2020-01-01T00:00:00Z", new Date(Date.now() + 86_400_000).toISOString()),
       until: () => undefined,
       cron: oneOf("0 0 1 1 *"),
       everyMs: () => undefined,
@@ -180,6 +181,7 @@ export class Fuzzer {
 
   /** Makes a job in the state that the route needs. */
   async #targetFor(name: string): Promise<Json> {
+    if (name === "changeJob" || name.endsWith("NamedJob")) return this.#namedTarget(name);
     if (!["part", "retryJob", "retryTask"].includes(name)) return {};
     const onFailure = name === "retryTask" ? "ask" : "continue";
     const spec = { task: "t", code: { kind: "command", argv: ["false"] }, needs: tiny, onFailure };
@@ -191,6 +193,16 @@ export class Fuzzer {
     };
     if (name !== "part") await until(hasFailed);
     return { job, task: 0, part: 0 };
+  }
+
+  /** The worker with the app is cordoned, so a named job waits. An older release has no such route. */
+  async #namedTarget(name: string): Promise<Json> {
+    const id = `${this.#random.hex(4)}/%🎉`;
+    const body = toJson({ jobs: [{ task: "a", id, input: this.#draws.text() }] });
+    const { items = [] } = (await this.#send("POST", "/v1/enqueue", body)).json;
+    const job = String((items as Json[])[0]?.["jobId"]);
+    if (name === "retryNamedJob") await this.#send("POST", `/v1/jobs/${job}/cancel`, "{}");
+    return { job, task: "a", id };
   }
 
   #bodyOf(name: string, route: Route): { body?: string | Buffer<ArrayBuffer>; type?: string } {

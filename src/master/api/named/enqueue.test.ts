@@ -167,6 +167,7 @@ test("a repeat gets the first job, in one request, from the state and from the a
     state: "failed",
     error: { message: "no stock" },
   });
+  expect((await world.get("/metrics")).text).toContain('enqueued_total{outcome="repeated"} 3');
   expect(jobCount()).toBe(1);
 });
 

@@ -66,6 +66,11 @@ export async function handleEnqueue(
     const isFirst = place.member === members[i] || answer instanceof SkeinError;
     return isFirst ? answer : { ...answer, created: false };
   });
+  const counts = { created: 0, repeated: 0, refused: 0 };
+  for (const one of answers) {
+    counts[one instanceof SkeinError ? "refused" : one.created ? "created" : "repeated"]++;
+  }
+  master.metrics.enqueued(counts);
   const [first] = answers;
   const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));
   if (isRefused && first instanceof SkeinError) throw first;

@@ -72,6 +72,7 @@ export async function findArchived<Caller extends CallerRef>(
 ): Promise<Map<Caller, FoundJob>> {
   const found = new Map<Caller, FoundJob>();
   if (callers.length === 0) return found;
+  master.metrics.lookedUpIds(callers.length);
   const asked = callers.map(({ task, id }) => ({ task, id }));
   // The archive keeps a deleted job until its attempts have stopped, and until the batch that says so is durable.
   const deleting = await readState(master, (state) => new Set(state.deleting));

@@ -9,6 +9,7 @@ import { ApiWorld, commandSpec, token } from "../api-world.fixture.ts";
 import { patch, server } from "../services/service-world.fixture.ts";
 import { browserOf, endName, holder, invitation, stateOf } from "./holders.fixture.ts";
 import { stranger, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 
 // Viewer, Submitter, Operator, Admin, Worker, Gateway, Producer, Invitation, and the Cluster's own token. The job belongs to S,
 // and the worker in the path is W. A small letter is another holder of that role.
@@ -65,6 +66,13 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/worker-logs": "CWw",
   "POST /v1/jobs": "SsOAC",
   "POST /v1/jobs:submit": "SsOAC",
+  "POST /v1/enqueue": "SsOACP",
+  "GET /v1/tasks/:task/jobs/:id": `${people}P`,
+  "GET /v1/tasks/:task/jobs/:id/result": `${people}P`,
+  "PATCH /v1/tasks/:task/jobs/:id": "SsOACP",
+  "POST /v1/tasks/:task/jobs/:id/cancel": "SsOACP",
+  "POST /v1/tasks/:task/jobs/:id/retry": "SsOACP",
+  "PATCH /v1/jobs/:job": "SOAC",
   "POST /v1/jobs:wait": people,
   "PUT /v1/jobs/:job/parts/:part": "SOAC",
   "POST /v1/jobs/:job/close": "SOAC",
@@ -169,7 +177,7 @@ beforeAll(async () => {
   await holder(world, "viewer", "target");
   // This worker has no session, so its silence would change the state between two requests.
   world.master.sessions.stop();
-  await world.register("w1", { gpu: 1_000 });
+  await world.register("w1", { gpu: 1_000 }, manifestOf(["0"]));
   const job = await submitAs(world, owner, { open: true, inputs: [] });
   params = { job, hash: hash("sha256", ""), worker: "w1", queue: "default", name: "target" };
   Object.assign(params, {
@@ -208,6 +216,8 @@ test.each(Object.entries(table))(
     expect(stateOf(world)).toEqual(before);
     // A read may lack its query or its file, and this cluster has no standby and no lost worker.
     const conflicts = /step-down|task\/retry|DELETE \/v1\/workers|leave/.test(route) ? [409] : [];
+    // The job in the path is not a named one.
+    if (route === "PATCH /v1/jobs/:job") conflicts.push(409);
     // It also has no history that could be replayed.
     if (route === "POST /v1/what-if") conflicts.push(410);
     const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];
@@ -267,6 +277,9 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/jobs:submit": json({
       submits: [{ body: `${JSON.stringify({ spec: commandSpec })}\n1\n` }],
     }),
+    "POST /v1/enqueue": json({ jobs: [{ task: "0", id: "0" }] }),
+    "PATCH /v1/tasks/:task/jobs/:id": json({ priority: 7 }),
+    "PATCH /v1/jobs/:job": json({ priority: 7 }),
     "POST /v1/jobs:wait": json({ jobs: [] }),
     "POST /v1/jobs:cancel": json({ filter: "by:sam" }),
     "POST /v1/jobs:delete": json({ filter: "by:sam" }),

@@ -65,6 +65,15 @@ export class Metrics {
     help: `Attempts that ended without being their task's outcome, by reason. ${byLeader}`,
     labels: ["reason"],
   });
+  readonly #enqueued = this.registry.counter({
+    name: "skein_enqueued_total",
+    help: `Jobs in requests to enqueue, by outcome: created, repeated or refused. ${byLeader}`,
+    labels: ["outcome"],
+  });
+  readonly #idLookups = this.registry.counter({
+    name: "skein_caller_id_lookups_total",
+    help: "Callers' ids that this master has looked up in its archive, because the job had retired or the filter of ids could not rule that out.",
+  });
   readonly #append = this.registry.histogram(
     {
       name: "skein_journal_append_seconds",
@@ -175,6 +184,14 @@ export class Metrics {
 
   answered(route: string, method: string, code: number, seconds: number): void {
     this.#requests.at(route, method, String(code)).observe(seconds);
+  }
+
+  enqueued(counts: Readonly<Record<"created" | "repeated" | "refused", number>>): void {
+    for (const [outcome, count] of Object.entries(counts)) this.#enqueued.add(count, outcome);
+  }
+
+  lookedUpIds(count: number): void {
+    this.#idLookups.add(count);
   }
 
   turnedAway(reason: string): void {
