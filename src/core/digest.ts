@@ -250,6 +250,7 @@ function describeName({ name, by, value, payloads, keptWall, untilWall }: KeptVa
 function describeSchedule(schedule: Schedule): string {
   const { name, settings, paused, nextWall, plannedWall, dueWall, last, failures } = schedule;
   const runs = [last?.job, last?.ended, failures, schedule.skipped?.wall];
+  if (schedule.runs !== undefined) runs.push(schedule.runs);
   const times = [nextWall, plannedWall, dueWall];
   return JSON.stringify(["schedule", name, settings.fingerprint, paused, times, runs]);
 }

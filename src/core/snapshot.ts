@@ -12,7 +12,7 @@ import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
 import { featureLevels, safetyLevel } from "./masters/feature-level.ts";
-import { levelOf, roleLevel, specLevel } from "./masters/level-table.ts";
+import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
 import { pairs, plain, type Loose, type Plain } from "./plain.ts";
 import { isShared } from "./sharing.ts";
 import { slotsMaxOf } from "./workers/register.ts";
@@ -198,9 +198,7 @@ function versionFor(state: State): number {
   if (isWallDoubted(state)) needs(levelOf("delayEnded"));
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
   for (const { info } of state.workers.values()) if (info.takes) needs(safetyLevel);
-  for (const { settings } of state.schedules.values()) {
-    needs(Math.max(levelOf("scheduleChanged"), specLevel(settings.spec)));
-  }
+  for (const { settings } of state.schedules.values()) needs(scheduleLevel(settings));
   for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {
     for (const { spec } of kinds.values()) needs(specLevel(spec));
   }

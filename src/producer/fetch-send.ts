@@ -1,4 +1,4 @@
-// Sends one try of a request with `fetch`, and chooses the address for the next.
+// Sends one try of a request with `fetch`, and chooses the address for the next (I6).
 //
 // - A standby names the leader. The next try goes there if it is one of the given addresses, or if both are on
 //   this machine. Any other could be out of reach behind a proxy, and without a pin nothing would prove whose it is.

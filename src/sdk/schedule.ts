@@ -1,6 +1,7 @@
 // `skein.schedule`: stores a submit that the cluster repeats at set times.
 
 import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.ts";
+import { timeText } from "../client/named/plain-json.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Overlap } from "../protocol/model.ts";
@@ -26,6 +27,12 @@ export type ScheduleTiming = (
       readonly timezone?: undefined;
     }
 ) & {
+  /** No run is earlier than this, and an interval counts from here. Text needs a zone. */
+  readonly start?: Date | string | undefined;
+  /** No run is later than this. */
+  readonly end?: Date | string | undefined;
+  /** The schedule ends after this many runs. The count begins anew only with other times or another start. */
+  readonly runs?: number | undefined;
   /** After a time without a leader, "last" (the default) makes one run for all that were missed. */
   readonly missed?: "last" | "none" | undefined;
   /** What happens to a run while the one before it has not ended. With "follow" (the default), it waits. */
@@ -60,7 +67,16 @@ export async function setSchedule(
   { spec: whole, options, bundle, part, gangSize }: Submit,
 ): Promise<ScheduleChangedView> {
   checkObject("The timing", timing, '{ cron: "30 2 * * *" } or { every: "1h" }');
-  checkNames("", timing, ["cron", "timezone", "every", "missed", "overlap"]);
+  checkNames("", timing, [
+    "cron",
+    "timezone",
+    "every",
+    "missed",
+    "overlap",
+    "start",
+    "end",
+    "runs",
+  ]);
   const wrong = notRepeated.find((option) => options[option] !== undefined);
   if (wrong !== undefined) {
     throw new SkeinError("invalid", `A schedule cannot have the option ${wrong}.`, {
@@ -87,6 +103,9 @@ export async function setSchedule(
     cron,
     timezone,
     everyMs: ms(every, "every"),
+    start: timeText(timing.start, "start"),
+    end: timeText(timing.end, "end"),
+    runs: timing.runs,
     missed,
     overlap,
     lines,

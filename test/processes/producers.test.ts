@@ -31,14 +31,13 @@ beforeAll(async () => {
       `-addext subjectAltName=DNS:localhost -keyout ${key} -out ${cert}`,
   );
   const listen = `--listen 127.0.0.1 --advertise localhost --cert ${cert} --key ${key}`;
-  await terminal.up(`--masters 2 --app jobs.js --allow-host skein.test ${listen}`);
-  await expect.poll(async () => (await masters()).length).toBe(2);
+  const up = `skein up --port 0 --masters 2 --app jobs.js --allow-host skein.test ${listen}`;
+  await terminal.start(up).prints(/First job/);
   direct = await tokenFor("web");
   proxied = await tokenFor(`edge --via ${await startProxy()}`);
-  await expect.poll(async () => (await terminal.type("skein enqueue square 1")).stderr).toBe("");
 });
 
-async function masters(): Promise<{ id: string; address: string; role: string }[]> {
+async function masters(): Promise<{ id: string; address: string; state: string }[]> {
   return JSON.parse((await terminal.ok("skein master list --json")).stdout).items;
 }
 
@@ -129,7 +128,7 @@ test("a bundled server follows the leader, by --cert and through the proxy", asy
   const squares = (n: number) =>
     Promise.all(urls.map(async (url) => (await fetch(url + n)).text()));
   expect(await squares(2)).toEqual(["4", "4"]);
-  const leader = async () => (await masters()).find(({ role }) => role === "leader")?.id;
+  const leader = async () => (await masters()).find(({ state }) => state === "leading")?.id;
   const before = await leader();
   await terminal.ok("skein master step-down");
   expect(await squares(3)).toEqual(["9", "9"]);

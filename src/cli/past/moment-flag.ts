@@ -31,7 +31,7 @@ export function parseSince(typed: string, now: number): number {
 
 /** Reads a time that may be in the future. It needs its date, because "09:00" or "2h" could mean either way. */
 export function parseDatedTime(typed: string, flag: string, now: number): Date {
-  const hint = 'Write a date and a time, such as "2027-03-01 09:00", or use --delay 2h.';
+  const hint = 'Write a date and a time, such as "2027-03-01 09:00".';
   if (/^\d{4}-|^@/.test(withIsoDay(typed))) return new Date(parseTime(typed, flag, now, hint));
   throw refusing(typed, flag)("has no date", hint);
 }

@@ -1,4 +1,4 @@
-// Sends enqueues until each is answered or its call ends.
+// Sends enqueues until each is answered or its call ends (I5).
 //
 // - One request is in flight at a time, and the jobs that come meanwhile share the next. So jobs arrive in the
 //   order of their calls, unless the leader asks for one to be sent again.

@@ -52,11 +52,11 @@ function whyNotPlain(value: unknown): string | undefined {
 }
 
 /** Returns a time as text, which the master then checks. @throws SkeinError `invalid` */
-export function timeText(at: Date | string | undefined): string | undefined {
+export function timeText(at: Date | string | undefined, option = "at"): string | undefined {
   if (typeof at !== "object" || at === null) return at;
   // JSON would write an invalid Date as null.
   if (Number.isFinite(at.getTime?.())) return at.toISOString();
-  throw new SkeinError("invalid", "The option at is not a valid Date.", {
+  throw new SkeinError("invalid", `The option ${option} is not a valid Date.`, {
     hint: 'Give a valid Date, or text with a zone: "2027-03-01T09:00:00Z".',
   });
 }

@@ -8,6 +8,7 @@ import type { JobSpec, TokenRole } from "../../protocol/model.ts";
 import type { Entry, EntryKind } from "../entry.ts";
 import { present } from "../invariants.ts";
 import type { JobSettings, State } from "../state.ts";
+import type { ScheduleSettings } from "../schedules/schedule.ts";
 
 type VersionOf<Kind extends EntryKind> = Extract<Entry, { kind: Kind }>["v"];
 
@@ -169,7 +170,11 @@ export function entryLevel(entry: Entry): number {
     return Math.max(own, specLevel(entry.spec));
   if (entry.kind === "tokenMade" && entry.role === "producer") return roleLevel(entry.role);
   if (entry.kind !== "scheduleChanged" || entry.change.kind !== "set") return own;
-  return Math.max(own, specLevel(entry.change.settings.spec));
+  return Math.max(own, scheduleLevel(entry.change.settings));
+}
+
+export function scheduleLevel({ spec, bounds }: ScheduleSettings): number {
+  return Math.max(levelOf("scheduleChanged"), specLevel(spec), bounds ? 7 : 0);
 }
 
 /** The level that a state with a token of this role needs. */

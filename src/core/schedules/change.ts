@@ -5,14 +5,15 @@ import { limits } from "../../protocol/limits.ts";
 import { bytesPerJob } from "../columns.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
 import { checkLevel, checkSpecLevel } from "../masters/feature-level.ts";
-import { levelOf } from "../masters/level-table.ts";
+import { levelOf, scheduleLevel } from "../masters/level-table.ts";
 import { findKey } from "../jobs/keys.ts";
 import type { RequestKey } from "../entry.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { Schedule, ScheduleChange, ScheduleSettings, Timing } from "./schedule.ts";
-import { timeAfter, type Calendar } from "./calendar.ts";
+import type { Schedule, ScheduleChange, ScheduleSettings } from "./schedule.ts";
+import { hasEnded, isSamePlan, plannedAfter } from "./bounds.ts";
+import type { Calendar } from "./calendar.ts";
 
 export interface ScheduleRequest {
   readonly name: string;
@@ -50,6 +51,7 @@ export function setSchedule(turn: Turn, request: SetScheduleRequest): Changed {
   const early =
     checkLevel(state, levelOf("scheduleChanged"), "schedules") ??
     checkSpecLevel(state, settings.spec) ??
+    checkLevel(state, scheduleLevel(settings), "a schedule's start, end or number of runs") ??
     checkRepeated(state, request) ??
     (before && checkOwner(before, request));
   if (early) return early;
@@ -58,12 +60,12 @@ export function setSchedule(turn: Turn, request: SetScheduleRequest): Changed {
     bytesPerJob + 2 * JSON.stringify(settings.spec).length + settings.input.bytes.length;
   const full = checkRoom(state, before, bytes);
   if (full) return full;
-  const { timing } = settings;
   // New code keeps the plan, so a deploy neither loses a run that is due nor delays an interval.
+  // A schedule that had ended does not make up for the times since then.
   const nextWall =
-    before && isSameTiming(before.settings.timing, timing)
+    before && isSamePlan(before.settings, settings) && !hasEnded(before)
       ? before.nextWall
-      : timeAfter(request.calendar, { timing, fromWall: wholeSecond(turn.wall) }, turn.wall);
+      : plannedAfter(request.calendar, settings, wholeSecond(turn.wall), turn.wall);
   const blobs = blobsAmong(state, settings.input.payloads, new Set(request.blobs));
   return change(turn, request, { kind: "set", settings, blobs, bytes, nextWall });
 }
@@ -80,11 +82,6 @@ function checkRoom(state: State, before: Schedule | undefined, bytes: number): R
   return refuse("overloaded", message, { hint, retryAfter: 5 });
 }
 
-function isSameTiming(a: Timing, b: Timing): boolean {
-  if (a.kind === "every") return b.kind === "every" && a.everyMs === b.everyMs;
-  return b.kind === "cron" && a.cron === b.cron && a.timezone === b.timezone;
-}
-
 export function wholeSecond(wall: number): number {
   return wall - (wall % 1_000);
 }
@@ -99,11 +96,10 @@ export function pauseSchedule(turn: Turn, request: PauseScheduleRequest): Change
   if (paused === request.paused) return { ok: true, changed: false };
   const reason = request.paused;
   if (reason !== null) return change(turn, request, { kind: "paused", reason });
-  const plan = { timing: settings.timing, fromWall };
   const from = hasSteppedBack(dueWall, turn.wall) ? turn.wall : Math.max(dueWall, turn.wall);
   return change(turn, request, {
     kind: "resumed",
-    nextWall: timeAfter(request.calendar, plan, from),
+    nextWall: plannedAfter(request.calendar, settings, fromWall, from),
   });
 }
 

@@ -14,7 +14,8 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Schedule, ScheduleFired, Skip } from "./schedule.ts";
-import { latestTime, timeAfter, type Calendar } from "./calendar.ts";
+import { endWallOf, hasEnded, plannedAfter } from "./bounds.ts";
+import { latestTime, type Calendar } from "./calendar.ts";
 import { change, findOwn, hasSteppedBack, wholeSecond, type ScheduleRequest } from "./change.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 
@@ -39,13 +40,14 @@ export function fire(turn: Turn, request: FireRequest): Fired {
   const schedule = turn.state.schedules.get(name);
   if (!schedule || !needsFiring(schedule, turn.wall)) return { ok: true, outcome: "nothing" };
   const plan = { timing: schedule.settings.timing, fromWall: schedule.nextWall };
-  const nextWall = timeAfter(calendar, plan, turn.wall);
+  const nextWall = plannedAfter(calendar, schedule.settings, plan.fromWall, turn.wall);
   const byLeader = { name, by: "", key: null };
   if (nextWall === 0) {
     change(turn, byLeader, { kind: "paused", reason: noNextTime });
     return { ok: true, outcome: "nothing" };
   }
-  const wall = Math.max(schedule.nextWall, latestTime(calendar, plan, turn.wall));
+  const until = Math.min(turn.wall, endWallOf(schedule.settings));
+  const wall = Math.max(schedule.nextWall, latestTime(calendar, plan, until));
   // After a large step back, the clock reaches the time of the last run again.
   if (schedule.nextWall > turn.wall || wall === schedule.dueWall) {
     change(turn, byLeader, { kind: "replanned", nextWall });
@@ -56,8 +58,9 @@ export function fire(turn: Turn, request: FireRequest): Fired {
   return { ok: true, outcome: typeof run === "string" ? "started" : run.kind };
 }
 
-export function needsFiring({ paused, nextWall, plannedWall }: Schedule, wall: number): boolean {
-  return paused === null && (nextWall <= wall || hasSteppedBack(plannedWall, wall));
+export function needsFiring(schedule: Schedule, wall: number): boolean {
+  if (schedule.paused !== null || hasEnded(schedule)) return false;
+  return schedule.nextWall <= wall || hasSteppedBack(schedule.plannedWall, wall);
 }
 
 /** `wall` is the latest time that has come. Earlier ones make no runs of their own (C3). */

@@ -8,6 +8,7 @@ import { unuse, usePayload } from "../data/payload-uses.ts";
 import type { Effect } from "../effect.ts";
 import type { RequestKey } from "../entry.ts";
 import { present, unreachable } from "../invariants.ts";
+import { isSamePlan } from "./bounds.ts";
 import { putSchedule } from "./runs.ts";
 import type { State } from "../state.ts";
 import type { Schedule, ScheduleChange, ScheduleChanged, ScheduleFired } from "./schedule.ts";
@@ -38,7 +39,15 @@ function set(state: State, name: string, change: SetChange, effects: Effect[]): 
   const past = before ?? { paused: null, dueWall: 0, last: null, failures: 0, skipped: null };
   const plannedWall = before?.nextWall === nextWall ? before.plannedWall : state.wall;
   const times = { setWall: state.wall, nextWall, plannedWall };
-  putSchedule(state, { ...past, name, settings: withOwnBytes(settings), bytes, ...times }, effects);
+  const schedule = { ...past, name, settings: withOwnBytes(settings), bytes, ...times };
+  putSchedule(state, withCount(schedule, before), effects);
+}
+
+/** The count of runs outlasts new code, or a program that sets its schedule at each start would never end it. */
+function withCount({ runs = 0, ...schedule }: Schedule, before: Schedule | undefined): Schedule {
+  const { settings } = schedule;
+  if (!settings.bounds?.runsMax) return schedule;
+  return { ...schedule, runs: before && isSamePlan(before.settings, settings) ? runs : 0 };
 }
 
 /** The inputs may be a view into a whole batch or snapshot, which the state must not keep alive. */
@@ -87,7 +96,8 @@ export function applyScheduleFired(state: State, entry: ScheduleFired, effects: 
   }
   if (typeof run === "string") {
     const last = { job: run, wall, ended: "" } as const;
-    return putSchedule(state, { ...planned, last, skipped: null }, effects);
+    const count = before.runs !== undefined && { runs: before.runs + 1 };
+    return putSchedule(state, { ...planned, ...count, last, skipped: null }, effects);
   }
   const skip = { wall, kind: run.kind, why: run.why };
   putSchedule(state, { ...planned, skipped: skip }, effects);

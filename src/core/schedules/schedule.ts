@@ -7,9 +7,17 @@ export type Timing =
   | { readonly kind: "cron"; readonly cron: string; readonly timezone: string }
   | { readonly kind: "every"; readonly everyMs: number };
 
+/** When a schedule begins and ends. Both times count, and 0 means that there is no such bound. */
+export interface Bounds {
+  readonly startWall: number;
+  readonly endWall: number;
+  readonly runsMax: number;
+}
+
 /** What a user sets: when to run, and what to submit. Its owner is `spec.by`. */
 export interface ScheduleSettings {
   readonly timing: Timing;
+  readonly bounds?: Bounds;
   readonly missed: "last" | "none";
   readonly overlap: Overlap | "allow";
   readonly spec: JobSpec;
@@ -42,6 +50,8 @@ export interface Schedule {
   /** The last time that has come due, or 0. */
   readonly dueWall: number;
   readonly last: Run | null;
+  /** Only with `bounds.runsMax`: the times that have made a job. */
+  readonly runs?: number;
   /** The runs that have failed since the last one that succeeded. */
   readonly failures: number;
   /** Null once a later run has started. */

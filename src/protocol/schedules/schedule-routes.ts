@@ -13,6 +13,14 @@ import { givenSchema } from "../apps/given-options.ts";
 const missed = z.enum(["last", "none"]);
 const overlap = z.enum([...overlaps, "allow"]);
 
+const zonedTime = z
+  .string()
+  .max(64)
+  .refine(
+    (text) => exactTime(text) !== undefined,
+    "must be a time with a zone, such as 2027-03-01T01:30:00Z",
+  );
+
 const specSchema = jobSpecSchema.omit({ after: true, overlap: true });
 
 export const scheduleSettingsSchema = z.strictObject({
@@ -22,6 +30,12 @@ export const scheduleSettingsSchema = z.strictObject({
   timezone: z.string().max(64).optional(),
   /** The interval, which is at least a second. */
   everyMs: milliseconds.optional(),
+  /** No run is earlier than this. An interval counts from here. */
+  start: zonedTime.optional(),
+  /** No run is later than this. */
+  end: zonedTime.optional(),
+  /** The schedule ends when this many of its times have made a job. */
+  runs: z.int().min(1).optional(),
   /** After a time without a leader, "last" makes one run for all that were missed. */
   missed: missed.default("last"),
   /** What happens to a run while the one before it has not ended. With "follow", it waits. */
@@ -61,6 +75,12 @@ export const scheduleSchema = z.object({
   warning: z.string().optional(),
   missed,
   overlap,
+  start: z.string().optional(),
+  end: z.string().optional(),
+  runs: z.int().optional(),
+  runsLeft: z.int().optional(),
+  /** Set once it is past its end, or has made all its runs. */
+  ended: z.literal(true).optional(),
   paused: z.boolean(),
   pausedReason: z.string().nullable(),
   ...jobSchema.pick({ task: true, kind: true, queue: true, labels: true }).shape,
@@ -68,7 +88,7 @@ export const scheduleSchema = z.object({
   app: z.string().optional(),
   /** As for a job. Only a request for one schedule has `argv`, `env` (the names) and `cwd`. */
   ...jobSchema.pick({ command: true, argv: true, env: true, cwd: true }).shape,
-  /** The times of the next three runs. It is empty during a pause. */
+  /** The times of the next three runs. It is empty during a pause, and after the end. */
   next: z.array(z.string()),
   /** The newest run. `ended` is null while its job goes on. */
   last: z
@@ -96,14 +116,6 @@ export type ScheduleChangedView = z.infer<typeof changedSchema>;
 /** With `skipped`, `overlap: "skip"` has made no run, and this is the earlier job. */
 const runSchema = jobSchema.extend({ skipped: z.literal(true).optional() });
 export type ScheduleRunView = z.infer<typeof runSchema>;
-
-const zonedTime = z
-  .string()
-  .max(64)
-  .refine(
-    (text) => exactTime(text) !== undefined,
-    "must be a time with a zone, such as 2027-03-01T01:30:00Z",
-  );
 
 const path = "/v1/schedules/:schedule";
 const params = z.object({ schedule: name });

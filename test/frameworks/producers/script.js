@@ -1,7 +1,7 @@
 // Uses every call of a producer, in whichever runtime starts it, and prints what came of each.
 import { createProducer } from "skein/producer";
 
-const jobs = createProducer({ callTimeout: "40s" });
+const jobs = createProducer({ callTimeout: "20s" });
 const id = `${process.argv[2]} ü/?#%`.padEnd(255, "é");
 const code = (error) => error.code;
 const seen = {};

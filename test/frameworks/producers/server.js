@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import { createProducer } from "skein/producer";
 
-const jobs = createProducer({ callTimeout: "40s" });
+const jobs = createProducer({ callTimeout: "20s" });
 
 const server = createServer((request, response) => {
   jobs

@@ -14,8 +14,8 @@ import { fieldList, state, table } from "../../text/render.ts";
 
 export function scheduleTable(schedules: readonly ScheduleView[], cli: Cli): string {
   const style = cli.out;
-  const next = ({ next: [time] }: ScheduleView) =>
-    time === undefined ? state("paused", style) : untilText(time, cli);
+  const next = ({ next: [time], ended }: ScheduleView) =>
+    time === undefined ? state(ended ? "ended" : "paused", style) : untilText(time, cli);
   const last = (one: ScheduleView) => {
     if (one.skipped) return `${style.yellow("skipped")} ${ago(one.skipped.scheduled, cli.now())}`;
     return one.last ? `${endText(one.last, cli)} ${ago(one.last.scheduled, cli.now())}` : "";
@@ -41,8 +41,11 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
   return fieldList(
     [
       ["schedule", schedule.name],
-      ["state", schedule.paused ? paused : state("active", style)],
+      ["state", schedule.paused ? paused : state(schedule.ended ? "ended" : "active", style)],
       ["when", timingText(schedule)],
+      ["start", schedule.start && localTime(schedule, schedule.start)],
+      ["end", schedule.end && localTime(schedule, schedule.end)],
+      ["runs", schedule.runs ? `${schedule.runsLeft} of ${schedule.runs} left` : ""],
       ["warning", schedule.warning],
       ["next", next.join("\n")],
       [
@@ -69,7 +72,7 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
 
 export function nextSentence(schedule: ScheduleView, cli: Cli): string {
   const [time] = schedule.next;
-  if (time === undefined) return "It is paused.";
+  if (time === undefined) return schedule.ended ? "It has ended." : "It is paused.";
   return `Next run: ${localTime(schedule, time)}, ${untilText(time, cli)}.`;
 }
 

@@ -15,6 +15,7 @@ import {
   oneOf,
   wholeNumber,
 } from "../../invocation/options.ts";
+import { parseDatedTime } from "../../past/moment-flag.ts";
 import { commandFiles, commandFlags, commandTask } from "../../submit/command-options.ts";
 import { checkAmountNames } from "../../submit/amount-names.ts";
 import type { CommandFlags } from "../../submit/command-options.ts";
@@ -31,6 +32,9 @@ interface SetOptions
   readonly cron?: string;
   readonly timezone?: string;
   readonly every?: string;
+  readonly start?: string;
+  readonly end?: string;
+  readonly runs?: number;
   readonly task?: string;
   readonly input?: string;
   readonly gang?: number;
@@ -59,6 +63,9 @@ export function defineSet(set: Command, cli: Cli): void {
     .option("--cron <text>", "minute, hour, day, month and weekday")
     .option("--timezone <name>", "the zone of --cron, such as Europe/Berlin (default: UTC)")
     .option("--every <time>", "an interval that counts from now: 30s, 15m, 1d")
+    .option("--start <time>", 'run no sooner than this: "2027-03-01 09:00"')
+    .option("--end <time>", "run no later than this")
+    .option("--runs <n>", "end after n runs", wholeNumber(1))
     .option(
       "--missed <what>",
       "after an outage: run the last (default), or none",
@@ -78,7 +85,7 @@ export function defineSet(set: Command, cli: Cli): void {
   }
   clusterOptions(set).action(
     async (name: string, words: readonly string[], options: SetOptions) => {
-      const timing = timingOf(options);
+      const timing = { ...timingOf(options), ...boundsOf(options, cli) };
       const { overlap: _, gang: gangSize, ...ofJob } = options;
       const wanted = { ...toSubmitOptions(ofJob), gangSize, signal: cli.io.signal };
       const task = await taskOf(words, options, cli);
@@ -115,6 +122,12 @@ function timingOf({ cron, timezone, every, missed, overlap }: SetOptions): Sched
   }
   if (timezone === undefined) return { every, missed, overlap };
   throw usageError("--timezone requires --cron.", "For a time of day: --cron '30 2 * * *'");
+}
+
+function boundsOf({ start, end, runs }: SetOptions, cli: Cli) {
+  const time = (text: string | undefined, flag: string) =>
+    text === undefined ? undefined : parseDatedTime(text, flag, cli.io.now());
+  return { start: time(start, "--start"), end: time(end, "--end"), runs };
 }
 
 async function taskOf(

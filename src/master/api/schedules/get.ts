@@ -1,6 +1,7 @@
 // GET /v1/schedules and /v1/schedules/:schedule.
 
 import { setImmediate } from "node:timers/promises";
+import { endWallOf, hasEnded, runsLeft } from "../../../core/schedules/bounds.ts";
 import { timeAfter } from "../../../core/schedules/calendar.ts";
 import { noSuchSchedule } from "../../../core/schedules/change.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
@@ -72,6 +73,7 @@ function scheduleView(schedule: Schedule, wall: number): ScheduleView {
     ...(warning !== undefined && { warning }),
     missed,
     overlap,
+    ...boundsView(schedule),
     paused: paused !== null,
     pausedReason: paused || null,
     task,
@@ -92,9 +94,24 @@ function scheduleView(schedule: Schedule, wall: number): ScheduleView {
   };
 }
 
+function boundsView(
+  schedule: Schedule,
+): Pick<ScheduleView, "start" | "end" | "runs" | "runsLeft" | "ended"> {
+  const { startWall = 0, endWall = 0, runsMax = 0 } = schedule.settings.bounds ?? {};
+  return {
+    ...(startWall > 0 && { start: calendar.text(startWall) }),
+    ...(endWall > 0 && { end: calendar.text(endWall) }),
+    ...(runsMax > 0 && { runs: runsMax, runsLeft: runsLeft(schedule) }),
+    ...(hasEnded(schedule) && { ended: true }),
+  };
+}
+
 /** The first time lies in the past if the run is overdue. */
-function nextTimes({ settings: { timing }, nextWall }: Schedule, wall: number): number[] {
-  const plan = { timing, fromWall: nextWall };
+function nextTimes(schedule: Schedule, wall: number): number[] {
+  const { settings, nextWall } = schedule;
+  const plan = { timing: settings.timing, fromWall: nextWall };
   const second = timeAfter(calendar, plan, Math.max(nextWall, Math.floor(wall)));
-  return [nextWall, second, timeAfter(calendar, plan, second)].filter((time) => time > 0);
+  return [nextWall, second, timeAfter(calendar, plan, second)]
+    .filter((time) => time > 0 && time <= endWallOf(settings))
+    .slice(0, runsLeft(schedule));
 }

@@ -2,7 +2,8 @@
 // while somebody is there to read why (C5).
 
 import { hash } from "node:crypto";
-import type { ScheduleSettings, Timing } from "../../../core/schedules/schedule.ts";
+import type { Bounds, ScheduleSettings, Timing } from "../../../core/schedules/schedule.ts";
+import { exactTime } from "../../../protocol/data/time.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashPattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -40,9 +41,22 @@ export function toSettings(
   checkSpec(spec, overlap, input.count);
   // A deploy changes the spec of a task by name, but not its schedule.
   const what = given ? [spec.task, given, by] : spec;
-  const whole = JSON.stringify([timing, missed, overlap, what, lines, input.payloads]);
-  const fingerprint = hash("sha256", whole);
-  return { timing, missed, overlap, spec, ...(given && { given }), input, fingerprint };
+  const bounds = boundsOf(body);
+  const whole = [timing, missed, overlap, what, lines, input.payloads, ...(bounds ? [bounds] : [])];
+  const fingerprint = hash("sha256", JSON.stringify(whole));
+  const more = { ...(given && { given }), ...(bounds && { bounds }) };
+  return { timing, missed, overlap, spec, ...more, input, fingerprint };
+}
+
+/** An end that has passed is accepted, because a program sets its schedules at each start. */
+function boundsOf({ start, end, runs }: Body): Bounds | undefined {
+  if ((start ?? end ?? runs) === undefined) return undefined;
+  // The schema has checked the times. Those before 1970 must not become 0, which means no bound.
+  const wallOf = (time?: string) => (time === undefined ? 0 : Math.max(1, exactTime(time) ?? 0));
+  // Cron expressions have whole seconds, and so have intervals.
+  const [startWall, endWall] = [Math.ceil(wallOf(start) / 1_000) * 1_000, wallOf(end)];
+  if (endWall === 0 || startWall <= endWall) return { startWall, endWall, runsMax: runs ?? 0 };
+  throw invalid("The schedule's end is before its start.", "Change one of them.");
 }
 
 function specOf({ spec, task, options }: Body): object {

@@ -29,7 +29,8 @@ export const ana = { by: "ana", anyOwner: false, key: null };
 export const owner = { by: "token", anyOwner: true, key: null };
 
 export class Leader {
-  state: State = emptyState();
+  state: State = emptyState(workLevel);
+  readonly #level: number;
   readonly clock: HandClock;
   /** How far the wall clock has stepped. */
   stepMs = 0;
@@ -44,7 +45,8 @@ export class Leader {
   #waiting: { readonly request: Request; readonly done: (answer: never) => void }[] = [];
   #ids = 0;
 
-  constructor(start: string) {
+  constructor(start: string, level: number = workLevel) {
+    this.#level = level;
     this.clock = new HandClock(Date.parse(start));
     this.elect();
   }
@@ -92,7 +94,7 @@ export class Leader {
   }
 
   replayed(): State {
-    const state = emptyState();
+    const state = emptyState(this.#level);
     for (const { at, bytes } of this.#journal) {
       openBatch(state, at);
       for (const entry of decodeEntries(bytes, entriesFormat)) apply(state, entry, []);
@@ -170,6 +172,6 @@ export class Leader {
   }
 }
 
-function emptyState(): State {
-  return Object.assign(createState("test"), { featureLevel: workLevel });
+function emptyState(featureLevel: number): State {
+  return Object.assign(createState("test"), { featureLevel });
 }

@@ -6,6 +6,7 @@
 // - It reads all schedules only when one of them may be due. Any other look compares two numbers.
 // - It asks for a few runs at a time, so that other requests get their turns when thousands are due at midnight.
 
+import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { hasSteppedBack } from "../../../core/schedules/change.ts";
 import { needsFiring, type Fired } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
@@ -87,8 +88,9 @@ export class Planner {
     }
   }
 
-  #include({ paused, nextWall, plannedWall }: Schedule): void {
-    if (paused !== null) return;
+  #include(schedule: Schedule): void {
+    const { paused, nextWall, plannedWall } = schedule;
+    if (paused !== null || hasEnded(schedule)) return;
     const bounds = this.#bounds;
     bounds.nextWall = Math.min(bounds.nextWall, nextWall);
     bounds.plannedWall = Math.max(bounds.plannedWall, plannedWall);

@@ -2,6 +2,7 @@
 // any other. A run that is refused leaves no job that anybody would notice.
 
 import { vouchesFor } from "../../../core/tokens/token-table.ts";
+import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
@@ -46,7 +47,7 @@ function whyStopped(schedule: Schedule, cover: Cover | undefined): Problem | und
   const { name, paused, skipped, setWall, settings } = schedule;
   const stop = (text: string, hint: string) => bad(`Schedule ${name} ${text}`, hint, "/schedules");
   if (paused === noNextTime) return stop(`is paused: ${paused}.`, `skein schedule get ${name}`);
-  if (paused !== null) return undefined;
+  if (paused !== null || hasEnded(schedule)) return undefined;
   const refused = skipped?.kind === "refused" ? skipped : undefined;
   if (!cover) {
     const { by } = settings.spec;
