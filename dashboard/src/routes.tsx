@@ -8,6 +8,7 @@ import {
   retainSearchParams,
 } from "@tanstack/react-router";
 import { useIsPast, whenIn } from "./api/moment.ts";
+import { Apps } from "./screens/apps/apps.tsx";
 import { Data } from "./screens/data/data.tsx";
 import { Events } from "./screens/events.tsx";
 import { Incidents } from "./screens/incidents/incidents.tsx";
@@ -63,6 +64,7 @@ const screen = <Path extends string>(
 ) => createRoute({ getParentRoute: () => root, path, component, staticData: { noPast } });
 
 const noPast = {
+  apps: "The list of apps is made only for the present. The Workers screen shows who worked at this moment.",
   data: "Only the running masters and workers know where the copies of a file are.",
   masters:
     "Only a running master knows how it and its peers are doing. The Overview names the leader of this moment.",
@@ -111,6 +113,7 @@ export const router = createRouter({
     jobs,
     job,
     screen("/jobs/$job/$task", Task),
+    screen("/apps", Apps, noPast.apps),
     screen("/schedules", Schedules),
     screen("/services", Services),
     screen("/services/$service", Service),

@@ -58,8 +58,7 @@ const flag = z
   .transform((word) => word === "true")
   .optional();
 const ownJobs = "A submitter may change only the jobs of its own name.";
-const keepRange = { error: "A queue keeps its jobs for between an hour and 30 days." };
-const keep = z.int().min(limits.keepMsMin, keepRange).max(limits.archiveMs, keepRange);
+const keep = z.int().min(limits.keepMsMin).max(limits.archiveMs);
 const workerPath = z.object({ worker: workerId });
 const jobPath = z.object({ job: jobRef });
 const taskPath = z.object({ job: jobRef, task: z.coerce.number().int().min(0) });

@@ -67,6 +67,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   removeName: "deleted data does not come back, so it is deleted in a terminal",
   freeResults: "the same",
   removeSchedule: "the same",
+  deleteJobs: "the page deletes one job at a time, because a wrong filter cannot be taken back",
   setHook: "the secrets of a webhook are typed in a terminal",
   pauseHook: "hooks are changed where they are set",
   removeHook: "the same",
@@ -173,6 +174,7 @@ describe.skipIf(chromiumFound === undefined)(
         "/workers",
         "/workers/w1",
         "/queues",
+        "/apps",
         "/schedules",
         "/masters",
         "/events",
@@ -183,10 +185,15 @@ describe.skipIf(chromiumFound === undefined)(
         "/services/shop",
       ]) {
         const lines = await commandsOn(page, dashboard.cluster.url + path);
-        for (const line of lines) shown.add(line.replace("NAME", "default").replace(" ID", " w2"));
+        for (const line of lines)
+          shown.add(
+            line.replace("NAME", "default").replace(" ID", " w2").replace(" JOB", ` ${waits}`),
+          );
       }
       const byShown = new Set<string>();
-      for (const line of shown) {
+      // The other commands still need the jobs.
+      const deletes = (line: string) => Number(line.startsWith("skein job delete"));
+      for (const line of [...shown].sort((a, b) => deletes(a) - deletes(b))) {
         if (goesOn.test(line)) expect([line, await isUnderstood(line)]).toEqual([line, true]);
         else {
           const ends = waitsForReplica.test(line) ? `${line} --detach` : line;
@@ -238,6 +245,8 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein data get square.ts -",
   "skein data rm square.ts",
   `skein data rm ${job}`,
+  "skein job delete --filter state:failed --dry-run",
+  `skein job delete ${job}`,
   "skein serve --name web --needs gpu=1 --detach -- true",
   "skein service list",
   "skein service get web",

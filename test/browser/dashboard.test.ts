@@ -98,6 +98,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["tasks", `/jobs/${failed}?tab=tasks`, "Attempt"],
     ["logs", `/jobs/${failed}?tab=logs`, "<b>bold</b> red"],
     ["task", `/jobs/${failed}/0`, "Input and result"],
+    ["apps", "/apps", "No worker has loaded an app"],
     ["services", "/services", "no service yet"],
     ["workers", "/workers", "all active"],
     ["worker", "/workers/w1", "Details"],
@@ -164,6 +165,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const heading = (name: string | RegExp) =>
       page.getByRole("main").getByRole("heading", { level: 1, name }).waitFor();
     for (const [key, name] of [
+      ["a", "Apps"],
       ["s", "Services"],
       ["w", "Workers"],
       ["q", "Queues"],

@@ -7,6 +7,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
+import { openShop } from "./apps.fixture.ts";
 import { Dashboard, type Look } from "./dashboard.fixture.ts";
 import { openStuckFlow } from "./flows.fixture.ts";
 import { passNight, type Night } from "./past.fixture.ts";
@@ -80,8 +81,11 @@ async function main(wanted: readonly string[]): Promise<void> {
   const isOfServices = (name: string) => ofServices.some(([one]) => one === name);
   const isOfFlow = (name: string) => name.startsWith("flow-");
   const isOfPast = (name: string) => name.startsWith("past-");
-  const isOfStudio = (name: string) => !isOfServices(name) && !isOfFlow(name) && !isOfPast(name);
+  const isOfApp = (name: string) => name.startsWith("app");
+  const isOfStudio = (name: string) =>
+    ![isOfServices, isOfFlow, isOfPast, isOfApp].some((is) => is(name));
   if (wanted.length === 0 || wanted.some(isOfStudio)) await takeStudio(wanted);
+  if (wanted.length === 0 || wanted.some(isOfApp)) await takeApp(wanted);
   if (wanted.length === 0 || wanted.some(isOfFlow)) await takeFlow(wanted);
   if (wanted.length === 0 || wanted.some(isOfServices)) await takeServices(wanted);
   if (wanted.length === 0 || wanted.some(isOfPast)) await takePast(wanted);
@@ -100,6 +104,17 @@ async function takeServices(wanted: readonly string[]): Promise<void> {
   await using skein = await dashboard.cluster.connect();
   await using _calls = await openServices(dashboard.cluster, skein);
   await take(dashboard, ofServices, wanted);
+}
+
+async function takeApp(wanted: readonly string[]): Promise<void> {
+  await using dashboard = await Dashboard.open({ workers: 0 });
+  const { order, charge } = await openShop(dashboard, "ana");
+  const screens: readonly Screen[] = [
+    ["apps", "/apps", "shop-1"],
+    ["app-order", `/jobs/${order}`, "shelf"],
+    ["app-failed", `/jobs/${charge}`, "declined"],
+  ];
+  await take(dashboard, screens, wanted);
 }
 
 async function takeFlow(wanted: readonly string[]): Promise<void> {

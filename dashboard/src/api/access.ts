@@ -13,8 +13,8 @@ export interface Access {
   readonly listens: boolean;
   readonly maySubmit: boolean;
   readonly mayOperate: boolean;
-  /** Whether the role may change this job or service. */
-  readonly mayChange: (owned: Pick<JobView, "by">) => boolean;
+  /** Whether the role may change this job or service. A named job belongs to all who may submit. */
+  readonly mayChange: (owned: Pick<JobView, "by" | "app">) => boolean;
 }
 
 /** A master of version 0.1.0 lacks the route. It knows only the cluster's own token. */
@@ -44,6 +44,7 @@ export function useAccess(): Access {
     listens,
     maySubmit,
     mayOperate,
-    mayChange: ({ by }) => mayOperate || (maySubmit && by === data?.name),
+    mayChange: ({ by, app }) =>
+      mayOperate || (maySubmit && (app !== undefined || by === data?.name)),
   };
 }

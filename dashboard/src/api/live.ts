@@ -23,8 +23,8 @@ export const serviceQueries = ["services", "service", "service why"] as const;
 const invalidatedBy: Readonly<Partial<Record<ClusterEvent["event"], readonly string[]>>> = {
   overview: ["overview", "status", "series"],
   jobs: ["jobs", "job counts"],
-  job: ["job", "tasks", "task", "why", "stream", "grid", "graph", "job logs"],
-  workers: ["workers", "worker", "worker attempts"],
+  job: ["job", "tasks", "task", "steps", "why", "stream", "grid", "graph", "job logs"],
+  workers: ["workers", "worker", "worker attempts", "apps"],
   queues: ["queues"],
   masters: ["masters"],
   services: serviceQueries,

@@ -10,6 +10,7 @@ import type {
   Page,
   UncountedPage,
 } from "../../../src/client/index.ts";
+import { SkeinError } from "../../../src/protocol/errors.ts";
 import { refusesParameter } from "../../../src/protocol/old-messages.ts";
 import { parseWhen } from "../../../src/protocol/past/as-of.ts";
 import { pictureStates } from "../../../src/protocol/picture-states.ts";
@@ -249,6 +250,25 @@ export const useNames = (prefix: string) =>
     getNextPageParam: (last) => last.nextCursor ?? undefined,
     refetchInterval: ({ state }) => Math.max(pollMs, refetchMsOfPages(state.data)),
     placeholderData: keepPreviousData,
+  });
+
+export const useApps = () =>
+  useQuery({
+    queryKey: ["apps"],
+    queryFn: ({ signal }) => client.apps({ signal }),
+    refetchInterval: pollMs,
+  });
+
+export const useSteps = (job: string, task: number) =>
+  useQuery({
+    queryKey: ["steps", job, task],
+    queryFn: ({ signal }) =>
+      client.steps(job, { task, signal }).catch((error: unknown) => {
+        // During an upgrade, the page may reach a master that knows no steps.
+        if (error instanceof SkeinError && error.code === "not_yet") return null;
+        throw error;
+      }),
+    refetchInterval: fallbackMs,
   });
 
 export const useSchedules = (prefix: string) =>

@@ -5,7 +5,7 @@ import { Dialog } from "../ui/dialog.tsx";
 const keyHelp: readonly (readonly [keys: string, does: string])[] = [
   ["/  or  Ctrl K", "search, or jump to an id"],
   ["g o  ·  g j  ·  g w", "go to Overview · Jobs · Workers"],
-  ["g h", "go to Schedules"],
+  ["g a  ·  g h", "go to Apps · Schedules"],
   ["g s  ·  g q  ·  g d", "go to Services · Queues · Data"],
   ["g m  ·  g e  ·  g i", "go to Masters · Events · Incidents"],
   ["[  ·  ]  ·  n", "step back in time · forward · back to now"],

@@ -27,6 +27,7 @@ const screens: readonly Hit[] = [
   { to: "/", kind: "screen", text: "Overview" },
   ...[
     "Jobs",
+    "Apps",
     "Schedules",
     "Services",
     "Workers",

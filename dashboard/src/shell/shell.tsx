@@ -26,6 +26,7 @@ import { applyTheme, currentTheme, nextTheme } from "./theme.ts";
 const places: readonly { to: string; name: string; icon: IconName; key: string }[] = [
   { to: "/", name: "Overview", icon: "overview", key: "g o" },
   { to: "/jobs", name: "Jobs", icon: "jobs", key: "g j" },
+  { to: "/apps", name: "Apps", icon: "apps", key: "g a" },
   { to: "/schedules", name: "Schedules", icon: "schedules", key: "g h" },
   { to: "/services", name: "Services", icon: "services", key: "g s" },
   { to: "/workers", name: "Workers", icon: "workers", key: "g w" },

@@ -3,6 +3,7 @@
 const paths = {
   overview: "M2 9h4l2-6 3 10 2-4h1",
   jobs: "M3 4h10M3 8h10M3 12h6",
+  apps: "M8 2l5.5 3v6L8 14l-5.5-3V5zM2.5 5 8 8l5.5-3M8 8v6",
   schedules: "M2.5 3.5h11v10h-11zM2.5 6.5h11M5.5 2v3M10.5 2v3M5.5 9.5h.01M8 9.5h.01",
   services: "M2 5.5h11m0 0L10.5 3M13 5.5 10.5 8M14 10.5H3m0 0L5.5 8M3 10.5 5.5 13",
   workers: "M3 3h10v4H3zM3 9h10v4H3zM5.5 5h.01M5.5 11h.01",

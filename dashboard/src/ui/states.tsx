@@ -19,6 +19,9 @@ const looks: Readonly<Record<string, Look>> = {
   backoff: { tone: "retry", sign: "↻" },
   asking: { tone: "warn", sign: "?" },
   asleep: { tone: "block", sign: "‖" },
+  suspended: { tone: "block", sign: "‖" },
+  done: { tone: "ok", sign: "✓" },
+  timed_out: { tone: "warn", sign: "⚠" },
   ready: { tone: "idle", sign: "○" },
   waiting: { tone: "block", sign: "◌" },
   open: { tone: "block", sign: "…" },
@@ -63,6 +66,7 @@ const words: Readonly<Record<string, string>> = {
   asking: "held",
   backoff: "retrying",
   given_back: "given back",
+  timed_out: "timed out",
 };
 export const wordOf = (state: string): string => words[state] ?? state;
 
@@ -80,7 +84,10 @@ export function shownState(view: {
   readonly state: string;
   readonly asks?: unknown;
   readonly asleep?: unknown;
+  readonly suspended?: unknown;
 }): string {
+  // A job with other tasks that run keeps its own state.
+  if (view.suspended && !view.asks && view.state !== "running") return "suspended";
   return view.asks ? "asking" : view.asleep === true ? "asleep" : view.state;
 }
 

@@ -1,15 +1,12 @@
 // The screen of one job: its header, actions and tabs.
 
-import { useQueryClient } from "@tanstack/react-query";
 import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
-import { useState } from "react";
 import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
 import { isSingle } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
-import { client, untilDone } from "../../api/client.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useIsPast, useShownTime } from "../../api/moment.ts";
@@ -17,24 +14,15 @@ import { useJob } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
-import { Dialog } from "../../ui/dialog.tsx";
 import { exactTime, percent, rate } from "../../ui/format.ts";
-import {
-  Ago,
-  Command,
-  Fact,
-  Id,
-  Labels,
-  Loading,
-  messageOf,
-  Name,
-  Trouble,
-} from "../../ui/parts.tsx";
+import { Ago, Command, Fact, Id, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { shownState, State, StateBar, StateLegend } from "../../ui/states.tsx";
+import { Actions } from "./job-actions.tsx";
 import { Children } from "./job-children.tsx";
 import { Graph } from "./job-graph.tsx";
 import { Grid } from "./job-grid.tsx";
 import { JobLogs } from "./job-logs.tsx";
+import { NamedFacts } from "./job-names.tsx";
 import { Stream } from "./job-stream.tsx";
 import { PastSummary, Summary } from "./job-summary.tsx";
 import { Tasks } from "./job-tasks.tsx";
@@ -93,6 +81,8 @@ export function Job() {
       ? [{ does: "Its children", command: `skein job list --filter parent:${id}` }]
       : []),
     { does: "Cancel it", command: `skein job cancel ${id}` },
+    ...(job.data?.app ? [{ does: "Run it now", command: `skein job change ${id} --at now` }] : []),
+    { does: "Delete it", command: `skein job delete ${id}` },
   ];
   useCli([
     { does: "This job", command: `skein job get ${id}` },
@@ -221,13 +211,14 @@ function JobHead({ job }: { readonly job: JobView }) {
         {job.reason === null ? null : <span>{job.reason}</span>}
         <span className="grow" />
         <Allowed job={job}>
-          <Actions job={job} />
+          <Actions job={job} now={now} />
         </Allowed>
       </div>
       {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
       {isSingle(job) ? null : <StateBar {...job} thick />}
       {isSingle(job) ? null : <StateLegend {...job} />}
       <dl className="facts">
+        <NamedFacts job={job} />
         <Fact name="Queue">
           <Link to="/jobs" search={{ filter: isTerm("queue", job.queue) }}>
             <Name text={job.queue} />
@@ -301,67 +292,5 @@ function Origin({ job: { retryOf, childOf, unique } }: { readonly job: JobView }
         </Fact>
       )}
     </>
-  );
-}
-
-function Actions({ job }: { readonly job: JobView }) {
-  const [asks, setAsks] = useState(false);
-  const [trouble, setTrouble] = useState<string>();
-  const [isBusy, setBusy] = useState(false);
-  const queries = useQueryClient();
-  const navigate = useNavigate();
-  const again = job.counts.failed + job.counts.cancelled;
-  const left = job.tasks - again - job.counts.succeeded;
-  const retried = job.ended === null ? (job.asks?.tasks ?? 0) : again;
-  const attempt = async (what: () => Promise<void>) => {
-    setTrouble(undefined);
-    setBusy(true);
-    await what().catch((error: unknown) => setTrouble(messageOf(error)));
-    setBusy(false);
-  };
-  const retry = () =>
-    attempt(async () => {
-      const next = await client.retryJob(job.id, untilDone);
-      if (next.id === job.id) await queries.invalidateQueries({ queryKey: ["job", job.id] });
-      else await navigate({ to: "/jobs/$job", params: { job: next.id } });
-    });
-  const cancel = () =>
-    attempt(async () => {
-      await client.cancelJob(job.id, { reason: "cancelled in the dashboard" });
-      setAsks(false);
-      await queries.invalidateQueries({ queryKey: ["job", job.id] });
-    });
-  return (
-    <span className="actions">
-      {trouble === undefined ? null : (
-        <span className="tone-bad" role="alert">
-          {trouble}
-        </span>
-      )}
-      {retried > 0 ? (
-        <button type="button" className="primary" disabled={isBusy} onClick={() => void retry()}>
-          Retry {plural(retried, "task")}
-        </button>
-      ) : null}
-      {job.ended === null ? (
-        <button type="button" onClick={() => setAsks(true)}>
-          Cancel
-        </button>
-      ) : null}
-      <Dialog title="Cancel this job" open={asks} onClose={() => setAsks(false)}>
-        <p>
-          {plural(left, "task")} of {count(job.tasks)} have not ended. Running tasks are stopped,
-          and waiting tasks never start.
-        </p>
-        <footer>
-          <button type="button" onClick={() => setAsks(false)}>
-            Go back
-          </button>
-          <button type="button" className="danger" disabled={isBusy} onClick={() => void cancel()}>
-            Cancel {plural(left, "task")}
-          </button>
-        </footer>
-      </Dialog>
-    </span>
   );
 }

@@ -4,6 +4,7 @@ import { useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState, type ReactNode } from "react";
 import type { QueueView } from "../../../../src/client/index.ts";
+import { keepText } from "../../../../src/protocol/apps/keep-text.ts";
 import { rateText } from "../../../../src/protocol/data/rate.ts";
 import type { QueueActivity } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
@@ -42,6 +43,7 @@ export function Queues() {
     { does: "Pause one", command: "skein queue pause NAME" },
     { does: "Its share of the cluster", command: "skein queue set NAME --weight 2" },
     { does: "Limit its starts", command: "skein queue set NAME --rate 100/1m" },
+    { does: "Keep its jobs for a day", command: "skein queue set NAME --keep 1d" },
   ]);
   if (queues.error && !queues.data) return <Trouble error={queues.error} what="The queues" />;
   if (!queues.data) return <Loading what="queues" />;
@@ -147,6 +149,7 @@ function QueueCard(props: {
             weight {queue.weight / 1_000}
             {queue.queuedMax > 0 ? `, at most ${count(queue.queuedMax)} waiting` : ""}
             {queue.rate ? `, starts at most ${rateText(queue.rate)}` : ""}
+            {(queue.keepMs ?? queue.keepFailedMs) ? `, keeps jobs ${keepText(queue)}` : ""}
           </p>
         </div>
       </div>

@@ -15,12 +15,13 @@ import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { clockTime, exactTime } from "../../ui/format.ts";
 import { LogView } from "../../ui/log-view.tsx";
-import { Card, Command, Copy, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
+import { Card, Command, Copy, Fact, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
 import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { Answers } from "./answers.tsx";
 import { saysMore, Why } from "./task-why.tsx";
 import { Waited } from "./waited.tsx";
+import { TaskSteps } from "./task-steps.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];
 
@@ -73,6 +74,9 @@ export function TaskDetails(props: {
   return (
     <>
       {error === undefined || error === null ? null : <ErrorCard error={error} task={task} />}
+      {isPast || isReplica || task.command !== undefined ? null : (
+        <TaskSteps job={job} task={task.task} />
+      )}
       <div className="columns">
         {saysMore(why) ? (
           <Card title="Why">
@@ -260,10 +264,11 @@ interface SaidError {
   readonly signal?: string;
   readonly tail?: string;
   readonly cut?: boolean;
+  readonly fields?: Readonly<Record<string, string | number | boolean>>;
 }
 
 function ErrorCard({ error, task }: { readonly error: unknown; readonly task: AnyView<"task"> }) {
-  const { name, message, stack, hint, exitCode, signal, tail, cut } = error as SaidError;
+  const { name, message, stack, hint, exitCode, signal, tail, cut, fields } = error as SaidError;
   const title = [name, message].filter((part) => part !== undefined && part !== "").join(": ");
   // Drop the stack's first line if it repeats the title.
   const calls = stack?.startsWith(`${title}\n`) ? stack.slice(title.length + 1) : stack;
@@ -280,6 +285,15 @@ function ErrorCard({ error, task }: { readonly error: unknown; readonly task: An
         <span className="note">{how}</span>
       </header>
       {hint ? <p dir="auto">{hint}</p> : null}
+      {fields ? (
+        <dl className="facts">
+          {Object.entries(fields).map(([field, value]) => (
+            <Fact key={field} name={field}>
+              <Name text={String(value)} />
+            </Fact>
+          ))}
+        </dl>
+      ) : null}
       {calls === undefined ? null : (
         <pre tabIndex={0} aria-label="Stack">
           {calls}

@@ -11,20 +11,19 @@ import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { kinOf, type Relative } from "../../storage/archive/job-kin.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { notLeading } from "../http/not-leading.ts";
 import { wholeId } from "../jobs/list.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { specOfRow } from "../jobs/view.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
+import { holdingIdOf, requireLead } from "../jobs/retry-named.ts";
 
 export async function handleDeleteJob(
   context: ApiContext,
   call: Call<"deleteJob">,
 ): Promise<DeletedView> {
-  const { master } = context;
   // A standby that lags would take a new job for one that is gone.
-  if (!master.loop.leads) throw notLeading(master);
+  await requireLead(context);
   try {
     return await deleteJob(context, await findOwnJob(context, call), call.bearer);
   } catch (error) {

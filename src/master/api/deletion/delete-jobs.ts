@@ -5,10 +5,10 @@ import { jobStates } from "../../../protocol/model.ts";
 import type { BulkView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { notLeading } from "../http/not-leading.ts";
 import { changeAll, changed, fittingJobs, planned } from "../jobs/bulk.ts";
 import type { Match } from "../jobs/list.ts";
 import { deleteJob, isNotFound } from "./delete-job.ts";
+import { requireLead } from "../jobs/retry-named.ts";
 
 const atOnce = 256;
 
@@ -17,7 +17,7 @@ export async function handleDeleteJobs(
   { bearer, body }: Call<"deleteJobs">,
 ): Promise<BulkView> {
   const { master } = context;
-  if (!master.loop.leads) throw notLeading(master);
+  await requireLead(context);
   const tooEarly = await readState(master, (state) =>
     checkDeletion(state, { jobs: [], among: new Set() }),
   );

@@ -16,6 +16,7 @@ import {
 } from "../jobs/flow-world.fixture.ts";
 import { OutcomeFeed } from "../jobs/outcome-feed.ts";
 import { holder, replicaOf, said, submitAs, type Holder } from "../tokens/holders.fixture.ts";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 
 const hour = 3_600_000;
 const once = { retry: { attempts: 1 } };
@@ -115,8 +116,10 @@ test("only its owner or an operator deletes a job, nobody a version of a service
     { text: `ana deleted job ${id}` },
     { kind: "job.created" },
   ]);
-  const spec = { ...(await replicaOf(world, "ana")) };
-  expect(said(await remove(spec.id.slice(0, 16)))).toMatch(/^409 .* a version of the service web/);
+  const version = await replicaOf(world, "ana");
+  expect(said(await remove(version.id.slice(0, 16)))).toMatch(
+    /^409 .* a version of the service web/,
+  );
 });
 
 test("a filter deletes a whole chain, spares later jobs, and names what another job needs", async () => {
@@ -143,7 +146,7 @@ test("a queue keeps its jobs for its own time, and failed ones for theirs", asyn
   const set = (body: object) =>
     world.call("PATCH", "/v1/queues/mail", { body: JSON.stringify(body) });
   for (const keepMs of [hour - 1, 721 * hour]) {
-    expect(said(await set({ keepMs }))).toContain("between an hour and 30 days");
+    expect(said(await set({ keepMs }))).toMatch(/^422 .*keepMs must be at/);
   }
   const kept = { keepMs: hour, keepFailedMs: 24 * hour };
   expect((await set(kept)).json).toMatchObject(kept);
@@ -163,4 +166,44 @@ test("a queue keeps its jobs for its own time, and failed ones for theirs", asyn
   expect(await after(25 * hour)).toBe(1);
   expect(await left()).toEqual([other, waiting]);
   expect(await world.submit([1], { key: "a" }, mail)).not.toBe(sent);
+});
+
+async function enqueue(who: Holder) {
+  const jobs = [{ task: "order", id: "7", retry: { attempts: 1 } }];
+  const { json } = await world.post("/v1/enqueue", { jobs }, who);
+  const [item] = json["items"] as { jobId: string; created: boolean }[];
+  return { id: item?.jobId ?? "", created: item?.created };
+}
+
+const retried = async (job: string, body = {}) =>
+  String((await world.post(`/v1/jobs/${job}/retry`, body)).json["id"]);
+
+test("a producer deletes a named job with its earlier and later runs, and its id is free at once", async () => {
+  await world.register("w1", { cpu: 8_000 }, manifestOf(["order"]));
+  const web = await holder(world, "producer", "web");
+  const { id: first } = await enqueue(web);
+  await fail(world, first);
+  const second = await retried(first);
+  await succeed(world, second);
+  const third = await retried(second, { again: true });
+  await running(world, third);
+  expect((await remove(second, web)).json).toEqual({ id: second, jobs: 3, pending: 1 });
+  expect((await world.get("/v1/tasks/order/jobs/7", web)).status).toBe(404);
+  const fresh = await enqueue(web);
+  await stopped(third);
+  await remove(third, web);
+  expect([fresh.created, await left()]).toEqual([true, [fresh.id]]);
+  expect(await enqueue(web)).toEqual({ id: fresh.id, created: false });
+});
+
+test("the failed run of a named job goes with its retry's retention, which frees the id", async () => {
+  await world.register("w1", { cpu: 8_000 }, manifestOf(["order"]));
+  const body = JSON.stringify({ keepMs: hour, keepFailedMs: 24 * hour });
+  await world.call("PATCH", "/v1/queues/default", { body });
+  const web = await holder(world, "producer", "web");
+  const { id } = await enqueue(web);
+  await fail(world, id);
+  await succeed(world, await retried(id));
+  expect(await expireByQueue(world.master, Date.now() + 2 * hour)).toBe(2);
+  expect(await enqueue(web)).toMatchObject({ created: true });
 });

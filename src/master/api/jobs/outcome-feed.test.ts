@@ -12,7 +12,7 @@ test("a block and the end that are recorded while the archive is read come in th
   });
   // A slow archive, which reads before the batch and responds after it.
   const archive = {
-    job: async () => [],
+    job: async () => [{ state: null }],
     blocks: () =>
       new Promise<RecordedBlock[]>((resolve) => {
         answer = resolve;
@@ -37,7 +37,7 @@ test("what was recorded without a ring is found once the feed is told that it mi
   const hub = new Hub();
   const block = Uint8Array.of(1, 2, 3);
   let recorded: RecordedBlock[] = [];
-  let ended: object[] = [];
+  let ended: object[] = [{ state: null }];
   const archive = {
     job: async () => ended,
     blocks: async (_job: number, after: { index: number }) =>

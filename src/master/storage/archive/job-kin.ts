@@ -51,9 +51,10 @@ export async function kinOf(archive: Reads, row: JobRow): Promise<Relative[]> {
   const add = ({ number, id, state, json }: JobRow) => {
     if (kin.has(number)) return;
     kin.set(number, { number, id, hasEnded: state !== null });
+    const { children, retriedBy } = decodeJob(json);
     // The row of an unfinished job does not count its children.
-    if (state === null || decodeJob(json).children) unasked.parent.push(id);
-    if (state !== null && state !== "succeeded") unasked.retryOf.push(id);
+    if (state === null || children) unasked.parent.push(id);
+    if (state === "failed" || state === "cancelled" || retriedBy) unasked.retryOf.push(id);
   };
   for (const one of [row, ...(await originalsOf(archive, row))]) add(one);
   while (unasked.parent.length + unasked.retryOf.length > 0) {

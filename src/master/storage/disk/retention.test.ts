@@ -77,7 +77,7 @@ test("a queue's jobs expire by the clock that doubts a jump, and an idle master 
     payloads: { hashes: () => [] },
     copies: { forgetWanted() {} },
   } as unknown as RetentionOptions);
-  clock.advance(10 * 60_000);
+  clock.pass(10 * 60_000);
   await expect.poll(() => takeIfWanted).toHaveBeenCalled();
   retention.stop();
   expect(jobs.mock.calls[0]?.[0].terms).toContainEqual(expect.objectContaining({ at: 4 * hour }));

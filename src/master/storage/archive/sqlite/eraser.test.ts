@@ -101,7 +101,7 @@ async function withJobs(folder: string): Promise<Archive> {
 
 test("the archive erases by itself, also after a read that stopped early, and keeps only the audit", async () => {
   await using archive = await withJobs(dir);
-  await archive.endedAttempts({ of: { worker: "w1" }, limit: 1 });
+  await archive.endedAttempts({ of: { worker: "w1" }, terms: [], limit: 1 });
   const row = { level: "info", job: idOf(21), worker: "", queue: "", master: "" } as const;
   const audit = { kind: "note", about: "user.asked", text: "ana deleted", by: "ana" } as const;
   const reason = { kind: "note", about: "job.cancelled", text: mark(21) } as const;

@@ -1,0 +1,128 @@
+// The buttons of a job: run now, retry, cancel and delete.
+
+import { useQueryClient } from "@tanstack/react-query";
+import { useNavigate } from "@tanstack/react-router";
+import { useState, type ReactNode } from "react";
+import type { JobView } from "../../../../src/client/index.ts";
+import { count, plural } from "../../../../src/protocol/text.ts";
+import { client, untilDone } from "../../api/client.ts";
+import { Dialog } from "../../ui/dialog.tsx";
+import { messageOf } from "../../ui/parts.tsx";
+
+/** A time in the past means now, whatever the browser's clock says. */
+const longAgo = new Date(0).toISOString();
+
+export function Actions({ job, now }: { readonly job: JobView; readonly now: number }) {
+  const { isBusy, trouble, attempt } = useAttempt();
+  const queries = useQueryClient();
+  const navigate = useNavigate();
+  const refresh = () => queries.invalidateQueries({ queryKey: ["job", job.id] });
+  const again = job.counts.failed + job.counts.cancelled;
+  const left = job.tasks - again - job.counts.succeeded;
+  const retried = job.ended === null ? (job.asks?.tasks ?? 0) : job.retriedBy ? 0 : again;
+  const retry = async () => {
+    const next = await client.retryJob(job.id, untilDone);
+    if (next.id === job.id) await refresh();
+    else await navigate({ to: "/jobs/$job", params: { job: next.id } });
+  };
+  const runNow = () => client.changeJob(job.id, { at: longAgo }).then(refresh);
+  const cancel = () =>
+    client.cancelJob(job.id, { reason: "cancelled in the dashboard" }).then(refresh);
+  const remove = async () => {
+    await client.deleteJob(job.id);
+    await navigate({ to: "/jobs" });
+    // The browser's back button must not show the job again.
+    for (const name of ["job", "task", "tasks", "steps", "job logs"]) {
+      queries.removeQueries({ queryKey: [name, job.id] });
+    }
+  };
+  return (
+    <span className="actions">
+      {trouble}
+      {waitsForTime(job, now) ? (
+        <button type="button" className="primary" disabled={isBusy} onClick={() => attempt(runNow)}>
+          Run now
+        </button>
+      ) : null}
+      {retried > 0 ? (
+        <button type="button" className="primary" disabled={isBusy} onClick={() => attempt(retry)}>
+          Retry {plural(retried, "task")}
+        </button>
+      ) : null}
+      {job.ended === null ? (
+        <Confirmed verb="Cancel" what={plural(left, "task")} act={cancel}>
+          {plural(left, "task")} of {count(job.tasks)} have not ended. Running tasks are stopped,
+          and waiting tasks never start.
+        </Confirmed>
+      ) : null}
+      <Confirmed verb="Delete" what="for good" act={remove}>
+        {job.ended === null ? "The job is cancelled first. " : ""}Its inputs, results, steps and
+        errors are deleted, and so are its children and retries. This cannot be undone.
+        {job.callerId === undefined ? "" : " Its caller’s id is then free for a new job."}
+      </Confirmed>
+    </span>
+  );
+}
+
+/** Only a named job of one task can get another time, and a wait that has begun keeps its deadline. */
+function waitsForTime(job: JobView, now: number): boolean {
+  if (job.app === undefined || job.tasks !== 1 || job.suspended || job.asks) return false;
+  const isDelayed = job.counts.waiting > 0 && job.due !== undefined && Date.parse(job.due) > now;
+  return isDelayed || job.counts.backoff > 0;
+}
+
+/** A button that asks first. The dialog shows a refusal itself, because it covers the page. */
+function Confirmed(props: {
+  readonly verb: string;
+  readonly what: string;
+  readonly act: () => Promise<void>;
+  readonly children: ReactNode;
+}) {
+  const { verb, what, act, children } = props;
+  const [asks, setAsks] = useState(false);
+  const { isBusy, trouble, attempt } = useAttempt();
+  const close = () => setAsks(false);
+  return (
+    <>
+      <button type="button" onClick={() => setAsks(true)}>
+        {verb}
+      </button>
+      <Dialog title={`${verb} this job`} open={asks} onClose={close}>
+        <p>{children}</p>
+        {trouble}
+        <footer>
+          <button type="button" onClick={close}>
+            Go back
+          </button>
+          <button
+            type="button"
+            className="danger"
+            disabled={isBusy}
+            onClick={() => attempt(() => act().then(close))}
+          >
+            {verb} {what}
+          </button>
+        </footer>
+      </Dialog>
+    </>
+  );
+}
+
+function useAttempt() {
+  const [message, setMessage] = useState<string>();
+  const [isBusy, setBusy] = useState(false);
+  const attempt = (what: () => Promise<void>) => {
+    setMessage(undefined);
+    setBusy(true);
+    void what()
+      .catch((error: unknown) => setMessage(messageOf(error)))
+      .finally(() => setBusy(false));
+  };
+  const trouble =
+    message === undefined ? null : (
+      <span className="tone-bad" role="alert">
+        {message}
+      </span>
+    );
+  return { isBusy, trouble, attempt };
+}

@@ -1,0 +1,61 @@
+// The facts that mostly named jobs have: their app, their caller's id, their tenant, their retry and their waits.
+
+import { Link } from "@tanstack/react-router";
+import type { JobView } from "../../../../src/client/index.ts";
+import { isTerm } from "../../../../src/protocol/filter-fields.ts";
+import { shortId } from "../../../../src/protocol/text.ts";
+import { exactTime } from "../../ui/format.ts";
+import { Copy, Fact, Name } from "../../ui/parts.tsx";
+
+const waitWords = {
+  sleep: "Sleeps in",
+  event: "Waits for the event",
+  child: "Waits for the child",
+};
+
+export function NamedFacts({ job }: { readonly job: JobView }) {
+  const { app, callerId, tenant, retriedBy, suspended } = job;
+  return (
+    <>
+      {app === undefined ? null : (
+        <Fact name="App">
+          <Link to="/apps">
+            <Name text={app} />
+          </Link>
+        </Fact>
+      )}
+      {callerId === undefined || callerId === job.id ? null : (
+        <Fact name="Caller’s id">
+          <span className="id">
+            <Name text={callerId} />
+            <Copy text={callerId} label="Copy the caller’s id" />
+          </span>
+        </Fact>
+      )}
+      {tenant === undefined ? null : (
+        <Fact name="Tenant">
+          <Link to="/jobs" search={{ filter: isTerm("tenant", tenant) }}>
+            <Name text={tenant} />
+          </Link>
+        </Fact>
+      )}
+      {retriedBy === undefined ? null : (
+        <Fact name="Retried by">
+          <Link to="/jobs/$job" params={{ job: retriedBy }}>
+            <code>{shortId(retriedBy)}</code>
+          </Link>
+        </Fact>
+      )}
+      {suspended?.waits.map(({ name, kind, until }) => (
+        <Fact key={name} name={waitWords[kind]}>
+          <Name text={name} />
+          {until === null ? null : (
+            <>
+              , until <time dateTime={until}>{exactTime(until)}</time>
+            </>
+          )}
+        </Fact>
+      ))}
+    </>
+  );
+}

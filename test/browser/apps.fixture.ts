@@ -1,0 +1,27 @@
+// A cluster with an app, and a named job in each state that its page shows differently.
+
+import { fileURLToPath } from "node:url";
+import type { Dashboard } from "./dashboard.fixture.ts";
+import { until } from "../processes/process-cluster.ts";
+
+const app = fileURLToPath(new URL("./shop-app.mjs", import.meta.url));
+
+/** `customer` is in the order's id, tenant, input and step, and in the failure's error. */
+export async function openShop({ cluster, client }: Dashboard, customer: string) {
+  cluster.startWorker("shop-1", ["--app", app, "--app-version", "v7"]);
+  await until(async () => (await client.apps()).items.length > 0);
+  const input = { customer };
+  const { items } = await client.enqueue({
+    jobs: [
+      { task: "order", id: `order of ${customer}`, tenant: customer, input },
+      { task: "charge", id: "7", input },
+      { task: "remind", id: "7", delay: "3d" },
+    ],
+  });
+  const [order = "", charge = "", remind = ""] = items.map((one) =>
+    "jobId" in one ? one.jobId : "",
+  );
+  await until(async () => (await client.job(order)).suspended !== undefined);
+  await client.job(charge, { waitMs: 60_000 });
+  return { order, charge, remind };
+}

@@ -1,0 +1,80 @@
+// The Apps screen, and the page of a named job.
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { openShop } from "./apps.fixture.ts";
+import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+
+let dashboard: Dashboard;
+let jobs: Awaited<ReturnType<typeof openShop>>;
+const customer = `<img src=x onerror=alert(1)> ana@example.com ${"w".repeat(70)}`;
+
+/** Whether the archive's file or its WAL has the customer's address. */
+function isInArchive(): boolean {
+  const file = join(dashboard.cluster.dataDir, "masters", "m1", "archive.db");
+  return [file, `${file}-wal`].some((path) => readFileSync(path).includes("ana@example.com"));
+}
+
+describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", () => {
+  beforeAll(async () => {
+    dashboard = await Dashboard.open({ workers: 0 });
+    jobs = await openShop(dashboard, customer);
+  }, 240_000);
+  afterEach(async () => {
+    await dashboard.closePages();
+    expect(await dashboard.complained()).toEqual([]);
+  });
+  afterAll(() => dashboard[Symbol.asyncDispose]());
+
+  test.each([{ dark: false }, { dark: true, width: 390 }])(
+    "the screens show versions, steps, waits and an error's fields, and axe finds no fault: %o",
+    async (look) => {
+      const page = await dashboard.page(look);
+      for (const [path, ...shown] of [
+        ["/apps", "v7", "shop-1", "5 attempts"],
+        [`/jobs/${jobs.order}`, "suspended", "Waits for the event", "Tenant", '"shelf":"B4"'],
+        [`/jobs/${jobs.charge}`, "The card was declined", "402"],
+      ]) {
+        await page.goto(dashboard.cluster.url + path);
+        for (const text of shown) await page.getByRole("main").getByText(text).first().waitFor();
+
+        expect([path, await violations(page), await scrollsSideways(page)]).toEqual([
+          path,
+          [],
+          false,
+        ]);
+        expect(await page.locator("main img").count()).toBe(0);
+      }
+    },
+  );
+
+  test("any submitter runs a delayed named job now", async () => {
+    const page = await dashboard.pageOf(await dashboard.token("sam", "submitter"));
+    await page.goto(`${dashboard.cluster.url}/jobs/${jobs.remind}`);
+    await page.getByRole("button", { name: "Run now" }).click();
+    await page.getByText('"sent"').waitFor();
+  });
+
+  test("a retry and a suspended job are deleted, their ids are free, and the archive's files keep nothing", async () => {
+    const { client } = dashboard;
+    await client.sendEvent(jobs.order, "note", { value: customer });
+    const page = await dashboard.page();
+    const remove = async () => {
+      await page.getByRole("button", { name: "Delete", exact: true }).click();
+      await page.getByRole("button", { name: "Delete for good" }).click();
+      await page.waitForURL(/\/jobs$/);
+    };
+    await page.goto(`${dashboard.cluster.url}/jobs/${jobs.charge}`);
+    await page.getByRole("button", { name: "Retry 1 task" }).click();
+    await page.getByText("Retry of").waitFor();
+    expect(isInArchive()).toBe(true);
+    await remove();
+    await page.goto(`${dashboard.cluster.url}/jobs/${jobs.order}`);
+    await remove();
+    await expect.poll(async () => (await client.jobs()).items).toMatchObject([{ task: "remind" }]);
+    await expect.poll(isInArchive).toBe(false);
+    const again = await client.enqueue({ jobs: [{ task: "charge", id: "7", delay: "1d" }] });
+    expect(again.items).toMatchObject([{ created: true }]);
+  });
+});

@@ -1,0 +1,24 @@
+// The app of apps.fixture.ts.
+
+import { defineApp, defineTask } from "skein";
+
+export const order = defineTask({
+  name: "order",
+  retry: { attempts: 5 },
+  run: async ({ customer }, ctx) => {
+    await ctx.step("reserve", () => ({ shelf: "B4", customer }));
+    return ctx.waitFor("paid", { timeout: "3d" });
+  },
+});
+
+export const charge = defineTask({
+  name: "charge",
+  retry: { attempts: 1 },
+  run: ({ customer }) => {
+    throw Object.assign(new Error("The card was declined"), { status: 402, customer });
+  },
+});
+
+export const remind = defineTask({ name: "remind", queue: "mail", run: () => "sent" });
+
+export default defineApp({ name: "shop" });
