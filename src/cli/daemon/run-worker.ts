@@ -4,12 +4,14 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { openConservativeClock } from "../../lib/conservative-clock.ts";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
+import type { Log } from "../../lib/log.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { canExport } from "../../lib/tracing.ts";
 import { version } from "../../lib/version.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { amountOf, parseMemoryMiB } from "../../protocol/policy/units.ts";
+import type { WorkerOptions } from "../../worker/options.ts";
 import { passEnvName } from "../../worker/slots/shared/kept-environment.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected, pairs } from "../invocation/options.ts";
@@ -123,21 +125,7 @@ export async function runWorker(
   const worker = await startWorker({
     id,
     dataDir: join(workersDir, id),
-    amounts: amountsOf(options),
-    labels: options.label ?? {},
-    sandbox: sandboxOf(options, cli.io.env),
-    app: appOf(options),
-    // `skein up` shows only warnings of its workers' logs.
-    onReload: (app) =>
-      isText
-        ? cli.say(`${cli.err.symbols.ok} reloaded the app ${app.name} ${app.version}`)
-        : log.info("the app was reloaded", { app }),
-    port: options.port,
-    listenHost: options.listen === true ? undefined : options.listen,
-    advertise: options.advertise,
-    ...dataLimitsOf(options),
-    slotsMax: options.slotsMax,
-    takes: takesOf(options),
+    ...settingsOf(options, cli, log),
     onConnected: connect,
     onMasters,
     retentionClock,
@@ -158,6 +146,26 @@ export async function runWorker(
   // The cluster drained this worker, so `skein up` must not restart it.
   if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
   if (code !== 0 && isText) cli.say(`${cli.err.red("error:")} the worker ended: ${reason}`);
+}
+
+function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
+  return {
+    amounts: amountsOf(options),
+    labels: options.label ?? {},
+    sandbox: sandboxOf(options, cli.io.env),
+    app: appOf(options),
+    // `skein up` shows only warnings of its workers' logs.
+    onReload: (app) =>
+      logsAsText(options, cli)
+        ? cli.say(`${cli.err.symbols.ok} reloaded the app ${app.name} ${app.version}`)
+        : log.info("the app was reloaded", { app }),
+    port: options.port,
+    listenHost: options.listen === true ? undefined : options.listen,
+    advertise: options.advertise,
+    ...dataLimitsOf(options),
+    slotsMax: options.slotsMax,
+    takes: takesOf(options),
+  } satisfies Partial<WorkerOptions>;
 }
 
 /** Throws what a worker with these options would throw at its start, without starting one. */
