@@ -62,3 +62,14 @@ describe("a queue timeout", () => {
     expect(cluster.state.timers.heap.filter(({ kind }) => kind === "queued")).toHaveLength(1);
   });
 });
+
+it("delayed jobs start in the order of their due times", () => {
+  const cluster = new Cluster();
+  cluster.worker("w", { cpu: 3_000 });
+  const jobs = [3_000, 1_000, 2_000].map((delayMs) => cluster.submit({ spec: { delayMs } }));
+  const states = [999, 1, 1_000, 1_000].map((ms) => {
+    cluster.wait(ms);
+    return jobs.map((job) => cluster.letters(job)).join("");
+  });
+  expect(states).toEqual(["www", "waw", "waa", "aaa"]);
+});

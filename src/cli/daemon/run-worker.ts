@@ -174,6 +174,7 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   const { id = idOfHost(), pool, label: labels = {} } = options;
   const sandbox = sandboxOf(options, cli.io.env);
   dataLimitsOf(options);
+  takesOf(options);
   graceMsOf(options);
   checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox, app: appOf(options) });
 }
