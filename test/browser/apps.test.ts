@@ -12,7 +12,7 @@ const customer = `<img src=x onerror=alert(1)> ana@example.com ${"w".repeat(70)}
 
 /** Whether the archive's file or its WAL has the customer's address. */
 function isInArchive(): boolean {
-  const file = join(dashboard.cluster.dataDir, "masters", "m1", "archive.db");
+  const file = join(dashboard.cluster.dir, "masters", "m1", "archive.db");
   return [file, `${file}-wal`].some((path) => readFileSync(path).includes("ana@example.com"));
 }
 

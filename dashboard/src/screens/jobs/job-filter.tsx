@@ -91,6 +91,8 @@ const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example
   parent: [["parent:4f2a", "the children of this job"]],
   child: [["child:true", "submitted by a task"]],
   asks: [["asks:true", "with held tasks"]],
+  callerId: [["callerId:7", "enqueued with this id"]],
+  tenant: [["tenant:acme", "of this tenant"]],
   unique: [["unique:backup", "with this unique name"]],
   schedule: [["schedule:nightly", "the runs of this schedule"]],
 };

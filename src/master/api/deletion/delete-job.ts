@@ -15,7 +15,6 @@ import { wholeId } from "../jobs/list.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { specOfRow } from "../jobs/view.ts";
-import { holdingIdOf } from "../jobs/retry-named.ts";
 import { holdingIdOf, requireLead } from "../jobs/retry-named.ts";
 
 export async function handleDeleteJob(
