@@ -2,6 +2,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest, WorkerInfo } from "../../protocol/model.ts";
+import { frontOf } from "../job-line.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Refusal } from "../refusal.ts";
@@ -108,4 +109,14 @@ export function settleApp(turn: Turn, { app: ran }: WorkerInfo): void {
   const current = live.at(-1) ?? app.current;
   const dropped = surplusOf(versions.filter(({ name }) => !running.has(name) && name !== current));
   emit(turn, { kind: "appSet", v: 1, app: app.name, added: null, dropped, live, current });
+}
+
+/** A reservation for a name that the worker no longer has would keep all other work off it for good (S4). */
+export function freeIfUnoffered(turn: Turn, number: number): void {
+  const { state } = turn;
+  const [worker, own] = [state.workers.get(number), state.reserved.get(number)];
+  if (!worker || own?.reserved !== number) return;
+  const spec = frontOf(own)?.spec;
+  if (spec?.code.kind !== "app" || offers(state, worker, spec.task)) return;
+  emit(turn, { kind: "reserved", v: 1, classKey: own.key, worker: 0 });
 }

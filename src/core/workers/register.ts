@@ -14,7 +14,7 @@ import { loseWorker } from "./lose-worker.ts";
 import { reportBlocks, type ReportedBlock } from "../jobs/report.ts";
 import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
 import type { StartedAttempt } from "./worker.ts";
-import { announce, checkManifest, settleApp } from "../apps/versions.ts";
+import { announce, checkManifest, freeIfUnoffered, settleApp } from "../apps/versions.ts";
 
 export interface RegisterRequest {
   readonly kind: "register";
@@ -70,6 +70,7 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
   emit(turn, { kind: "workerRegistered", v: 1, worker, info: now });
   if (before && before.app?.name !== now.app?.name) settleApp(turn, before);
   settleApp(turn, now);
+  freeIfUnoffered(turn, worker);
   const { recorded = 0 } = request;
   // An incarnation that was forgotten, or temporarily replaced, continues its own report numbering.
   if ((!known || another) && recorded > 0)

@@ -42,8 +42,9 @@ interface SetOptions
 
 const about = `Create a schedule, or replace all settings of the one with this name.
 
-It runs a command, as \`skein run\` does, or a TypeScript task. A command finds
-the time that was meant in $SKEIN_SCHEDULED. A paused schedule stays paused.`;
+It runs a command, as \`skein run\` does, a TypeScript task, or with --task a
+task of an app. A command finds the time that was meant in $SKEIN_SCHEDULED.
+A paused schedule stays paused.`;
 
 /** These options are about one submit, or mean more for a schedule. */
 const notOfSchedules = ["--key", "--after", "--after-end", "--overlap"];
@@ -57,7 +58,7 @@ export function defineSet(set: Command, cli: Cli): void {
     "skein schedule set digest --every 1d --task sendDigest",
   ]);
   set
-    .usage("<schedule> [options] (FILE[#export] | --task NAME | -- COMMAND...)")
+    .usage("<schedule> [options] (FILE[#export] | -- COMMAND...)")
     .argument("<schedule>", "its name")
     .argument("[work...]", "a module that defines a task, or a command after --")
     .option("--cron <text>", "minute, hour, day, month and weekday")

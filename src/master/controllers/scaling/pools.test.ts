@@ -8,6 +8,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { flowsProtocol, type Rate, type WorkerInfo } from "../../../protocol/model.ts";
 import type { PoolBeat } from "../../../protocol/services/pool-routes.ts";
 import { beatOf, elect, poolsOf } from "./pools.fixture.ts";
+import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
 
 /** The pool `gpu`, whose machines have two cores. They join only when the test says so. */
 function pool(terms: Partial<PoolBeat> = {}, isStopped = () => false) {
@@ -368,4 +369,17 @@ test("a leader knows a limited number of pools, and forgets the silent ones to m
   expect(() => beatOf(pools, {}, "more")).toThrow("The cluster has 100 pools.");
   cluster.wait(limits.poolLeaseMs);
   expect(beatOf(pools, {}, "more").kind).toBe("serving");
+});
+
+test.each([
+  ["shop", true],
+  ["post", false],
+])("named jobs of shop add machines to a pool that runs %s: %s", (app, grows) => {
+  const { cluster, pass } = pool({ min: 1 });
+  cluster.lose(appWorker(cluster, "w1", manifestOf(["order"])));
+  cluster.wait(1);
+  const manifest = manifestOf([app === "shop" ? "order" : "mail"], "v1", app);
+  appWorker(cluster, "gpu-1", manifest, { pool: "gpu", amounts: { cpu: 2_000 } });
+  enqueue(cluster, "order", {}, { tasks: 1_000 });
+  expect(Math.max(...pass(120)) > 1).toBe(grows);
 });

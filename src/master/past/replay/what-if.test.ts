@@ -7,6 +7,7 @@ import type { WhatIfQuestion, WhatIfView } from "../../../protocol/past/what-if-
 import { Budget, limitsFor } from "./budget.ts";
 import { epoch, Lab, takes, type Behavior } from "./lab.fixture.ts";
 import { whatIf } from "./what-if.ts";
+import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
 
 type Load = (lab: Lab) => void;
 
@@ -364,4 +365,20 @@ describe("bad input gets one sentence", () => {
       hint: expect.stringContaining("--until"),
     });
   });
+});
+
+test("named jobs are replayed on the workers of their app, also across a deploy", async () => {
+  const lab = new Lab(0);
+  lab.append({ kind: "featureLevel", v: 1, level: 7 });
+  for (const name of ["order", "mail"]) lab.behaviors.set(name, takes(1_000));
+  appWorker(lab, "w1", manifestOf(["order"]));
+  enqueue(lab, "order", {}, { tasks: 10 });
+  lab.after(12_000, () => {
+    appWorker(lab, "w1", manifestOf(["order", "mail"], "v2"));
+    enqueue(lab, "mail", {}, { tasks: 10 });
+  });
+  const view = await ask(lab.run(), { workers: 1 });
+  expectNear(view.replayed.lengthMs, view.really.lengthMs, 0.02);
+  expect([view.replayed.tasks, changedOf(view).tasks]).toEqual([20, 20]);
+  expect(changedOf(view).lengthMs).toBeLessThan(0.85 * view.really.lengthMs);
 });

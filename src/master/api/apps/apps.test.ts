@@ -1,0 +1,155 @@
+// Apps through the API: registrations, lists, orders, children, schedules and the producer's role.
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { plainSpec } from "../../../core/cluster.fixture.ts";
+import type { Manifest } from "../../../protocol/model.ts";
+import { startMessages } from "../../workers/orders.ts";
+import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
+import { fail, running, succeed, viewOf } from "../jobs/flow-world.fixture.ts";
+import { bearing, endName, holder, said, sessionOf, submitAs } from "../tokens/holders.fixture.ts";
+
+let world: ApiWorld;
+beforeEach(async () => void (world = await ApiWorld.open()));
+afterEach(() => world[Symbol.asyncDispose]());
+
+const own = bearing(token);
+const named = (task: string, more = {}) => ({ spec: { task, code: { kind: "app" }, ...more } });
+const retry = { ...plainSpec.retry, attempts: 2, backoffMs: 0 };
+
+/** The worker has no session, and so cannot fall silent. */
+async function deploy(...args: Parameters<typeof manifestOf>): Promise<void> {
+  world.master.sessions.stop();
+  await world.register("w1", { cpu: 4_000 }, manifestOf(...args));
+}
+
+async function refusalOf(id: string, manifest: Manifest) {
+  const session = await sessionOf(world, own, id);
+  const term = world.master.loop.peek((state) => state.term);
+  const idle = { held: [], started: [], recorded: 0, reports: [] };
+  session.say({ kind: "register", term, info: workerInfo(id, { cpu: 1_000 }), manifest, ...idle });
+  await session.closed;
+  return session.told.find(({ kind }) => kind === "refuse");
+}
+
+test("a worker is refused for a name of another app, and for a manifest that is not valid", async () => {
+  await world.register("w1", { cpu: 1_000 }, manifestOf(["order"]));
+  expect(await refusalOf("w2", manifestOf(["order"], "v1", "store"))).toMatchObject({
+    code: "conflict",
+    message: expect.stringContaining("Rename one of the two tasks."),
+  });
+  expect(await refusalOf("w3", manifestOf(["mail", "mail"], "v1", "post"))).toMatchObject({
+    message: expect.stringContaining("a name is there twice"),
+  });
+});
+
+test("lists, metrics, the timeline and why show a task that a deploy has removed", async () => {
+  await deploy(["order", "resize"]);
+  await world.call("PATCH", "/v1/queues/default", { body: '{"paused":true}' });
+  const job = await submitAs(world, own, named("resize"));
+  await deploy(["order"], "v2");
+  await world.call("PATCH", "/v1/queues/default", { body: '{"paused":false}' });
+  expect((await world.get("/v1/apps")).json["items"]).toMatchObject([
+    {
+      current: "v2",
+      versions: [
+        { workers: ["w1"], left: null },
+        { version: "v1", workers: [], tasks: 2 },
+      ],
+      tasks: [
+        { name: "order", workers: 1 },
+        { name: "resize", offered: false, ready: 1 },
+      ],
+    },
+  ]);
+  expect((await world.get("/v1/workers/w1")).json["app"]).toEqual({ name: "shop", version: "v2" });
+  expect(await viewOf(world, job)).toMatchObject({ kind: "function", app: "shop" });
+  expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).json).toMatchObject({
+    verdict: expect.stringContaining("No worker offers `resize`."),
+    change: [{ command: expect.stringContaining("--app") }],
+  });
+  const { text } = await world.get("/metrics");
+  expect(text).toContain('skein_app_workers{app="shop",version="v2"} 1');
+  expect(text).toContain("skein_app_unoffered_tasks 1");
+  const events = await world.get("/v1/events?filter=kind:app.changed");
+  expect(events.text).toContain("Version v2 of shop came with 1 task, in place of v1");
+});
+
+test("each order has the current timeouts, and each attempt shows its version", async () => {
+  await deploy([{ name: "order", retry }]);
+  const job = await submitAs(world, own, named("order"));
+  const { number } = await viewOf(world, job);
+  const start = { job: number, first: 0, count: 1, attempt: 1, fence: 1 };
+  const order = () => world.master.loop.peek((state) => startMessages(state, [start])[0]?.jobs[0]);
+  expect(order()).toMatchObject({ attemptsMax: 2, timeouts: { runMs: 0 } });
+  await world.call("PATCH", "/v1/queues/default", { body: '{"paused":true}' });
+  await fail(world, job);
+  const failed = Date.now();
+  await expect.poll(() => Date.now() - failed).toBeGreaterThan(2);
+  await deploy([{ name: "order", retry, timeouts: { ...plainSpec.timeouts, runMs: 9 } }], "v2");
+  await world.call("PATCH", "/v1/queues/default", { body: '{"paused":false}' });
+  await running(world, job, 0, 2);
+  expect(order()).toMatchObject({ timeouts: { runMs: 9 } });
+  const { attempts } = (await world.get(`/v1/jobs/${job}/tasks/0`)).json;
+  expect(attempts).toMatchObject([{ version: "v1" }, { version: "v2" }]);
+});
+
+test("a parent finds its named child again after a deploy that changed the child's policy", async () => {
+  const order = { name: "order", queue: "shop", priority: 4, retry };
+  await deploy([order, "invoice"]);
+  const job = await submitAs(world, own, named("order"));
+  const invoice = (n: string) => named("invoice", { labels: { n } });
+  const first = await running(world, job);
+  const child = await submitAs(world, first, invoice("1"));
+  expect(await viewOf(world, child)).toMatchObject({ queue: "shop", priority: 4, app: "shop" });
+  await succeed(world, child);
+  await deploy([order, { name: "invoice", queue: "bills" }], "v2");
+  await fail(world, job);
+  const second = await running(world, job, 0, 2);
+  expect(await submitAs(world, second, invoice("1"))).toBe(child);
+  const other = await viewOf(world, await submitAs(world, second, invoice("2")));
+  expect(other).toMatchObject({ queue: "bills", priority: 4, labels: { n: "2" } });
+});
+
+test("each run of a schedule by name reads the current policy, and a deploy does not change the schedule", async () => {
+  const put = (more: object) =>
+    world.call("PUT", "/v1/schedules/s", {
+      body: JSON.stringify({ everyMs: 86_400_000, overlap: "allow", ...more }),
+    });
+  const run = () => world.post("/v1/schedules/s/run", {});
+  const digest = { task: "digest", options: { priority: 2 } };
+  await deploy(["digest"]);
+  expect(said(await put({ task: "digets" }))).toContain('Did you mean "digest"?');
+  expect(said(await put({}))).toContain("either a spec or the name of a task");
+  expect((await put(digest)).json).toMatchObject({ changed: true, app: "shop" });
+  await deploy([{ name: "digest", queue: "mail", priority: 9 }], "v2");
+  expect((await put(digest)).json).toMatchObject({ changed: false });
+  expect((await run()).json).toMatchObject({ queue: "mail", priority: 2, schedule: "s" });
+  await deploy(["other"], "v3");
+  expect(said(await run())).toContain("no longer has");
+});
+
+test("a named job belongs to its name: anybody who submits may cancel it, and it outlasts its sender's token", async () => {
+  await deploy(["order"]);
+  const [sam, sue] = [
+    await holder(world, "submitter", "sam"),
+    await holder(world, "submitter", "sue"),
+  ];
+  const job = await submitAs(world, sam, named("order"));
+  const pass = await running(world, job);
+  await endName(world, "sam");
+  const child = await submitAs(world, pass);
+  expect((await world.get("/v1/whoami", await running(world, child))).status).toBe(200);
+  expect((await world.post(`/v1/jobs/${child}/cancel`, {}, sue)).status).toBe(403);
+  expect((await world.post(`/v1/jobs/${job}/cancel`, {}, sue)).status).toBe(200);
+});
+
+test("a producer changes named jobs, and no others", async () => {
+  await deploy(["order"]);
+  const web = await holder(world, "producer", "web");
+  const later = { delayMs: 60_000 };
+  const change = (job: string) =>
+    world.call("PATCH", `/v1/jobs/${job}`, { ...web, body: '{"priority":1}' });
+  expect((await change(await submitAs(world, own, named("order", later)))).status).toBe(200);
+  expect((await change(await world.submit([1], {}, later))).status).toBe(403);
+});
