@@ -20,6 +20,8 @@ test.each([
   [{ everyMs: undefined }, "needs either a cron expression or an interval"],
   [{ cron: "* * * * *" }, "needs either a cron expression or an interval"],
   [{ everyMs: 999 }, "An interval of 999 ms is too short"],
+  [{ start: "2099-02-01T00:00:00Z", end: "2099-01-01T00:00:00Z" }, "end is before its start"],
+  [{ start: "2099-02-01 09:00" }, "must be a time with a zone"],
   [{ timezone: "UTC" }, "An interval has no time zone"],
   [{ everyMs: undefined, cron: "0 0 31 2 *" }, "never falls due"],
   [{ inputs: [1], lines: "1\n" }, "either inputs or lines"],
@@ -50,6 +52,15 @@ test("a line and a zone that an older version has stored keep their times, with 
   expect((await put({ ...line, timezone: "BST" })).json).toMatchObject({ next, warning });
   expect(said(await put({ ...line, timezone: "Europe/London" }))).toContain("either day field");
   expect(said(await put({ ...line, timezone: "BST" }, "other"))).toContain("is an abbreviation");
+});
+
+test("a view names only the runs that the start, the end and the number allow", async () => {
+  const [first, second] = ["2099-01-01T09:00:00.000Z", "2099-01-02T09:00:00.000Z"];
+  const bounded = async (more: object) => (await put({ ...daily, start: first, ...more })).json;
+  expect(await bounded({ end: second })).toMatchObject({ end: second, next: [first, second] });
+  expect(await bounded({ runs: 1 })).toMatchObject({ runs: 1, runsLeft: 1, next: [first] });
+  const past = { start: undefined, end: "2001-01-01T00:00:00Z" };
+  expect(await bounded(past)).toMatchObject({ ended: true, paused: false, next: [] });
 });
 
 test("no view and no row of the timeline has the value of a variable", async () => {

@@ -44,8 +44,8 @@ export function toSettings(
   const bounds = boundsOf(body);
   const whole = [timing, missed, overlap, what, lines, input.payloads, ...(bounds ? [bounds] : [])];
   const fingerprint = hash("sha256", JSON.stringify(whole));
-  const more = { ...(given && { given }), ...(bounds && { bounds }) };
-  return { timing, missed, overlap, spec, ...more, input, fingerprint };
+  const rare = { ...(given && { given }), ...(bounds && { bounds }) };
+  return { timing, missed, overlap, spec, ...rare, input, fingerprint };
 }
 
 /** An end that has passed is accepted, because a program sets its schedules at each start. */
