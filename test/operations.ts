@@ -142,6 +142,7 @@ function dataCallsOf(client: Client) {
     saved: () => client.saved(),
     steps: () => client.steps("4f2a"),
     sendEvent: () => client.sendEvent("4f2a", "paid", { value: 1 }),
+    sendNamedEvent: () => client.sendNamedEvent({ task: "order", id: "7" }, "paid"),
     attemptSteps: () => client.attemptSteps({ after: 0 }),
     removeName: () => client.removeName("genome"),
     freeResults: () => client.freeResults("4f2a"),

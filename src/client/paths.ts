@@ -50,6 +50,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   waits: ["PUT", "/v1/attempt/waits/:job"],
   steps: ["GET", "/v1/jobs/:job/steps"],
   sendEvent: ["POST", "/v1/jobs/:job/events/:name"],
+  sendNamedEvent: ["POST", "/v1/tasks/:task/jobs/:id/events/:name"],
   attemptSteps: ["POST", "/v1/attempt/steps"],
   why: ["GET", "/v1/jobs/:job/tasks/:task/why"],
   logs: ["GET", "/v1/jobs/:job/tasks/:task/logs"],

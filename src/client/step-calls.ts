@@ -18,6 +18,13 @@ export interface StepClient {
     body?: RouteBody<"sendEvent">,
     options?: CallOptions,
   ): Promise<{ readonly outcome: EventOutcome }>;
+  /** Like `sendEvent`, for the job of a task that has a caller's id. */
+  sendNamedEvent(
+    job: { readonly task: string; readonly id: string },
+    name: string,
+    body?: RouteBody<"sendNamedEvent">,
+    options?: CallOptions,
+  ): Promise<{ readonly outcome: EventOutcome }>;
   /** Records and reads the steps of the task whose pass this client has. */
   attemptSteps(
     body: RouteBody<"attemptSteps">,
@@ -31,6 +38,8 @@ export function stepCalls(ask: AskRoute) {
       ask("steps", { params: { job }, query: { task: options?.task } }, options),
     sendEvent: (job, name, json = {}, options) =>
       ask("sendEvent", { params: { job, name }, json }, options),
+    sendNamedEvent: ({ task, id }, name, json = {}, options) =>
+      ask("sendNamedEvent", { params: { task, id, name }, json }, options),
     attemptSteps: (json, options) => ask("attemptSteps", { json, waitMs: json.wait }, options),
   } satisfies StepClient;
 }

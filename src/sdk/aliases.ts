@@ -41,6 +41,10 @@ function contextWithAliases<Context extends object>(ctx: Context): Context {
   const get = (_: Context, name: string | symbol): unknown => {
     if (name === "checkpoint") return Reflect.get(ctx, "save");
     if (name === "lastCheckpoint") return Reflect.get(ctx, "saved");
+    if (/^(step|sleep|waitFor|invoke(All)?)$/.test(String(name))) {
+      const message = `This worker is too old for ctx.${String(name)}: upgrade it to Skein 0.7.0 or later`;
+      return () => Promise.reject(new Error(message));
+    }
     const value: unknown = Reflect.get(ctx, name);
     if (name === "skein") return skeinWithAliases(value);
     // This method reads private fields, which a proxy does not have.

@@ -7,6 +7,7 @@ import type { Added } from "../protocol/added.ts";
 import type { RetryAfterOptions, RetryTime } from "../protocol/data/retry-after.ts";
 import type { Saved } from "./data/saves.ts";
 import type { Skein } from "./skein.ts";
+import type { StepContext } from "./step-context.ts";
 
 /** Writes lines to the attempt's log: debug, info, warn, error. */
 export type TaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
@@ -56,7 +57,7 @@ export interface TaskContext<Setup = undefined> extends SetupContext, Added<Task
 }
 
 /** New members of the context belong here. */
-interface TaskCalls {
+interface TaskCalls extends StepContext {
   /** The name of the task. */
   readonly name: string;
   /**

@@ -20,6 +20,7 @@ import { SlotGang } from "../worker/slots/gang/gang.ts";
 /**
  * Makes the context of a first attempt, with the members in `given` instead of its own. `put` and
  * checkpoints work in memory, nothing is kept under any name, and the log is dropped. `skein` must be given.
+ * A step just runs, a sleep ends at once, and no event comes. `runTask` also has events, children and restarts.
  *
  * @example
  * const ctx = fakeTaskContext({ attempt: 2, setup: { model } });
@@ -58,6 +59,15 @@ export function fakeTaskContext<Setup = undefined>(
       const source = await openSource(from, options);
       return fileInMemory(refOf(source, stored(await buffer(source.read()))));
     },
+    async step<Value>(_name: string, run: () => Value): Promise<Awaited<Value>> {
+      const value = await run();
+      // A recorded value comes back as it was, or is refused.
+      return value === undefined ? value : (copied(value) as Awaited<Value>);
+    },
+    sleep: async () => {},
+    waitFor: async () => null,
+    invoke: noChildren,
+    invokeAll: noChildren,
     checkpoint,
     save: checkpoint,
     lastCheckpoint,
@@ -103,6 +113,12 @@ function noCluster(): never {
   });
 }
 
+async function noChildren(): Promise<never> {
+  throw new SkeinError("usage", "This context has no cluster, so it cannot invoke a child.", {
+    hint: "Test the task with runTask, or give the context an invoke of your own.",
+  });
+}
+
 /** The value as it would come back from the cluster. */
 function copied(value: unknown): unknown {
   return decodeValue(encodeValue(value ?? null), fileInMemory);
@@ -117,7 +133,7 @@ function stored(bytes: Uint8Array): Pick<FileRef, "hash" | "size"> {
   return { hash, size: bytes.length };
 }
 
-function fileInMemory(ref: FileRef): StoredFile {
+export function fileInMemory(ref: FileRef): StoredFile {
   const file: StoredFile = new StoredFile(ref, {
     async *read({ hash, name }, from, to) {
       const bytes = contents.get(hash);

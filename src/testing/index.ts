@@ -12,3 +12,5 @@ export type { TestCluster, TestClusterOptions } from "./cluster.ts";
 export type { WorkerApp } from "../worker/apps/app-options.ts";
 export { fakeCommandResult, fakeTaskContext } from "./fakes.ts";
 export type { FakeCommandResult } from "./fakes.ts";
+export { runTask } from "./run-task.ts";
+export type { RanStep, RanTask, RunTaskOptions } from "./run-task.ts";

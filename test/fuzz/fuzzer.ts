@@ -181,7 +181,8 @@ export class Fuzzer {
 
   /** Makes a job in the state that the route needs. */
   async #targetFor(name: string): Promise<Json> {
-    if (name === "changeJob" || name.endsWith("NamedJob")) return this.#namedTarget(name);
+    if (["changeJob", "sendEvent"].includes(name) || /Named(Job|Event)$/.test(name))
+      return this.#namedTarget(name);
     if (!["part", "retryJob", "retryTask"].includes(name)) return {};
     const onFailure = name === "retryTask" ? "ask" : "continue";
     const spec = { task: "t", code: { kind: "command", argv: ["false"] }, needs: tiny, onFailure };

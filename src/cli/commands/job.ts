@@ -46,6 +46,7 @@ import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts"
 import { defineDelete } from "./job-delete.ts";
 import { defineChange } from "./job-change.ts";
 import { usageError } from "../text/errors.ts";
+import { defineSend, sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-steps.ts";
 
 const waitMsMax = 25_000;
 
@@ -61,6 +62,7 @@ export function defineJob(job: Command, cli: Cli): void {
   defineCancel(job.command("cancel"), cli);
   defineRetry(job.command("retry"), cli);
   defineChange(job.command("change"), cli);
+  defineSend(job.command("send"), cli);
   defineDelete(job.command("delete"), cli);
   defineReport(job.command("report"), cli);
 }
@@ -80,8 +82,13 @@ function defineGet(get: Command, cli: Cli): void {
       ),
   ).action(async (id: string, options: GetOptions) => {
     const job = await getJob(id, options, cli);
-    if (options.json) cli.json(job);
-    else cli.print(jobPage(job, await failureFields(job, options, cli), cli));
+    const done =
+      options.at === undefined ? await stepsOfJob(job, await cli.client(options), cli) : [];
+    if (options.json) cli.json(done.length > 0 ? { ...job, steps: done } : job);
+    else {
+      const table = done.length > 0 ? `${stepsTable(done, cli)}\n` : "";
+      cli.print(jobPage(job, await failureFields(job, options, cli), table, cli));
+    }
     if (options.wait === undefined) return;
     if (!hasEnded(job)) {
       cli.exitCode = exitCodes.timeout;
@@ -123,7 +130,7 @@ async function failureFields(job: JobView, options: GetOptions, cli: Cli): Promi
   ];
 }
 
-function jobPage(job: JobView, failure: readonly PageField[], cli: Cli): string {
+function jobPage(job: JobView, failure: readonly PageField[], stepsText: string, cli: Cli): string {
   const style = cli.out;
   const now = cli.now();
   const lost = job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost with their worker` : "";
@@ -147,6 +154,7 @@ function jobPage(job: JobView, failure: readonly PageField[], cli: Cli): string 
       ["folder", job.cwd, "verbatim"],
       ["queue", job.priority === 0 ? job.queue : `${job.queue}, priority ${job.priority}`],
       ["tasks", `${count(job.tasks)}: ${jobCountsText(job, style)}`],
+      ["waits for", job.suspended && waitsText(job.suspended.waits, now)],
       ["held", asks && `${heldText(asks.tasks)}, until ${asks.until}`],
       ["attempts", `${count(job.attempts)} assigned${lost}`],
       ["per slot", job.perSlot === undefined ? undefined : `up to ${count(job.perSlot)} attempts`],
@@ -172,7 +180,7 @@ function jobPage(job: JobView, failure: readonly PageField[], cli: Cli): string 
     ],
     style,
   );
-  return `${page}\n${cli.steps([...steps(job), ...childSteps(job)])}`;
+  return `${page}\n${stepsText}${cli.steps([...sendSteps(job), ...steps(job), ...childSteps(job)])}`;
 }
 
 function steps(job: JobView): readonly Step[] {

@@ -30,15 +30,18 @@ export function countsText(counts: JobView["counts"], style: Style): string {
 
 interface Counted extends Pick<JobView, "counts" | "asleep"> {
   readonly asks?: { readonly tasks: number } | undefined;
+  readonly suspended?: { readonly tasks: number } | undefined;
 }
 
-/** Like `countsText`, but counts the tasks that ask or sleep apart from the others. */
-export function jobCountsText({ counts, asks, asleep = 0 }: Counted, style: Style): string {
+/** Like `countsText`, but counts the tasks that ask, sleep or are suspended apart from the others. */
+export function jobCountsText(job: Counted, style: Style): string {
+  const { counts, asks, asleep = 0 } = job;
+  const suspended = job.suspended?.tasks ?? 0;
   const asking = asks?.tasks ?? 0;
-  const apart = Object.entries({ held: asking, sleeping: asleep }).flatMap(([word, n]) =>
+  const apart = Object.entries({ held: asking, sleeping: asleep, suspended }).flatMap(([word, n]) =>
     n > 0 ? [`${count(n)} ${state(word, style)}`] : [],
   );
-  const rest = { backoff: counts.backoff - asking, assigned: counts.assigned - asleep };
+  const rest = { backoff: counts.backoff - asking - suspended, assigned: counts.assigned - asleep };
   const others = countsText({ ...counts, ...rest }, style);
   return (others === "none" && apart.length > 0 ? apart : [...apart, others]).join(", ");
 }
@@ -61,7 +64,10 @@ export function failedSteps(job: FailedJob): readonly Step[] {
 }
 
 /** The API keeps the states `backoff` and `assigned` for these tasks, which would hide what they wait for. */
-export function shownState(task: Pick<TaskView, "state" | "asks" | "asleep">): string {
+export function shownState(
+  task: Pick<TaskView, "state" | "asks" | "asleep" | "suspended">,
+): string {
+  if (task.suspended) return "suspended";
   if (task.asks) return "held";
   return task.asleep ? "sleeping" : task.state;
 }

@@ -35,6 +35,7 @@ import { refuseVersion, stopJob } from "./stop.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { noteUnderway } from "./underway.ts";
 import type { Enqueued } from "../ids/entries.ts";
+import { copySteps, type StepsCopy } from "../steps/copy.ts";
 
 export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";
@@ -49,6 +50,8 @@ export interface SubmitRequest extends NamesBlobs {
   readonly strictQueues: boolean;
   /** Set if the submit came with a pass. */
   readonly parent?: Parent | undefined;
+  /** What a retry takes over from the job that it repeats. */
+  readonly steps?: StepsCopy | undefined;
   /** The run of a schedule, which is accepted although its queue is full (C3). */
   readonly due?: boolean | undefined;
   /** Set for an enqueue, and for the retry of a named job. */
@@ -100,6 +103,7 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   }
   for (const [part, input] of request.parts.entries()) addPart(turn, job, part, input, request);
   if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job });
+  if (request.steps) copySteps(turn, job, request.steps, request);
   if (failed) stopJob(turn, job, "upstream");
   return job;
 }

@@ -8,6 +8,7 @@ import { eventOutcomes, stepTypes } from "../model.ts";
 import type { Route } from "../route.ts";
 import { isStepName, stepNameRule } from "./step-name.ts";
 import { stepsSchema } from "./step-views.ts";
+import { callerPath } from "./enqueue-routes.ts";
 
 const name = z.string().refine(isStepName, stepNameRule);
 const task = z.coerce.number().int().min(0);
@@ -51,6 +52,15 @@ export const stepRoutes = {
     params: z.object({ job: jobRef, name }),
     /** `task` is needed only if the job has several. */
     body: z.strictObject({ ...event, task: z.int().min(0).optional() }).default({}),
+    answer: sentSchema,
+  },
+  sendNamedEvent: {
+    method: "POST",
+    path: "/v1/tasks/:task/jobs/:id/events/:name",
+    may: may.produce,
+    summary: "Send an event to the named job that has a caller's id",
+    params: callerPath.extend({ name }),
+    body: z.strictObject(event).default({}),
     answer: sentSchema,
   },
   attemptSteps: {

@@ -5,7 +5,7 @@
 // - All calls fail once the attempt is over, also those that would cancel a child. The core decides what
 //   becomes of children (F3), and a next attempt claims them (F2).
 
-import { Caller, type CallerOptions } from "../../client/calls.ts";
+import { Caller } from "../../client/calls.ts";
 import {
   createClient,
   type Client,
@@ -15,12 +15,8 @@ import {
 import { groupCalls } from "../../client/job-calls.ts";
 import { IdempotencyKeys, newClientId } from "../../client/keys.ts";
 import { SubmitGroups } from "../../client/submit-groups.ts";
-import { abortReason, onAbort, onceWaiting } from "../../client/wait.ts";
-import { Dialer } from "../../lib/tls/dialer.ts";
-import { parseToken } from "../../protocol/access/token.ts";
-import { limits } from "../../protocol/limits.ts";
+import { abortReason, onAbort } from "../../client/wait.ts";
 import { makeFilesWith } from "../data/files.ts";
-import { openNodeTransport, type NodeTransport } from "../node-transport.ts";
 import { SharedRequests } from "../sharing/shared-requests.ts";
 import { sharingOf } from "../sharing/sharing.ts";
 import { revoke } from "../sharing/submits.ts";
@@ -28,32 +24,18 @@ import { Skein } from "../skein.ts";
 import { submitsChildren, type Parent } from "../submit/parent.ts";
 import { PutFiles } from "./put-files.ts";
 import { Seats, takeSeat } from "./seats.ts";
+import { callerOptionsOf } from "./slot-transport.ts";
 
 type Submit = Parameters<Client["submit"]>[0];
 type SubmitOptions = NonNullable<Parameters<Client["submit"]>[1]>;
 
 const keys = new IdempotencyKeys(newClientId());
-/** By pin. A cluster gets its pin when it first listens on a network, which a slot may live to see. */
-const transports = new Map<string | undefined, Promise<NodeTransport>>();
 /** A slot has one worker, and so one way to the leader. */
 const requests = new SharedRequests(keys);
 
 export async function openForAttempt(parent: Parent): Promise<Skein> {
-  const { url, token, over } = parent;
-  const sayWaiting = onceWaiting((text) => console.error(`[skein] ${text}`));
-  const options: CallerOptions = {
-    masters: [url],
-    // The worker knows the way to the leader, which this process may not be able to dial.
-    accepts: () => false,
-    token,
-    transport: (await transportFor(token)).transport,
-    onRefused: (error) => {
-      if (over.aborted) return;
-      if (error.code === "attempt_over" || error.details.ended) parent.onGivenUp(error);
-      sayWaiting(error);
-      if (error.details.waits) parent.onWaits();
-    },
-  };
+  const { token, over } = parent;
+  const options = await callerOptionsOf(parent);
   const plain = createClient({ ...options, lifetime: over, SubmitGroups });
   const isParent = submitsChildren(plain);
   const client = isParent ? forChildren(plain, parent) : plain;
@@ -65,15 +47,6 @@ export async function openForAttempt(parent: Parent): Promise<Skein> {
   const skein = new Skein(client, async () => {}, { parent });
   onAbort(over, () => void skein.close());
   return skein;
-}
-
-function transportFor(token: string): Promise<NodeTransport> {
-  const pin = parseToken(token)?.pin;
-  // A replica is alone in its slot, and answers many calls at once.
-  const connections = process.env["SKEIN_SERVICE"] ? undefined : limits.slotConnectionsMax;
-  const opened = transports.get(pin) ?? openNodeTransport(new Dialer({ pin }), connections);
-  transports.set(pin, opened);
-  return opened;
 }
 
 function forChildren(client: WholeClient, parent: Parent): WholeClient {
@@ -99,6 +72,10 @@ function forChildren(client: WholeClient, parent: Parent): WholeClient {
       files.sendWith(lines, () => client.part(job, part, lines, options)),
     keep: (name, line, options) => files.sendWith(line, () => client.keep(name, line, options)),
     save: (step, line, options) => files.sendWith(line, () => client.save(step, line, options)),
+    attemptSteps: (body, options) => {
+      const lines = body.add?.map((ask) => ("value" in ask ? ask.value : "")).join("\n");
+      return files.sendWith(lines ?? "", () => client.attemptSteps(body, options));
+    },
     cancelJob: (job, body, options) => parent.track(client.cancelJob(job, body, options)),
     // The cast is safe: a read with `at` does not wait, and is passed on as it is.
     job: ((job, options) => seats.job(job, options)) satisfies Seats["job"] as Client["job"],

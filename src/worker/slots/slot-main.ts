@@ -33,6 +33,7 @@ import { RealPipes } from "./shared/real-pipes.ts";
 import { cell, phase, RowBuffer } from "./shared/rows.ts";
 import { errorJson, toTaskError } from "./shared/task-errors.ts";
 import type { SlotJob, ToSlot } from "./shared/wire.ts";
+import { isSuspension } from "./steps/step-port.ts";
 
 const mib = 1_048_576;
 const isShared = process.argv.at(-1) === "shared";
@@ -130,6 +131,8 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   if (error instanceof Unanswered && error.seq !== runner.running?.seq) return;
   // The same holds for a call of `ctx.skein` that nobody awaits.
   if (error instanceof SkeinError && error.code === "attempt_over") return;
+  // And for whatever was given the signal of a suspended attempt.
+  if (isSuspension(error)) return;
   const what = origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
   const problem = toTaskError(error);
   const message = `${what}: ${problem.message}`;

@@ -64,6 +64,7 @@ export function bindRoutes(
     part: limits.partBytesMax,
     // A client may escape each character of an event as six. A slot's values are JSON inside JSON.
     sendEvent: 6 * limits.jobEventBytesMax,
+    sendNamedEvent: 6 * limits.jobEventBytesMax,
     attemptSteps: 6 * limits.partBytesMax,
     putSmallPayloads: 2 * limits.smallPayloadsMax * limits.blobBytesAbove,
     setService: limits.deployBytesMax,

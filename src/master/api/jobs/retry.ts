@@ -31,6 +31,7 @@ import { checkCapacity, newJobId } from "./submit.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 import { retryNamed, type NamedRetry } from "./retry-named.ts";
 import type { Enqueued } from "../../../core/ids/entries.ts";
+import { stepsForRetry } from "../records/retry-copy.ts";
 
 /** The number of parts sent with the submit. They fit easily into one batch. */
 const partsAtOnce = 4;
@@ -136,10 +137,14 @@ async function submitRetry(
     });
   }
   const decision = await decisionFor(context, request, source, { first, key });
-  const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, 512);
+  const fromStart = request.fromStart === true || request.again === true;
+  const steps = await stepsForRetry(master, { number, ...source }, fromStart);
+  await securePayloads(master, steps?.payloads ?? [], { retryOf: source.id });
+  const own = steps ? JSON.stringify(steps).length + 512 : 512;
+  const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, own);
   const { job, skipped } = await propose(
     master,
-    { ...decision, enqueued, actor: request.actor },
+    { ...decision, enqueued, steps, actor: request.actor },
     bytes,
   );
   if (skipped) throw nameIsTaken(await seeJob(context, job, jobView, viewOfRow));

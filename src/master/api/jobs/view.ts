@@ -7,7 +7,7 @@ import type { Code, JobSpec } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
 import { decodeJob, jobRecord } from "../../storage/archive/job-json.ts";
-import { suspensionOf } from "./wait-views.ts";
+import { suspensionOf } from "../records/wait-views.ts";
 
 /** The view for lists, and for responses to changes. */
 export function jobView(job: Job): JobView {

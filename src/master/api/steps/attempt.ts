@@ -11,7 +11,8 @@ import { notLeading } from "../http/not-leading.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
 import { securePayloads } from "../jobs/named-payloads.ts";
 import { checkCapacity } from "../jobs/submit.ts";
-import { payloadsOf, wholeRecords } from "./records.ts";
+import { wholeRecords } from "../records/whole-records.ts";
+import { readLine } from "../data/kept-line.ts";
 
 export async function handleAttemptSteps(
   context: ApiContext,
@@ -73,4 +74,13 @@ async function countLater(
   } finally {
     for (const stop of stops) stop();
   }
+}
+
+/** The stored values among these lines, and the files inside them. */
+function payloadsOf(lines: readonly string[]): string[] {
+  const hashes = lines.flatMap((line) => {
+    const { stored, files } = readLine(line);
+    return [...(stored ? [stored] : []), ...files].map(({ hash }) => hash);
+  });
+  return [...new Set(hashes)];
 }

@@ -8,6 +8,7 @@ import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { checkCapacity } from "../jobs/submit.ts";
+import { findNamedJob } from "../named/find.ts";
 
 interface Sent {
   readonly job: number;
@@ -21,6 +22,14 @@ export async function handleSendEvent(
   call: Call<"sendEvent">,
 ): Promise<RouteResponse<"sendEvent">> {
   const job = await findOwnJob(context, call);
+  return { outcome: await send(context, call, { ...call.body, job, name: call.params.name }) };
+}
+
+export async function handleSendNamedEvent(
+  context: ApiContext,
+  call: Call<"sendNamedEvent">,
+): Promise<RouteResponse<"sendNamedEvent">> {
+  const job = await findNamedJob(context, call);
   return { outcome: await send(context, call, { ...call.body, job, name: call.params.name }) };
 }
 

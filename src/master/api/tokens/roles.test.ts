@@ -72,6 +72,10 @@ const table: Readonly<Record<string, string>> = {
   "PATCH /v1/tasks/:task/jobs/:id": "SsOACP",
   "POST /v1/tasks/:task/jobs/:id/cancel": "SsOACP",
   "POST /v1/tasks/:task/jobs/:id/retry": "SsOACP",
+  "POST /v1/tasks/:task/jobs/:id/events/:name": "SsOACP",
+  "POST /v1/jobs/:job/events/:name": "SOAC",
+  "GET /v1/jobs/:job/steps": people,
+  "POST /v1/attempt/steps": "",
   "PATCH /v1/jobs/:job": "SOAC",
   "POST /v1/jobs:wait": people,
   "PUT /v1/jobs/:job/parts/:part": "SOAC",
@@ -218,6 +222,8 @@ test.each(Object.entries(table))(
     const conflicts = /step-down|task\/retry|DELETE \/v1\/workers|leave/.test(route) ? [409] : [];
     // The job in the path is not a named one.
     if (route === "PATCH /v1/jobs/:job") conflicts.push(409);
+    // It is a command, which gets no events.
+    if (route === "POST /v1/jobs/:job/events/:name") conflicts.push(409);
     // It also has no history that could be replayed.
     if (route === "POST /v1/what-if") conflicts.push(410);
     const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];

@@ -57,7 +57,10 @@ const nothing: readonly string[] = [];
 
 function namedBy(request: Request): readonly string[] {
   if (request.kind === "report") return request.blocks.flatMap(namedByBlock);
-  if (request.kind === "submit") return namedByParts(request.parts);
+  if (request.kind === "submit") {
+    const named = namedByParts(request.parts);
+    return request.steps ? [...named, ...request.steps.payloads] : named;
+  }
   if (request.kind === "recordSteps") return request.payloads;
   if (request.kind === "part") return request.input.payloads;
   if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;

@@ -6,6 +6,7 @@ import type { SlotFiles } from "../../slots/child/slot-files.ts";
 import type { SlotSkein } from "../../slots/child/slot-skein.ts";
 import { SlotGang } from "../../slots/gang/gang.ts";
 import type { ReplicaOrder } from "../wire.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 
 /** A replica's ways to stored files and to the masters. */
 export interface ReplicaAccess {
@@ -72,6 +73,27 @@ export class CallContext {
     return this.saved;
   }
 
+  /** Nor can a later attempt read a step, so it just runs. */
+  get step(): (name: string, act: () => unknown) => Promise<unknown> {
+    return async (_name, act) => act();
+  }
+
+  get sleep(): () => Promise<never> {
+    return cannotWait;
+  }
+
+  get waitFor(): () => Promise<never> {
+    return cannotWait;
+  }
+
+  get invoke(): () => Promise<never> {
+    return cannotWait;
+  }
+
+  get invokeAll(): () => Promise<never> {
+    return cannotWait;
+  }
+
   /** A call runs alone. */
   get gang(): SlotGang {
     return (this.#gang ??= new SlotGang());
@@ -96,4 +118,14 @@ export class CallContext {
   get kept(): (name: string) => Promise<unknown> {
     return (name) => this.#files.kept(name);
   }
+}
+
+async function cannotWait(): Promise<never> {
+  throw new SkeinError(
+    "cannot_wait",
+    "A call of a service cannot be suspended, so it cannot wait.",
+    {
+      hint: "Run the task as a job, or let the call enqueue one.",
+    },
+  );
 }

@@ -11,17 +11,13 @@ import { limits } from "../../../protocol/limits.ts";
 import type { ServedFunction } from "../../../protocol/model.ts";
 import { callHeaders } from "../../../protocol/services/calls.ts";
 import { slotEnd, taskLog } from "../../slots/child/slot-context.ts";
-import {
-  issuesText,
-  ModuleProblem,
-  type TaskDefinition,
-  taskNamed,
-} from "../../slots/child/slot-module.ts";
+import { ModuleProblem, type TaskDefinition, taskNamed } from "../../slots/child/slot-module.ts";
 import { serialise } from "../../slots/child/slot-result.ts";
 import { toTaskError } from "../../slots/shared/task-errors.ts";
 import type { ReplicaOrder } from "../wire.ts";
 import { CallContext, type ReplicaAccess } from "./call-context.ts";
 import { type Handler, sendJson, sendProblem } from "./module-server.ts";
+import { issuesText } from "../../slots/shared/input-issues.ts";
 
 interface Prepared {
   readonly task: TaskDefinition;

@@ -10,6 +10,8 @@ import type { AttemptFiles, SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { SlotSkein } from "./slot-skein.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
+import type { Halt } from "../steps/step-port.ts";
+import type { StepRun } from "../steps/step-run.ts";
 
 export interface RunnerAttempt {
   readonly seq: number;
@@ -37,6 +39,10 @@ export interface RunnerAttempt {
   member: Member | undefined;
   /** Set once the task has asked for `ctx.skein`. */
   skein: SlotSkein | undefined;
+  /** Set once the task has asked for a step or a wait. */
+  steps?: StepRun;
+  /** Set while a `wrap` waits for the function. The attempt then ends when the wrapper has returned. */
+  onHalt?: ((halt: Halt) => void) | undefined;
 }
 
 /** Only the first `end` or `endWithValue` of an attempt counts. */
@@ -94,6 +100,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     traceparent,
     files: host.filesOf(attempt),
   });
+  if (attempt.steps?.isHalted && !host.isRunning(attempt)) skein.suspend();
   if (attempt.abort || !host.isRunning(attempt)) skein.end(attempt.abort?.reason);
   return (attempt.skein = skein);
 }

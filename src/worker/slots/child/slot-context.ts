@@ -23,6 +23,9 @@ import type { SlotJob } from "../shared/wire.ts";
 import type { TaskDefinition } from "./slot-module.ts";
 import { encodeSave } from "./slot-result.ts";
 import type { SlotSkein } from "./slot-skein.ts";
+import { stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
+import { never, Suspended } from "../steps/step-port.ts";
+import { beginSteps } from "./slot-steps.ts";
 
 const progressMs = 50;
 
@@ -117,7 +120,40 @@ export class SlotTaskContext {
 
   // These are getters, so that a task can take them out of its context: `run: (input, { put }) => …`.
   get put(): (source: PutSource, options?: SourceOptions) => Promise<StoredFile> {
-    return (source, options) => this.#runner.filesOf(this.#attempt).put(source, options);
+    return (source, options) => this.#withFiles((files) => files.put(source, options));
+  }
+
+  get step(): SlotStepCalls["step"] {
+    return (name, act) => this.#steps().step(name, act);
+  }
+
+  get sleep(): SlotStepCalls["sleep"] {
+    return (name, time) => this.#steps().sleep(name, time);
+  }
+
+  get waitFor(): SlotStepCalls["waitFor"] {
+    return (name, options) => this.#steps().waitFor(name, options);
+  }
+
+  get invoke(): SlotStepCalls["invoke"] {
+    return (...call) => this.#steps().invoke(...call);
+  }
+
+  get invokeAll(): SlotStepCalls["invokeAll"] {
+    return (...call) => this.#steps().invokeAll(...call);
+  }
+
+  #steps(): SlotStepCalls {
+    const abort = () => (this.#controller ??= new AbortController()).abort(new Suspended());
+    const attempt = this.#attempt;
+    return stepCallsOf(attempt.steps ?? beginSteps(this.#runner, attempt, this.#definition, abort));
+  }
+
+  /** What a suspended attempt has left behind must not act in the name of the next one. */
+  #withFiles<T>(act: (files: AttemptFiles) => Promise<T>): Promise<T> {
+    const attempt = this.#attempt;
+    if (attempt.steps?.isHalted && !this.#runner.isRunning(attempt)) return never();
+    return act(this.#runner.filesOf(attempt));
   }
 
   get save(): (step: number, value: unknown) => Promise<void> {
@@ -140,7 +176,7 @@ export class SlotTaskContext {
   }
 
   get kept(): (name: string) => Promise<unknown> {
-    return (name) => this.#runner.filesOf(this.#attempt).kept(name);
+    return (name) => this.#withFiles((files) => files.kept(name));
   }
 }
 

@@ -13,6 +13,7 @@ import type { Asker } from "./file-io.ts";
 interface Asking {
   readonly seq: number;
   readonly abort: SlotAbort | undefined;
+  readonly steps?: { readonly isHalted: boolean };
 }
 
 /** What one attempt does with stored files. */
@@ -25,6 +26,8 @@ export interface FilesHost {
   readonly running: Asking | undefined;
   isRunning(attempt: Asking): boolean;
   readonly isInSetup: boolean;
+  /** The code that is being executed was left behind by a suspended attempt. */
+  readonly isSuspended?: boolean;
   /** Called when a question has failed for a reason that later attempts do not share. */
   spoil(): void;
 }
@@ -103,6 +106,8 @@ export class SlotFiles implements FileAccess, Asker {
         throw new Error("This worker was started before Skein was updated: restart it");
       }
       if (!by || !this.#host.isRunning(by)) {
+        // It gets no answer, so that it cannot make the slot retire.
+        if (by ? by.steps?.isHalted : this.#host.isSuspended) return;
         const why = "stored files can be used only while a task runs. Await the call";
         throw this.#unanswered(by?.seq ?? 0, why);
       }
@@ -124,7 +129,8 @@ export class SlotFiles implements FileAccess, Asker {
     this.#pending.delete(answer.id);
     if ("value" in answer) pending.resolve(answer.value);
     else if (this.#host.isRunning(pending.by)) pending.reject(errorOf(answer.refusal));
-    else pending.reject(this.#unanswered(pending.by.seq, answer.refusal.message));
+    else if (!pending.by.steps?.isHalted)
+      pending.reject(this.#unanswered(pending.by.seq, answer.refusal.message));
   }
 
   /** An attempt that is being ended does not wait for data. */

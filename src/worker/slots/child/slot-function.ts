@@ -10,7 +10,6 @@ import { errorFields } from "../shared/error-fields.ts";
 import { phase } from "../shared/rows.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {
-  issuesText,
   hintForTask,
   loadTask,
   ModuleProblem,
@@ -27,6 +26,10 @@ import type { AttemptPerformer, Runner } from "./slot-runner.ts";
 import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
 import type { SlotJob } from "../shared/wire.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { issuesText } from "../shared/input-issues.ts";
+import { Halt } from "../steps/step-port.ts";
+import type { FunctionEnd } from "../steps/step-run.ts";
+import { untilHalt } from "./slot-steps.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -151,16 +154,38 @@ export class FunctionRunner {
     try {
       const { trace } = attempt;
       result = trace
-        ? trace.run(() => runTask(ready, input, context))
-        : runTask(ready, input, context);
+        ? trace.run(() => runTask(ready, attempt, input, context))
+        : runTask(ready, attempt, input, context);
     } catch (error) {
-      return this.#fail(attempt, error);
+      return this.#threw(attempt, error);
     }
-    if (!isThenable(result)) return this.#succeed(attempt, result);
+    if (!isThenable(result)) return this.#returned(attempt, result);
     result.then(
-      (value) => this.#succeed(attempt, value),
-      (error: unknown) => this.#fail(attempt, error),
+      (value) => this.#returned(attempt, value),
+      (error: unknown) => this.#threw(attempt, error),
     );
+  }
+
+  #returned(attempt: RunnerAttempt, value: unknown): void {
+    if (attempt.steps) this.#endSteps(attempt, { value });
+    else this.#succeed(attempt, value);
+  }
+
+  #threw(attempt: RunnerAttempt, error: unknown): void {
+    if (attempt.steps) this.#endSteps(attempt, { error });
+    else this.#fail(attempt, error);
+  }
+
+  /** The steps have the last word. Inside a `wrap` they have had it already. */
+  #endSteps(attempt: RunnerAttempt, end: FunctionEnd): void {
+    const succeed = (value: unknown) =>
+      value instanceof Halt
+        ? this.#runner.end(attempt, value.code, value.value)
+        : this.#succeed(attempt, value);
+    const fail = (error: unknown) => this.#fail(attempt, error);
+    if (!slotApp()?.wrap) attempt.steps?.finish(end).then(succeed, fail);
+    else if ("value" in end) succeed(end.value);
+    else fail(end.error);
   }
 
   #succeed(attempt: RunnerAttempt, result: unknown): void {
@@ -207,10 +232,15 @@ export class FunctionRunner {
   }
 }
 
-function runTask({ task }: Prepared, input: unknown, context: SlotTaskContext): unknown {
+function runTask(
+  { task }: Prepared,
+  attempt: RunnerAttempt,
+  input: unknown,
+  context: SlotTaskContext,
+): unknown {
   const wrap = slotApp()?.wrap;
   if (!wrap) return task.run?.(input, context);
-  return runWrapped(wrap, context, () => task.run?.(input, context));
+  return runWrapped(wrap, context, () => untilHalt(attempt, () => task.run?.(input, context)));
 }
 
 export interface Failure {

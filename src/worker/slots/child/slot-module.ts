@@ -13,6 +13,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { slotFolder } from "./own-folder.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model.ts";
+import type { InputIssue } from "../shared/input-issues.ts";
 
 const taskMark = Symbol.for("skein.task");
 
@@ -44,11 +45,6 @@ export interface InputSchema {
 export type Validated =
   | { readonly value: unknown; readonly issues?: undefined }
   | { readonly issues: readonly InputIssue[] };
-
-export interface InputIssue {
-  readonly message: string;
-  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
-}
 
 export interface TaskDefinition {
   readonly kind?: string;
@@ -246,13 +242,4 @@ function loadProblem(file: string, error: unknown): ModuleProblem {
     ? `${why.split("\n", 1)[0]}. ${hint}`
     : `${why}. Its top level runs in every slot: it must work there`;
   return new ModuleProblem(`the module ${file} could not be loaded: ${rest}`, false, error);
-}
-
-export function issuesText(issues: readonly InputIssue[]): string {
-  const shown = issues.slice(0, 10).map(({ message, path }) => {
-    const at = (path ?? []).map((part) => String(typeof part === "object" ? part.key : part));
-    return at.length === 0 ? message : `${at.join(".")}: ${message}`;
-  });
-  const more = issues.length > shown.length ? ` (and ${issues.length - shown.length} more)` : "";
-  return `the input was refused by the task's schema: ${shown.join("; ")}${more}`;
 }

@@ -2,7 +2,8 @@
 // that makes no call pays nothing. This is the only file of a worker that imports the SDK.
 //
 // - A task that returns succeeds only after its submits have been answered. So one without `await` loses nothing.
-// - Once the attempt has ended or is aborted, every call fails with `attempt_over`.
+// - Once the attempt has ended or is aborted, every call fails with `attempt_over`. After a suspension, no call
+//   settles.
 
 import { setImmediate } from "node:timers/promises";
 import type { Client } from "../../../client/index.ts";
@@ -15,6 +16,10 @@ import type { Saved } from "../../../sdk/data/saves.ts";
 import type { AttemptFiles } from "./slot-files.ts";
 import { checkInBundle, slotApp } from "./slot-module.ts";
 import { standIn } from "./stand-in.ts";
+import type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
+import type { StepLink } from "../../../sdk/flows/step-link.ts";
+import type { StoredPayload } from "../../../protocol/model.ts";
+import { never, type StepPort, type StepRequest } from "../steps/step-port.ts";
 
 export interface SlotSkeinOptions {
   /** The name of the task or the service, for messages. */
@@ -31,6 +36,8 @@ export class SlotSkein {
   readonly #returned = new AbortController();
   #skein: Skein | undefined;
   #opening: Promise<Skein> | undefined;
+  #linking: Promise<StepLink> | undefined;
+  #isSuspended = false;
   #changes = 0;
   /** Resolves when the saves so far have been made or have failed. */
   #saving: Promise<unknown> | undefined;
@@ -72,6 +79,41 @@ export class SlotSkein {
     });
   }
 
+  stepPort(): StepPort {
+    return {
+      exchange: (request) => this.#exchange(request),
+      store: (json, name) =>
+        this.#use(async ({ client }) => {
+          const { lineFor } = await import("../../../sdk/data/names.ts");
+          const what = `The value of the step ${JSON.stringify(name)}`;
+          return Buffer.from(await lineFor(client, Buffer.from(json), what)).toString();
+        }),
+      load: (line) => {
+        const { stored }: { stored: StoredPayload } = JSON.parse(line.slice(1));
+        return this.#o.files.makeFile({ ...stored, encoding: "json", name: "step" }).text();
+      },
+      submit: (invocation) =>
+        this.#use(async (skein) => {
+          const { submitInvoked } = await import("../../../sdk/flows/invoke.ts");
+          return submitInvoked(skein, invocation);
+        }),
+      results: (child) => this.#use((skein) => skein.job(child).results()),
+    };
+  }
+
+  async #exchange(request: StepRequest): Promise<Awaited<ReturnType<StepLink>>> {
+    // Only the whole client can send a file that the attempt has put.
+    const hasFiles = request.add?.some(
+      (ask) => "value" in ask && ask.value.includes('$skein":"File"'),
+    );
+    if (hasFiles) return this.#use(({ client }) => client.attemptSteps(request));
+    this.#over.signal.throwIfAborted();
+    this.#linking ??= Promise.all([this.#access(), import("../../../sdk/flows/step-link.ts")]).then(
+      ([access, { openStepLink }]) => openStepLink(access),
+    );
+    return (await this.#linking)(request);
+  }
+
   /** Delays the attempt's success until the change has been made or has failed. */
   readonly track = async <T>(change: Promise<T>): Promise<T> => {
     this.#changes++;
@@ -98,6 +140,11 @@ export class SlotSkein {
     if (this.#isCutOff) this.#over.signal.throwIfAborted();
   }
 
+  suspend(): void {
+    this.#isSuspended = true;
+    this.end("it is suspended");
+  }
+
   end(why = "it has ended"): void {
     if (this.#over.signal.aborted) return;
     const message = `This attempt of ${this.#o.name} can no longer use ctx.skein: ${why}.`;
@@ -109,6 +156,7 @@ export class SlotSkein {
     try {
       return await act(await this.track(this.#opened()));
     } catch (error) {
+      if (this.#isSuspended) return never();
       // The slot knows by this error that a call without `await` is not the next attempt's fault.
       this.#over.signal.throwIfAborted();
       throw error;
@@ -120,21 +168,30 @@ export class SlotSkein {
     return (this.#opening ??= this.#open());
   }
 
-  async #open(): Promise<Skein> {
-    const { name, traceparent, files } = this.#o;
-    const [{ url, token, bundle = "" }, { openForAttempt }] = await Promise.all([
-      files.ask({ kind: "pass" }),
-      import("../../../sdk/flows/attempt-client.ts"),
-    ]);
-    return openForAttempt({
+  async #access(): Promise<AttemptAccess & { readonly bundle: string }> {
+    const { files } = this.#o;
+    const { url, token, bundle = "" } = await files.ask({ kind: "pass" });
+    return {
       url,
       token,
-      traceparent,
+      bundle,
       over: this.#over.signal,
-      returned: this.#returned.signal,
       onGivenUp: (error) => void (this.#givenUp ??= error),
       // If the worker refuses, only the silence timeout goes on.
       onWaits: () => void files.ask({ kind: "wait" }).catch(() => {}),
+    };
+  }
+
+  async #open(): Promise<Skein> {
+    const { name, traceparent, files } = this.#o;
+    const [{ bundle, ...access }, { openForAttempt }] = await Promise.all([
+      this.#access(),
+      import("../../../sdk/flows/attempt-client.ts"),
+    ]);
+    return openForAttempt({
+      ...access,
+      traceparent,
+      returned: this.#returned.signal,
       track: this.track,
       bundleOf: (task) => {
         checkInBundle(task, name);
@@ -148,6 +205,7 @@ export class SlotSkein {
   #standIn(): Skein {
     const { files, isReplica } = this.#o;
     const whileRunning = async <T>(act: () => Promise<T>) => {
+      if (this.#isSuspended) return never();
       this.#over.signal.throwIfAborted();
       return act();
     };

@@ -42,7 +42,7 @@ export function traceAttempt(
     run: (code) => api.context.with(active, code),
     end(code) {
       const { name, state, text } = endReason(code);
-      if (state !== "succeeded") {
+      if (state !== "succeeded" && name !== "suspended") {
         span.setAttribute("error.type", name);
         span.setStatus({ code: api.SpanStatusCode.ERROR, message: text });
       }

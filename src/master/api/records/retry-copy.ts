@@ -6,22 +6,28 @@ import { recordsForRetry, type StepsCopy } from "../../../core/steps/copy.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
-import type { StepRecord } from "../../../protocol/model.ts";
+import type { JobSpec, StepRecord, StoredPayload } from "../../../protocol/model.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { lackingPart } from "../jobs/lookup.ts";
-import { securePayloads } from "../jobs/named-payloads.ts";
-import { payloadsOf, wholeRecords } from "./records.ts";
+import { rangesText } from "../../storage/store-error.ts";
+import { wholeRecords } from "./whole-records.ts";
+
+interface Repeated {
+  readonly number: number;
+  readonly id: string;
+  readonly spec: JobSpec;
+  readonly tasks: number;
+}
 
 /** A reference is about this long, so a shorter value stays inline. */
 const referenceBytes = 128;
 
-/** Returns undefined if the job has nothing to copy. @throws SkeinError `archive_gone`, `payload_missing` */
+/** Returns undefined if the job has nothing to copy. @throws SkeinError `archive_gone` */
 export async function stepsForRetry(
   master: Master,
-  { number: job, id }: { readonly number: number; readonly id: string },
+  { number: job, id, spec, tasks }: Repeated,
   fromStart: boolean,
 ): Promise<StepsCopy | undefined> {
-  if (!fromStart) await checkNoneLost(master, job, id);
+  if (tasks !== 1 || spec.gang || spec.code.kind === "command") return undefined;
   const all = fromStart
     ? (await master.archive.steps(job, 0, 0)).map(({ type, name, value }) => ({
         type,
@@ -29,24 +35,35 @@ export async function stepsForRetry(
         value,
       }))
     : await wholeRecords(master, { job, task: 0 }, { after: 0, count: 0 });
+  if (!fromStart && (all.length > 0 || spec.code.kind === "app"))
+    await checkNoneLost(master, job, id);
   const records = await shrunk(master, recordsForRetry(all, fromStart));
   if (records.length === 0) return undefined;
+  return { records, payloads: [...new Set(records.flatMap(payloadsOf))] };
+}
+
+function payloadsOf({ type, value }: StepRecord): string[] {
   // An event is plain JSON, whose text may only look like a file.
-  const named = records.filter(({ type, value }) => type === "value" || value.startsWith("@"));
-  const payloads = payloadsOf(named.map(({ value }) => value));
-  await securePayloads(master, payloads, { retryOf: id });
-  return { records, payloads };
+  const files = type === "value" ? filesIn(Buffer.from(value)) : [];
+  // The leader checked this reference when it recorded it.
+  const own = value.startsWith("@")
+    ? [(JSON.parse(value.slice(1)) as { stored: StoredPayload }).stored]
+    : [];
+  return [...own, ...files].map(({ hash }) => hash);
 }
 
 /** The count of an ended task's records is gone, so only its attempts show that the last ones are missing. */
 async function checkNoneLost({ archive }: Master, job: number, id: string): Promise<void> {
-  const lacking = lackingPart(archive);
-  if (lacking === undefined) return;
+  if (archive.lacks.length === 0) return;
   const { outcome, attempts } = await archive.task(job, 0);
   if (outcome && attempts.length >= outcome.attempt - 1) return;
-  throw new SkeinError("archive_gone", `Steps of job ${id} may be missing. ${lacking}`, {
-    hint: "Retry it with --from-start, if all of its steps may run again.",
-  });
+  throw new SkeinError(
+    "archive_gone",
+    `Steps of job ${id} may be missing: the archive lacks batches ${rangesText(archive.lacks)}.`,
+    {
+      hint: "Retry it with --from-start, if all of its steps may run again.",
+    },
+  );
 }
 
 async function shrunk({ relay }: Master, records: readonly StepRecord[]): Promise<StepRecord[]> {

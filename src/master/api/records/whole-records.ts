@@ -4,7 +4,6 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { StepRecord } from "../../../protocol/model.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { readLine } from "../data/kept-line.ts";
 
 /** The records after `after`, of which the state knows those up to `count`. @throws SkeinError `archive_gone` */
 export async function wholeRecords(
@@ -20,13 +19,4 @@ export async function wholeRecords(
     });
   }
   return rows.map(({ type, name, value }) => ({ type, name, value }));
-}
-
-/** The stored values among these lines, and the files inside them. */
-export function payloadsOf(lines: readonly string[]): string[] {
-  const hashes = lines.flatMap((line) => {
-    const { stored, files } = readLine(line);
-    return [...(stored ? [stored] : []), ...files].map(({ hash }) => hash);
-  });
-  return [...new Set(hashes)];
 }

@@ -1,0 +1,51 @@
+// Submits the child of a `ctx.invoke` or `ctx.invokeAll`. Its label lets a later attempt find it by its step (Q6).
+
+import { SkeinError } from "../../protocol/errors.ts";
+import { stepLabel } from "../../protocol/model.ts";
+import type { Skein } from "../skein.ts";
+import type { SubmitOptions } from "../spec.ts";
+import { isTask, type Task } from "../task.ts";
+
+interface Invocation {
+  readonly name: string;
+  readonly task: unknown;
+  readonly input: unknown;
+  readonly options: unknown;
+  readonly isMany: boolean;
+}
+
+/** With these, the job would not be a child that only its step decides about. */
+const refused = ["key", "unique", "overlap", "detached", "outlive", "signal"] as const;
+
+/** Returns the child's id. */
+export async function submitInvoked(skein: Skein, invocation: Invocation): Promise<string> {
+  const { name, input, isMany } = invocation;
+  const task = invokedTask(invocation);
+  // The submit checks them.
+  const given = (invocation.options ?? {}) as SubmitOptions;
+  const options = { ...given, labels: { ...given.labels, [stepLabel]: name } };
+  const job = isMany
+    ? await skein.map(task, input as Iterable<unknown>, options)
+    : await skein.submit(task, input, options);
+  return job.id;
+}
+
+/** @throws SkeinError `invalid` */
+export function invokedTask({ name, task, options }: Invocation): Task<unknown, unknown> {
+  const step = JSON.stringify(name);
+  if (!isTask(task)) {
+    throw new SkeinError("invalid", `The step ${step} invokes something that is not a task.`, {
+      hint: "Write ctx.invoke(name, task, input), with a task from defineTask.",
+    });
+  }
+  const option = refused.find((one) => Reflect.get(Object(options), one) !== undefined);
+  // The task's schema checks the input.
+  if (option === undefined) return task as Task<unknown, unknown>;
+  throw new SkeinError(
+    "invalid",
+    `The step ${step} has the option ${option}, which an invoke does not take.`,
+    {
+      hint: "Leave it out. The name of the step makes the child run once.",
+    },
+  );
+}

@@ -1,0 +1,42 @@
+// A slot's connections to the leader. All its attempts share them, so a warm slot dials nothing.
+
+import type { CallerOptions } from "../../client/calls.ts";
+import { onceWaiting } from "../../client/wait.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
+import { parseToken } from "../../protocol/access/token.ts";
+import { limits } from "../../protocol/limits.ts";
+import { openNodeTransport, type NodeTransport } from "../node-transport.ts";
+import type { Parent } from "../submit/parent.ts";
+
+export type AttemptAccess = Pick<Parent, "url" | "token" | "over" | "onGivenUp" | "onWaits">;
+
+/** By pin. A cluster gets its pin when it first listens on a network, which a slot may live to see. */
+const transports = new Map<string | undefined, Promise<NodeTransport>>();
+
+/** The options of a caller that has an attempt's pass. */
+export async function callerOptionsOf(access: AttemptAccess): Promise<CallerOptions> {
+  const { url, token, over } = access;
+  const sayWaiting = onceWaiting((text) => console.error(`[skein] ${text}`));
+  return {
+    masters: [url],
+    // The worker knows the way to the leader, which this process may not be able to dial.
+    accepts: () => false,
+    token,
+    transport: (await transportFor(token)).transport,
+    onRefused: (error) => {
+      if (over.aborted) return;
+      if (error.code === "attempt_over" || error.details.ended) access.onGivenUp(error);
+      sayWaiting(error);
+      if (error.details.waits) access.onWaits();
+    },
+  };
+}
+
+function transportFor(token: string): Promise<NodeTransport> {
+  const pin = parseToken(token)?.pin;
+  // A replica is alone in its slot, and answers many calls at once.
+  const connections = process.env["SKEIN_SERVICE"] ? undefined : limits.slotConnectionsMax;
+  const opened = transports.get(pin) ?? openNodeTransport(new Dialer({ pin }), connections);
+  transports.set(pin, opened);
+  return opened;
+}

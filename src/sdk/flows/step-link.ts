@@ -1,0 +1,34 @@
+// Sends the requests of an attempt's steps. Most attempts with steps need no other call, so this loads neither the
+// SDK nor the whole client.
+
+import { makeAsk, type Answer, type RouteBody } from "../../client/ask.ts";
+import { Caller } from "../../client/calls.ts";
+import { stepCalls } from "../../client/step-calls.ts";
+import { pause } from "../../client/wait.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { lacksRoute } from "../../protocol/old-messages.ts";
+import { callerOptionsOf, type AttemptAccess } from "./slot-transport.ts";
+
+export type StepLink = (body: RouteBody<"attemptSteps">) => Promise<Answer<"attemptSteps">>;
+
+const shortPollMs = 250;
+
+export async function openStepLink(access: AttemptAccess): Promise<StepLink> {
+  const caller = new Caller({ ...(await callerOptionsOf(access)), lifetime: access.over });
+  const calls = stepCalls(makeAsk(caller));
+  const send: StepLink = (body) => calls.attemptSteps(body).catch(explainOlder);
+  return async (body) => {
+    if (!body.wait) return send(body);
+    // A long poll holds a connection, and the other attempts of a shared slot need some too.
+    const leave = (await import("./seats.ts")).takeSeat();
+    if (leave) return send(body).finally(leave);
+    await pause(shortPollMs, access.over);
+    return send({ ...body, wait: 0 });
+  };
+}
+
+function explainOlder(error: unknown): never {
+  if (!lacksRoute(error)) throw error;
+  const message = "The leader is older than 0.7.0, so it knows no steps.";
+  throw new SkeinError("not_yet", message, { hint: "Upgrade all masters.", cause: error });
+}

@@ -1,0 +1,63 @@
+// The members of a task's context with which it waits without a process.
+
+import type { Cores, Duration } from "../protocol/policy/units.ts";
+import type { SubmitOptions } from "./spec.ts";
+import type { Task } from "./task.ts";
+
+/** The options of a child that `ctx.invoke` or `ctx.invokeAll` makes. */
+export type InvokeOptions = Omit<
+  SubmitOptions<Cores>,
+  "key" | "unique" | "overlap" | "detached" | "outlive" | "signal"
+>;
+
+/**
+ * While a task waits in one of these calls, it is suspended and holds no process. A later attempt runs its function
+ * from the first line, and finished steps return their recorded values. So what must not be repeated belongs in a
+ * step, and nothing may stay open across a wait. Each name may be used once in a task.
+ */
+export interface StepContext {
+  /**
+   * Runs `run` and records its value, which may be whatever a result may be. If it throws, the task is retried
+   * before a `catch` can begin another step. Each step gets the task's `retry.attempts`.
+   *
+   * @example
+   * const charge = await ctx.step("charge", () => stripe.charges.create(order, { idempotencyKey: ctx.job }));
+   */
+  readonly step: <Value>(name: string, run: () => Value) => Promise<Awaited<Value>>;
+  /**
+   * Waits for a duration or until a date, up to 5 years. The end is recorded once, by the leader's clock.
+   *
+   * @example
+   * await ctx.sleep("before-review", "7d");
+   */
+  readonly sleep: (name: string, time: Duration | Date) => Promise<void>;
+  /**
+   * Returns the value of the job's event with this name, or null after the timeout. The event may have been sent
+   * before this call. Its value is plain JSON, and its type is not checked.
+   *
+   * @example
+   * const payment = await ctx.waitFor<Payment>("paid", { timeout: "3d" });
+   */
+  readonly waitFor: <Value = unknown>(
+    name: string,
+    options: { readonly timeout: Duration | Date },
+  ) => Promise<Value | null>;
+  /**
+   * Runs a child with its own retries, and records its result.
+   *
+   * @throws SkeinError `task_failed`, which is final for this task unless it is caught
+   */
+  readonly invoke: <Input, Output>(
+    name: string,
+    task: Task<Input, Output>,
+    input: NoInfer<Input>,
+    options?: InvokeOptions,
+  ) => Promise<Output>;
+  /** Like `invoke`, with one job that has a task for each input. The results are in the order of the inputs. */
+  readonly invokeAll: <Input, Output>(
+    name: string,
+    task: Task<Input, Output>,
+    inputs: Iterable<NoInfer<Input>>,
+    options?: InvokeOptions,
+  ) => Promise<Output[]>;
+}

@@ -1,0 +1,58 @@
+// The `ctx.skein` of `runTask`. It notes the jobs that a task enqueues, also through a producer of its own.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { NamedJobs } from "../client/named/named-jobs.ts";
+import type { JobToEnqueue } from "../client/named/types.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import type { Skein } from "../sdk/index.ts";
+
+export function memorySkein(enqueued: JobToEnqueue[]): Skein {
+  const jobs = new NamedJobs(async ({ path, body = "" }) => {
+    if (path !== "/v1/enqueue") throw noCluster("look at or change a job");
+    // `NamedJobs` wrote it, and gave each job an id.
+    const sent = JSON.parse(body) as { jobs: JobToEnqueue[] };
+    const items = sent.jobs.map((job) => {
+      const known = enqueued.findIndex(({ task, id }) => task === job.task && id === job.id);
+      const number = known < 0 ? enqueued.push(job) : known + 1;
+      const jobId = (number + 1).toString(16).padStart(16, "0");
+      return { id: job.id, jobId, created: known < 0, state: "waiting" };
+    });
+    return { items };
+  });
+  const own: Record<string | symbol, unknown> = {
+    enqueue: jobs.enqueue.bind(jobs),
+    enqueueMany: jobs.enqueueMany.bind(jobs),
+    job: jobs.job.bind(jobs),
+    // `await` looks for this.
+    then: undefined,
+  };
+  const get = (_: object, name: string | symbol) =>
+    name in own || typeof name === "symbol"
+      ? own[name]
+      : () => Promise.reject(noCluster(`use ctx.skein.${name}`));
+  // Every other member refuses.
+  return new Proxy({}, { get }) as Skein;
+}
+
+function noCluster(act: string): SkeinError {
+  return new SkeinError("usage", `runTask has no cluster, so the task cannot ${act}.`, {
+    hint: "Pass a mock or the connection of startTestCluster() as { context: { skein } }.",
+  });
+}
+
+const running = new AsyncLocalStorage<object>();
+const slotMark = Symbol.for("skein.slot");
+
+/** A producer finds its attempt by the mark of a slot. Only the code that `act` runs sees this one. */
+export function asInSlot<T>(skein: Skein, act: () => T): T {
+  if (!Object.hasOwn(globalThis, slotMark)) {
+    let outside: unknown;
+    Object.defineProperty(globalThis, slotMark, {
+      configurable: true,
+      get: () => running.getStore() ?? outside,
+      set: (mark: unknown) => void (outside = mark),
+    });
+  }
+  const connect = async () => skein;
+  return running.run({ loading: false, codecs: true, aliases: true, note() {}, connect }, act);
+}

@@ -1,0 +1,223 @@
+// Runs a task without a cluster, on the slot's own code for schemas, values and steps.
+
+import type { JobToEnqueue } from "../client/named/types.ts";
+import { validateJson } from "../lib/validate-json.ts";
+import { decodeValue } from "../protocol/data/decode.ts";
+import { encodeValue } from "../protocol/data/encode.ts";
+import { isRetryAfter } from "../protocol/data/retry-after.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
+import type { StepRecord } from "../protocol/model.ts";
+import { invokedTask } from "../sdk/flows/invoke.ts";
+import type { Task, TaskContext } from "../sdk/index.ts";
+import type { InputSchema } from "../worker/slots/child/slot-module.ts";
+import { issuesText } from "../worker/slots/shared/input-issues.ts";
+import { isFinalError } from "../worker/slots/shared/task-errors.ts";
+import { stepCallsOf } from "../worker/slots/steps/step-calls.ts";
+import { Halt, Suspended, type Invocation } from "../worker/slots/steps/step-port.ts";
+import { StepRun } from "../worker/slots/steps/step-run.ts";
+import { errorOfLine } from "../worker/slots/steps/step-values.ts";
+import { fakeTaskContext, fileInMemory } from "./fakes.ts";
+import { asInSlot, memorySkein } from "./memory-skein.ts";
+import { MemorySteps } from "./memory-steps.ts";
+
+export interface RunTaskOptions {
+  /** The events that the job gets, by name. Each arrives while the task waits for it. Any other wait times out. */
+  readonly events?: Readonly<Record<string, unknown>> | undefined;
+  /**
+   * Stands in for the children of `ctx.invoke` and `ctx.invokeAll`, by the name of the step or of the task. It is
+   * called once for each input. Any other child is run as this task is.
+   */
+  readonly children?: Readonly<Record<string, (input: never) => unknown>> | undefined;
+  /** Members of the context that replace those of `fakeTaskContext`. With `setup`, the task's own does not run. */
+  readonly context?: Partial<TaskContext<unknown>> | undefined;
+}
+
+/** A step or a wait that has ended. */
+export interface RanStep {
+  readonly name: string;
+  readonly kind: "step" | "sleep" | "event" | "child";
+  /** What the call returned. It is null for an event that timed out. */
+  readonly value?: unknown;
+  /** What the call threw, if the task survived that. */
+  readonly error?: Error;
+}
+
+export interface RanTask<Output> {
+  readonly result: Output;
+  /** In the order in which they ended. */
+  readonly steps: readonly RanStep[];
+  /** The jobs that the task and its children have enqueued by name. One without an `id` shows each time. */
+  readonly enqueued: readonly JobToEnqueue[];
+  /** How often the function was started. */
+  readonly attempts: number;
+  /** The virtual time that its sleeps and timeouts took. */
+  readonly elapsedMs: number;
+}
+
+/**
+ * Runs a task to its end, with its retries. Waits take no real time, and the function is restarted at each of them.
+ * So a test shows code that should be in a step, or that leaves something open.
+ *
+ * @example
+ * const { result, steps } = await runTask(order, { id: 7 }, { events: { paid: payment }, children: { invoice: () => pdf } });
+ * @throws the error with which the task fails for good, or SkeinError `bad_input`
+ */
+export async function runTask<Input, Output>(
+  task: Task<Input, Output>,
+  input: NoInfer<Input>,
+  options: RunTaskOptions = {},
+): Promise<RanTask<Output>> {
+  // Types do not cross the wire, so trust the task's definition.
+  return (await runWith(task, input, options, [])) as RanTask<Output>;
+}
+
+type AnyTask = Task<never, unknown>;
+
+async function runWith(
+  task: AnyTask,
+  input: unknown,
+  options: RunTaskOptions,
+  enqueued: JobToEnqueue[],
+): Promise<RanTask<unknown>> {
+  if (!task.run) {
+    throw new SkeinError("usage", `${task.name} is a command, which runTask cannot run.`, {
+      hint: "Use startTestCluster(). For a child, give a stand-in in `children`.",
+    });
+  }
+  const json = encodeValue(input ?? null);
+  const runChild = (invocation: Invocation) => childResults(invocation, options, enqueued);
+  const port = new MemorySteps({ events: eventsOf(options), runChild });
+  const { attempts: attemptsMax = 1, finalErrors = [] } = task.policy.retry ?? {};
+  const skein = options.context?.skein ?? memorySkein(enqueued);
+  const base = fakeTaskContext<unknown>({ name: task.name, ...options.context, skein });
+  // The casts stand for the types that `defineTask` has checked.
+  const setup = options.context?.setup ?? (await task.setup?.(base as never));
+  const trial: Trial = {
+    task,
+    port,
+    attemptsMax,
+    finalErrors,
+    failures: 0,
+    base: { ...base, setup },
+  };
+  let told = 0;
+  for (let attempts = 1; ; attempts++) {
+    const value = await checked(task, json);
+    let result: unknown;
+    try {
+      result = await asInSlot(skein, () => attempt(trial, value, attempts));
+    } catch (error) {
+      if (isRetryAfter(error) && told++ < limits.retriesLaterMax) continue;
+      if (++trial.failures >= attemptsMax || isFinalError(error, finalErrors)) throw error;
+      continue;
+    }
+    if (result instanceof Halt) await port.advance();
+    else {
+      const { elapsedMs } = port;
+      return { result: copied(result), steps: await stepsOf(port), enqueued, attempts, elapsedMs };
+    }
+  }
+}
+
+interface Trial {
+  readonly task: AnyTask;
+  readonly port: MemorySteps;
+  readonly attemptsMax: number;
+  readonly finalErrors: readonly string[];
+  readonly base: TaskContext<unknown>;
+  failures: number;
+}
+
+/** Resolves to a `Halt` at a suspension. */
+function attempt(trial: Trial, input: unknown, number: number): Promise<unknown> {
+  const { task, port, finalErrors, base } = trial;
+  return new Promise((resolve, reject) => {
+    const suspension = new AbortController();
+    const isLast = () => trial.failures + 1 >= trial.attemptsMax;
+    const run = new StepRun({
+      port,
+      finalErrors,
+      isLast,
+      encode: encodeValue,
+      decode,
+      lingerMs: 0,
+      onFinished: () => void (trial.failures = 0),
+      onHalt(halt) {
+        suspension.abort(new Suspended());
+        resolve(halt);
+      },
+    });
+    const signal = AbortSignal.any([base.signal, suspension.signal]);
+    const context = { ...base, ...stepCallsOf(run), attempt: number, fence: number, signal };
+    Object.defineProperty(context, "isLastAttempt", { get: isLast });
+    (async () => task.run?.(input as never, context as never))()
+      .then(
+        (value) => run.finish({ value }),
+        (error: unknown) => run.finish({ error }),
+      )
+      .then(resolve, reject);
+  });
+}
+
+/** Each attempt gets its own copy of the input, as the schema returns it. */
+async function checked(task: AnyTask, json: string): Promise<unknown> {
+  const schema: InputSchema | undefined = task.input;
+  if (!schema) return decode(json);
+  const validated = await validateJson(
+    (value) => schema["~standard"].validate(value),
+    decode(json),
+  );
+  if (!validated.issues) return validated.value;
+  throw new SkeinError("bad_input", `${task.name}: ${issuesText(validated.issues)}`);
+}
+
+async function childResults(
+  invocation: Invocation,
+  { children = {}, context }: RunTaskOptions,
+  enqueued: JobToEnqueue[],
+): Promise<unknown[]> {
+  const { name, input, isMany } = invocation;
+  const task = invokedTask(invocation);
+  const standIn = [name, task.name].find((one) => Object.hasOwn(children, one));
+  const inherited = { children, ...(context?.skein && { context: { skein: context.skein } }) };
+  const results: unknown[] = [];
+  for (const one of isMany ? (input as Iterable<unknown>) : [input]) {
+    if (standIn === undefined) results.push((await runWith(task, one, inherited, enqueued)).result);
+    else {
+      const value = await checked(task, encodeValue(one ?? null));
+      results.push(copied(await children[standIn]?.(value as never)));
+    }
+  }
+  return results;
+}
+
+function eventsOf({ events = {} }: RunTaskOptions): Map<string, string> {
+  const given = Object.entries(events).filter(([, value]) => value !== undefined && value !== null);
+  return new Map(given.map(([name, value]) => [name, JSON.stringify(value)]));
+}
+
+async function stepsOf(port: MemorySteps): Promise<RanStep[]> {
+  const invoked = new Set(
+    port.records.filter(({ type }) => type === "child").map(({ name }) => name),
+  );
+  const stepOf = async ({ type, name, value }: StepRecord): Promise<RanStep[]> => {
+    const kind = invoked.has(name) ? "child" : "step";
+    if (type === "error") return [{ name, kind, error: errorOfLine(value) }];
+    if (type === "event") return [{ name, kind: "event", value: JSON.parse(value) }];
+    if (type === "over" && value === "sleep") return [{ name, kind: "sleep" }];
+    if (type === "over" && value === "wait") return [{ name, kind: "event", value: null }];
+    if (type !== "value") return [];
+    const json = value.startsWith("@") ? await port.load(value) : value;
+    return [{ name, kind, value: json === "" ? undefined : decode(json) }];
+  };
+  return (await Promise.all(port.records.map(stepOf))).flat();
+}
+
+function decode(json: string): unknown {
+  return decodeValue(json, fileInMemory);
+}
+
+function copied(value: unknown): unknown {
+  return decode(encodeValue(value ?? null));
+}

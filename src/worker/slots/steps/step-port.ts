@@ -1,0 +1,82 @@
+// What the steps of an attempt need from outside. A slot connects this to the leader, and `runTask` to memory.
+
+import type { StepAsk, StepRecord } from "../../../protocol/model.ts";
+
+/** The body of POST /v1/attempt/steps. */
+export interface StepRequest {
+  readonly after: number;
+  readonly request?: number;
+  readonly add?: StepAsk[];
+  readonly wait?: number;
+}
+
+export interface StepAnswer {
+  readonly records: readonly StepRecord[];
+  readonly holdsUp: boolean;
+}
+
+/** The arguments of `ctx.invoke`, or with `isMany` those of `ctx.invokeAll`. */
+export interface Invocation {
+  readonly name: string;
+  readonly task: unknown;
+  readonly input: unknown;
+  readonly options: unknown;
+  readonly isMany: boolean;
+}
+
+export interface StepPort {
+  exchange(request: StepRequest): Promise<StepAnswer>;
+  /** Stores JSON that is too long for the journal, and returns the line that refers to it. */
+  store(json: string, name: string): Promise<string>;
+  /** Reads the JSON that such a line refers to. */
+  load(line: string): Promise<string>;
+  /** Returns the id of the child. */
+  submit(invocation: Invocation): Promise<string>;
+  /** The results of a child that has ended. @throws SkeinError `task_failed` */
+  results(child: string): Promise<readonly unknown[]>;
+}
+
+export interface StepHost {
+  readonly port: StepPort;
+  readonly encode: (value: unknown) => string;
+  readonly decode: (json: string) => unknown;
+  readonly finalErrors: readonly string[];
+  readonly lingerMs: number;
+  /** Whether an error would now be the task's last. */
+  readonly isLast: () => boolean;
+  /** Called when a step is newly recorded, which gives the task all its attempts again. */
+  readonly onFinished: () => void;
+  /** Called at most once. The function's promise then never counts. */
+  readonly onHalt: (halt: Halt) => void;
+}
+
+/** The end of an attempt whose function neither returns nor throws. */
+export class Halt {
+  /** An end reason's code, and the JSON that goes with it. */
+  readonly code: number;
+  readonly value: string;
+
+  constructor(code: number, value: string) {
+    this.code = code;
+    this.value = value;
+  }
+}
+
+/** The reason of `ctx.signal` when the attempt is suspended. */
+export class Suspended extends Error {
+  override readonly name = "AbortError";
+
+  constructor() {
+    super("the task is suspended, and a later attempt goes on with it");
+  }
+}
+
+/** Node's own functions wrap the reason of a signal. */
+export function isSuspension(error: unknown): boolean {
+  return error instanceof Suspended || (error instanceof Error && error.cause instanceof Suspended);
+}
+
+/** Each is a new promise, so that those who wait for it can be collected. */
+export function never(): Promise<never> {
+  return new Promise(() => {});
+}
