@@ -68,6 +68,18 @@ test("the journal is trimmed to the older of two snapshots that the history has"
   expect(await world.journal.trimmed()).toBeLessThanOrEqual(index);
 });
 
+test("without any new work, two wanted snapshots trim the journal past the last job", async () => {
+  await world.submit([1]);
+  const { index } = await world.journal.head();
+  history.durable = Infinity;
+  history.wantsSnapshot = true;
+  const trimmed = () => {
+    keeper.takeIfWanted();
+    return world.journal.trimmed();
+  };
+  await expect.poll(trimmed).toBeGreaterThanOrEqual(index);
+});
+
 test("a history that cannot write holds up no snapshot, and trims only while there is room", async () => {
   fill(0.1);
   for (let n = 0; n < 3; n++) await snapshot();
