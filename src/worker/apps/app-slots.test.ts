@@ -90,7 +90,7 @@ test("a slot during whose load a file was written gets no attempt, even if the f
   start(1);
   save("v1");
   processes[0]?.onReady();
-  expect(await after()).toEqual(["kill 1"]);
+  expect(await after()).toEqual(["kill 1", "load"]);
 });
 
 test("only a worker that watches notices a change without starting a slot", async () => {
