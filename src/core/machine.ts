@@ -62,7 +62,7 @@ import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
 import { deleteJobs, expireJobs } from "./deletion/delete.ts";
 import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";
 import { changeHook, type ChangeHookRequest } from "./hooks/change.ts";
-import { withHookOfSender } from "./hooks/occurrences.ts";
+import { withHookOfSender } from "./hooks/fire.ts";
 import { sendEvent, type SendEventRequest } from "./steps/events.ts";
 import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
 

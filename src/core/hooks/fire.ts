@@ -6,8 +6,10 @@ import { limits } from "../../protocol/limits.ts";
 import { hooksQueue, sharingLabel, webhookTask, type JobSpec } from "../../protocol/model.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { asciiJson } from "../ascii-json.ts";
+import type { Actor } from "../audit.ts";
 import type { Effect } from "../effect.ts";
 import { present } from "../invariants.ts";
+import type { SubmitRequest } from "../jobs/create.ts";
 import { submit } from "../jobs/submit.ts";
 import type { Answer, Refusal } from "../refusal.ts";
 import { checkSubmitter } from "../schedules/fire.ts";
@@ -64,9 +66,10 @@ const webhookSpec: JobSpec = {
   code: { kind: "webhook" },
   queue: hooksQueue,
   priority: 0,
-  // Workers have learned to send webhooks and to share slots in the same release.
   needs: {
-    amounts: { cpu: 10 },
+    // It needs no cpu, so that an alarm does not wait for the tasks that it may be about.
+    amounts: { memory: 192_000 },
+    // Workers have learned to call webhooks and to share slots in the same release.
     required: { [sharingLabel.name]: sharingLabel.value },
     preferred: {},
   },
@@ -137,4 +140,14 @@ export function applyHookFired(state: State, entry: HookFired, effects: Effect[]
   hook.refused = refused;
   hook.nextTime = nextTime;
   if (nextTime > state.time) addTimer(state.timers, { at: nextTime, kind: "hook" });
+}
+
+/** Whatever an attempt of a hook's job submits belongs to that hook too, even if it is no child (C7). */
+export function withHookOfSender(
+  state: State,
+  request: SubmitRequest & { readonly actor?: Actor | undefined },
+): SubmitRequest {
+  const sender = request.parent ?? request.actor?.pass;
+  const hook = sender && state.jobs.get(sender.job)?.spec.hook;
+  return hook === undefined ? request : { ...request, spec: { ...request.spec, hook } };
 }

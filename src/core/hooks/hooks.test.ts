@@ -25,7 +25,7 @@ class HookCluster extends FlowCluster {
   constructor() {
     super();
     const labels = { [sharingLabel.name]: sharingLabel.value };
-    appWorker(this, "w1", manifestOf(tasks), { amounts: { cpu: 16_000 }, labels });
+    appWorker(this, "w1", manifestOf(tasks), { amounts: { cpu: 16_000, memory: 999_000 }, labels });
   }
 
   change(name: string, change: HookChange, by = "token") {
@@ -65,8 +65,10 @@ function inputOf(job: Job | undefined): HookInput {
   return JSON.parse(Buffer.from(inputsOf(present(job, "the job"), 0) ?? []).toString());
 }
 
-function named(jobs: readonly Job[]): unknown[] {
-  return jobs.flatMap((job) => inputOf(job).occurrences.map((one) => "job" in one && one.job));
+function named(jobs: readonly Job[]): string[] {
+  return jobs.flatMap((job) =>
+    inputOf(job).occurrences.map((one) => ("job" in one ? one.job : "")),
+  );
 }
 
 describe("a hook", () => {
@@ -287,9 +289,18 @@ describe("a webhook", () => {
     expect([occurrences.length, occurrences.at(-1)?.type]).toEqual([10, "trouble.began"]);
   });
 
+  test("runs while other tasks have all cpus", () => {
+    const cluster = new HookCluster();
+    cluster.set("chat", { ...webhook, on: ["trouble.began"] });
+    cluster.submit({ tasks: 100 });
+    cluster.wait(600_000);
+    cluster.trouble("NoGateway", "");
+    expect(cluster.jobsOf("chat").map((job) => cluster.letters(job))).toEqual(["a"]);
+  });
+
   test("does not go to a worker of an older release", () => {
     const cluster = new FlowCluster();
-    cluster.join("old");
+    cluster.join("old", { cpu: 1_000, memory: 999_000 });
     cluster.state.featureLevel = 7;
     const settings = { on: ["job.failed"], tasks: [], by: "token", ...webhook } as const;
     const who = { by: "token", anyOwner: true, key: null };

@@ -4,10 +4,8 @@
 import { limits } from "../../protocol/limits.ts";
 import { drillQueue, endReasons, taskState, webhookTask } from "../../protocol/model.ts";
 import type { EndState } from "../../protocol/model.ts";
-import type { Actor } from "../audit.ts";
 import { stateOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";
-import type { SubmitRequest } from "../jobs/create.ts";
 import type { Job, State } from "../state.ts";
 import type { TroubleSet } from "../troubles/trouble.ts";
 import type { Hook, Occurrence } from "./hook.ts";
@@ -25,16 +23,6 @@ export function noteJobForHooks(state: State, job: Job, ended: EndState): void {
     if (!on.includes(type) || (tasks.length > 0 && !tasks.includes(task))) continue;
     add(state, one, { type, wall: state.wall, job: job.id, task });
   }
-}
-
-/** Whatever an attempt of a hook's job submits belongs to that hook too, even if it is no child. */
-export function withHookOfSender(
-  state: State,
-  request: SubmitRequest & { readonly actor?: Actor | undefined },
-): SubmitRequest {
-  const sender = request.parent ?? request.actor?.pass;
-  const hook = sender && state.jobs.get(sender.job)?.spec.hook;
-  return hook === undefined ? request : { ...request, spec: { ...request.spec, hook } };
 }
 
 function countFailure(hook: Hook | undefined, task: string, ended: EndState): void {

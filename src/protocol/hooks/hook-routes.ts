@@ -34,7 +34,7 @@ const hookSchema = z.object({
   paused: z.boolean(),
   pausedReason: z.string().nullable(),
   /** Why the hook cannot do its work, although nobody has paused it. */
-  stopped: z.object({ why: z.string(), hint: z.string() }).nullable(),
+  stopped: z.object({ why: z.string(), hint: z.string().nullable() }).nullable(),
   /** The occurrences that have no job yet. */
   waiting: z.int(),
   /** Those that will get none, because too many waited. */

@@ -63,8 +63,7 @@ function defineGet(get: Command, cli: Cli): void {
       cli.print(hookPage(hook, cli));
       const jobs = ["its jobs", `skein job list --label hook=${name}`] as const;
       const { hint } = hook.stopped ?? {};
-      const isUseful = hint !== undefined && !hint.startsWith("skein hook get");
-      cli.raw(cli.steps(isUseful ? [["to mend it", hint], jobs] : [jobs], cli.err));
+      cli.raw(cli.steps(hint ? [["to mend it", hint], jobs] : [jobs], cli.err));
     },
   );
 }

@@ -3,18 +3,18 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { encodeState } from "../../../core/snapshot.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { sharingLabel } from "../../../protocol/model.ts";
+import { endReasons, sharingLabel } from "../../../protocol/model.ts";
 import { sealWebhook } from "../../access/webhook-secrets.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec, workerInfo } from "../api-world.fixture.ts";
-import { fail, jobsThat, running, succeed } from "../jobs/flow-world.fixture.ts";
+import { fail, jobsThat, running, succeed, w1 } from "../jobs/flow-world.fixture.ts";
 import { endName, holder, said, type Holder } from "../tokens/holders.fixture.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {
   world = await ApiWorld.open();
   const labels = { [sharingLabel.name]: sharingLabel.value };
-  const info = { ...workerInfo("w1", { cpu: 4_000 }), labels };
+  const info = { ...workerInfo("w1", { cpu: 4_000, memory: 999_000 }), labels };
   const manifest = manifestOf(["refund"]);
   await propose(world.master, {
     kind: "register",
@@ -163,6 +163,18 @@ test("only the attempt of a webhook's job gets its URL and secret, and no input"
   expect(all).toContain("Hook chat is set to call a webhook on job.failed, as ana asked");
   expect(all).toContain("hookChanged");
   expect(all).not.toMatch(/hunter2|example\.test/);
+});
+
+test("the retry of a webhook's job has the id of the first", async () => {
+  await put("chat", { url });
+  await fail(world, await world.submit([1]));
+  const id = await jobOf("chat");
+  await running(world, id);
+  await world.report(w1, id, [{ code: endReasons.finalError.code }]);
+  expect((await world.get("/v1/hooks/chat")).json).toMatchObject({ failures: 1, waiting: 0 });
+  const retry = String((await world.post(`/v1/jobs/${id}/retry`)).json["id"]);
+  const work = await world.get("/v1/attempt/hook", await running(world, retry));
+  expect(work.json).toMatchObject({ webhook: { id, url } });
 });
 
 test("each attempt of a webhook gets the current URL, and none once the hook is removed", async () => {

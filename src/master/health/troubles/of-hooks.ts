@@ -12,7 +12,8 @@ export function ofHooks(state: State, token: string, wall: number): Problem[] {
   const problems = [...state.hooks.values()].flatMap((hook) => {
     const stopped = hook.paused === null && whyHookStopped(state, hook, token, wall);
     if (!stopped) return [];
-    const problem = bad(`Hook ${hook.name} has stopped. ${stopped.why}`, stopped.hint);
+    const hint = stopped.hint ?? `skein hook get ${hook.name}`;
+    const problem = bad(`Hook ${hook.name} has stopped. ${stopped.why}`, hint);
     return [asTrouble(problem, { name: "HookStopped", about: hook.name })];
   });
   return problems.slice(0, pastLimits.troublesEachMax);
@@ -27,5 +28,5 @@ export function whyHookStopped(state: State, hook: Hook, token: string, wall: nu
     const hint = `skein hook set ${name} --on ${settings.on.join()}${only} --webhook-env NAME`;
     return { why: lostWebhook, hint };
   }
-  return refused === null ? null : { why: refused, hint: `skein hook get ${name}` };
+  return refused === null ? null : { why: refused, hint: null };
 }

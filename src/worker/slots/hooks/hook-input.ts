@@ -1,11 +1,15 @@
 // Fetches the real input of a hook's job. What the job was given only names an occurrence (C9).
 
-import type { Client } from "../../../client/index.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHookEvent } from "../../../protocol/hooks/hook-event.ts";
+import type { HookWorkView } from "../../../protocol/hooks/hook-routes.ts";
 
-type HookCalls = Pick<Client, "hookWork" | "payload">;
+/** A client with the attempt's pass. */
+interface HookCalls {
+  hookWork(): Promise<HookWorkView>;
+  payload(hash: string): Promise<Uint8Array>;
+}
 
 /** Returns JSON: the event for a user's task, or all that the built-in task of a webhook needs. */
 export async function fetchHookInput(client: HookCalls): Promise<string> {
