@@ -217,15 +217,15 @@ describe("enqueues", () => {
   });
 
   test("that end half way say which jobs may be missing", async () => {
-    const all = Array.from({ length: 2_500 }, () => ({ task: "t" }));
+    const all = Array.from({ length: 10 }, () => ({ task: "t", input: "x".repeat(240_000) }));
     const error = await ended(producer([accept, broken]).enqueueMany(all));
     expect(error).toMatchObject({
       code: "outcome_unknown",
-      message: expect.stringContaining("1500 of 2500"),
+      message: expect.stringContaining("6 of 10"),
     });
     const { failed = [] } = (error as SkeinError).details;
-    expect(failed[0]).toMatchObject({ index: 1_000, id: sent[1]?.jobs[0]?.id });
-    expect(failed.at(-1)?.index).toBe(2_499);
+    expect(failed[0]).toMatchObject({ index: 4, id: sent[1]?.jobs[0]?.id });
+    expect(failed.at(-1)?.index).toBe(9);
   });
 
   test("that a proxy refuses together are sent in halves, and only the culprit fails", async () => {

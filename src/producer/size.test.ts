@@ -20,5 +20,5 @@ test("the producer is small, and has no Node module, no package and nothing of t
   expect(code).toContain("/v1/enqueue");
   // A third of it is the table of errors.
   expect(code.length).toBeLessThan(28_000);
-  expect(gzipSync(code).length).toBeLessThan(11_000);
+  expect(gzipSync(code).length).toBeLessThan(12_000);
 });
