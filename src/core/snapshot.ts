@@ -125,27 +125,7 @@ export function encodeState(state: State): Plain {
     troubles,
     ...rest
   } = state;
-  const workers = [...state.workers].map(([number, worker]) => {
-    const derived = { slotsMax: 0, ...idleWorker() };
-    const kept = Object.entries(worker).filter(([name]) => !(name in derived));
-    return [number, Object.fromEntries(kept)];
-  });
-  const queues = [...state.queues].map(
-    ([
-      name,
-      {
-        held: _held,
-        pace: _pace,
-        asleep: _sleeping,
-        suspended: _suspended,
-        parked: _parked,
-        tickets,
-        ...kept
-      },
-    ]) => [name, tickets ? { ...kept, tickets } : kept],
-  );
-  const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
-  const services = [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
+  const { workers, queues, classes, services } = withoutDerived(state);
   const version = versionFor(state);
   const paces = storedPaces(state);
   const stored = plain({
@@ -173,6 +153,32 @@ export function encodeState(state: State): Plain {
   });
   // The jobs are plain already, and a second copy of millions would take seconds.
   return Object.assign(stored as object, { jobs: Array.from(state.jobs.values(), encodeJob) });
+}
+
+/** The tables whose items have derived fields, without those. */
+function withoutDerived(state: State) {
+  const workers = [...state.workers].map(([number, worker]) => {
+    const derived = { slotsMax: 0, ...idleWorker() };
+    const kept = Object.entries(worker).filter(([name]) => !(name in derived));
+    return [number, Object.fromEntries(kept)];
+  });
+  const queues = [...state.queues].map(
+    ([
+      name,
+      {
+        held: _held,
+        pace: _pace,
+        asleep: _sleeping,
+        suspended: _suspended,
+        parked: _parked,
+        tickets,
+        ...kept
+      },
+    ]) => [name, tickets ? { ...kept, tickets } : kept],
+  );
+  const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
+  const services = [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
+  return { workers, queues, classes, services };
 }
 
 /** The version is the highest feature level that a part of the state needs: that of the entry which makes it. */

@@ -417,7 +417,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
     "GET /v1/workers/nobody": () => problem("not_found", "There is no worker nobody."),
     "GET /v1/workers/nobody/attempts": () => problem("not_found", "There is no worker nobody."),
     "GET /v1/workers/gpu-1/attempts": () => ({ items: ranThere, total: null, nextCursor: null }),
-    "POST /v1/jobs/77aa00112233ffee/tasks/17/mark": () => ({
+    "POST /v1/jobs/77aa/tasks/17/mark": () => ({
       ...tasks["77aa00112233ffee/17"],
       state: "failed",
     }),

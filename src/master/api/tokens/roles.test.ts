@@ -286,6 +286,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/enqueue": json({ jobs: [{ task: "0", id: "0" }] }),
     "PATCH /v1/tasks/:task/jobs/:id": json({ priority: 7 }),
     "PATCH /v1/jobs/:job": json({ priority: 7 }),
+    "POST /v1/jobs/:job/tasks/:task/mark": json({ state: "failed" }),
     "POST /v1/jobs:wait": json({ jobs: [] }),
     "POST /v1/jobs:cancel": json({ filter: "by:sam" }),
     "POST /v1/jobs:delete": json({ filter: "by:sam" }),
