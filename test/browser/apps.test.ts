@@ -45,6 +45,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
           false,
         ]);
         expect(await page.locator("main img").count()).toBe(0);
+        expect(await page.locator(".error-card").count()).toBe(Number(path?.endsWith(jobs.charge)));
       }
     },
   );

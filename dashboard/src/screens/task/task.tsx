@@ -70,7 +70,8 @@ export function TaskDetails(props: {
   const isPast = useIsPast();
   const { attempts = [] } = task;
   const attempt = attempts.find((one) => one.attempt === chosen) ?? attempts.at(-1);
-  const error = task.error ?? attempt?.error;
+  // A suspension ends an attempt, but nothing has gone wrong.
+  const error = task.error ?? (attempt?.reason === "suspended" ? null : attempt?.error);
   return (
     <>
       {error === undefined || error === null ? null : <ErrorCard error={error} task={task} />}

@@ -138,10 +138,13 @@ function held(tasks: number): string {
   return tasks === 0 ? "" : `; it held ${plural(tasks, "task")}`;
 }
 
+/** What is worth saying of a new queue. */
+const unset = { paused: false, rate: undefined, keepMs: undefined, keepFailedMs: undefined };
+
 function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): TimelineEvent {
   const changes =
     before === null
-      ? ["was created", ...changesOf({ ...after, paused: false, rate: undefined }, after)]
+      ? ["was created", ...changesOf({ ...after, ...unset }, after)]
       : changesOf(before, after);
   const text = `Queue ${queue} ${changes.length === 0 ? "is unchanged" : changes.join(", ")}`;
   const pausedNow = after.paused && !before?.paused;
