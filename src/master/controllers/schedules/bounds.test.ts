@@ -71,6 +71,6 @@ test("bounds wait for the newest feature level, and raise the version of a snaps
   const [plain, bounded] = [atNoon(), atNoon()];
   plain.set({});
   bounded.set({ bounds });
-  const versionOf = (one: State) => encodeState({ ...one, featureLevel: 5 }).version;
-  expect([plain.state, bounded.state].map(versionOf)).toEqual([5, safetyLevel]);
+  const encoded = [plain, bounded].map(({ state }) => encodeState({ ...state, featureLevel: 5 }));
+  expect(encoded).toMatchObject([{ version: 5 }, { version: safetyLevel }]);
 });
