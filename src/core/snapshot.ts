@@ -135,7 +135,7 @@ export function encodeState(state: State): Plain {
     version,
     ...(version >= 2 && { tokens, pin, moved }),
     ...(version >= 3 && { names }),
-    ...(version >= 4 && { services }),
+    ...(version >= 4 && { services: encodeServices(state) }),
     ...(apps.size > 0 && { apps: storedApps(state) }),
     ...(schedules.size > 0 && { schedules }),
     ...(hooks.size > 0 && { hooks }),
@@ -147,8 +147,8 @@ export function encodeState(state: State): Plain {
     ...(kinds.next > 1 && { kinds: encodeKinds(kinds) }),
     jobs: [],
     jobNumbers: [],
-    workers,
-    queues,
+    workers: encodeWorkers(state),
+    queues: encodeQueues(state),
     classes,
   });
   // The jobs are plain already, and a second copy of millions would take seconds.
@@ -157,12 +157,20 @@ export function encodeState(state: State): Plain {
 
 /** The tables whose items have derived fields, without those. */
 function withoutDerived(state: State) {
-  const workers = [...state.workers].map(([number, worker]) => {
+  const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
+  return { workers, queues, classes, services };
+}
+
+function encodeWorkers(state: State) {
+  return [...state.workers].map(([number, worker]) => {
     const derived = { slotsMax: 0, ...idleWorker() };
     const kept = Object.entries(worker).filter(([name]) => !(name in derived));
     return [number, Object.fromEntries(kept)];
   });
-  const queues = [...state.queues].map(
+}
+
+function encodeQueues(state: State) {
+  return [...state.queues].map(
     ([
       name,
       {
@@ -176,9 +184,10 @@ function withoutDerived(state: State) {
       },
     ]) => [name, tickets ? { ...kept, tickets } : kept],
   );
-  const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
-  const services = [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
-  return { workers, queues, classes, services };
+}
+
+function encodeServices(state: State) {
+  return [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
 }
 
 /** The version is the highest feature level that a part of the state needs: that of the entry which makes it. */
