@@ -55,13 +55,7 @@ function callsOf(
     submitJobs: () => client.submitJobs({ submits: [] }),
     submitGroup: () => first(client.submitGroup({ specs: [], members: [] })),
     waitJobs: () => first(client.waitJobs({ jobs: [] })),
-    enqueue: () => client.enqueue({ jobs: [] }),
-    namedJob: () => client.namedJob("order", "7"),
-    namedResult: () => client.namedResult("order", "7"),
-    cancelNamedJob: () => client.cancelNamedJob("order", "7"),
-    retryNamedJob: () => client.retryNamedJob("order", "7"),
-    changeNamedJob: () => client.changeNamedJob("order", "7", { at: "now" }),
-    changeJob: () => client.changeJob("4f2a", { priority: 1 }),
+    ...namedCallsOf(client),
     part: () => client.part("4f2a", 0, "1\n"),
     close: () => client.close("4f2a"),
     jobs: () => client.jobs({ filter: "state:failed" }),
@@ -121,6 +115,18 @@ function callsOf(
     endTokens: () => client.endTokens("ci"),
     revokeTokens: () => client.revokeTokens("ci"),
     setQueue: () => client.setQueue("film", { paused: true }),
+  };
+}
+
+function namedCallsOf(client: Client) {
+  return {
+    enqueue: () => client.enqueue({ jobs: [] }),
+    namedJob: () => client.namedJob("order", "7"),
+    namedResult: () => client.namedResult("order", "7"),
+    cancelNamedJob: () => client.cancelNamedJob("order", "7"),
+    retryNamedJob: () => client.retryNamedJob("order", "7"),
+    changeNamedJob: () => client.changeNamedJob("order", "7", { at: "now" }),
+    changeJob: () => client.changeJob("4f2a", { priority: 1 }),
   };
 }
 

@@ -202,7 +202,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   ],
   "job change": [
     line("job change 77aa --at now --priority 10"),
-    line('job change 77aa --at "2099-03-01 09:00"'),
+    line("job change 77aa --at 2099-03-01T09:00Z"),
     line("job change 77aa --at 09:00"),
     line("job change 77aa"),
   ],
