@@ -1,9 +1,9 @@
 /** A PostgreSQL server of a test's own, which listens only on a socket in its temporary folder. */
 import { execFile, spawn, type ChildProcess } from "node:child_process";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { chown, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { endProcess, hasEnded, until } from "../processes/tools.ts";
 import { unlessCi } from "./frameworks.ts";
@@ -17,9 +17,10 @@ function findPrograms(): string | undefined {
   const debian = "/usr/lib/postgresql";
   const versions = existsSync(debian) ? readdirSync(debian) : [];
   const folders = versions.map((version) => join(debian, version, "bin"));
-  return [...(process.env["PATH"] ?? "").split(delimiter), ...folders].find((folder) =>
-    existsSync(join(folder, "initdb")),
-  );
+  const initdb = [...(process.env["PATH"] ?? "").split(delimiter), ...folders]
+    .map((folder) => join(folder, "initdb"))
+    .find((file) => existsSync(file));
+  return initdb && dirname(realpathSync(initdb));
 }
 
 export function hasPostgres(): boolean {
