@@ -219,7 +219,9 @@ test.each(Object.entries(table))(
     }
     expect(stateOf(world)).toEqual(before);
     // A read may lack its query or its file, and this cluster has no standby and no lost worker.
-    const conflicts = /step-down|task\/retry|DELETE \/v1\/workers|leave/.test(route) ? [409] : [];
+    const conflicts = /step-down|task\/(retry|mark)|DELETE \/v1\/workers|leave/.test(route)
+      ? [409]
+      : [];
     // The job in the path is not a named one.
     if (route === "PATCH /v1/jobs/:job") conflicts.push(409);
     // It is a command, which gets no events.
