@@ -31,6 +31,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfFlows(cluster);
   tellOfGangs(cluster);
   tellOfSharing(cluster);
+  tellOfSteps(cluster);
   tellOfSchedules(cluster);
 }
 
@@ -48,6 +49,32 @@ function tellOfFlows(cluster: GangCluster): void {
   cluster.end(parent, endReasons.startsOver.code);
   cluster.child(parent, { spec: here });
   cluster.end(parent);
+}
+
+/** One job has a step, an early event and a timeout. Another stays suspended. */
+function tellOfSteps(cluster: GangCluster): void {
+  const job = cluster.submit({ spec: here });
+  const attempt = { job: job.number, task: 0, attempt: 1 };
+  const asks = [
+    { type: "value", name: "reserve", value: "1" },
+    { type: "wait", name: "missed", ms: 0 },
+    { type: "wait", name: "paid", ms: limits.stepWaitMaxMs },
+  ] as const;
+  cluster.ask({ kind: "sendEvent", job: job.number, task: 0, name: "early", value: "true" });
+  cluster.ask({ kind: "recordSteps", ...attempt, request: 1, asks, payloads: [] });
+  // The first suspension has not seen the timeout, so the task runs again.
+  cluster.end(job, endReasons.suspended.code);
+  const other = cluster.submit({ spec: here });
+  cluster.ask({
+    kind: "recordSteps",
+    ...attempt,
+    job: other.number,
+    request: 1,
+    asks: [asks[2]],
+    payloads: [],
+  });
+  cluster.end(other, endReasons.suspended.code);
+  cluster.end(job);
 }
 
 function tellOfGangs(cluster: GangCluster): void {

@@ -206,6 +206,12 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job change 77aa --at 09:00"),
     line("job change 77aa"),
   ],
+  "job send": [
+    line("job send 77aa/0 paid 1999"),
+    line("job send 77aa paid"),
+    line("job send 4f2a/0 paid"),
+    line("job send 77aa/0 paid null"),
+  ],
   "job report": [line("job report 4f2a job.html"), line("job report 4f2a none/job.html")],
   task: [line("task")],
   "task list": [line("task list 77aa"), line("task list a5c5"), line("task list b01d")],

@@ -16,7 +16,7 @@ const shortPollMs = 250;
 export async function openStepLink(access: AttemptAccess): Promise<StepLink> {
   const caller = new Caller({ ...(await callerOptionsOf(access)), lifetime: access.over });
   const calls = stepCalls(makeAsk(caller));
-  const send: StepLink = (body) => calls.attemptSteps(body).catch(explainOlder);
+  const send: StepLink = (body) => calls.attemptSteps(body, {}).catch(explainOlder);
   return async (body) => {
     if (!body.wait) return send(body);
     // A long poll holds a connection, and the other attempts of a shared slot need some too.

@@ -1,0 +1,173 @@
+// Steps and events through the API. The tests play the attempts of the worker w1.
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { stepsSchema } from "../../../protocol/apps/step-views.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { endReasons, type StepAsk } from "../../../protocol/model.ts";
+import { ApiWorld } from "../api-world.fixture.ts";
+import { fail, running, succeed, viewOf, w1 } from "../jobs/flow-world.fixture.ts";
+import type { Holder } from "../tokens/holders.fixture.ts";
+
+const named = "/v1/tasks/order/jobs/7";
+let world: ApiWorld;
+let id: string;
+let pass: Holder;
+let requests = 0;
+
+beforeEach(async () => {
+  world = await ApiWorld.open();
+  world.master.sessions.stop();
+  await world.register("w1", { cpu: 4_000 }, manifestOf(["order"]));
+  await world.post("/v1/enqueue", { jobs: [{ task: "order", id: "7" }] });
+  id = String((await world.get(named)).json["id"]);
+  pass = await running(world, id);
+});
+afterEach(() => world[Symbol.asyncDispose]());
+
+const exchange = (body: object, by = pass) => world.post("/v1/attempt/steps", body, by);
+const add = (after: number, ...asks: StepAsk[]) =>
+  exchange({ after, request: ++requests, add: asks });
+const value = (name: string, json = "1") => ({ type: "value", name, value: json }) as const;
+const waitForPay = { type: "wait", name: "paid", ms: 86_400_000 } as const;
+const stepsOf = async (job: string) =>
+  stepsSchema.parse((await world.get(`/v1/jobs/${job}/steps`)).json).items;
+
+async function send(name: string, body: object = {}, to = named): Promise<unknown> {
+  const { json } = await world.post(`${to}/events/${encodeURIComponent(name)}`, body);
+  return json["outcome"] ?? json["code"];
+}
+
+async function suspend(seen: number): Promise<void> {
+  const said = Buffer.from(JSON.stringify({ seen, name: "suspended", message: "it waited" }));
+  await world.report(w1, id, [
+    { task: 0, attempt: 1, code: endReasons.suspended.code, value: said },
+  ]);
+}
+
+test("an attempt gets every record that it has not read, also when it repeats a request", async () => {
+  await send("a/b %", { value: { n: 1 } });
+  const request = { after: 0, request: 1, add: [value("reserve")] };
+  const records = [{ type: "event", name: "a/b %", value: '{"n":1}' }, value("reserve")];
+  for (let i = 0; i < 2; i++) expect((await exchange(request)).json["records"]).toEqual(records);
+  expect((await exchange({ after: 2 })).json["records"]).toEqual([]);
+});
+
+test("a poll returns when the event comes", async () => {
+  await add(0, waitForPay);
+  const poll = exchange({ after: 1, wait: 30_000 });
+  await expect.poll(() => world.master.hub.size).toBe(1);
+  await send("paid");
+  expect((await poll).json["records"]).toEqual([{ type: "event", name: "paid", value: "true" }]);
+  expect(world.master.hub.size).toBe(0);
+});
+
+test("views, why and metrics show a suspension as a wait, and nothing calls it a failure", async () => {
+  await add(0, value("reserve"), waitForPay);
+  await suspend(2);
+  const waits = [{ name: "paid", kind: "event" }];
+  expect(await viewOf(world, id)).toMatchObject({
+    state: "waiting",
+    counts: { backoff: 1 },
+    suspended: { tasks: 1, waits },
+  });
+  const task = `/v1/jobs/${id}/tasks/0`;
+  expect((await world.get(task)).json).toMatchObject({
+    state: "backoff",
+    attempt: 1,
+    suspended: waits,
+  });
+  expect((await world.get(`${task}/why`)).json["verdict"]).toMatch(
+    /^It waits for the event "paid" until \d{4}-.*Z\. To send it: skein job send \w{8} paid$/,
+  );
+  expect((await world.get("/v1/status")).json["tasks"]).toMatchObject({ backoff: 1, waiting: 0 });
+  expect((await world.get("/v1/jobs:counts")).json["states"]).toMatchObject({
+    waiting: 1,
+    running: 0,
+  });
+  const { text } = await world.get("/metrics");
+  expect(text).toMatch(/^skein_tasks_suspended(\{.*\})? 1$/m);
+  expect(text).not.toMatch(/="suspended"/);
+  expect((await world.get("/v1/events?filter=kind:attempt.failed")).json["items"]).toEqual([]);
+  expect((await world.get(`/v1/jobs/${id}/errors`)).text).not.toContain("it waited");
+  const change = (body: object) => world.call("PATCH", named, { body: JSON.stringify(body) });
+  expect([(await change({ at: "now" })).status, (await change({ priority: 3 })).status]).toEqual([
+    409, 200,
+  ]);
+  expect(await stepsOf(id)).toMatchObject([
+    { name: "reserve", kind: "step", state: "done", value: 1 },
+    { name: "paid", kind: "event", state: "waiting" },
+  ]);
+  await world.post(`${named}/cancel`, {});
+  expect((await stepsOf(id))[1]?.state).toBe("abandoned");
+});
+
+test("a repeated event is never called late, even when its job has ended or is retired", async () => {
+  expect([await send("paid"), await send("paid", {}, `/v1/jobs/${id}`)]).toEqual([
+    "accepted",
+    "duplicate",
+  ]);
+  await succeed(world, id);
+  expect([await send("paid"), await send("other")]).toEqual(["duplicate", "late"]);
+  world.retire(id);
+  expect([await send("paid"), await send("other")]).toEqual(["duplicate", "late"]);
+  expect(await send("paid", {}, "/v1/tasks/order/jobs/8")).toBe("not_found");
+});
+
+test("an event that is null, too large or badly named is refused", async () => {
+  const sized = (bytes: number) => ({ value: "x".repeat(bytes - 2) });
+  expect(await send("a", { value: null })).toBe("invalid");
+  expect(await send("a", sized(limits.jobEventBytesMax + 1))).toBe("too_large");
+  expect(await send("x".repeat(256))).toMatch(/invalid|bad_request/);
+  expect(await send("a", sized(limits.jobEventBytesMax))).toBe("accepted");
+});
+
+test("an archive with fewer records than the state counts gives an attempt none", async () => {
+  await add(0, value("a"));
+  world.master.loop.peek(({ jobs }) => {
+    for (const { steps } of jobs.values()) if (steps && "count" in steps) steps.count++;
+  });
+  expect((await exchange({ after: 0 })).json["code"]).toBe("archive_gone");
+});
+
+test("a step cannot name a stored value that nobody has", async () => {
+  const line = `@${JSON.stringify({ stored: { hash: "c".repeat(64), size: 20_000 } })}`;
+  expect((await add(0, value("a", line))).json["code"]).toBe("payload_missing");
+});
+
+test.each([
+  [{}, ["a", "paid"]],
+  [{ fromStart: true }, ["paid"]],
+])("a retry with %o begins with %j", async (body, names) => {
+  await add(0, value("a"));
+  await send("paid");
+  await fail(world, id);
+  const next = String((await world.post(`${named}/retry`, body)).json["id"]);
+  const { json } = await exchange({ after: 0 }, await running(world, next));
+  expect(json["records"]).toMatchObject(names.map((name) => ({ name })));
+  expect(await send("paid")).toBe("duplicate");
+});
+
+test("a retry stores the values that would make its entry too large", async () => {
+  for (const name of "abc") await send(name, { value: name.repeat(40_000) });
+  const asks = Array.from({ length: 12 }, (_, i) => value(`${i}`, `"${"x".repeat(16_000)}"`));
+  await add(3, ...asks);
+  await fail(world, id);
+  const steps = await stepsOf(String((await world.post(`${named}/retry`, {})).json["id"]));
+  expect(steps.map(({ stored }) => stored?.size)).toEqual([
+    40_002,
+    40_002,
+    ...Array<undefined>(13),
+  ]);
+  expect((await world.get(`/v1/payloads/${steps[0]?.stored?.hash}`)).text).toBe(
+    `"${"a".repeat(40_000)}"`,
+  );
+});
+
+test("deleting a job removes its steps from the archive", async () => {
+  await add(0, value("a"), waitForPay);
+  await suspend(2);
+  const { number } = await viewOf(world, id);
+  await world.call("DELETE", `/v1/jobs/${id}`);
+  await expect.poll(() => world.master.archive.steps(number, 0, 0)).toEqual([]);
+});

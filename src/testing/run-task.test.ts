@@ -1,0 +1,212 @@
+import { describe, expect, test } from "vitest";
+import { z } from "zod";
+import { limits } from "../protocol/limits.ts";
+import { defineTask, type TaskContext } from "../sdk/index.ts";
+import { fakeTaskContext } from "./fakes.ts";
+import { runTask, type RunTaskOptions } from "./run-task.ts";
+
+function ran<T>(run: (ctx: TaskContext) => Promise<T>, attempts = 1, options?: RunTaskOptions) {
+  const task = defineTask({ name: "flow", retry: { attempts }, run: (_: null, ctx) => run(ctx) });
+  return runTask(task, null, options);
+}
+
+/** Throws in its first calls. */
+function flaky(log: string[], name: string, failures: number) {
+  return () => {
+    log.push(name);
+    if (log.filter((one) => one === name).length <= failures) throw new Error(`${name} failed`);
+    return name;
+  };
+}
+
+const invoice = defineTask({ name: "makeInvoice", run: (id: number) => `pdf ${id}` });
+
+describe("an order", () => {
+  const log: string[] = [];
+  const order = defineTask({
+    name: "order",
+    input: z.object({ id: z.number() }),
+    async run({ id }, { step, waitFor, invoke, sleep, skein }) {
+      log.push("start");
+      await step("reserve", () => void log.push("reserve"));
+      if (!(await waitFor("paid", { timeout: "3d" }))) return step("release", () => "released");
+      const pdf = await invoke("invoice", invoice, id);
+      await sleep("before-review", "7d");
+      await step("review", () => skein.enqueue("review", { id }, { id: "r" }));
+      return pdf;
+    },
+  });
+
+  test("that is paid restarts at every wait, and runs each step once", async () => {
+    const { steps, ...rest } = await runTask(order, { id: 7 }, { events: { paid: { cents: 5 } } });
+    const enqueued = [{ task: "review", id: "r", input: { id: 7 } }];
+    expect(rest).toEqual({ result: "pdf 7", enqueued, attempts: 4, elapsedMs: 7 * 86_400_000 });
+    expect(log).toEqual(["start", "reserve", "start", "start", "start"]);
+    expect(steps.map(({ kind, name }) => `${kind} ${name}`).join()).toBe(
+      "step reserve,event paid,child invoice,sleep before-review,step review",
+    );
+  });
+
+  test("times out without its event, takes a stand-in for its child, and checks its input", async () => {
+    expect((await runTask(order, { id: 7 })).result).toBe("released");
+    const options = { events: { paid: true }, children: { invoice: () => "fake" } };
+    expect((await runTask(order, { id: 7 }, options)).result).toBe("fake");
+    await expect(runTask(order, { id: "7" } as never)).rejects.toMatchObject({ code: "bad_input" });
+  });
+});
+
+test("even the first run gets the recorded copy of a value, small or large", async () => {
+  const given = {
+    at: new Date(5),
+    big: "x".repeat(limits.inlineBytesMax),
+    map: new Map([[1, 2n]]),
+  };
+  const { result } = await ran(async (ctx) => {
+    const value = await ctx.step("a", () => given);
+    return [value === given, value, (await ctx.step("b", () => {})) === undefined];
+  });
+  expect(result).toEqual([false, given, true]);
+});
+
+test("a finally around a wait runs only in the attempt that gets past it, and the signal aborts", async () => {
+  const log: string[] = [];
+  await ran(async (ctx) => {
+    ctx.signal.addEventListener("abort", () => log.push("abort"));
+    try {
+      await ctx.sleep("s", new Date(Date.now() + 60_000));
+    } finally {
+      log.push(`finally ${ctx.attempt}`);
+    }
+  });
+  expect(log).toEqual(["abort", "finally 2"]);
+});
+
+test("a race keeps its winner in later attempts", async () => {
+  const winners: unknown[] = [];
+  await ran(async (ctx) => {
+    const timed = (name: string, time: string) => ctx.sleep(name, time).then(() => name);
+    winners.push(await Promise.race([timed("slow", "2d"), timed("fast", "1d")]));
+    await ctx.sleep("later", "9d");
+  });
+  expect(winners).toEqual(["fast", "fast", "fast"]);
+});
+
+test("changed code finds its steps by name", async () => {
+  const { result } = await ran(async (ctx) => {
+    const added = ctx.attempt > 1 && (await ctx.step("added", () => "new"));
+    if (ctx.attempt === 1) await ctx.step("removed", () => 0);
+    const kept = await ctx.step("kept", () => ctx.attempt);
+    await ctx.sleep("s", "1h");
+    return [added, kept];
+  });
+  expect(result).toEqual(["new", 1]);
+});
+
+describe("the error of a step", () => {
+  test("has all attempts for itself", async () => {
+    const log: string[] = [];
+    const lasts: boolean[] = [];
+    await ran(async (ctx) => {
+      await ctx.step("a", flaky(log, "a", 1));
+      lasts.push(ctx.isLastAttempt);
+      await ctx.step("b", flaky(log, "b", 1));
+    }, 2);
+    expect([log.join(""), lasts]).toEqual(["aabb", [false, true]]);
+  });
+
+  const paying = (log: string[], failures: number) => async (ctx: TaskContext) => {
+    try {
+      return await ctx.step("charge", flaky(log, "charge", failures));
+    } catch (error) {
+      await ctx.step("refund", flaky(log, "refund", 1));
+      await ctx.sleep("s", "1h");
+      return (error as Error).message;
+    }
+  };
+
+  test("causes no refund if it passes, and no second charge after one", async () => {
+    const [passing, lasting]: [string[], string[]] = [[], []];
+    expect((await ran(paying(passing, 1), 2)).result).toBe("charge");
+    expect((await ran(paying(lasting, 2), 2)).result).toBe("charge failed");
+    expect([passing.join(), lasting.join()]).toEqual([
+      "charge,charge",
+      "charge,charge,refund,refund",
+    ]);
+  });
+
+  test("fails the attempt even if the function returns, once a step beside it has finished", async () => {
+    const log: string[] = [];
+    const slow = () => new Promise((resolve) => setTimeout(resolve, 5)).then(flaky(log, "b", 0));
+    const { result } = await ran(async (ctx) => {
+      const all = [ctx.step("a", flaky(log, "a", 1)), ctx.step("b", slow), ctx.sleep("s", 1)];
+      return Promise.all(all).catch(() => "caught");
+    }, 2);
+    expect([result, log.join("")]).toEqual([["a", "b", null], "aba"]);
+  });
+
+  test("is final for the task once it is recorded and thrown again", async () => {
+    const declined = Object.assign(new Error("declined"), { final: true, status: 402 });
+    let starts = 0;
+    const running = ran(async (ctx) => {
+      starts++;
+      try {
+        await ctx.step("charge", () => Promise.reject(declined));
+      } finally {
+        await ctx.sleep("s", 1);
+      }
+    }, 5);
+    await expect(running).rejects.toMatchObject({ message: "declined", status: 402 });
+    expect(starts).toBe(2);
+  });
+
+  test("that asks for a later retry is not recorded, even in the last attempt", async () => {
+    const { result } = await ran((ctx) => {
+      const call = () => (ctx.attempt < 3 ? Promise.reject(ctx.retryAfter("1s")) : "answered");
+      return ctx.step("call", call).catch(() => ctx.step("give up", () => "gave up"));
+    });
+    expect(result).toBe("answered");
+  });
+});
+
+test("invokeAll returns results in order, and a failed child is a final error that can be caught", async () => {
+  const broken = defineTask({ name: "broken", run: () => Promise.reject(new TypeError("no")) });
+  const { result } = await ran(async (ctx) => {
+    const all = await ctx.invokeAll("all", invoice, [1, 2]);
+    const caught = await ctx.invoke("broken", broken, null).catch((error: SkeinFailure) => error);
+    await ctx.sleep("s", 1);
+    return [all, caught.code, caught.cause.name];
+  });
+  expect(result).toEqual([["pdf 1", "pdf 2"], "task_failed", "TypeError"]);
+  const uncaught = ran((ctx) => ctx.invoke("broken", broken, null), 3);
+  await expect(uncaught).rejects.toMatchObject({ code: "task_failed", final: true });
+});
+
+interface SkeinFailure {
+  readonly code: string;
+  readonly cause: Error;
+}
+
+test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
+  ["used for two steps", (ctx) => Promise.all([ctx.step("a", () => 1), ctx.sleep("a", 1)])],
+  ["waits inside the step", (ctx) => ctx.step("a", () => ctx.sleep("b", 1))],
+  ["cannot be the name", (ctx) => ctx.step("", () => 1)],
+  ["has no time", (ctx) => ctx.waitFor("a", undefined as never)],
+  ["is not a duration", (ctx) => ctx.sleep("a", "soon")],
+  ["longer than 5 years", (ctx) => ctx.sleep("a", "2000d")],
+  ["cannot be recorded", (ctx) => ctx.step("a", () => () => {})],
+  [
+    "may have 1000 steps",
+    async (ctx) => {
+      for (let i = 0; i <= limits.stepsMax; i++) await ctx.step(`${i}`, () => i);
+    },
+  ],
+])("a misuse is final, even if it is caught: %s", async (message, run) => {
+  const error = { message: expect.stringContaining(message), final: true };
+  await expect(ran((ctx) => run(ctx).catch(() => "caught"), 3)).rejects.toMatchObject(error);
+});
+
+test("a fake context runs steps at once, and has no events", async () => {
+  const { step, sleep, waitFor } = fakeTaskContext();
+  await sleep("s", "9d");
+  expect([await step("a", () => 1), await waitFor("e", { timeout: "1d" })]).toEqual([1, null]);
+});

@@ -1,0 +1,64 @@
+// Tasks with steps, for steps.test.ts. It runs them both as an app and from bundles.
+
+import { setTimeout } from "node:timers/promises";
+import { defineApp, defineTask } from "../sdk/index.ts";
+
+/** What has happened in this process. */
+const seen: string[] = [];
+
+export default defineApp({
+  name: "steps",
+  async wrap(ctx, next) {
+    await next();
+    seen.push(`wrapped ${ctx.name} ${ctx.attempt} ${ctx.signal.aborted}`);
+  },
+});
+
+export const double = defineTask({
+  name: "double",
+  run(n: number) {
+    if (n < 0) throw new RangeError("negative");
+    return 2 * n;
+  },
+});
+
+export const order = defineTask({
+  name: "order",
+  retry: { attempts: 2, backoff: 0 },
+  async run(_: null, ctx) {
+    const first = await ctx.step("reserve", async () => ({
+      attempt: ctx.attempt,
+      text: "x".repeat(100_000),
+      file: await ctx.put("label"),
+    }));
+    const paid = await ctx.waitFor<number>("paid", { timeout: "1h" });
+    const doubled = await ctx.invoke("double", double, paid ?? 0);
+    const all = await ctx.invokeAll("all", double, [1, 2]);
+    const failed = await ctx.invoke("negative", double, -1).catch((error: Error) => error.message);
+    const missed = await ctx.waitFor("never", { timeout: 20 });
+    const reserved = [first.attempt, first.text.length, await first.file.text()];
+    return { reserved, doubled, all, failed, missed };
+  },
+});
+
+/** Leaves behind calls and errors that must not disturb its neighbours. */
+export const untidy = defineTask({
+  name: "untidy",
+  perSlot: 10,
+  async run(_: null, ctx) {
+    const pid = await ctx.step("pid", () => process.pid);
+    if (ctx.attempt === 1) {
+      void setTimeout(60_000, undefined, { signal: ctx.signal });
+      const leave = async () => {
+        await setTimeout(20);
+        void ctx.put("late").finally(() => seen.push("settled"));
+        void ctx.skein.run(double, 1).finally(() => seen.push("settled"));
+        seen.push("threw");
+        throw new Error("left behind");
+      };
+      ctx.signal.addEventListener("abort", () => void leave());
+    }
+    await ctx.sleep("nap", 300);
+    return { isSameProcess: pid === process.pid, seen };
+  },
+});

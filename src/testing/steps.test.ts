@@ -1,0 +1,50 @@
+import { fileURLToPath } from "node:url";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Skein } from "../sdk/index.ts";
+import { startTestCluster, type TestCluster } from "./cluster.ts";
+import { order } from "./steps.fixture.ts";
+
+let cluster: TestCluster;
+let skein: Skein;
+beforeAll(async () => {
+  const app = fileURLToPath(new URL("steps.fixture.ts", import.meta.url));
+  cluster = await startTestCluster({ cpus: 2, app });
+  skein = cluster.skein;
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+test.each(["bundled", "named"])(
+  "a %s flow waits without a process, and repeats no step",
+  async (how) => {
+    const id =
+      how === "named" ? (await skein.enqueue("order")).jobId : (await skein.submit(order, null)).id;
+    const waitsOf = async () => (await skein.client.job(id)).suspended?.waits;
+    await expect.poll(waitsOf).toMatchObject([{ name: "paid" }]);
+    expect(await skein.client.sendEvent(id, "paid", { value: 21 })).toEqual({
+      outcome: "accepted",
+    });
+    expect(await skein.job(id).results()).toEqual([
+      {
+        reserved: [1, 100_000, "label"],
+        doubled: 42,
+        all: [2, 4],
+        failed: expect.stringContaining("RangeError: negative"),
+        missed: null,
+      },
+    ]);
+    expect(await skein.client.sendEvent(id, "never")).toEqual({ outcome: "late" });
+    const { items } = await skein.client.steps(id);
+    expect(items.map(({ kind, state }) => `${kind} ${state}`).join()).toBe(
+      "step done,event done,child done,child done,child failed,event timed_out",
+    );
+    expect((await skein.client.job(id)).children).toBe(3);
+  },
+);
+
+test("a suspension ends in the wrapper, and what it leaves behind does not retire a shared slot", async () => {
+  const { id } = await skein.enqueue("untidy");
+  expect(await skein.job("untidy", id).result()).toEqual({
+    isSameProcess: true,
+    seen: ["wrapped untidy 1 true", "threw"],
+  });
+});

@@ -1,0 +1,118 @@
+// What only a leader with a real clock shows: when an attempt stays, and when it halts. run-task.test.ts of
+// src/testing has the rules of errors and replays.
+
+import { expect, test } from "vitest";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { endReasons, type StepRecord } from "../../../protocol/model.ts";
+import type { Halt, StepPort, StepRequest } from "./step-port.ts";
+import { StepRun } from "./step-run.ts";
+
+const hour = 3_600_000;
+
+function attempt(
+  records: StepRecord[] = [],
+  { lingerMs = hour, refusal = undefined as Error | undefined } = {},
+) {
+  const requests: StepRequest[] = [];
+  let wake = () => {};
+  let onHalt = (_: Halt) => {};
+  const halted = new Promise<Halt>((resolve) => (onHalt = resolve));
+  const port: StepPort = {
+    async exchange(request) {
+      requests.push(request);
+      if (refusal) throw refusal;
+      for (const ask of request.add ?? []) records.push({ value: "0", ...ask });
+      if (request.wait && records.length === request.after)
+        await new Promise<void>((resolve) => (wake = resolve));
+      return { records: records.slice(request.after), holdsUp: false };
+    },
+    store: async (json) => json,
+    load: async (line) => line,
+    submit: async () => "child",
+    results: async () => [42],
+  };
+  const codec = { encode: JSON.stringify, decode: JSON.parse };
+  const rest = { finalErrors: [], isLast: () => false, onFinished() {} };
+  const run = new StepRun({ port, ...codec, ...rest, lingerMs, onHalt });
+  const happen = async (record: StepRecord) => {
+    await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
+    records.push(record);
+    wake();
+  };
+  return { run, requests, halted, happen };
+}
+
+const invocation = { name: "c", task: {}, input: 1, options: {}, isMany: false };
+
+test("a lone wait suspends at once, says what it has seen, and settles nothing afterwards", async () => {
+  const { run, halted, requests } = attempt();
+  let settled = 0;
+  const note = (promise: Promise<unknown>) => void promise.finally(() => settled++);
+  note(run.wait("sleep", "s", "1d"));
+  const { code, value } = await halted;
+  expect([code, value]).toEqual([endReasons.suspended.code, expect.stringMatching(/^\{"seen":1,/)]);
+  note(run.step("late", () => settled++));
+  note(run.finish({ value: 1 }));
+  await new Promise(setImmediate);
+  expect([settled, requests.length]).toEqual([0, 2]);
+});
+
+test("parallel steps share one request, and a wait does not suspend while one runs", async () => {
+  const { run, requests, happen } = attempt();
+  expect(await Promise.all([1, 2, 3].map((n) => run.step(`${n}`, () => n)))).toEqual([1, 2, 3]);
+  expect(requests.map(({ add }) => add?.length)).toEqual([undefined, 3]);
+  const paid = run.wait("wait", "paid", "1d");
+  const slow = run.step("slow", () => paid);
+  await happen({ type: "event", name: "paid", value: "7" });
+  expect([await slow, run.isHalted]).toEqual([7, false]);
+});
+
+test("after an invoke the attempt stays, and gets the result of a quick child", async () => {
+  const { run, happen } = attempt();
+  const result = run.invoke(invocation);
+  await happen({ type: "over", name: "c", value: "child" });
+  expect([await result, run.isHalted]).toEqual([42, false]);
+});
+
+test("the attempt is suspended when a child takes longer than it stays", async () => {
+  const { run, halted } = attempt([], { lingerMs: 1 });
+  void run.invoke(invocation);
+  expect((await halted).code).toBe(endReasons.suspended.code);
+});
+
+test("after a race the attempt stays, although the loser is open", async () => {
+  const { run, requests } = attempt([{ type: "event", name: "paid", value: "7" }]);
+  expect(await Promise.race([run.wait("wait", "paid", "1d"), run.wait("sleep", "s", "1d")])).toBe(
+    7,
+  );
+  await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
+  expect(await run.finish({ value: "done" })).toBe("done");
+});
+
+test("a race keeps the winner that was recorded first, even if it is a child", async () => {
+  const { run } = attempt([
+    { type: "sleep", name: "s", value: "0" },
+    { type: "child", name: "c", value: "child" },
+    { type: "over", name: "c", value: "child" },
+    { type: "over", name: "s", value: "sleep" },
+  ]);
+  expect(await Promise.race([run.wait("sleep", "s", 1), run.invoke(invocation)])).toBe(42);
+});
+
+test("without all its records the attempt ends with no_input, and runs no step", async () => {
+  const { run, halted } = attempt([], {
+    refusal: new SkeinError("archive_gone", "It lacks steps."),
+  });
+  let runs = 0;
+  void run.step("charge", () => runs++);
+  expect([(await halted).code, runs]).toEqual([endReasons.noInput.code, 0]);
+});
+
+test("an attempt that is over runs no step, and fails even if it catches that", async () => {
+  const refusal = new SkeinError("attempt_over", "It is over.");
+  const { run } = attempt([], { refusal });
+  let runs = 0;
+  await expect(run.step("charge", () => runs++)).rejects.toBe(refusal);
+  await expect(run.finish({ value: 1 })).rejects.toBe(refusal);
+  expect(runs).toBe(0);
+});
