@@ -107,13 +107,7 @@ function callsOf(
     jobErrors: () => client.jobErrors(),
     queueActivity: () => client.queueActivity(),
     queues: () => client.queues(),
-    whoami: () => client.whoami(),
-    join: () => client.join({ hash, on: "atlas" }),
-    leave: () => client.leave(),
-    tokens: () => client.tokens(),
-    makeToken: () => client.makeToken({ hash, name: "ci", role: "submitter" }),
-    endTokens: () => client.endTokens("ci"),
-    revokeTokens: () => client.revokeTokens("ci"),
+    ...tokenCallsOf(client),
     setQueue: () => client.setQueue("film", { paused: true }),
   };
 }
@@ -127,6 +121,18 @@ function namedCallsOf(client: Client) {
     retryNamedJob: () => client.retryNamedJob("order", "7"),
     changeNamedJob: () => client.changeNamedJob("order", "7", { at: "now" }),
     changeJob: () => client.changeJob("4f2a", { priority: 1 }),
+  };
+}
+
+function tokenCallsOf(client: Client) {
+  return {
+    whoami: () => client.whoami(),
+    join: () => client.join({ hash, on: "atlas" }),
+    leave: () => client.leave(),
+    tokens: () => client.tokens(),
+    makeToken: () => client.makeToken({ hash, name: "ci", role: "submitter" }),
+    endTokens: () => client.endTokens("ci"),
+    revokeTokens: () => client.revokeTokens("ci"),
   };
 }
 

@@ -41,7 +41,7 @@ import type { State } from "./state.ts";
 import { applyTroubleSet } from "./troubles/set-trouble.ts";
 import { unreachable } from "./invariants.ts";
 import { applyAppSet } from "./apps/records.ts";
-import { applyJobRetried } from "./ids/caller-ids.ts";
+import { applyJobRetried } from "./ids/enqueue.ts";
 import { applyJobChanged } from "./ids/change.ts";
 import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
 import { applyJobsDeleted } from "./deletion/deleted.ts";

@@ -57,7 +57,7 @@ import type { ReplicasIdleRequest, ServingRequest } from "./services/serving.ts"
 import type { State } from "./state.ts";
 import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
-import { mayEnqueue, type MayEnqueueRequest } from "./ids/caller-ids.ts";
+import { mayEnqueue, type MayEnqueueRequest } from "./ids/enqueue.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
 import { deleteJobs, expireJobs } from "./deletion/delete.ts";
 import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";

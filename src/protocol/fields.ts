@@ -19,6 +19,8 @@ export const milliseconds = z
   .max(10 ** 12);
 export const hash = z.string().regex(hashPattern, "64 lower-case hex digits");
 export const jobRef = z.string().regex(jobPrefixPattern, "a job id, or at least 4 digits of one");
+/** A task and a caller's id. The handler checks the id, so that a wrong one gets the same sentence as in an enqueue. */
+export const callerPath = z.object({ task: name, id: z.string() });
 
 export const page = <T extends z.ZodType>(items: T) =>
   z.object({

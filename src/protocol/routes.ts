@@ -5,7 +5,7 @@ import { z } from "zod";
 import { may } from "./access/may.ts";
 import { probeRoute } from "./access/probe-route.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
-import { enqueueRoutes, namedRetryFields } from "./apps/enqueue-routes.ts";
+import { enqueueRoutes, namedRetryFields } from "./routes/enqueue-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
 import { workerId } from "./fields.ts";

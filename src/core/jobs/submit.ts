@@ -22,7 +22,7 @@ import {
   stepBody,
 } from "../flows/children.ts";
 import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
-import { enqueue } from "../ids/caller-ids.ts";
+import { enqueue } from "../ids/enqueue.ts";
 
 export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 

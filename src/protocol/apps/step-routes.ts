@@ -8,7 +8,7 @@ import { eventOutcomes, stepTypes } from "../model.ts";
 import type { Route } from "../route.ts";
 import { isStepName, stepNameRule } from "./step-name.ts";
 import { stepsSchema } from "./step-views.ts";
-import { callerPath } from "./enqueue-routes.ts";
+import { callerPath } from "../fields.ts";
 
 const name = z.string().refine(isStepName, stepNameRule);
 const task = z.coerce.number().int().min(0);

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
-import type { EnqueuedView } from "../../../protocol/apps/enqueue-routes.ts";
+import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import type { Problem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";

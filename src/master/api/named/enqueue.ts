@@ -10,7 +10,7 @@ import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
-import type { EnqueuedView } from "../../../protocol/apps/enqueue-routes.ts";
+import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { GivenOptions, JobSpec } from "../../../protocol/model.ts";
 import { toError } from "../../deciding/loop/propose.ts";

@@ -4,7 +4,7 @@ import { crc32 } from "node:zlib";
 import { z } from "zod";
 import type { PartInput } from "../../../core/jobs/create.ts";
 import { checkCallerId } from "../../../protocol/apps/caller-id.ts";
-import { enqueuedJobSchema } from "../../../protocol/apps/enqueue-routes.ts";
+import { enqueuedJobSchema } from "../../../protocol/routes/enqueue-routes.ts";
 import { givenSchema } from "../../../protocol/apps/given-options.ts";
 import { isRounded, isWhole, JsonNumber } from "../../../protocol/data/exact-json.ts";
 import { parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";

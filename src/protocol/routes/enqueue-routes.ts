@@ -2,16 +2,13 @@
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
-import { jobRef, labels, name } from "../fields.ts";
+import { callerPath, jobRef, labels, name } from "../fields.ts";
 import { jobSpecSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import { jobStates, overlaps } from "../model.ts";
 import type { Route } from "../route.ts";
-import { waitQuery } from "../routes/time-queries.ts";
+import { waitQuery } from "./time-queries.ts";
 import { jobSchema } from "../views.ts";
-
-/** The handler checks the id, so that a wrong one gets the same sentence as in an enqueue. */
-export const callerPath = z.object({ task: name, id: z.string() });
 
 const at = z.string().meta({
   description:

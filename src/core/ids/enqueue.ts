@@ -1,0 +1,63 @@
+// Decides an enqueue, and the retry of a named job. The state knows only the ids of its own jobs. The leader asks
+// the archive for the others before it submits, and that answer holds only in the term in which it was given (I2).
+
+import type { Effect } from "../effect.ts";
+import type { SubmitRequest } from "../jobs/create.ts";
+import { checkLevel, safetyLevel } from "../masters/feature-level.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import type { State } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { jobOfCaller } from "./caller-ids.ts";
+import type { Enqueued, JobRetried } from "./entries.ts";
+
+/** Changes nothing. Like any request, it waits for an election, or is sent to the leader. */
+export interface MayEnqueueRequest {
+  readonly kind: "mayEnqueue";
+}
+
+export function mayEnqueue(state: State): Answer {
+  return checkNamedLevel(state) ?? { ok: true };
+}
+
+function checkNamedLevel(state: State): Refusal | undefined {
+  return checkLevel(state, safetyLevel, "named jobs");
+}
+
+type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
+
+/** Decides an enqueue. `submitJob` decides it as an ordinary submit, once its id is known to be free. */
+export function enqueue(
+  turn: Turn,
+  request: SubmitRequest,
+  { callerId, term, atWall, retries }: Enqueued,
+  submitJob: (turn: Turn, request: SubmitRequest) => Submitted,
+): Submitted {
+  const { state } = turn;
+  const { spec, id } = request;
+  const tooOld = checkNamedLevel(state);
+  if (tooOld) return tooOld;
+  if (term !== turn.term) {
+    return refuse("stalled", "The leader changed while the id was looked up.", { retryAfter: 1 });
+  }
+  if (retries !== undefined && state.deleting.has(retries)) {
+    return refuse("not_found", "The job was deleted, so it cannot be retried.");
+  }
+  const known = jobOfCaller(state, spec.task, callerId);
+  if (known && known.number !== retries) return { ok: true, job: known.number, isNew: false };
+  const delayMs = atWall === undefined ? spec.delayMs : Math.max(0, atWall - turn.wall);
+  const timed = delayMs === spec.delayMs ? request : { ...request, spec: { ...spec, delayMs } };
+  const answer = submitJob(turn, timed);
+  if (retries !== undefined && answer.ok && answer.isNew) {
+    emit(turn, { kind: "jobRetried", v: 1, job: retries, by: id });
+  }
+  return answer;
+}
+
+export function applyJobRetried(state: State, entry: JobRetried, effects: Effect[]): void {
+  const job = state.jobs.get(entry.job);
+  if (job) {
+    job.retriedBy = entry.by;
+    state.touched.jobs.add(job.number);
+  }
+  effects.push({ kind: "retried", job: entry.job, by: entry.by });
+}
