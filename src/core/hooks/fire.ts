@@ -65,7 +65,8 @@ const webhookSpec: JobSpec = {
   task: webhookTask,
   code: { kind: "webhook" },
   queue: hooksQueue,
-  priority: 0,
+  // It passes the jobs of other hooks, and the reservations of tasks that wait for a cpu.
+  priority: 1_000,
   needs: {
     // It needs no cpu, so that an alarm does not wait for the tasks that it may be about.
     amounts: { memory: 192_000 },

@@ -6,7 +6,6 @@
 //   settles.
 
 import { setImmediate } from "node:timers/promises";
-import type { Client } from "../../../client/index.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
@@ -56,7 +55,7 @@ export class SlotSkein {
   }
 
   /** Returns a client that has the attempt's pass. Its calls wait for a leader for as long as the attempt runs. */
-  client(): Promise<Client> {
+  client(): Promise<Skein["client"]> {
     return this.#use(({ client }) => client);
   }
 
