@@ -125,7 +125,7 @@ export function encodeState(state: State): Plain {
     troubles,
     ...rest
   } = state;
-  const { workers, queues, classes, services } = withoutDerived(state);
+  const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
   const version = versionFor(state);
   const paces = storedPaces(state);
   const stored = plain({
@@ -153,12 +153,6 @@ export function encodeState(state: State): Plain {
   });
   // The jobs are plain already, and a second copy of millions would take seconds.
   return Object.assign(stored as object, { jobs: Array.from(state.jobs.values(), encodeJob) });
-}
-
-/** The tables whose items have derived fields, without those. */
-function withoutDerived(state: State) {
-  const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
-  return { workers, queues, classes, services };
 }
 
 function encodeWorkers(state: State) {
