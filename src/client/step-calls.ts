@@ -5,6 +5,9 @@ import type { EventOutcome } from "../protocol/model.ts";
 import type { Answer, AskRoute, RouteBody } from "./ask.ts";
 import type { CallOptions } from "./calls.ts";
 
+/** Without `add`, the leader holds the request for `wait` milliseconds, or until there is a new record. */
+export type AttemptStepsBody = RouteBody<"attemptSteps"> & { readonly wait?: number | undefined };
+
 export interface StepClient {
   /** The steps, waits and events of a job's task, which is task 0 by default. */
   steps(
@@ -26,10 +29,7 @@ export interface StepClient {
     options?: CallOptions,
   ): Promise<{ readonly outcome: EventOutcome }>;
   /** Records and reads the steps of the task whose pass this client has. */
-  attemptSteps(
-    body: RouteBody<"attemptSteps">,
-    options?: CallOptions,
-  ): Promise<Answer<"attemptSteps">>;
+  attemptSteps(body: AttemptStepsBody, options?: CallOptions): Promise<Answer<"attemptSteps">>;
 }
 
 export function stepCalls(ask: AskRoute) {
@@ -40,6 +40,7 @@ export function stepCalls(ask: AskRoute) {
       ask("sendEvent", { params: { job, name }, json }, options),
     sendNamedEvent: ({ task, id }, name, json = {}, options) =>
       ask("sendNamedEvent", { params: { task, id, name }, json }, options),
-    attemptSteps: (json, options) => ask("attemptSteps", { json, waitMs: json.wait }, options),
+    attemptSteps: ({ wait, ...json }, options) =>
+      ask("attemptSteps", { json, query: { wait }, waitMs: wait }, options),
   } satisfies StepClient;
 }

@@ -42,7 +42,7 @@ import {
 import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
 import { deletedSchema } from "./apps/deleted-view.ts";
 import { hookRoutes } from "./hooks/hook-routes.ts";
-import { stepRoutes } from "./apps/step-routes.ts";
+import { stepRoutes } from "./routes/step-routes.ts";
 import { appRoutes } from "./apps/app-routes.ts";
 
 /** The user's reason for a change, shown to other users. */

@@ -32,7 +32,7 @@ export type {
 export type { Task } from "./task.ts";
 export type { Saved } from "./data/saves.ts";
 export type { Gang, SetupContext, TaskContext, TaskLog } from "./task-context.ts";
-export type { InvokeOptions } from "./step-context.ts";
+export type { InvokeOptions, StepValue } from "./step-context.ts";
 export type { Skein, MapInputs, MapOptions } from "./skein.ts";
 export type { SubmitOptions } from "./spec.ts";
 export type { Enqueued, EnqueueOptions, JobToEnqueue, NamedJob } from "../client/named/types.ts";

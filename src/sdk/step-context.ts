@@ -3,12 +3,16 @@
 import type { Cores, Duration } from "../protocol/policy/units.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { Task } from "./task.ts";
+import type { Json } from "./values/types.ts";
 
 /** The options of a child that `ctx.invoke` or `ctx.invokeAll` makes. */
 export type InvokeOptions = Omit<
   SubmitOptions<Cores>,
   "key" | "unique" | "overlap" | "detached" | "outlive" | "signal"
 >;
+
+/** A step returns its value as a result arrives, so a Date becomes text. Only undefined stays as it is. */
+export type StepValue<Value> = Value extends void ? undefined : Json<Value>;
 
 /**
  * While a task waits in one of these calls, it is suspended and holds no process. A later attempt runs its function
@@ -23,9 +27,10 @@ export interface StepContext {
    * @example
    * const charge = await ctx.step("charge", () => stripe.charges.create(order, { idempotencyKey: ctx.job }));
    */
-  readonly step: <Value>(name: string, run: () => Value) => Promise<Awaited<Value>>;
+  readonly step: <Value>(name: string, run: () => Value) => Promise<StepValue<Awaited<Value>>>;
   /**
-   * Waits for a duration or until a date, up to 5 years. The end is recorded once, by the leader's clock.
+   * Waits for a duration, or until a date or its text with a zone, up to 5 years.
+   * The end is recorded once, by the leader's clock.
    *
    * @example
    * await ctx.sleep("before-review", "7d");

@@ -14,7 +14,7 @@ import { RetryAfter } from "../protocol/data/retry-after.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { eitherName } from "../protocol/policy/older-names.ts";
-import type { CommandResult, Saved, TaskContext } from "../sdk/index.ts";
+import type { CommandResult, Saved, StepValue, TaskContext } from "../sdk/index.ts";
 import { SlotGang } from "../worker/slots/gang/gang.ts";
 
 /**
@@ -59,10 +59,10 @@ export function fakeTaskContext<Setup = undefined>(
       const source = await openSource(from, options);
       return fileInMemory(refOf(source, stored(await buffer(source.read()))));
     },
-    async step<Value>(_name: string, run: () => Value): Promise<Awaited<Value>> {
+    async step<Value>(_name: string, run: () => Value): Promise<StepValue<Awaited<Value>>> {
       const value = await run();
-      // A recorded value comes back as it was, or is refused.
-      return value === undefined ? value : (copied(value) as Awaited<Value>);
+      // The type says what the copy makes of it.
+      return (value === undefined ? value : copied(value)) as StepValue<Awaited<Value>>;
     },
     sleep: async () => {},
     waitFor: async () => null,

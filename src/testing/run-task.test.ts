@@ -65,7 +65,7 @@ test("even the first run gets the recorded copy of a value, small or large", asy
     const value = await ctx.step("a", () => given);
     return [value === given, value, (await ctx.step("b", () => {})) === undefined];
   });
-  expect(result).toEqual([false, given, true]);
+  expect(result).toEqual([false, { ...given, at: given.at.toISOString() }, true]);
 });
 
 test("a finally around a wait runs only in the attempt that gets past it, and the signal aborts", async () => {
@@ -73,7 +73,7 @@ test("a finally around a wait runs only in the attempt that gets past it, and th
   await ran(async (ctx) => {
     ctx.signal.addEventListener("abort", () => log.push("abort"));
     try {
-      await ctx.sleep("s", new Date(Date.now() + 60_000));
+      await ctx.sleep("s", await ctx.step("when", () => new Date(Date.now() + 60_000)));
     } finally {
       log.push(`finally ${ctx.attempt}`);
     }
@@ -138,10 +138,10 @@ describe("the error of a step", () => {
     const log: string[] = [];
     const slow = () => new Promise((resolve) => setTimeout(resolve, 5)).then(flaky(log, "b", 0));
     const { result } = await ran(async (ctx) => {
-      const all = [ctx.step("a", flaky(log, "a", 1)), ctx.step("b", slow), ctx.sleep("s", 1)];
+      const all = [ctx.step("b", slow), ctx.step("a", flaky(log, "a", 1)), ctx.sleep("s", 1)];
       return Promise.all(all).catch(() => "caught");
     }, 2);
-    expect([result, log.join("")]).toEqual([["a", "b", null], "aba"]);
+    expect([result, log.join("")]).toEqual([["b", "a", null], "aba"]);
   });
 
   test("is final for the task once it is recorded and thrown again", async () => {

@@ -59,6 +59,6 @@ export const untidy = defineTask({
       ctx.signal.addEventListener("abort", () => void leave());
     }
     await ctx.sleep("nap", 300);
-    return { isSameProcess: pid === process.pid, seen };
+    return { isSameProcess: pid === process.pid, seen: [...seen] };
   },
 });

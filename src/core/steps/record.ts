@@ -71,8 +71,8 @@ export function steppingJob(state: State, attempt: AttemptName): Job | Refusal {
   if (old) return old;
   const job = runningJob(state, attempt);
   if (!job) return attemptOver(attempt);
-  if (!job.spec.serves && job.spec.code.kind !== "command") return job;
-  return refuse("cannot_wait", "Only the function of a job has steps.", {
+  if (!job.spec.serves) return job;
+  return refuse("cannot_wait", "A replica of a service has no steps.", {
     hint: "Submit a job whose task has the steps.",
   });
 }

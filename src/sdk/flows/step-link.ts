@@ -1,15 +1,15 @@
 // Sends the requests of an attempt's steps. Most attempts with steps need no other call, so this loads neither the
 // SDK nor the whole client.
 
-import { makeAsk, type Answer, type RouteBody } from "../../client/ask.ts";
+import { makeAsk, type Answer } from "../../client/ask.ts";
 import { Caller } from "../../client/calls.ts";
-import { stepCalls } from "../../client/step-calls.ts";
+import { stepCalls, type AttemptStepsBody } from "../../client/step-calls.ts";
 import { pause } from "../../client/wait.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import { callerOptionsOf, type AttemptAccess } from "./slot-transport.ts";
 
-export type StepLink = (body: RouteBody<"attemptSteps">) => Promise<Answer<"attemptSteps">>;
+export type StepLink = (body: AttemptStepsBody) => Promise<Answer<"attemptSteps">>;
 
 const shortPollMs = 250;
 

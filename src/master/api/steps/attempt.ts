@@ -16,7 +16,7 @@ import { readLine } from "../data/kept-line.ts";
 
 export async function handleAttemptSteps(
   context: ApiContext,
-  { bearer, body, reply }: Call<"attemptSteps">,
+  { bearer, body, query, reply }: Call<"attemptSteps">,
 ): Promise<RouteResponse<"attemptSteps">> {
   const { job, task, attempt } = present(bearer.pass, "the pass that the route demands");
   const name = { job, task, attempt };
@@ -25,7 +25,11 @@ export async function handleAttemptSteps(
   const { count, records, holdsUp } =
     body.add.length > 0
       ? await record(context, name, body)
-      : { count: await countLater(context, name, body, reply.raw), records: [], holdsUp: false };
+      : {
+          count: await countLater(context, name, { after, ms: query.wait ?? 0 }, reply.raw),
+          records: [],
+          holdsUp: false,
+        };
   // Usually nothing else has happened, and a step need not wait for the archive's thread.
   if (after + records.length >= count) return { records: [...records], holdsUp };
   return { records: await wholeRecords(context.master, name, { after, count }), holdsUp };
@@ -45,11 +49,11 @@ async function record(
   return propose(master, { kind: "recordSteps", ...attempt, request, asks, payloads }, bytes);
 }
 
-/** The number of the task's records, once there are more than `after`, or `wait` is over. */
+/** The number of the task's records, once there are more than `after`, or `ms` have passed. */
 async function countLater(
   context: ApiContext,
   attempt: AttemptName,
-  { after, wait: ms }: Call<"attemptSteps">["body"],
+  { after, ms }: { readonly after: number; readonly ms: number },
   response: ServerResponse,
 ): Promise<number> {
   const countNow = () =>

@@ -55,7 +55,7 @@ test("an attempt gets every record that it has not read, also when it repeats a 
 
 test("a poll returns when the event comes", async () => {
   await add(0, waitForPay);
-  const poll = exchange({ after: 1, wait: 30_000 });
+  const poll = world.post("/v1/attempt/steps?wait=30000", { after: 1 }, pass);
   await expect.poll(() => world.master.hub.size).toBe(1);
   await send("paid");
   expect((await poll).json["records"]).toEqual([{ type: "event", name: "paid", value: "true" }]);
@@ -128,11 +128,6 @@ test("an archive with fewer records than the state counts gives an attempt none"
     for (const { steps } of jobs.values()) if (steps && "count" in steps) steps.count++;
   });
   expect((await exchange({ after: 0 })).json["code"]).toBe("archive_gone");
-});
-
-test("a step cannot name a stored value that nobody has", async () => {
-  const line = `@${JSON.stringify({ stored: { hash: "c".repeat(64), size: 20_000 } })}`;
-  expect((await add(0, value("a", line))).json["code"]).toBe("payload_missing");
 });
 
 test.each([

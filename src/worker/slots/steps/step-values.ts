@@ -7,6 +7,7 @@ import type { TaskError } from "../../../protocol/model.ts";
 import { errorFields } from "../shared/error-fields.ts";
 import { errorJson, toTaskError } from "../shared/task-errors.ts";
 import type { StepHost } from "./step-port.ts";
+import { exactTime } from "../../../protocol/data/time.ts";
 
 /** Another attempt would meet the same refusal. */
 const finalCodes: readonly ErrorCode[] = [
@@ -75,7 +76,9 @@ export function deadlineOf(name: string, when: unknown): { ms: number } | { at: 
       'Write ctx.sleep(name, "1h") or ctx.waitFor(name, { timeout: "3d" }).',
     );
   }
-  const at = when instanceof Date ? when.getTime() : undefined;
+  // A date that a step has returned is text.
+  const inText = typeof when === "string" ? exactTime(when) : undefined;
+  const at = when instanceof Date ? when.getTime() : inText;
   if (Number.isNaN(at))
     throw invalid(`${what} has an invalid date.`, "Check how the date is made.");
   // It refuses anything else.

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { parseFilter } from "../../../../protocol/filter.ts";
 import type { Archive, ArchiveEvent } from "../archive.ts";
 import { endEvent, jobEvent } from "../job-events.fixture.ts";
+import { stepsEvent } from "../conformance-steps.fixture.ts";
 import { decodeJob } from "../job-json.ts";
 import { MemoryArchive } from "../memory-archive.fixture.ts";
 import type { ArchiveOptions } from "./connection.ts";
@@ -77,6 +78,18 @@ test("a job gets its id back if its retry is taken back", async () => {
   }
   await using archive = await open({ takeBack: { index: 1, wall: 10, nextJob: 2, jobs: [] } });
   expect(await numbers(archive, "7")).toEqual([1]);
+});
+
+test("the later steps of a job are taken back, so that their numbers can be used again", async () => {
+  {
+    await using before = await open();
+    add(before, jobEvent(1, named("7")), stepsEvent(1, 0, 1, "a"));
+    add(before, stepsEvent(1, 0, 2, "lost"));
+  }
+  const jobs = [{ number: 1, tasks: 1, hasEnded: false }];
+  await using archive = await open({ takeBack: { index: 1, wall: 10, nextJob: 2, jobs } });
+  add(archive, stepsEvent(1, 0, 2, "b"));
+  expect((await archive.steps(1, 0, 0)).map(({ name }) => name)).toEqual(["a", "b"]);
 });
 
 test("a job whose priority was changed is stored with the new one", async () => {

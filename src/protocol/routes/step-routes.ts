@@ -6,9 +6,10 @@ import { jobRef, milliseconds } from "../fields.ts";
 import { limits } from "../limits.ts";
 import { eventOutcomes, stepTypes } from "../model.ts";
 import type { Route } from "../route.ts";
-import { isStepName, stepNameRule } from "./step-name.ts";
-import { stepsSchema } from "./step-views.ts";
+import { isStepName, stepNameRule } from "../apps/step-name.ts";
+import { stepsSchema } from "../apps/step-views.ts";
 import { callerPath } from "../fields.ts";
+import { waitQuery } from "./time-queries.ts";
 
 const name = z.string().refine(isStepName, stepNameRule);
 const task = z.coerce.number().int().min(0);
@@ -68,14 +69,14 @@ export const stepRoutes = {
     path: "/v1/attempt/steps",
     may: ["pass"],
     summary: "Record steps and waits of the attempt's task, and read its records",
+    /** Without `add`, `wait` holds the request until there is a new record. */
+    query: z.strictObject({ wait: waitQuery.optional() }),
     body: z.strictObject({
       /** The number of records that the attempt has read. */
       after: z.int().min(0),
       /** Counts the attempt's requests that have `add`, from 1. A repeat changes nothing. */
       request: z.int().min(0).default(0),
       add: z.array(askSchema).max(limits.stepsMax).default([]),
-      /** Without `add`: hold the request for this many milliseconds, or until there is a new record. */
-      wait: z.int().min(0).max(30_000).default(0),
     }),
     answer: z.object({
       /** All records that follow `after`. */
