@@ -45,8 +45,8 @@ const slotMark = Symbol.for("skein.slot");
 
 /** A producer finds its attempt by the mark of a slot. Only the code that `act` runs sees this one. */
 export function asInSlot<T>(skein: Skein, act: () => T): T {
-  if (!Object.hasOwn(globalThis, slotMark)) {
-    let outside: unknown;
+  if (!Object.hasOwn(Object.getOwnPropertyDescriptor(globalThis, slotMark) ?? {}, "get")) {
+    let outside: unknown = Reflect.get(globalThis, slotMark);
     Object.defineProperty(globalThis, slotMark, {
       configurable: true,
       get: () => running.getStore() ?? outside,

@@ -4,6 +4,7 @@ import { limits } from "../protocol/limits.ts";
 import { defineTask, type TaskContext } from "../sdk/index.ts";
 import { fakeTaskContext } from "./fakes.ts";
 import { runTask, type RunTaskOptions } from "./run-task.ts";
+import { createProducer } from "../producer/index.ts";
 
 function ran<T>(run: (ctx: TaskContext) => Promise<T>, attempts = 1, options?: RunTaskOptions) {
   const task = defineTask({ name: "flow", retry: { attempts }, run: (_: null, ctx) => run(ctx) });
@@ -203,6 +204,12 @@ test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
 ])("a misuse is final, even if it is caught: %s", async (message, run) => {
   const error = { message: expect.stringContaining(message), final: true };
   await expect(ran((ctx) => run(ctx).catch(() => "caught"), 3)).rejects.toMatchObject(error);
+});
+
+test("the jobs of a producer inside the task are noted", async () => {
+  const jobs = createProducer({ url: "", token: "" });
+  const { enqueued } = await ran((ctx) => ctx.step("mail", () => jobs.enqueue("mail", { to: 1 })));
+  expect(enqueued).toMatchObject([{ task: "mail", input: { to: 1 } }]);
 });
 
 test("a fake context runs steps at once, and has no events", async () => {

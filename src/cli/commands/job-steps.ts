@@ -70,7 +70,8 @@ export async function stepsOfJob(
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
     // The job itself is known, and people ask most when the archive is in trouble.
-    if (!lacksRoute(error)) cli.say(`Its steps cannot be read: ${error.message}`);
+    if (!lacksRoute(error) && error.code !== "not_found")
+      cli.say(`Its steps cannot be read: ${error.message}`);
     return [];
   }
 }

@@ -178,6 +178,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job get b01d"),
     line("job get a5c5"),
     line("job get de1a"),
+    line("job get 0de7"),
     line("job get beef"),
   ],
   "job cancel": [
@@ -207,10 +208,10 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job change 77aa"),
   ],
   "job send": [
-    line("job send 77aa/0 paid 1999"),
-    line("job send 77aa paid"),
-    line("job send 4f2a/0 paid"),
-    line("job send 77aa/0 paid null"),
+    line("job send 0de7 paid 1999"),
+    line("job send 0de7/0 approved"),
+    line("job send 0de7 confirmed"),
+    line("job send beef paid"),
   ],
   "job report": [line("job report 4f2a job.html"), line("job report 4f2a none/job.html")],
   task: [line("task")],
