@@ -71,7 +71,10 @@ type LaterCall =
   | "jobCounts"
   | "jobErrors"
   | "queueActivity"
-  | "request";
+  | "request"
+  | "deleteJob"
+  | "deleteJobs"
+  | "markTask";
 
 /** The calls without `at`. */
 export interface PresentClient

@@ -88,7 +88,7 @@ function unreachable(origin: string, cause: unknown, over: AbortSignal): SkeinEr
   // Node's fetch hides what happened in `cause`.
   const inner = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause;
   const said = inner instanceof Error ? inner.message || inner.name : String(inner);
-  const hint = /certificate/i.test(said)
+  const hint = /CERT|LEAF_SIGNATURE/.test(String(Reflect.get(Object(inner), "code")))
     ? "fetch needs a certificate for this name that it trusts. Start the master with --cert, or use a proxy that ends TLS. For an authority of your own, set NODE_EXTRA_CA_CERTS."
     : "Check SKEIN_URL, and that a master runs there.";
   const why = over.aborted ? "it is silent" : said;

@@ -112,7 +112,7 @@ describe("its settings", () => {
   ])("are refused before anything is sent: %#", async (options, message) => {
     const error = await ended(producer([accept], options).enqueue("t"));
     expect(error).toMatchObject({ code: "invalid", message: expect.stringMatching(message) });
-    expect(String(error)).not.toContain(token);
+    expect((error as SkeinError).message).not.toContain(token);
     expect(sent).toEqual([]);
   });
 

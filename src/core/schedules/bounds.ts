@@ -1,4 +1,4 @@
-// The start, the end and the number of runs of a schedule (C6). Whether it has ended follows from its record, so
+// The start, the end and the number of runs of a schedule (C11). Whether it has ended follows from its record, so
 // no entry says so, and new settings can make it go on.
 
 import { timeAfter, type Calendar } from "./calendar.ts";
