@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { installFrom, linkSkein } from "../../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { Terminal, type Typed } from "../../tools/terminal.ts";
-import { endProcess, ProcessCluster } from "../process-cluster.ts";
+import { endProcess, ProcessCluster, until } from "../process-cluster.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const opened: AsyncDisposable[] = [];
@@ -74,14 +74,14 @@ async function startWorker(id: string): Promise<void> {
     expect(worker.child.exitCode, worker.text.stderr).toBe(null);
     return (await skein.client.workers()).items.some((one) => one.id === id);
   };
-  await expect.poll(hasJoined).toBe(true);
+  await until(hasJoined);
 }
 
 async function waitsForPayment(id: number): Promise<void> {
   const { id: job } = await skein.job("order", String(id)).view();
   const why = async () => (await terminal.ok(`skein why ${job}`, asAdmin())).stdout;
   await expect.poll(() => stateOf(id)).toBe("reserved");
-  await expect.poll(why).toContain("It waits for the event `paid`");
+  await expect.poll(why).toContain('It waits for the event "paid"');
 }
 
 describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm registry", () => {
@@ -217,7 +217,7 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
 
   day("a deleted customer is in no job anymore, and her waiting order is gone too", async () => {
     const list = "skein job list --children --limit 1000 --json";
-    const mentions = async () => (await terminal.ok(list, asAdmin())).stdout.includes('"eve');
+    const mentions = async () => /\beve\b/.test((await terminal.ok(list, asAdmin())).stdout);
     expect(await mentions()).toBe(true);
 
     expect(await call("DELETE", "/customers/eve")).toEqual({ orders: 4 });
