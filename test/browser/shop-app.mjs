@@ -1,6 +1,6 @@
 // The app of apps.fixture.ts.
 
-import { defineApp, defineTask } from "skein";
+import { defineTask } from "skein";
 
 export const order = defineTask({
   name: "order",
@@ -20,5 +20,3 @@ export const charge = defineTask({
 });
 
 export const remind = defineTask({ name: "remind", queue: "mail", run: () => "sent" });
-
-export default defineApp({ name: "shop" });

@@ -12,7 +12,6 @@ import type { LogStore } from "../logs/log-store.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { PayloadCopies } from "../../masters/payloads/payload-copies.ts";
 import type { History } from "../history/history.ts";
-import type { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
 import { expireByQueue } from "./queue-retention.ts";
 
 export interface RetentionOptions {
@@ -23,7 +22,7 @@ export interface RetentionOptions {
   readonly copies: Pick<PayloadCopies, "wantedSince" | "forgetWanted">;
   readonly logs: Pick<LogStore, "prune">;
   readonly history: Pick<History, "prune">;
-  readonly snapshots: Pick<SnapshotKeeper, "takeIfWanted">;
+  readonly snapshots: { takeIfWanted(): void };
   readonly clock: Clock;
   readonly retentionClock: Pick<Clock, "wall">;
   readonly log: Log;
