@@ -1,6 +1,6 @@
-import { expect, test } from "vitest";
-import { isDetached } from "./aliases.ts";
-import { defineCommand, type Cores, type SubmitOptions } from "./index.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { isDetached, runWithAliases } from "./aliases.ts";
+import { defineCommand, type Cores, type SubmitOptions, type TaskContext } from "./index.ts";
 import { toSpec } from "./spec.ts";
 
 const plain = defineCommand({ name: "a", argv: ["a"] });
@@ -32,4 +32,13 @@ test("both names may be given only with the same value", () => {
   expect(() => isDetached({ detached: false, outlive: true })).toThrow(
     "detached and outlive have different values.",
   );
+});
+
+test("a step on a worker of 0.6.0 says that the worker is too old", async () => {
+  const mark = Symbol.for("skein.slot");
+  const before: unknown = Reflect.get(globalThis, mark);
+  onTestFinished(() => void Reflect.set(globalThis, mark, before));
+  Reflect.set(globalThis, mark, { loading: false });
+  const run = runWithAliases((_: null, ctx: TaskContext) => ctx.step("a", () => 1));
+  await expect(run(null as never, {} as never)).rejects.toThrow("too old for ctx.step");
 });

@@ -23,11 +23,10 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
     enqueue: jobs.enqueue.bind(jobs),
     enqueueMany: jobs.enqueueMany.bind(jobs),
     job: jobs.job.bind(jobs),
-    // `await` looks for this.
-    then: undefined,
   };
+  // `await` looks for `then`.
   const get = (_: object, name: string | symbol) =>
-    name in own || typeof name === "symbol"
+    name in own || name === "then" || typeof name === "symbol"
       ? own[name]
       : () => Promise.reject(noCluster(`use ctx.skein.${name}`));
   // Every other member refuses.
@@ -50,7 +49,9 @@ export function asInSlot<T>(skein: Skein, act: () => T): T {
     Object.defineProperty(globalThis, slotMark, {
       configurable: true,
       get: () => running.getStore() ?? outside,
-      set: (mark: unknown) => void (outside = mark),
+      set(mark: unknown) {
+        outside = mark;
+      },
     });
   }
   const connect = async () => skein;

@@ -6,7 +6,7 @@ import { defineApp, defineTask } from "../sdk/index.ts";
 /** What has happened in this process. */
 const seen: string[] = [];
 
-export default defineApp({
+export const app = defineApp({
   name: "steps",
   async wrap(ctx, next) {
     await next();

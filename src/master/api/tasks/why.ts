@@ -27,6 +27,7 @@ import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { stepsOf } from "../../../core/steps/steps.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
@@ -38,6 +39,7 @@ interface Live extends Explanation, Outlook {
   /** Undefined for a replica, which starts again however often it fails. */
   readonly tries: number | undefined;
   readonly isGang: boolean;
+  readonly mayAsk: boolean;
 }
 
 export async function handleWhy(
@@ -82,11 +84,14 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const ahead = outlook(state, found, task, time, { ailing, wall });
       const waitsInVain = said.state === "ready" && !pools.some(({ helps }) => helps);
       const stuck = waitsInVain && isStuck(state, found, ailing);
-      const tries = found.spec.serves ? undefined : policyOf(state, found.spec).retry.attempts;
+      // A finished step resets the failures, so the attempts do not tell how many are left.
+      const isUncounted = found.spec.serves ?? stepsOf(found, task);
+      const tries = isUncounted ? undefined : policyOf(state, found.spec).retry.attempts;
       return {
         id: found.id,
         running,
         tries,
+        mayAsk: found.spec.onFailure === "ask",
         isGang: found.gang !== undefined,
         stuck,
         ...said,
@@ -267,7 +272,10 @@ function labelOptions(labels: Labels): string {
 // ── what became of its attempts ──────────────────────────────────────────────────────────
 
 /** Describes each ended attempt, in order: why it ended and why the task was retried. */
-function attemptsOf({ attempts, outcome }: TaskRecord, { tries, isGang, state }: Partial<Live>) {
+function attemptsOf(
+  { attempts, outcome }: TaskRecord,
+  { tries, mayAsk, isGang, state }: Partial<Live>,
+) {
   const waits = state === "backoff" || state === "ready";
   let failures = 0;
   const told = attempts
@@ -279,7 +287,9 @@ function attemptsOf({ attempts, outcome }: TaskRecord, { tries, isGang, state }:
       return {
         attempt,
         worker,
-        text: isGang ? memberText(record) : attemptText(record, { failures, tries, isLast }),
+        text: isGang
+          ? memberText(record)
+          : attemptText(record, { failures, tries, mayAsk, isLast }),
       };
     });
   if (outcome && outcome.attempt > 0) {
@@ -301,11 +311,12 @@ function endText({ code, value }: Outcome): string {
 interface Tally {
   readonly failures: number;
   readonly tries: number | undefined;
+  readonly mayAsk: boolean | undefined;
   /** The next attempt has not begun. */
   readonly isLast: boolean;
 }
 
-function attemptText(record: AttemptRecord, { failures, tries, isLast }: Tally): string {
+function attemptText(record: AttemptRecord, { failures, tries, mayAsk, isLast }: Tally): string {
   const { code, charged } = record;
   const message = errorMessage(record.error);
   const reason = sentence(outcomeReason(code).text);
@@ -320,7 +331,7 @@ function attemptText(record: AttemptRecord, { failures, tries, isLast }: Tally):
   if (!charged) return `${reason}${why}. This does not count as a failure.`;
   const of = tries === undefined || failures > tries ? "" : ` of ${tries}`;
   // A failure for good is an outcome, unless the job has `ask`.
-  const asked = failures >= (tries ?? Infinity) || !outcomeReason(code).retry;
+  const asked = (mayAsk && failures >= (tries ?? Infinity)) || !outcomeReason(code).retry;
   const then = asked ? "it asked what to do" : `it ${isLast ? "will be" : "was"} tried again`;
   return `${reason}${why}. Failure ${failures}${of}; ${then}.`;
 }

@@ -15,7 +15,7 @@ function attempt(
 ) {
   const requests: StepRequest[] = [];
   let wake = () => {};
-  let onHalt = (_: Halt) => {};
+  let onHalt: (halt: Halt) => void = () => {};
   const halted = new Promise<Halt>((resolve) => (onHalt = resolve));
   const port: StepPort = {
     async exchange(request) {
