@@ -64,7 +64,7 @@ test("even the first run gets the recorded copy of a value, small or large", asy
   };
   const { result } = await ran(async (ctx) => {
     const value = await ctx.step("a", () => given);
-    return [value === given, value, (await ctx.step("b", () => {})) === undefined];
+    return [Object.is(value, given), value, (await ctx.step("b", () => {})) === undefined];
   });
   expect(result).toEqual([false, { ...given, at: given.at.toISOString() }, true]);
 });

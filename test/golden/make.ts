@@ -96,7 +96,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "troubleSet", v: 2, ...away, ...words, about: "m5", facts, until: null });
   const [worker = 0] = state.workers.keys();
   for (const holds of [true, false, true]) add(term, { kind: "workerHolds", v: 1, worker, holds });
-  const [ended = 0] = state.finished;
+  const [ended = 0] = state.retirable;
   add(term, { kind: "jobsDeleted", v: 1, jobs: [ended, delayed?.number ?? 0] });
   add(term, { kind: "retired", v: 1, job: ended });
   const settings = { weight: 1000, runningMax: 0, queuedMax: 0, keepMs: 3_600_000 };

@@ -74,10 +74,16 @@ test.for(releases)("a type of %s can be read and written as it was", async (rele
 
 /** A program reads the added members that its release has as if they were required. It knows no others. */
 function asRead(release: ReadonlyMap<string, string>): string {
-  const members = [...release.values()].join("").matchAll(/^ +(?:readonly )?(\w+)[?:(<]/gm);
-  const names = new Set([...members].map(([, name]) => `"${name}"`));
-  return `type Known = ${[...names].join(" | ")};
-    export type Added<T> = Partial<Omit<T, Known>> & Pick<T, keyof T & Known>;
+  const namesIn = (text = "") => {
+    const members = [...text.matchAll(/^ +(?:readonly )?(\w+)[?:(<]/gm)];
+    return [...new Set(members.map(([, name]) => `"${name}"`))].join(" | ") || "never";
+  };
+  // The context has gained members whose names a release uses for other things, such as `name` and `step`.
+  const context = release.get("sdk/task-context.d.ts") ?? release.get("sdk/task.d.ts");
+  return `type Known<T> = "lastCheckpoint" extends keyof T
+      ? ${namesIn(context)}
+      : ${namesIn([...release.values()].join(""))};
+    export type Added<T> = Partial<Omit<T, Known<T>>> & Pick<T, keyof T & Known<T>>;
     export type AddedList<T> = T;`;
 }
 

@@ -166,7 +166,7 @@ function setQueue(world: World, { words, options }: Command, paused: boolean | n
   const given = { weight: set("weight", 1000), runningMax: set("running", 1) };
   const all = { ...given, queuedMax: set("queued", 1) };
   const known = Object.entries(all).filter(([, value]) => value !== undefined);
-  const settings = Object.fromEntries(known) as Partial<Omit<QueueSettings, "rate">>;
+  const settings = Object.fromEntries(known) as Partial<Pick<QueueSettings, keyof typeof all>>;
   const who = { name, namespace: "default", by: "local" };
   ask(world, { kind: "setQueue", ...who, settings, paused, pausedReason: why.join(" ") });
 }
