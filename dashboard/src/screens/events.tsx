@@ -22,6 +22,7 @@ const kindsOf = (...prefixes: string[]) =>
 const kinds = {
   Jobs: kindsOf("job."),
   Failures: kindsOf("attempt."),
+  Apps: kindsOf("app.", "hook."),
   Services: kindsOf("service."),
   Workers: kindsOf("worker."),
   Queues: kindsOf("queue."),

@@ -47,6 +47,7 @@ export const mail = defineTask({
 
 export const refund = defineTask({
   name: "refund",
+  retry: { attempts: 5 },
   concurrency: { key: "provider", limit: 2 },
   run: (payment: { id: string }, ctx) => callProvider(ctx, "/refunds", payment),
 });

@@ -85,7 +85,7 @@ import { handlePauseHook, handleRemoveHook, handleSetHook } from "./hooks/change
 import { handleHook, handleHooks } from "./hooks/get.ts";
 import { handleHookWork } from "./hooks/work.ts";
 import { handleAttemptSteps } from "./steps/attempt.ts";
-import { handleSendEvent, handleSendNamedEvent } from "./steps/events.ts";
+import { handleSendEvent } from "./steps/events.ts";
 import { handleSteps } from "./steps/list.ts";
 import { handleApps } from "./apps/list.ts";
 
@@ -131,7 +131,7 @@ const handlers = {
   save: handleSave,
   steps: handleSteps,
   sendEvent: handleSendEvent,
-  sendNamedEvent: handleSendNamedEvent,
+  sendNamedEvent: handleSendEvent,
   attemptSteps: handleAttemptSteps,
   removeName: handleRemoveName,
   freeResults: handleFreeResults,

@@ -9,9 +9,6 @@ import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 
-/** A time in the past means now, whatever the browser's clock says. */
-const longAgo = new Date(0).toISOString();
-
 export function Actions({ job, now }: { readonly job: JobView; readonly now: number }) {
   const { isBusy, trouble, attempt } = useAttempt();
   const queries = useQueryClient();
@@ -25,7 +22,7 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
     if (next.id === job.id) await refresh();
     else await navigate({ to: "/jobs/$job", params: { job: next.id } });
   };
-  const runNow = () => client.changeJob(job.id, { at: longAgo }).then(refresh);
+  const runNow = () => client.changeJob(job.id, { at: "now" }).then(refresh);
   const cancel = () =>
     client.cancelJob(job.id, { reason: "cancelled in the dashboard" }).then(refresh);
   const remove = async () => {

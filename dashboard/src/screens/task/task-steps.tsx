@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { StepView } from "../../../../src/protocol/apps/step-views.ts";
-import { plainParsed } from "../../../../src/protocol/data/decode.ts";
+import { shownInput } from "../../../../src/protocol/data/decode.ts";
 import { count, shortId, sizeText } from "../../../../src/protocol/text.ts";
 import { useSteps } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
@@ -31,7 +31,9 @@ export function TaskSteps({ job, task }: { readonly job: string; readonly task: 
 
 function Step({ step }: { readonly step: StepView }) {
   const { name, kind, state, ended, until, child, value, stored, error } = step;
-  const json = value === undefined ? "" : JSON.stringify(plainParsed(structuredClone(value)));
+  const recorded = value === undefined ? "" : JSON.stringify(value);
+  // An event is plain JSON from outside, so what looks like a tag in it is none.
+  const json = kind === "event" ? recorded : shownInput(recorded);
   return (
     <li>
       <div className="item-line">

@@ -18,7 +18,7 @@ import { UploadBody } from "../http/upload-body.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { securePayloads } from "../jobs/named-payloads.ts";
 import { checkCapacity } from "../jobs/submit.ts";
-import { jsonLine, nameView, readLine } from "./kept-line.ts";
+import { jsonLine, nameView, payloadsOf, readLine } from "./kept-line.ts";
 
 /** A master parses a JSON body in one piece. The SDK stores larger values first, and sends a reference. */
 const jsonBytesMax = 4 * 2 ** 20;
@@ -80,8 +80,7 @@ type ValueCall = Pick<Call<"save">, "query" | "request">;
 /** Reads and stores a request's value. A body that is not JSON becomes a file called `name`. */
 export async function takeValue(master: Master, call: ValueCall, body: UploadBody, name: string) {
   const value = await lineOf(master, call, body, name);
-  const { stored, files } = readLine(value);
-  const payloads = [...(stored ? [stored] : []), ...files].map(({ hash }) => hash);
+  const payloads = payloadsOf(readLine(value));
   await securePayloads(master, payloads, { lines: Buffer.from(value) });
   return { value, payloads, bytes: value.length + payloads.length * 140 + 1_024 };
 }

@@ -39,6 +39,11 @@ export function readLine(line: string): KeptLine {
   return { stored: parsed.data.stored, files, file: undefined };
 }
 
+/** The hashes of the stored JSON and of the files. */
+export function payloadsOf({ stored, files }: KeptLine): string[] {
+  return [...(stored ? [stored] : []), ...files].map((one) => one.hash);
+}
+
 /** Checks JSON from a client and puts it on one line. It is not rewritten, so long numbers keep their digits. */
 export function jsonLine(bytes: Buffer): string {
   const text = bytes.toString().trim();

@@ -5,17 +5,17 @@
 import { checkDeletion, deletedAtOnce } from "../../../core/deletion/delete.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { DeletedView } from "../../../protocol/apps/deleted-view.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { kinOf, type Relative } from "../../storage/archive/job-kin.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { requireLead } from "../http/not-leading.ts";
 import { wholeId } from "../jobs/list.ts";
-import { seeJob } from "../jobs/lookup.ts";
+import { isNotFound, seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { specOfRow } from "../jobs/view.ts";
-import { holdingIdOf, requireLead } from "../jobs/retry-named.ts";
+import { holdingIdOf } from "../jobs/retry-named.ts";
 
 export async function handleDeleteJob(
   context: ApiContext,
@@ -31,10 +31,6 @@ export async function handleDeleteJob(
     if (isNotFound(error) && wholeId.test(id)) return { id, jobs: 0, pending: 0 };
     throw error;
   }
-}
-
-export function isNotFound(error: unknown): boolean {
-  return error instanceof SkeinError && error.code === "not_found";
 }
 
 /** @throws SkeinError `conflict` before anything has changed, or `not_found` */

@@ -5,10 +5,11 @@ import { jobStates } from "../../../protocol/model.ts";
 import type { BulkView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { requireLead } from "../http/not-leading.ts";
 import { changeAll, changed, fittingJobs, planned } from "../jobs/bulk.ts";
 import type { Match } from "../jobs/list.ts";
-import { deleteJob, isNotFound } from "./delete-job.ts";
-import { requireLead } from "../jobs/retry-named.ts";
+import { isNotFound } from "../jobs/lookup.ts";
+import { deleteJob } from "./delete-job.ts";
 
 const atOnce = 256;
 

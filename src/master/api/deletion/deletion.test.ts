@@ -207,3 +207,15 @@ test("the failed run of a named job goes with its retry's retention, which frees
   expect(await expireByQueue(world.master, Date.now() + 2 * hour)).toBe(2);
   expect(await enqueue(web)).toMatchObject({ created: true });
 });
+
+test("a job by name with several tasks keeps its results when its retry is deleted", async () => {
+  await world.register("w1", { cpu: 8_000 }, manifestOf(["order"]));
+  const spec = { task: "order", code: { kind: "app" }, ...once };
+  const id = String((await world.post("/v1/jobs", { spec, inputs: [1, 2] })).json["id"]);
+  await succeed(world, id, 0);
+  await fail(world, id, 1);
+  const retry = await retried(id);
+  await succeed(world, retry);
+  expect((await remove(retry)).json).toMatchObject({ jobs: 1 });
+  expect(await left()).toEqual([id]);
+});

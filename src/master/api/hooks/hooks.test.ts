@@ -99,6 +99,17 @@ test("a hook's task gets the input and the error of the first task that failed",
   expect((await world.get("/metrics")).text).toContain('skein_hook_jobs_total{hook="refund"} 1');
 });
 
+test("a producer cannot make a task read another job by imitating a hook's input", async () => {
+  const job = await world.submit([{ card: "4242-4242" }]);
+  await fail(world, job);
+  const occurrences = [{ type: "job.failed", wall: 1, job, task: "echo" }];
+  const jobs = [{ task: "refund", id: "7", input: { skeinHook: "refund", occurrences } }];
+  await world.post("/v1/enqueue", { jobs }, await holder(world, "producer", "web"));
+  const id = String((await world.get("/v1/tasks/refund/jobs/7")).json["id"]);
+  const work = await world.get("/v1/attempt/hook", await running(world, id));
+  expect(said(work)).toBe(`422 No hook has made job ${id}.`);
+});
+
 test("a hook's task is told that the failed job has been deleted", async () => {
   await put("refund", { task: "refund" });
   await pause("refund", true);
@@ -151,7 +162,8 @@ test("only the attempt of a webhook's job gets its URL and secret, and no input"
   );
   const paths = ["/v1/hooks", "/v1/hooks/chat", "/v1/events", "/v1/status", "/metrics", "/v1/jobs"];
   paths.push(...["", "/tasks/0", "/tasks/0/why"].map((rest) => `/v1/jobs/${job}${rest}`));
-  const answers = [set, copy, ...(await Promise.all(paths.map((path) => world.get(path))))];
+  expect(said(copy)).toMatch(/^422 No hook has made job/);
+  const answers = [set, ...(await Promise.all(paths.map((path) => world.get(path))))];
   expect(answers.filter(({ status }) => status !== 200).map(said)).toEqual([]);
   const all = [
     ...answers.map(({ text }) => text),

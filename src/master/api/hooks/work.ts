@@ -46,7 +46,7 @@ const troubleSeen = z.object({
 });
 const seen = z.union([jobSeen, troubleSeen]) satisfies z.ZodType<Occurrence>;
 
-/** The core writes this input, but any submit could bring one that looks like it. */
+/** The core writes this input, but a hook's task could submit one that looks like it. */
 const inputSchema = z.object({
   skeinHook: z.string(),
   occurrences: z.tuple([seen], seen),
@@ -64,6 +64,9 @@ export async function handleHookWork(
   const { line, isWebhook, secrets } = await readState(context.master, (state) => {
     const job = runningJob(state, pass);
     if (!job) throw toError(attemptOver(pass));
+    // A producer chooses inputs, and could otherwise make a task fetch the data of any job.
+    if (job.spec.hook === undefined)
+      throw new SkeinError("invalid", `No hook has made job ${job.id}.`);
     // Only the core makes jobs of this kind, so no user's code gets the secrets.
     const isWebhook = job.spec.code.kind === "webhook";
     const hook = isWebhook ? state.hooks.get(job.spec.hook ?? "") : undefined;

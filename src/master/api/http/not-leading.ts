@@ -1,6 +1,7 @@
 // A standby's response to a request that needs the leader. It names the leader, if known.
 
 import { SkeinError } from "../../../protocol/errors.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 
@@ -11,4 +12,9 @@ export function notLeading(master: Pick<Master, "loop" | "leadership" | "identit
   return new SkeinError("not_leading", `This master stands by; ${leader.id} leads.`, {
     ...(address === undefined ? {} : { leader: address }),
   });
+}
+
+/** Waits for an election. @throws SkeinError `not_leading` on a standby, whose state may lack the newest jobs */
+export async function requireLead({ master }: { readonly master: Master }): Promise<void> {
+  if (!master.loop.leads || master.loop.rebuilding) await propose(master, { kind: "mayEnqueue" });
 }

@@ -73,6 +73,10 @@ export async function seeJob<T>(
   return seeRow(row);
 }
 
+export function isNotFound(error: unknown): boolean {
+  return error instanceof SkeinError && error.code === "not_found";
+}
+
 export function jobIsGone(): SkeinError {
   return new SkeinError("not_found", "The job was deleted, or is no longer in the archive.");
 }

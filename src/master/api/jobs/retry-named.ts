@@ -4,20 +4,15 @@
 import type { Enqueued } from "../../../core/ids/entries.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
-import { findJob, seeJob } from "./lookup.ts";
+import { requireLead } from "../http/not-leading.ts";
+import { findJob, isNotFound, seeJob } from "./lookup.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 export interface NamedRetry {
   readonly fromStart?: boolean | undefined;
   readonly again?: boolean | undefined;
-}
-
-/** Waits for an election. @throws SkeinError `not_leading` on a standby, whose state may lack the newest ids */
-export async function requireLead({ master }: ApiContext): Promise<void> {
-  if (!master.loop.leads || master.loop.rebuilding) await propose(master, { kind: "mayEnqueue" });
 }
 
 /** `submit` makes the new job. The old one must have ended. */
@@ -53,7 +48,7 @@ export async function holdingIdOf<T>(
 
 function findRetry(context: ApiContext, id: string, retriedBy: string): Promise<number> {
   return findJob(context, retriedBy).catch((error: unknown) => {
-    if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
+    if (!isNotFound(error)) throw error;
     const message = `Job ${id} was retried by job ${retriedBy}, which is no longer kept.`;
     throw new SkeinError("conflict", message, { hint: "Enqueue the work again." });
   });

@@ -8,8 +8,8 @@ import type { JobState } from "../../../protocol/model.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { requireLead } from "../http/not-leading.ts";
 import { findOwnJob } from "../jobs/owner.ts";
-import { requireLead } from "../jobs/retry-named.ts";
 
 export interface FoundJob {
   readonly number: number;

@@ -6,10 +6,11 @@ import { recordsForRetry, type StepsCopy } from "../../../core/steps/copy.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
-import type { JobSpec, StepRecord, StoredPayload } from "../../../protocol/model.ts";
+import type { JobSpec, StepRecord } from "../../../protocol/model.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { rangesText } from "../../storage/store-error.ts";
-import { wholeRecords } from "./whole-records.ts";
+import { payloadsOf, readLine } from "../data/kept-line.ts";
+import { mayLackLast, wholeRecords } from "./whole-records.ts";
 
 interface Repeated {
   readonly number: number;
@@ -29,41 +30,20 @@ export async function stepsForRetry(
 ): Promise<StepsCopy | undefined> {
   if (tasks !== 1 || spec.gang || spec.code.kind === "command") return undefined;
   const all = fromStart
-    ? (await master.archive.steps(job, 0, 0)).map(({ type, name, value }) => ({
-        type,
-        name,
-        value,
-      }))
+    ? (await master.archive.steps(job, 0, 0)).map(({ n: _n, wall: _wall, ...record }) => record)
     : await wholeRecords(master, { job, task: 0 }, { after: 0, count: 0 });
-  if (!fromStart && (all.length > 0 || spec.code.kind === "app"))
-    await checkNoneLost(master, job, id);
+  const needsAll = !fromStart && (all.length > 0 || spec.code.kind === "app");
+  if (needsAll && (await mayLackLast(master, job, 0))) {
+    const message = `Steps of job ${id} may be missing: the archive lacks batches ${rangesText(master.archive.lacks)}.`;
+    const hint = "Retry it with --from-start, if all of its steps may run again.";
+    throw new SkeinError("archive_gone", message, { hint });
+  }
   const records = await shrunk(master, recordsForRetry(all, fromStart));
   if (records.length === 0) return undefined;
-  return { records, payloads: [...new Set(records.flatMap(payloadsOf))] };
-}
-
-function payloadsOf({ type, value }: StepRecord): string[] {
-  // An event is plain JSON, whose text may only look like a file.
-  const files = type === "value" ? filesIn(Buffer.from(value)) : [];
-  // The leader checked this reference when it recorded it.
-  const own = value.startsWith("@")
-    ? [(JSON.parse(value.slice(1)) as { stored: StoredPayload }).stored]
-    : [];
-  return [...own, ...files].map(({ hash }) => hash);
-}
-
-/** The count of an ended task's records is gone, so only its attempts show that the last ones are missing. */
-async function checkNoneLost({ archive }: Master, job: number, id: string): Promise<void> {
-  if (archive.lacks.length === 0) return;
-  const { outcome, attempts } = await archive.task(job, 0);
-  if (outcome && attempts.length >= outcome.attempt - 1) return;
-  throw new SkeinError(
-    "archive_gone",
-    `Steps of job ${id} may be missing: the archive lacks batches ${rangesText(archive.lacks)}.`,
-    {
-      hint: "Retry it with --from-start, if all of its steps may run again.",
-    },
-  );
+  // An inline event is plain JSON, whose text may only look like a file.
+  const lines = records.filter(({ type, value }) => type === "value" || value.startsWith("@"));
+  const payloads = lines.flatMap(({ value }) => payloadsOf(readLine(value)));
+  return { records, payloads: [...new Set(payloads)] };
 }
 
 async function shrunk({ relay }: Master, records: readonly StepRecord[]): Promise<StepRecord[]> {

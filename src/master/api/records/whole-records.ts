@@ -15,8 +15,19 @@ export async function wholeRecords(
   if (after + rows.length < count || rows.some(({ n }, i) => n !== after + i + 1)) {
     const why = archive.lacks.length > 0 ? ` It lacks batches ${rangesText(archive.lacks)}.` : "";
     throw new SkeinError("archive_gone", `The leader's archive lacks steps of this task.${why}`, {
-      hint: "Let a master with a whole archive lead: `skein masters step-down`. Or cancel the job.",
+      hint: "Let a master with a whole archive lead: `skein master step-down`. Or cancel the job.",
     });
   }
   return rows.map(({ type, name, value }) => ({ type, name, value }));
+}
+
+/** The count of an ended task's records is gone, so only its attempts show that the last ones may be missing. */
+export async function mayLackLast(
+  { archive }: Master,
+  job: number,
+  task: number,
+): Promise<boolean> {
+  if (archive.lacks.length === 0) return false;
+  const { outcome, attempts } = await archive.task(job, task);
+  return !outcome || attempts.length < outcome.attempt - 1;
 }

@@ -12,7 +12,7 @@ import { awaitEnd } from "../jobs/long-poll.ts";
 import { securePayloads } from "../jobs/named-payloads.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { wholeRecords } from "../records/whole-records.ts";
-import { readLine } from "../data/kept-line.ts";
+import { payloadsOf, readLine } from "../data/kept-line.ts";
 
 export async function handleAttemptSteps(
   context: ApiContext,
@@ -42,7 +42,7 @@ async function record(
 ): Promise<StepsRecorded> {
   checkCapacity(master);
   const lines = asks.flatMap((ask) => (ask.type === "value" ? [ask.value] : []));
-  const payloads = payloadsOf(lines);
+  const payloads = [...new Set(lines.flatMap((line) => payloadsOf(readLine(line))))];
   if (payloads.length > 0)
     await securePayloads(master, payloads, { lines: Buffer.from(lines.join("\n")) });
   const bytes = JSON.stringify(asks).length + payloads.length * 140 + 256;
@@ -78,13 +78,4 @@ async function countLater(
   } finally {
     for (const stop of stops) stop();
   }
-}
-
-/** The stored values among these lines, and the files inside them. */
-function payloadsOf(lines: readonly string[]): string[] {
-  const hashes = lines.flatMap((line) => {
-    const { stored, files } = readLine(line);
-    return [...(stored ? [stored] : []), ...files].map(({ hash }) => hash);
-  });
-  return [...new Set(hashes)];
 }

@@ -5,53 +5,51 @@ import { limits } from "../../../protocol/limits.ts";
 import type { EventOutcome } from "../../../protocol/model.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import { propose } from "../../deciding/loop/propose.ts";
+import { rangesText } from "../../storage/store-error.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
-import { findOwnJob } from "../jobs/owner.ts";
+import { jobIsGone } from "../jobs/lookup.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { findNamedJob } from "../named/find.ts";
-
-interface Sent {
-  readonly job: number;
-  readonly task?: number | undefined;
-  readonly name: string;
-  readonly value?: unknown;
-}
+import { mayLackLast } from "../records/whole-records.ts";
 
 export async function handleSendEvent(
   context: ApiContext,
-  call: Call<"sendEvent">,
+  call: Call<"sendEvent"> | Call<"sendNamedEvent">,
 ): Promise<RouteResponse<"sendEvent">> {
-  const job = await findOwnJob(context, call);
-  return { outcome: await send(context, call, { ...call.body, job, name: call.params.name }) };
-}
-
-export async function handleSendNamedEvent(
-  context: ApiContext,
-  call: Call<"sendNamedEvent">,
-): Promise<RouteResponse<"sendNamedEvent">> {
+  const { master } = context;
+  const { bearer: actor, body, params } = call;
+  const { name } = params;
   const job = await findNamedJob(context, call);
-  return { outcome: await send(context, call, { ...call.body, job, name: call.params.name }) };
-}
-
-async function send(
-  { master }: ApiContext,
-  { bearer: actor }: Pick<Call<"sendEvent">, "bearer">,
-  { job, task, name, value: given = true }: Sent,
-): Promise<EventOutcome> {
-  const value = jsonOf(given);
+  const task = "task" in body ? body.task : undefined;
+  const value = jsonOf(body.value);
   checkCapacity(master);
   const request = { kind: "sendEvent", job, task, name, value, actor } as const;
   const { outcome } = await propose(master, request, value.length + 512);
-  if (outcome !== "ended") return outcome;
-  // The sender may be repeating an event whose answer was lost, and must not refund what the job has used.
-  const records = await master.archive.steps(job, task ?? 0, 0);
-  if (records.some((one) => one.type === "event" && one.name === name)) return "duplicate";
-  const [row] = await master.archive.job(job);
-  if (!row) throw new SkeinError("not_found", "The job is no longer in the archive.");
-  return "late";
+  return { outcome: outcome === "ended" ? await afterEnd(master, job, task ?? 0, name) : outcome };
 }
 
-function jsonOf(value: unknown): string {
+/** The sender may be repeating an event whose answer was lost, and must not refund what the job has used (Q4). */
+async function afterEnd(
+  master: Master,
+  job: number,
+  task: number,
+  name: string,
+): Promise<EventOutcome> {
+  const { archive } = master;
+  const records = await archive.steps(job, task, 0);
+  if (records.some((one) => one.type === "event" && one.name === name)) return "duplicate";
+  const [row] = await archive.job(job);
+  if (!row) throw jobIsGone();
+  const hasHole = records.some(({ n }, i) => n !== i + 1);
+  if (!hasHole && !(await mayLackLast(master, job, task))) return "late";
+  const message = `Job ${row.id} has ended, and may have got this event: the archive lacks batches ${rangesText(archive.lacks)}.`;
+  const hint =
+    "Let a master with a whole archive lead, and send it again: `skein master step-down`.";
+  throw new SkeinError("archive_gone", message, { hint });
+}
+
+function jsonOf(value: unknown = true): string {
   if (value === null) {
     throw new SkeinError("invalid", "The value of an event cannot be null.", {
       hint: "ctx.waitFor returns null for a timeout. Leave the value out, and it is true.",

@@ -114,6 +114,15 @@ test("a repeated event is never called late, even when its job has ended or is r
   expect(await send("paid", {}, "/v1/tasks/order/jobs/8")).toBe("not_found");
 });
 
+test("a repeated event is not called late by an archive that has skipped it", async () => {
+  const { archive } = world.master;
+  archive.skipTo(archive.added + 1);
+  expect(await send("paid")).toBe("accepted");
+  await add(1, value("confirm"));
+  await succeed(world, id);
+  expect(await send("paid")).toBe("archive_gone");
+});
+
 test("an event that is null, too large or badly named is refused", async () => {
   const sized = (bytes: number) => ({ value: "x".repeat(bytes - 2) });
   expect(await send("a", { value: null })).toBe("invalid");

@@ -22,6 +22,7 @@ const changeKinds = [
   "worker.gone",
   "master.joined",
   "master.resigned",
+  "app.changed",
   "service.changed",
   "schedule.changed",
   "hook.changed",
@@ -60,8 +61,11 @@ export function changesOf(
   // People run other command lines all day, so those count only for a task that went wrong.
   const newCode = facts?.newCode.filter((one) => !one.isCommand || tasks.includes(one.task)) ?? [];
   const versions = facts?.newVersions ?? [];
+  // A new version of an app has one row of its own, besides those of the workers that take it up.
   const isTold = ({ kind, worker, wall }: TimelineRow) =>
-    kind === "worker.joined" && versions.some((one) => one.worker === worker && one.wall === wall);
+    (kind === "app.changed" && worker !== "") ||
+    (kind === "worker.joined" &&
+      versions.some((one) => one.worker === worker && one.wall === wall));
   // The first job of a queue creates it. That changes nothing, unless the queue came with settings.
   return [
     ...ofRows(rows.filter((row) => !isTold(row) && !row.facts?.isOnlyCreated)),

@@ -28,7 +28,7 @@ export async function reportOn(
   const report = reportOf({
     ...span,
     findings: (await story.incidents()).flatMap(({ findings }) => findings),
-    rows: story.rows.filter(({ kind }) => kind === "queue.changed"),
+    rows: story.rows.filter(({ kind }) => kind === "queue.changed" || kind === "app.changed"),
     facts: { ...span, ...counts, ...lists, ...facts },
     now: {
       wall: span.until,

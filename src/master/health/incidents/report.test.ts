@@ -174,6 +174,16 @@ describe("advice", () => {
   });
 });
 
+test("a new version of an app is one change, however many workers take it up", async () => {
+  const story = failing();
+  const changed = { about: "app.changed", app: "shop", version: "v2" } as const;
+  story.at(0).note({ ...changed, isNew: true, tasks: 3, before: "v1" });
+  for (const worker of ["w1", "w2"]) story.note({ ...changed, worker });
+  expect((await reportOn(story)).before.map(({ text }) => text)).toEqual([
+    "Version v2 of shop came with 3 tasks, in place of v1.",
+  ]);
+});
+
 test("a queue that was only created is no change, but one that came with settings is", async () => {
   const story = failing();
   const after = { weight: 1, runningMax: 0, queuedMax: 0, paused: false, pausedReason: "" };

@@ -25,8 +25,8 @@ export async function* pagesOf(
 }
 
 /**
- * The earlier jobs that a named job retries, newest first. They have its input and had its caller's id, so they
- * go with it. The original of any other retry stays, because it has the results of the tasks that succeeded.
+ * The earlier named jobs of one task that a job retries, newest first. They have its input and had its caller's id,
+ * so they go with it. Any other original stays, because it has the results of the tasks that succeeded.
  */
 export async function originalsOf(archive: Reads, row: JobRow): Promise<JobRow[]> {
   const originals: JobRow[] = [];
@@ -35,7 +35,8 @@ export async function originalsOf(archive: Reads, row: JobRow): Promise<JobRow[]
     const { code, retryOf } = decodeJob(job.json).spec;
     if (code.kind !== "app" || retryOf === null) break;
     [job] = await archive.job(retryOf);
-    if (job) originals.push(job);
+    if (!job || decodeJob(job.json).tasks !== 1) break;
+    originals.push(job);
   }
   return originals;
 }
