@@ -329,6 +329,12 @@ describe("a job", () => {
     });
   });
 
+  test("gets an event without a value as such, because a master refuses null", async () => {
+    const job = producer([json({ outcome: "accepted" })]).job("t", "a/b?");
+    expect(await job.send("approved")).toBe("accepted");
+    expect(sent).toMatchObject([{ line: `POST ${path}/events/approved`, body: "{}" }]);
+  });
+
   test("is deleted by its job id, so that a late request spares a newer one", async () => {
     const job = producer([json({ id: "j" }), broken, refusing("not_found")]).job("t", "a/b?");
     expect([await ended(job.delete()), await job.delete()]).toEqual([true, false]);

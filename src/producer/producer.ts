@@ -65,7 +65,7 @@ export interface Producer<App = unknown> {
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
   let own: NamedJobs | undefined;
   const use = async <T>(act: (jobs: Connection) => Promise<T>): Promise<T> => {
-    const found = options.skein ?? own ?? ofAttempt(options);
+    const found = options.skein ?? ofAttempt(options) ?? own;
     if (found instanceof Promise) return act(await found);
     return act(found ?? (own = new NamedJobs(sendByFetch(findPlace(options)))));
   };

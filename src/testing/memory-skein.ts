@@ -42,7 +42,7 @@ function noCluster(act: string): SkeinError {
 const running = new AsyncLocalStorage<object>();
 const slotMark = Symbol.for("skein.slot");
 
-/** A producer finds its attempt by the mark of a slot. Only the code that `act` runs sees this one. */
+/** A producer and `connect()` find their attempt by the mark of a slot. Only the code that `act` runs sees this one. */
 export function asInSlot<T>(skein: Skein, act: () => T): T {
   if (!Object.hasOwn(Object.getOwnPropertyDescriptor(globalThis, slotMark) ?? {}, "get")) {
     let outside: unknown = Reflect.get(globalThis, slotMark);
@@ -54,6 +54,16 @@ export function asInSlot<T>(skein: Skein, act: () => T): T {
       },
     });
   }
-  const connect = async () => skein;
-  return running.run({ loading: false, codecs: true, aliases: true, note() {}, connect }, act);
+  const connect = async () => unclosable(skein);
+  return running.run({ loading: false, isApp: true, codecs: true, aliases: true, connect }, act);
+}
+
+/** As in a slot, closing does nothing. The connection may be the test's own. */
+function unclosable(skein: Skein): object {
+  const get = (_: object, name: string | symbol): unknown => {
+    if (name === "close" || name === Symbol.asyncDispose) return async () => {};
+    const member: unknown = Reflect.get(skein, name);
+    return typeof member === "function" ? member.bind(skein) : member;
+  };
+  return new Proxy({}, { get });
 }

@@ -45,8 +45,6 @@ export class MemorySteps implements StepPort {
     const now = this.#startWall + this.elapsedMs;
     const value = "value" in ask ? ask.value : String(ask.at ?? now + (ask.ms ?? 0));
     const record = { type, name, value };
-    if (this.records.filter(isCounted).length >= limits.stepsMax && isCounted(record))
-      throw new SkeinError("too_large", `A task may have ${limits.stepsMax} steps.`);
     this.records.push(record);
     if (type !== "value" && type !== "error") this.#waits.push(record);
   }
@@ -96,8 +94,4 @@ export class MemorySteps implements StepPort {
   async results(child: string): Promise<readonly unknown[]> {
     return this.#children.get(child) ?? [];
   }
-}
-
-function isCounted({ type }: StepRecord): boolean {
-  return type !== "over" && type !== "event" && type !== "child";
 }

@@ -1,7 +1,7 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { limits } from "../protocol/limits.ts";
-import { defineTask, type TaskContext } from "../sdk/index.ts";
+import { connect, defineTask, type TaskContext } from "../sdk/index.ts";
 import { fakeTaskContext } from "./fakes.ts";
 import { runTask, type RunTaskOptions } from "./run-task.ts";
 import { createProducer } from "../producer/index.ts";
@@ -210,6 +210,33 @@ test("the jobs of a producer inside the task are noted", async () => {
   const jobs = createProducer({ url: "", token: "" });
   const { enqueued } = await ran((ctx) => ctx.step("mail", () => jobs.enqueue("mail", { to: 1 })));
   expect(enqueued).toMatchObject([{ task: "mail", input: { to: 1 } }]);
+});
+
+test("a producer that was used before sends nothing out of the task", async () => {
+  const fetch = vi.fn(async () => Response.json({ items: [{ id: "1", created: true }] }));
+  vi.stubGlobal("fetch", fetch).stubEnv("SKEIN_URL", "https://a.test");
+  onTestFinished(() => void vi.unstubAllGlobals().unstubAllEnvs());
+  const jobs = createProducer({ token: "secret" });
+  await jobs.enqueue("outside");
+  const { enqueued } = await ran(() => jobs.enqueue("inside"));
+  expect(enqueued).toMatchObject([{ task: "inside" }]);
+  expect(fetch).toHaveBeenCalledOnce();
+});
+
+test("connect() inside the task reaches no cluster, and may be closed", async () => {
+  const { enqueued } = await ran(async () => {
+    await using skein = await connect();
+    await skein.enqueue("mail");
+  });
+  expect(enqueued).toMatchObject([{ task: "mail" }]);
+});
+
+test("none of too many parallel steps has its effect", async () => {
+  let effects = 0;
+  const names = Array.from({ length: limits.stepsMax + 1 }, (_, i) => `${i}`);
+  const running = ran((ctx) => Promise.all(names.map((name) => ctx.step(name, () => effects++))));
+  await expect(running).rejects.toMatchObject({ code: "too_large", final: true });
+  expect(effects).toBe(0);
 });
 
 test("a fake context runs steps at once, and has no events", async () => {

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
+import { checkPlain } from "../../client/named/plain-json.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import type { StepView, WaitView } from "../../protocol/apps/step-views.ts";
@@ -42,6 +43,7 @@ export function defineSend(send: Command, cli: Cli): void {
         }),
         ...(task !== undefined && { task: Number(task) }),
       };
+      checkPlain(body.value, "The value");
       const client = await cli.client(options);
       const { outcome } = await client.sendEvent(id, name, body, { signal: cli.io.signal });
       if (outcome === "late") cli.exitCode = exitCodes.failed;

@@ -3,10 +3,10 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import type { JobView } from "../../client/index.ts";
+import type { Client, JobView } from "../../client/index.ts";
 import { commandLine } from "../../protocol/command-line.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
-import type { Cli, ReadOptions } from "../invocation/cli.ts";
+import type { Cli, ReadOptions, Reader } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import {
@@ -20,6 +20,7 @@ import {
   shortId,
   sizeText,
 } from "../../protocol/text.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { bulkOptions } from "../invocation/lists.ts";
 import {
   cannotWaitInPast,
@@ -81,15 +82,21 @@ function defineGet(get: Command, cli: Cli): void {
         "wait for the job to end; exit with 6 after a time such as 90s or 10m",
       ),
   ).action(async (id: string, options: GetOptions) => {
-    const job = await getJob(id, options, cli);
-    const done =
-      options.at === undefined ? await stepsOfJob(job, await cli.client(options), cli) : [];
+    const { wait, at } = options;
+    if (wait !== undefined && at !== undefined) throw cannotWaitInPast();
+    const present = at === undefined ? await cli.client(options) : undefined;
+    const reader = present ?? (await cli.reader(options));
+    const job =
+      present && wait !== undefined
+        ? await waitForJob(present, id, wait, cli)
+        : await reader.job(id, { signal: cli.io.signal });
+    const done = present ? await stepsOfJob(job, present, cli) : [];
     if (options.json) cli.json(done.length > 0 ? { ...job, steps: done } : job);
     else {
       const table = done.length > 0 ? `${stepsTable(done, cli)}\n` : "";
-      cli.print(jobPage(job, await failureFields(job, options, cli), table, cli));
+      cli.print(jobPage(job, await failureFields(job, reader, cli), table, cli));
     }
-    if (options.wait === undefined) return;
+    if (wait === undefined) return;
     if (!hasEnded(job)) {
       cli.exitCode = exitCodes.timeout;
       cli.say(`Timed out: job ${shortId(job.id)} is still ${job.state}.`);
@@ -97,12 +104,13 @@ function defineGet(get: Command, cli: Cli): void {
   });
 }
 
-async function getJob(id: string, options: GetOptions, cli: Cli): Promise<JobView> {
+async function waitForJob(
+  client: Client,
+  id: string,
+  wait: string | true,
+  cli: Cli,
+): Promise<JobView> {
   const { signal } = cli.io;
-  const { wait } = options;
-  if (wait === undefined) return (await cli.reader(options)).job(id, { signal });
-  if (options.at !== undefined) throw cannotWaitInPast();
-  const client = await cli.client(options);
   const { parseDuration } = await import("../../protocol/data/duration.ts");
   const end = performance.now() + (wait === true ? Infinity : parseDuration(wait, "--wait"));
   let job = await client.job(id, { signal });
@@ -120,14 +128,19 @@ async function getJob(id: string, options: GetOptions, cli: Cli): Promise<JobVie
 }
 
 /** A job of one task has that task's error. For a larger job, `skein why` groups the errors. */
-async function failureFields(job: JobView, options: GetOptions, cli: Cli): Promise<PageField[]> {
+async function failureFields(job: JobView, reader: Reader, cli: Cli): Promise<PageField[]> {
   if (job.state !== "failed" || job.tasks !== 1) return [];
-  const task = await (await cli.reader(options)).task(job.id, 0, { signal: cli.io.signal });
-  const { error, reason } = failureOf(task);
-  return [
-    ["error", error && cli.out.red(describeTaskError(error, reason))],
-    ["fields", fieldsText(error)],
-  ];
+  try {
+    const { error, reason } = failureOf(await reader.task(job.id, 0, { signal: cli.io.signal }));
+    return [
+      ["error", error && cli.out.red(describeTaskError(error, reason))],
+      ["fields", fieldsText(error)],
+    ];
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error;
+    // The archive may have lost the task, and the job is still worth showing.
+    return [["error", `cannot be read: ${error.message}`]];
+  }
 }
 
 function jobPage(job: JobView, failure: readonly PageField[], stepsText: string, cli: Cli): string {

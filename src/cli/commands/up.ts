@@ -41,7 +41,6 @@ import { homePath } from "../text/render.ts";
 
 interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, SpaceFlags, AppFlags {
   readonly logLevel: string;
-  readonly grace?: string | undefined;
   readonly allowHost?: readonly string[];
   readonly data?: string;
   readonly port: number;

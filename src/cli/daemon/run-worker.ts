@@ -34,7 +34,6 @@ export interface WorkerFlags extends LogFlags, SandboxFlags, LimitFlags, AppFlag
   readonly label?: Readonly<Record<string, string>>;
   readonly amount?: Readonly<Record<string, string>>;
   readonly pool: string;
-  readonly grace?: string | undefined;
   readonly port?: number | undefined;
   readonly listen?: string | true | undefined;
   readonly advertise?: string | undefined;

@@ -7,13 +7,21 @@ import type { JobState, TaskError } from "../../protocol/model.ts";
 import type { JobView } from "../../protocol/views.ts";
 import { abortReason, pause } from "../wait.ts";
 import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
-import { atLimit, isPassing, limitOf, randomId, waitMsAfter, whyOver } from "./tries.ts";
+import {
+  atLimit,
+  isPassing,
+  limitOf,
+  randomId,
+  waitMsAfter,
+  whyOver,
+  withoutWait,
+} from "./tries.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
 import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
 
 export interface Line {
   readonly send: Send;
-  /** Inside a task, this delays the attempt's success until the change has been made or has failed. */
+  /** Inside a task, this delays the attempt's success until the change is made. A failure must show as a rejection. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
 }
 
@@ -61,7 +69,7 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
       checkPlain(json, "The change");
       return change("PATCH", "", json, options);
     },
-    send: async (name, value = null, options = {}) => {
+    send: async (name, value, options = {}) => {
       const to = `/events/${segment(name, "An event's name")}`;
       checkPlain(value, `The value of the event ${name}`);
       type Sent = { readonly outcome: Awaited<ReturnType<NamedJob["send"]>> };
@@ -98,7 +106,7 @@ async function resend<T>(send: Send, request: NamedRequest, limit: Limit, id: st
         // A leader may die at the end of a long wait, so the time to find the next begins only now.
         forget();
         forget = atLimit(limit, stop);
-        request = { method: request.method, path: request.path.replace(/\d+$/, "0") };
+        request = withoutWait(request);
       }
       await pause(waitMsAfter(last, tries), over.signal);
     }

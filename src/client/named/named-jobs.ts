@@ -22,28 +22,33 @@ export class NamedJobs {
     this.#enqueues = new Enqueues(this.#line.send);
   }
 
-  async enqueue(task: string, input?: unknown, options: EnqueueOptions = {}): Promise<Enqueued> {
-    const { callTimeout: _time, signal: _signal, ...settings } = options;
-    const job = encode(Object.assign(settings, { task, input }));
-    const [answer] = await this.#line.track(this.#enqueues.add([job], limitOf(options)));
-    if (answer === undefined || answer instanceof Error) throw answer;
-    return answer;
+  enqueue(task: string, input?: unknown, options: EnqueueOptions = {}): Promise<Enqueued> {
+    return this.#line.track(this.#one(task, input, options));
   }
 
-  async enqueueMany(
-    jobs: Iterable<JobToEnqueue>,
-    options: NamedCallOptions = {},
-  ): Promise<Enqueued[]> {
-    // A mistake in the last job must not leave the others half sent.
-    const all = Array.from(jobs, (job, index) => encode(job, ` (job ${index})`));
-    const answers = await this.#line.track(this.#sendInParts(all, options));
-    const enqueued = answers.filter((one): one is Enqueued => !(one instanceof Error));
-    if (enqueued.length === all.length) return enqueued;
-    throw partly(all, answers, options);
+  enqueueMany(jobs: Iterable<JobToEnqueue>, options: NamedCallOptions = {}): Promise<Enqueued[]> {
+    return this.#line.track(this.#many(jobs, options));
   }
 
   job<Output>(task: string, id: string): NamedJob<Output> {
     return namedJob(this.#line, task, id);
+  }
+
+  async #one(task: string, input: unknown, options: EnqueueOptions): Promise<Enqueued> {
+    const { callTimeout: _time, signal: _signal, ...settings } = options;
+    const job = encode(Object.assign(settings, { task, input }));
+    const [answer] = await this.#enqueues.add([job], limitOf(options));
+    if (answer === undefined || answer instanceof Error) throw answer;
+    return answer;
+  }
+
+  async #many(jobs: Iterable<JobToEnqueue>, options: NamedCallOptions): Promise<Enqueued[]> {
+    // A mistake in the last job must not leave the others half sent.
+    const all = Array.from(jobs, (job, index) => encode(job, ` (job ${index})`));
+    const answers = await this.#sendInParts(all, options);
+    const enqueued = answers.filter((one): one is Enqueued => !(one instanceof Error));
+    if (enqueued.length === all.length) return enqueued;
+    throw partly(all, answers, options);
   }
 
   /** Each part has the whole time limit, so any number of jobs can be sent. A part that runs out of it is the last. */

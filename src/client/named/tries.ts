@@ -16,6 +16,11 @@ export interface NamedRequest {
   readonly waitMs?: number | undefined;
 }
 
+/** The same read, to be answered at once. */
+export function withoutWait({ method, path }: NamedRequest): NamedRequest {
+  return { method, path: path.replace(/&wait=\d+$/, "&wait=0") };
+}
+
 /** Sends a request once, and returns the JSON of the answer. After a failure it chooses the next master. */
 export type Send = (request: NamedRequest, signal: AbortSignal) => Promise<unknown>;
 

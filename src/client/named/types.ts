@@ -99,7 +99,8 @@ export interface NamedJob<Output = unknown> {
   ): Promise<JobView>;
   /**
    * Gives the job an event for `ctx.waitFor`. With "duplicate" it has an event of this name already, perhaps
-   * from an earlier try of this call. With "late" it will never read it.
+   * from an earlier try of this call. With "late" it will never read it. The value defaults to true, and cannot
+   * be null, which stands for a timeout.
    */
   send(
     name: string,

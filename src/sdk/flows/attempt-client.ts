@@ -14,6 +14,7 @@ import {
 } from "../../client/index.ts";
 import { groupCalls } from "../../client/job-calls.ts";
 import { IdempotencyKeys, newClientId } from "../../client/keys.ts";
+import { withoutWait } from "../../client/named/tries.ts";
 import { SubmitGroups } from "../../client/submit-groups.ts";
 import { abortReason, onAbort } from "../../client/wait.ts";
 import { makeFilesWith } from "../data/files.ts";
@@ -23,7 +24,7 @@ import { revoke } from "../sharing/submits.ts";
 import { Skein } from "../skein.ts";
 import { submitsChildren, type Parent } from "../submit/parent.ts";
 import { PutFiles } from "./put-files.ts";
-import { Seats, takeSeat } from "./seats.ts";
+import { pollOnSeat, Seats, takeSeat } from "./seats.ts";
 import { callerOptionsOf } from "./slot-transport.ts";
 
 type Submit = Parameters<Client["submit"]>[0];
@@ -75,6 +76,12 @@ function forChildren(client: WholeClient, parent: Parent): WholeClient {
     attemptSteps: (body, options) => {
       const lines = body.add?.map((ask) => ("value" in ask ? ask.value : "")).join("\n");
       return files.sendWith(lines ?? "", () => client.attemptSteps(body, options));
+    },
+    request: (request, options) => {
+      if (!request.waitMs) return client.request(request, options);
+      const poll = (mayWait: boolean) =>
+        client.request(mayWait ? request : withoutWait(request), options);
+      return pollOnSeat(poll, options?.signal);
     },
     cancelJob: (job, body, options) => parent.track(client.cancelJob(job, body, options)),
     // The cast is safe: a read with `at` does not wait, and is passed on as it is.

@@ -6,7 +6,7 @@
 // they take turns with short polls.
 
 import type { Client, JobView } from "../../client/index.ts";
-import { onAbort } from "../../client/wait.ts";
+import { onAbort, pause } from "../../client/wait.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isEndState } from "../../protocol/model.ts";
 import { Semaphore } from "../data/semaphore.ts";
@@ -34,6 +34,17 @@ export function takeSeat(): Leave | undefined {
     const [next] = slot.queue;
     next?.();
   };
+}
+
+/** Sends a long poll if a seat is free. Otherwise it pauses, and sends the one that is answered at once. */
+export async function pollOnSeat<T>(
+  poll: (mayWait: boolean) => Promise<T>,
+  signal: AbortSignal | undefined,
+): Promise<T> {
+  const leave = takeSeat();
+  if (leave) return poll(true).finally(leave);
+  await pause(pollMs, signal);
+  return poll(false);
 }
 
 export class Seats {

@@ -4,14 +4,11 @@
 import { makeAsk, type Answer } from "../../client/ask.ts";
 import { Caller } from "../../client/calls.ts";
 import { stepCalls, type AttemptStepsBody } from "../../client/step-calls.ts";
-import { pause } from "../../client/wait.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import { callerOptionsOf, type AttemptAccess } from "./slot-transport.ts";
 
 export type StepLink = (body: AttemptStepsBody) => Promise<Answer<"attemptSteps">>;
-
-const shortPollMs = 250;
 
 export async function openStepLink(access: AttemptAccess): Promise<StepLink> {
   const caller = new Caller({ ...(await callerOptionsOf(access)), lifetime: access.over });
@@ -19,11 +16,8 @@ export async function openStepLink(access: AttemptAccess): Promise<StepLink> {
   const send: StepLink = (body) => calls.attemptSteps(body, {}).catch(explainOlder);
   return async (body) => {
     if (!body.wait) return send(body);
-    // A long poll holds a connection, and the other attempts of a shared slot need some too.
-    const leave = (await import("./seats.ts")).takeSeat();
-    if (leave) return send(body).finally(leave);
-    await pause(shortPollMs, access.over);
-    return send({ ...body, wait: 0 });
+    const { pollOnSeat } = await import("./seats.ts");
+    return pollOnSeat((mayWait) => send(mayWait ? body : { ...body, wait: 0 }), access.over);
   };
 }
 

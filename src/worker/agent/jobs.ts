@@ -140,7 +140,8 @@ function slotKeyOf({ id, code, needs, perSlot, depth = 0 }: JobDescriptor): stri
   const amounts = Object.entries(needs.amounts).toSorted(([a], [b]) => (a < b ? -1 : 1));
   // The job's stdin file is in the slot's folder, so such a slot cannot serve another job.
   const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
-  const key = `${code.kind === "command" ? command : `${code.kind} ${moduleOf(code)}`} ${JSON.stringify(amounts)}`;
+  const runs = code.kind === "command" ? command : `${code.kind} ${moduleOf(code)}`;
+  const key = `${runs} ${JSON.stringify(amounts)}`;
   // Children never share with their parents, which may fill all places while they wait (H1).
   return perSlot === undefined ? key : `${key} ${perSlot} at ${depth}`;
 }

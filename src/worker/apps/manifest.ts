@@ -14,7 +14,7 @@ import { sharedNeeds } from "../../protocol/sharing.ts";
 import { count, sizeText } from "../../protocol/text.ts";
 import { type AppExports, type ExportedTask, functionText } from "../slots/shared/app-launch.ts";
 import { appFailed } from "./app-options.ts";
-import { nearest } from "./own-files.ts";
+import { nearestFiles } from "./own-files.ts";
 
 /** @throws SkeinError `app_failed` */
 export function manifestOf(file: string, exports: AppExports): Omit<Manifest, "version"> {
@@ -116,7 +116,7 @@ function defaultName(file: string): string {
 }
 
 function packageName(folder: string): string | undefined {
-  const [file] = nearest(folder, ["package.json"]);
+  const [file] = nearestFiles(folder, ["package.json"]);
   if (file === undefined) return undefined;
   const read = (): unknown => JSON.parse(readFileSync(file, "utf8").replace(/^\uFEFF/, ""))?.name;
   const name = inPlace(file, read);

@@ -15,7 +15,7 @@ const lockfiles = [
   ...["package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml"],
   ...["yarn.lock", "bun.lock", "bun.lockb"],
 ];
-export const typeScriptPattern = /\.(?:[cm]?ts|tsx)$/;
+const typeScriptPattern = /\.(?:[cm]?ts|tsx)$/;
 const codePattern = /\.(?:[cm]?[jt]s|[jt]sx)$/;
 
 interface Noted {
@@ -79,7 +79,7 @@ export async function listOwnFiles({ file, dir, imports, envFiles }: AppPlace): 
   const folder = dirname(files.entry);
   const isTypeScript = typeScriptPattern.test(files.entry);
   const settings = [lockfiles, ["package.json"], isTypeScript ? ["tsconfig.json"] : []];
-  for (const names of settings) for (const path of nearest(folder, names)) files.note(path);
+  for (const names of settings) for (const path of nearestFiles(folder, names)) files.note(path);
   for (const path of envFiles) files.note(path, { isInVersion: false });
   try {
     const first = imports.map((one) => (one.startsWith("file:") ? fileURLToPath(one) : one));
@@ -131,9 +131,9 @@ function noting(files: OwnFiles): Plugin {
 }
 
 /** The files with these names in the nearest folder that has any. */
-export function nearest(from: string, names: readonly string[]): string[] {
+export function nearestFiles(from: string, names: readonly string[]): string[] {
   const found = names.map((name) => join(from, name)).filter((path) => existsSync(path));
-  return found.length > 0 || from === dirname(from) ? found : nearest(dirname(from), names);
+  return found.length > 0 || from === dirname(from) ? found : nearestFiles(dirname(from), names);
 }
 
 /** Unlike the time of a file's contents, that of its last change cannot be set back, as by `cp -p`. */

@@ -34,9 +34,9 @@ export interface MasterConnectionsOptions {
   readonly onClosed: (session: SessionNumber) => void;
   /** Called when the addresses that masters announce have changed. */
   readonly onMasters?: ((masters: readonly string[]) => void) | undefined;
-  /** Called if asking again cannot help. */
   /** A refusal of the app's manifest ends the worker. */
   readonly hasApp?: boolean;
+  /** Called if asking again cannot help. */
   readonly onRefused: (refusal: SessionRefusal) => void;
   /** Called if a leader's journal is behind the worker. Returns false if the worker has another leader. */
   readonly onOlderCopy: (message: string) => boolean;

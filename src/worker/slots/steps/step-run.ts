@@ -74,7 +74,7 @@ export class StepRun {
           `The step ${JSON.stringify(name)} has no function.`,
           "Write ctx.step(name, () => …).",
         );
-      this.#checkRoom();
+      checkRoom(this.#log.used);
       const scope: { run: StepRun | undefined; name: string } = { run: this, name };
       let value: unknown;
       try {
@@ -103,7 +103,7 @@ export class StepRun {
     return this.#call("child", name, async (call) => {
       call.isMany = isMany;
       if (this.#log.find("child", name) ?? this.#log.finished(name)) return true;
-      this.#checkRoom();
+      checkRoom(this.#log.used);
       let child: string;
       try {
         child = await this.#host.port.submit(invocation);
@@ -178,18 +178,12 @@ export class StepRun {
       const hint = "Give each step its own name. In a loop, add the number of the round.";
       throw invalid(`The name ${shown} is used for two steps.`, hint);
     }
+    // Parallel steps would all begin before the first is recorded.
+    checkRoom(this.#names.size);
     this.#names.add(name);
     if (type === "step" || outer === undefined) return;
     const message = `${shown} waits inside the step ${JSON.stringify(outer)}.`;
     throw invalid(message, "A step runs in one process. Wait before it or after it.");
-  }
-
-  /** The leader checks this too, but only after the step has had its effect. */
-  #checkRoom(): void {
-    if (this.#log.used < limits.stepsMax) return;
-    throw new SkeinError("too_large", `A task may have ${limits.stepsMax} steps.`, {
-      hint: "Let the task enqueue a successor that goes on with the work.",
-    });
   }
 
   /** Never rejects. */
@@ -369,6 +363,14 @@ export class StepRun {
     this.#open.clear();
     this.#host.onHalt(halt);
   }
+}
+
+/** The leader checks this too, but only after a step has had its effect. */
+function checkRoom(used: number): void {
+  if (used < limits.stepsMax) return;
+  throw new SkeinError("too_large", `A task may have ${limits.stepsMax} steps.`, {
+    hint: "Let the task enqueue a successor that goes on with the work.",
+  });
 }
 
 function tooLate(name: string): SkeinError {
