@@ -11,6 +11,8 @@ export const app = defineApp({
   async wrap(ctx, next) {
     await next();
     seen.push(`wrapped ${ctx.name} ${ctx.attempt} ${ctx.signal.aborted}`);
+    if (ctx.name === "napper" && ctx.signal.aborted)
+      void ctx.skein.enqueue("double", 4, { id: "of the wrapper" });
   },
 });
 
@@ -40,6 +42,8 @@ export const order = defineTask({
     return { reserved, doubled, all, failed, missed };
   },
 });
+
+export const napper = defineTask({ name: "napper", run: (_: null, ctx) => ctx.sleep("nap", 300) });
 
 /** Leaves behind calls and errors that must not disturb its neighbours. */
 export const untidy = defineTask({

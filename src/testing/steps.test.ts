@@ -48,3 +48,8 @@ test("a suspension ends in the wrapper, and what it leaves behind does not retir
     seen: ["wrapped untidy 1 true", "threw"],
   });
 });
+
+test("an enqueue that the wrapper does not await at a suspension is not lost", async () => {
+  await skein.job("napper", (await skein.enqueue("napper")).id).result();
+  expect(await skein.job("double", "of the wrapper").result()).toBe(8);
+});

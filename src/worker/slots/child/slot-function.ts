@@ -29,7 +29,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { issuesText } from "../shared/input-issues.ts";
 import { Halt } from "../steps/step-port.ts";
 import type { FunctionEnd } from "../steps/step-run.ts";
-import { untilHalt } from "./slot-steps.ts";
+import { suspendSkein, untilHalt } from "./slot-steps.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -180,7 +180,7 @@ export class FunctionRunner {
   #endSteps(attempt: RunnerAttempt, end: FunctionEnd): void {
     const succeed = (value: unknown) =>
       value instanceof Halt
-        ? this.#runner.end(attempt, value.code, value.value)
+        ? void suspendSkein(attempt).then(() => this.#runner.end(attempt, value.code, value.value))
         : this.#succeed(attempt, value);
     const fail = (error: unknown) => this.#fail(attempt, error);
     if (!slotApp()?.wrap) attempt.steps?.finish(end).then(succeed, fail);

@@ -16,20 +16,15 @@ export function beginSteps(
   abortSignal: () => void,
 ): StepRun {
   const codec = task[codecMark];
-  const skein = skeinOf(host, attempt);
   const halt = async (how: Halt) => {
-    // A submit without `await` loses nothing, as when a task returns. After a refusal the outcome does not count.
-    await skein.settle().catch(() => {});
     // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
-    skein.suspend();
-    // An app's `wrap` gets a new one.
-    attempt.skein = undefined;
+    await suspendSkein(attempt);
     abortSignal();
     if (attempt.onHalt) attempt.onHalt(how);
     else host.end(attempt, how.code, how.value);
   };
   return (attempt.steps = new StepRun({
-    port: skein.stepPort(),
+    port: skeinOf(host, attempt).stepPort(),
     encode: (value) => (codec ? codec.encode(value) : serialise(value)),
     decode: (json): unknown => (codec ? codec.decode(json, host.files.makeFile) : JSON.parse(json)),
     finalErrors: attempt.job.finalErrors,
@@ -41,6 +36,14 @@ export function beginSteps(
     },
     onHalt: (how) => void host.within(attempt, () => halt(how)),
   }));
+}
+
+/** Ends the calls of `ctx.skein` so far. An app's `wrap` may then get a new one, which must be ended too. */
+export async function suspendSkein(attempt: Pick<RunnerAttempt, "skein">): Promise<void> {
+  // A submit without `await` loses nothing, as when a task returns. After a refusal the outcome does not count.
+  await attempt.skein?.settle().catch(() => {});
+  attempt.skein?.suspend();
+  attempt.skein = undefined;
 }
 
 /** Runs the function inside a `wrap`. It settles as the attempt must end, and resolves to a `Halt` at a suspension. */
