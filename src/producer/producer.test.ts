@@ -151,6 +151,11 @@ describe("an input", () => {
     expect(sent).toEqual([]);
   });
 
+  test("names the jobs that it waits for as the route does", async () => {
+    await producer([accept]).enqueue("t", null, { after: ["4f2a", { id: "9c1e", on: "ended" }] });
+    expect(sent[0]?.jobs).toMatchObject([{ after: ["4f2a", { job: "9c1e", on: "ended" }] }]);
+  });
+
   test("is sent as it was at the call, with its options", async () => {
     const input = { none: undefined, realm: runInNewContext("({})"), list: [null, "ü"] };
     const call = producer([accept]).enqueue("t", input, {

@@ -72,14 +72,29 @@ function explainOlder(error: unknown): never {
 }
 
 function encode(job: JobToEnqueue, which = ""): EncodedJob {
-  const { task, input, id: given, at, ...settings } = job;
+  const { task, input, id: given, at, after, ...settings } = job;
   checkSegment(task, `A task's name${which}`);
   const id = given === undefined ? randomId() : checkSegment(given, `A job's id${which}`);
   checkPlain(input, `The input of ${task}${which}`);
   checkPlain(settings, `An option of ${task}${which}`);
-  const json = JSON.stringify({ task, id, input, at: timeText(at), ...settings });
+  const json = JSON.stringify({
+    task,
+    id,
+    input,
+    at: timeText(at),
+    after: afterOf(after),
+    ...settings,
+  });
   const bytes = /^[ -~]*$/.test(json) ? json.length : utf8.encode(json).length;
   return { task, id, json, bytes, isOwn: given === undefined };
+}
+
+/** The route says `job` where the SDK says `id`. It refuses whatever else a program without types gives. */
+function afterOf(after: JobToEnqueue["after"]): unknown {
+  if (!after?.map) return after;
+  return after.map((one) =>
+    typeof one === "object" && one?.id ? { job: one.id, on: one.on } : one,
+  );
 }
 
 function partly(
