@@ -300,8 +300,8 @@ class Up {
   #tellReady(): void {
     const cluster = this.#cluster;
     if (!this.#options.json) {
-      const steps = "First job:  skein run -- echo hi     See it:  skein ui     Stop:  Ctrl-C";
-      return this.#note(steps);
+      const first = this.#options.app ? "skein enqueue TASK JSON" : "skein run -- echo hi";
+      return this.#note(`First job:  ${first}     See it:  skein ui     Stop:  Ctrl-C`);
     }
     const masters = cluster.masters.map(({ id, url, address, child }) => ({
       id,

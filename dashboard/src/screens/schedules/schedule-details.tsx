@@ -33,6 +33,7 @@ export function ScheduleDetails({ name }: { readonly name: string }) {
               <State state="paused" /> <bdi>{schedule.pausedReason}</bdi>
             </>
           ) : null}
+          {schedule.ended ? <State state="ended" /> : null}
           {next.map((time) => (
             <div key={time}>
               {localTime(schedule, time)}{" "}

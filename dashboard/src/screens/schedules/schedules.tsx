@@ -50,8 +50,8 @@ const columns: readonly Column<ScheduleView>[] = [
     id: "next",
     head: "Next run",
     width: "92px",
-    cell: ({ next: [time] }) =>
-      time === undefined ? <State state="paused" /> : <Until at={time} />,
+    cell: ({ next: [time], ended }) =>
+      time === undefined ? <State state={ended ? "ended" : "paused"} /> : <Until at={time} />,
   },
   {
     id: "last",

@@ -95,7 +95,8 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
       `${cli.err.symbols.ok} The token of ${name} (${role}) works ${lasts}. It is shown only now.`,
     );
     const variables = [`SKEIN_URL=${shellWord(urls.join())}`, `SKEIN_TOKEN=${token}`];
-    cli.print(`${fitted(variables, cli.out.width, "\n")}\n`);
+    // A producer's variables go into a .env file, which needs a line for each.
+    cli.print(`${fitted(variables, role === "producer" ? 0 : cli.out.width, "\n")}\n`);
     cli.raw(`With curl:\n  ${fitted(curl, cli.err.width - 2, " \\\n    ")}\n`);
   }
   if (place?.note) cli.say(place.note);
