@@ -6,10 +6,9 @@ import { recordsForRetry, type StepsCopy } from "../../../core/steps/copy.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
-import type { JobSpec, StepRecord } from "../../../protocol/model.ts";
+import type { JobSpec, StepRecord, StoredPayload } from "../../../protocol/model.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { rangesText } from "../../storage/store-error.ts";
-import { payloadsOf, readLine } from "../data/kept-line.ts";
 import { mayLackLast, wholeRecords } from "./whole-records.ts";
 
 interface Repeated {
@@ -40,10 +39,17 @@ export async function stepsForRetry(
   }
   const records = await shrunk(master, recordsForRetry(all, fromStart));
   if (records.length === 0) return undefined;
-  // An inline event is plain JSON, whose text may only look like a file.
-  const lines = records.filter(({ type, value }) => type === "value" || value.startsWith("@"));
-  const payloads = lines.flatMap(({ value }) => payloadsOf(readLine(value)));
-  return { records, payloads: [...new Set(payloads)] };
+  return { records, payloads: [...new Set(records.flatMap(payloadsOf))] };
+}
+
+function payloadsOf({ type, value }: StepRecord): string[] {
+  // An event is plain JSON, whose text may only look like a file.
+  const files = type === "value" ? filesIn(Buffer.from(value)) : [];
+  // The leader checked this reference when it recorded it.
+  const own = value.startsWith("@")
+    ? [(JSON.parse(value.slice(1)) as { stored: StoredPayload }).stored]
+    : [];
+  return [...own, ...files].map(({ hash }) => hash);
 }
 
 async function shrunk({ relay }: Master, records: readonly StepRecord[]): Promise<StepRecord[]> {
