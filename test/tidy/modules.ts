@@ -51,6 +51,8 @@ const byHand = [
   /^bench\/[\w-]+\/main\.ts$/,
   /^test\/golden\/make\.ts$/,
   /\.config\.ts$/,
+  // The shop imports these by an alias in its tsconfig.json, as many applications do.
+  /^examples\/shop\/src\/lib\/(db|invoice|provider)\.ts$/,
   // The dashboard's HTML page loads this file.
   /^dashboard\/src\/main\.tsx$/,
   // Vite substitutes this file for React's JSX runtime.
