@@ -59,6 +59,8 @@ const talkers = new Set([
   "cli/connection/http-transport.ts",
   "cli/doctor/machine.ts",
   "sdk/address.ts",
+  // It only tells IP addresses from names.
+  "cli/joining/producer-place.ts",
   "cli/tunnel/leader-watch.ts",
   "cli/tunnel/tunnel.ts",
 ]);

@@ -17,18 +17,24 @@ import {
   type JobClient,
   groupCalls,
   type GroupClient,
+  namedCalls,
+  type NamedClient,
+  stepCalls,
+  type StepClient,
 } from "./job-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
 import type { NamedRequest } from "./named/tries.ts";
-import { namedCalls, type NamedClient } from "./named-calls.ts";
 import type { MomentReads, PastReads } from "./past-types.ts";
-import { scheduleCalls, type ScheduleClient } from "./schedule-calls.ts";
+import {
+  hookCalls,
+  scheduleCalls,
+  type HookClient,
+  type ScheduleClient,
+} from "./schedule-calls.ts";
 import { serviceCalls, type ServiceClient } from "./service-calls.ts";
 import type { SubmitGroups } from "./submit-groups.ts";
 import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import { fetchTransport, type Transport } from "./transport.ts";
-import { hookCalls, type HookClient } from "./hook-calls.ts";
-import { stepCalls, type StepClient } from "./step-calls.ts";
 
 /** The options of `createClient`. */
 export interface ClientOptions extends Looking, Omit<CallerOptions, "transport"> {

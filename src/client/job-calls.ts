@@ -3,15 +3,42 @@
 import type { JobLine } from "../protocol/job-lines.ts";
 import type { SubmitInput } from "../protocol/job-spec.ts";
 import type { FoundRecord } from "../protocol/log-record.ts";
-import type { ErrorGroupsView, GridView, JobGraphView } from "../protocol/picture-views.ts";
-import type { StreamView } from "../protocol/picture-views.ts";
+import type {
+  ErrorGroupsView,
+  GridView,
+  JobGraphView,
+  StreamView,
+} from "../protocol/picture-views.ts";
 import type { JobCountsView, JobErrorsView } from "../protocol/summary-views.ts";
-import type { BulkView, JobLogsView, JobView, ListedAttemptView } from "../protocol/views.ts";
-import type { TaskDetailView, TaskView, WhyView } from "../protocol/views.ts";
-import { explainNoSummaries } from "./ask.ts";
-import type { AskRequest, AskRoute, Page, Query, RouteBody, UncountedPage } from "./ask.ts";
-import type { LogsOptions, OutcomesOptions, PartOptions } from "./call-options.ts";
-import type { SubmitOptions, WhyOptions } from "./call-options.ts";
+import type {
+  BulkView,
+  JobLogsView,
+  JobView,
+  ListedAttemptView,
+  TaskDetailView,
+  TaskView,
+  WhyView,
+} from "../protocol/views.ts";
+import type { DeletedView } from "../protocol/apps/deleted-view.ts";
+import type { StepsView } from "../protocol/apps/step-views.ts";
+import type { EventOutcome } from "../protocol/model.ts";
+import {
+  explainNoSummaries,
+  type AskRequest,
+  type AskRoute,
+  type Page,
+  type Query,
+  type RouteBody,
+  type UncountedPage,
+  type Answer,
+} from "./ask.ts";
+import type {
+  LogsOptions,
+  OutcomesOptions,
+  PartOptions,
+  SubmitOptions,
+  WhyOptions,
+} from "./call-options.ts";
 import type { Caller, CallOptions } from "./calls.ts";
 import type { IdempotencyKeys } from "./keys.ts";
 import { outcomesType, pathOf, addresses } from "./paths.ts";
@@ -19,7 +46,6 @@ import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.t
 import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
 import type { TransportResponse } from "./transport.ts";
 import { abortReason } from "./wait.ts";
-import type { DeletedView } from "../protocol/apps/deleted-view.ts";
 
 /** A submitted job. After a waiting submit of one task, `outcome` is a base64 outcome stream. */
 export type SubmittedView = JobView & {
@@ -351,4 +377,97 @@ export function groupCalls(caller: Caller): GroupClient {
       linesOf("submitJobs", typeof body === "function" ? body : () => body, options),
     waitJobs: (body, options) => linesOf("waitJobs", () => body, options),
   };
+}
+
+type Waiting = CallOptions & { readonly waitMs?: number | undefined };
+
+/** Each call is one request, unlike those of a producer. `id` is the caller's id, and `job` is the one that Skein made. */
+export interface NamedClient {
+  /** Enqueues up to 1,000 jobs. Give each an id, because the call may be repeated. */
+  enqueue(body: RouteBody<"enqueue">, options?: CallOptions): Promise<Answer<"enqueue">>;
+  namedJob(task: string, id: string, options?: Waiting): Promise<JobView>;
+  namedResult(task: string, id: string, options?: Waiting): Promise<Answer<"namedResult">>;
+  cancelNamedJob(
+    task: string,
+    id: string,
+    body?: RouteBody<"cancelNamedJob">,
+    options?: CallOptions,
+  ): Promise<JobView>;
+  retryNamedJob(
+    task: string,
+    id: string,
+    body?: RouteBody<"retryNamedJob">,
+    options?: CallOptions,
+  ): Promise<JobView>;
+  changeNamedJob(
+    task: string,
+    id: string,
+    body: RouteBody<"changeNamedJob">,
+    options?: CallOptions,
+  ): Promise<JobView>;
+  /** Gives a named job that does not run another time or priority. */
+  changeJob(job: string, body: RouteBody<"changeJob">, options?: CallOptions): Promise<JobView>;
+}
+
+export function namedCalls(ask: AskRoute, keys: IdempotencyKeys) {
+  const waiting = (task: string, id: string, { waitMs }: Waiting = {}) => {
+    return { params: { task, id }, query: { wait: waitMs }, waitMs };
+  };
+  return {
+    enqueue: (json, options) => ask("enqueue", { json }, options),
+    namedJob: (task, id, options) => ask("namedJob", waiting(task, id, options), options),
+    namedResult: (task, id, options) => ask("namedResult", waiting(task, id, options), options),
+    cancelNamedJob: (task, id, json = {}, options) =>
+      ask("cancelNamedJob", { params: { task, id }, json }, options),
+    retryNamedJob: (task, id, json = {}, options) =>
+      keys.use(options?.signal, (key) =>
+        ask("retryNamedJob", { params: { task, id }, json, key }, options),
+      ),
+    changeNamedJob: (task, id, json, options) =>
+      keys.use(options?.signal, (key) =>
+        ask("changeNamedJob", { params: { task, id }, json, key }, options),
+      ),
+    changeJob: (job, json, options) =>
+      keys.use(options?.signal, (key) => ask("changeJob", { params: { job }, json, key }, options)),
+  } satisfies NamedClient;
+}
+
+/** Without `add`, the leader holds the request for `wait` milliseconds, or until there is a new record. */
+export type AttemptStepsBody = RouteBody<"attemptSteps"> & { readonly wait?: number | undefined };
+
+export interface StepClient {
+  /** The steps, waits and events of a job's task, which is task 0 by default. */
+  steps(
+    job: string,
+    options?: CallOptions & { readonly task?: number | undefined },
+  ): Promise<StepsView>;
+  /** Sends an event to a job. After a lost response, the outcome of the repeat is `duplicate`. */
+  sendEvent(
+    job: string,
+    name: string,
+    body?: RouteBody<"sendEvent">,
+    options?: CallOptions,
+  ): Promise<{ readonly outcome: EventOutcome }>;
+  /** Like `sendEvent`, for the job of a task that has a caller's id. */
+  sendNamedEvent(
+    job: { readonly task: string; readonly id: string },
+    name: string,
+    body?: RouteBody<"sendNamedEvent">,
+    options?: CallOptions,
+  ): Promise<{ readonly outcome: EventOutcome }>;
+  /** Records and reads the steps of the task whose pass this client has. */
+  attemptSteps(body: AttemptStepsBody, options?: CallOptions): Promise<Answer<"attemptSteps">>;
+}
+
+export function stepCalls(ask: AskRoute) {
+  return {
+    steps: (job, options) =>
+      ask("steps", { params: { job }, query: { task: options?.task } }, options),
+    sendEvent: (job, name, json = {}, options) =>
+      ask("sendEvent", { params: { job, name }, json }, options),
+    sendNamedEvent: ({ task, id }, name, json = {}, options) =>
+      ask("sendNamedEvent", { params: { task, id, name }, json }, options),
+    attemptSteps: ({ wait, ...json }, options) =>
+      ask("attemptSteps", { json, query: { wait }, waitMs: wait }, options),
+  } satisfies StepClient;
 }

@@ -9,6 +9,14 @@ type Address<Name extends RouteName> = readonly [
   path: Routes[Name]["path"],
 ];
 
+/** The producer's bundle has only these paths, and leaves out the whole table. */
+export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["path"] } = {
+  enqueue: "/v1/enqueue",
+  namedJob: "/v1/tasks/:task/jobs/:id",
+  deleteJob: "/v1/jobs/:job",
+};
+type ProducerRoute = "enqueue" | "namedJob" | "deleteJob";
+
 /** The method and the path of every route of the HTTP API, by name. */
 export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   version: ["GET", "/v1/version"],

@@ -46,7 +46,8 @@ const byHand = [
   /^examples\/[\w-]+\.ts$/,
   /^examples\/data\/(samples|dataset|shuffle|sql)\.ts$/,
   /^examples\/(ci\/ci|nightly\/nightly|weather\/weather)\.ts$/,
-  /^examples\/shop\/src\/(api|jobs)\.ts$/,
+  // Its imports use a path alias.
+  /^examples\/shop\/src\//,
   /^bench\/[\w-]+\.ts$/,
   /^bench\/[\w-]+\/main\.ts$/,
   /^test\/golden\/make\.ts$/,

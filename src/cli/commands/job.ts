@@ -44,10 +44,9 @@ import {
 import type { Step } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
 import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
-import { defineDelete } from "./job-delete.ts";
-import { defineChange } from "./job-change.ts";
 import { usageError } from "../text/errors.ts";
-import { defineSend, sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-steps.ts";
+import { defineChange, defineDelete, defineSend } from "./job-named.ts";
+import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
 
 const waitMsMax = 25_000;
 

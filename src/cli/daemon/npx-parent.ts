@@ -1,7 +1,7 @@
 // Stops a daemon when the npx that started it exits. After `npx skein up &`, `kill $!` stops npm, which does
 // not forward the signal, although the user meant to stop the cluster.
 //
-// There are two exceptions. Closing the terminal also stops npm, even under `nohup`, and hang-up.ts decides
+// There are two exceptions. Closing the terminal also stops npm, even under `nohup`, and io.ts decides
 // that case. And `skein up &` in a package.json script is meant to outlive the script.
 
 import { isUnderNohup } from "../process/hang-up.ts";

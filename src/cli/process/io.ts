@@ -1,10 +1,9 @@
 // The CLI's interface to its process (streams, environment, signals), so that tests can run commands in
 // memory.
 
-import { setMaxListeners } from "node:events";
-import { once } from "node:events";
+import { setMaxListeners, once } from "node:events";
+import { isatty } from "node:tty";
 import { exitCodes } from "./exit-codes.ts";
-import { hangUpEndsDaemon, isUnderNohup } from "./hang-up.ts";
 import type { StdinSource } from "./stdin-source.ts";
 
 export interface Sink {
@@ -136,4 +135,29 @@ export async function endProcess(code: number): Promise<never> {
   const limit = new Promise<void>((resolve) => setTimeout(resolve, pipeGraceMs).unref());
   await Promise.race([Promise.all(flushed), limit]);
   process.exit(code);
+}
+
+// Decides whether SIGHUP, which means that the terminal closed, should stop this process.
+//
+// A process started by `nohup` inherits "ignore SIGHUP", but Node resets all signals before any program runs,
+// so neither /proc nor `ps` shows it. Two other clues remain:
+//
+// - Shells put the command they start in the variable `_`, and `nohup` passes it on.
+// - `nohup`, `setsid` and service managers start a daemon with no terminal on any stream. On macOS, `nohup`
+//   leaves stdin attached, so only the first clue works there.
+
+export interface Start {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly isTerminal: (descriptor: number) => boolean;
+}
+
+const ownStart: Start = { env: process.env, isTerminal: isatty };
+
+export function isUnderNohup({ env }: Pick<Start, "env"> = ownStart): boolean {
+  return /(^|\/)nohup$/.test(env["_"] ?? "");
+}
+
+/** Whether closing the terminal should stop a long-running command. */
+export function hangUpEndsDaemon(start: Start = ownStart): boolean {
+  return !isUnderNohup(start) && [0, 1, 2].some((descriptor) => start.isTerminal(descriptor));
 }

@@ -8,6 +8,7 @@
 //   error for the job of another.
 
 import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
+import { producerPaths } from "../paths.ts";
 import { abortReason, pause } from "../wait.ts";
 import { atLimit, isPassing, waitMsAfter, whyOver, type Limit, type Send } from "./tries.ts";
 import type { Enqueued } from "./types.ts";
@@ -113,7 +114,10 @@ export class Enqueues {
     for (const one of members) one.doubts++;
     const body = `{"jobs":[${members.map(({ job }) => job.json).join()}]}`;
     try {
-      const answer = await this.#send({ method: "POST", path: "/v1/enqueue", body }, stop.signal);
+      const answer = await this.#send(
+        { method: "POST", path: producerPaths.enqueue, body },
+        stop.signal,
+      );
       const items = itemsOf(answer, members.length);
       this.#last = undefined;
       for (const [index, one] of members.entries()) this.#answered(one, items[index]);

@@ -6,6 +6,7 @@ import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import type { JobState, TaskError } from "../../protocol/model.ts";
 import type { JobView } from "../../protocol/views.ts";
 import { abortReason, pause } from "../wait.ts";
+import { producerPaths } from "../paths.ts";
 import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
 import {
   atLimit,
@@ -38,7 +39,9 @@ const pollMs = 20_000;
 const strong = "?strong=true";
 
 export function namedJob<Output>(line: Line, task: string, id: string): NamedJob<Output> {
-  const path = `/v1/tasks/${segment(task, "A task's name")}/jobs/${segment(id, "A job's id")}`;
+  const path = producerPaths.namedJob
+    .replace(":task", segment(task, "A task's name"))
+    .replace(":id", segment(id, "A job's id"));
   const read = <T>(request: NamedRequest, limit: Limit) => resend<T>(line.send, request, limit, id);
   const change = <T>(method: string, to: string, json: object, options: NamedCallOptions) => {
     const request = { method, path: path + to, body: JSON.stringify(json), key: randomId() };
@@ -52,7 +55,8 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
     );
     if (!job) return false;
     const left = { ...limit, ms: Math.max(1, Math.round(limit.ms - performance.now() + begin)) };
-    await read({ method: "DELETE", path: `/v1/jobs/${job.id}` }, left).catch(unlessMissing);
+    const own = producerPaths.deleteJob.replace(":job", job.id);
+    await read({ method: "DELETE", path: own }, left).catch(unlessMissing);
     return true;
   };
   return {

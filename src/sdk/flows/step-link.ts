@@ -3,7 +3,7 @@
 
 import { makeAsk, type Answer } from "../../client/ask.ts";
 import { Caller } from "../../client/calls.ts";
-import { stepCalls, type AttemptStepsBody } from "../../client/step-calls.ts";
+import { stepCalls, type AttemptStepsBody } from "../../client/job-calls.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import { callerOptionsOf, type AttemptAccess } from "./slot-transport.ts";

@@ -83,8 +83,8 @@ export class AppLoader {
       import("./manifest.ts"),
     ]);
     if (described.kind === "failed") {
-      // Node does not say where a module's syntax is wrong.
-      const where = described.why.startsWith("SyntaxError") ? (files.problem ?? "") : "";
+      // Node does not say where a module's syntax is wrong, but esbuild does.
+      const where = files.problem ?? "";
       throw appFailed(
         `${file} could not be loaded: ${described.why}\n${where}`.trimEnd(),
         loadHint,

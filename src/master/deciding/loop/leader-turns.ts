@@ -185,9 +185,11 @@ export class LeaderTurns {
 
   #openTurn(): Turn {
     const { clock, blobs, retentionClock, jobsMax = Infinity } = this.#ports;
+    // This comes first, so that a pause between the two readings does not look like a clock that was set back.
+    const latest = Math.floor(retentionClock?.latest() ?? 0);
     const [state, time, wall] = [this.#state, this.#machine.time(), Math.floor(clock.wall())];
     const turn = openTurn(state, state.term, time, wall, blobs, retentionClock?.wall());
-    const latestWall = Math.floor(retentionClock?.latest() ?? wall);
+    const latestWall = Math.max(latest, wall);
     return { ...turn, jobsMax, latestWall, wallGainMax: this.#wallWatch.gainMax(wall) };
   }
 
