@@ -4,7 +4,7 @@
 // There are two exceptions. Closing the terminal also stops npm, even under `nohup`, and io.ts decides
 // that case. And `skein up &` in a package.json script is meant to outlive the script.
 
-import { isUnderNohup } from "../process/hang-up.ts";
+import { isUnderNohup } from "../process/io.ts";
 import type { Io } from "../process/io.ts";
 
 const lookMs = 500;
