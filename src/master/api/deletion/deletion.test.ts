@@ -1,10 +1,10 @@
 // Deleting and keeping through the API.
 
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { expireByQueue } from "../../storage/disk/queue-retention.ts";
-import { ApiWorld } from "../api-world.fixture.ts";
+import { ApiWorld, settled } from "../api-world.fixture.ts";
 import {
   fail,
   jobsThat,
@@ -219,3 +219,24 @@ test("a job by name with several tasks keeps its results when its retry is delet
   expect((await remove(retry)).json).toMatchObject({ jobs: 1 });
   expect(await left()).toEqual([id]);
 });
+
+test.each(["inputs", "steps"] as const)(
+  "a retry does not bring back a deleted job that goes while its %s are read",
+  async (read) => {
+    const w2 = await world.register("w2", { cpu: 8_000 }, manifestOf(["order"]));
+    await world.post("/v1/enqueue", { jobs: [{ task: "order", id: "7", input: "ana" }] });
+    const id = String((await left())[0]);
+    await settled();
+    expect((await remove(id)).json).toMatchObject({ pending: 1 });
+    const real: (job: number, task: number, n: number) => Promise<unknown> = world.archive[
+      read
+    ].bind(world.archive);
+    vi.spyOn(world.archive, read).mockImplementationOnce((async (...query: [0, 0, 0]) => {
+      await world.report(w2, id, [{ code: endReasons.cancelled.code }]);
+      await vi.waitFor(async () => expect(await left()).toEqual([]));
+      return real(...query);
+    }) as never);
+    expect((await world.post(`/v1/jobs/${id}/retry`, {})).json["code"]).toBe("not_found");
+    expect(await left()).toEqual([]);
+  },
+);

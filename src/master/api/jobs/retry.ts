@@ -22,7 +22,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { withFiles } from "./input-lines.ts";
-import { checkArchived, seeJob } from "./lookup.ts";
+import { checkArchived, jobIsGone, seeJob } from "./lookup.ts";
 import { securePayloads } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
 import { piecesOf } from "./submit-body.ts";
@@ -140,6 +140,14 @@ async function submitRetry(
   const fromStart = request.fromStart === true || request.again === true;
   const steps = await stepsForRetry(master, { number, ...source }, fromStart);
   await securePayloads(master, steps?.payloads ?? [], { retryOf: source.id });
+  // The core does not know a job that has gone meanwhile. Its retry would lack the steps, and keep deleted data.
+  const isDeleted = await seeJob(
+    context,
+    number,
+    (_job, { deleting }) => deleting.has(number),
+    () => false,
+  );
+  if (isDeleted) throw jobIsGone();
   const own = steps ? JSON.stringify(steps).length + 512 : 512;
   const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, own);
   const { job, skipped } = await propose(
@@ -244,7 +252,10 @@ async function* partsOf(
     let count = 1;
     while (tasks[i + count] === first + count) count++;
     const found = await archive.inputs(job, first, count);
-    if (found.count === 0) throw new Error(`the archive lacks the input of task ${job}/${first}`);
+    if (found.count === 0) {
+      if ((await archive.job(job)).length === 0) throw jobIsGone();
+      throw new Error(`the archive lacks the input of task ${job}/${first}`);
+    }
     const offsets = splitLines(found.bytes, found.count);
     for (let n = 0; n < found.count; n++) {
       const line = found.bytes.subarray(offsets[n], offsets[n + 1]);
