@@ -36,8 +36,17 @@ export interface StepPort {
   results(child: string): Promise<readonly unknown[]>;
 }
 
+export interface StepTimers {
+  /** Calls `fire` in a later task of the event loop. */
+  soon(fire: () => void): void;
+  /** Returns a function that cancels the call. */
+  after(ms: number, fire: () => void): () => void;
+}
+
 export interface StepHost {
   readonly port: StepPort;
+  /** The simulator has its own. */
+  readonly timers?: StepTimers;
   readonly encode: (value: unknown) => string;
   readonly decode: (json: string) => unknown;
   readonly finalErrors: readonly string[];

@@ -16,6 +16,7 @@ import { endReasons, type StepAsk, type WaitType } from "../../../protocol/model
 import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
 import { StepLog, type Known } from "./step-log.ts";
 import { Halt, isSuspension, never, type Invocation, type StepHost } from "./step-port.ts";
+import type { StepTimers } from "./step-port.ts";
 import { deadlineOf, errorLine, errorOfLine, finalIfLasting } from "./step-values.ts";
 import { invalid, jsonOf, lineOf } from "./step-values.ts";
 
@@ -38,8 +39,17 @@ export type FunctionEnd = { readonly value: unknown } | { readonly error: unknow
 /** The step whose function is running. What that function has left behind keeps this context. */
 const inStep = new AsyncLocalStorage<{ run: StepRun | undefined; readonly name: string }>();
 
+const nodeTimers: StepTimers = {
+  soon: (fire) => void setImmediate(fire),
+  after(ms, fire) {
+    const timer = setTimeout(fire, ms);
+    return () => clearTimeout(timer);
+  },
+};
+
 export class StepRun {
   readonly #host: StepHost;
+  readonly #timers: StepTimers;
   readonly #log: StepLog;
   readonly #names = new Set<string>();
   /** The calls that only wait for their record, or for their turn. */
@@ -55,7 +65,7 @@ export class StepRun {
   #isTurnDue = false;
   #isSettling = false;
   #isPolling = false;
-  #linger: NodeJS.Timeout | undefined;
+  #stopLingering: (() => void) | undefined;
   /** Set once the function has returned or thrown. */
   #onQuiet: (() => void) | undefined;
   #isOver = false;
@@ -63,6 +73,7 @@ export class StepRun {
 
   constructor(host: StepHost) {
     this.#host = host;
+    this.#timers = host.timers ?? nodeTimers;
     this.#log = new StepLog(host.port);
   }
 
@@ -249,11 +260,11 @@ export class StepRun {
 
   /** Each turn is a task of the event loop, so the function has reacted to one value before it gets the next. */
   #turnSoon(): void {
-    clearTimeout(this.#linger);
-    this.#linger = undefined;
+    this.#stopLingering?.();
+    this.#stopLingering = undefined;
     if (this.#isTurnDue) return;
     this.#isTurnDue = true;
-    setImmediate(() => {
+    this.#timers.soon(() => {
       this.#isTurnDue = false;
       this.#turn();
     });
@@ -275,7 +286,7 @@ export class StepRun {
     if (this.#busy > 0) return this.#poll();
     if (this.#unrecorded.length > 0) return this.#recordErrors();
     if (this.#isBlocked()) return this.#suspend();
-    this.#linger ??= setTimeout(() => this.#suspend(), this.#host.lingerMs);
+    this.#stopLingering ??= this.#timers.after(this.#host.lingerMs, () => this.#suspend());
     this.#poll();
   }
 
@@ -359,7 +370,7 @@ export class StepRun {
   #halt(halt: Halt): void {
     if (this.isHalted || this.#isOver) return;
     this.isHalted = true;
-    clearTimeout(this.#linger);
+    this.#stopLingering?.();
     this.#open.clear();
     this.#host.onHalt(halt);
   }
