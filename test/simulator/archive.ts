@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Archive, ArchiveEvent } from "../../src/master/storage/archive/archive.ts";
 import { isNewIndex } from "../../src/master/storage/archive/archive.ts";
+import { MemoryArchive } from "../../src/master/storage/archive/memory-archive.fixture.ts";
 import { endReason } from "../../src/protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
@@ -21,6 +22,7 @@ export class SimArchive implements Pick<Archive, "add"> {
   lacks = false;
   #log: Added[] = [];
   #life = 0;
+  #readable: { readonly life: number; readonly archive: MemoryArchive; fed: number } | undefined;
   readonly #world: World;
 
   constructor(world: World) {
@@ -77,6 +79,21 @@ export class SimArchive implements Pick<Archive, "add"> {
     this.#life++;
     this.#log = this.#log.filter(({ index }) => index <= this.watermark);
     this.added = this.watermark;
+  }
+
+  /** What was added, in the reference archive, which answers the API's reads. */
+  readable(): Archive {
+    const life = this.#life;
+    if (this.#readable?.life !== life)
+      this.#readable = { life, archive: new MemoryArchive(), fed: 0 };
+    const { archive, fed } = this.#readable;
+    for (const { index, wall, events } of this.#log.slice(fed)) {
+      archive.skipTo(index - 1);
+      archive.add(index, wall, events);
+    }
+    archive.skipTo(this.added);
+    this.#readable.fed = this.#log.length;
+    return archive;
   }
 
   /** The first index at which two complete archives differ. */

@@ -6,6 +6,7 @@ import { hasEnoughAsleep, parentKeyOf } from "../../src/core/flows/crowds.ts";
 import {
   stateOf,
   isHeld,
+  isParked,
   sumTask,
   workerOf,
   bytesOfColumns,
@@ -29,6 +30,8 @@ import { bytesOfEnd } from "../../src/core/gangs/ends.ts";
 import { sumAnew } from "../../src/core/sums.ts";
 import type { Job, State } from "../../src/core/state.ts";
 import { taskState } from "../../src/protocol/model.ts";
+import { isSuspended } from "../../src/core/steps/steps.ts";
+import { recountApps } from "./apps/recount.ts";
 import { checkQueue, checkWaits, checkWorker, sleepersOf } from "./check-booking.ts";
 import { holds, same, type Counted } from "./counted.ts";
 import { jobsIn } from "../../src/core/job-line.ts";
@@ -52,7 +55,7 @@ export function assertState(state: State): void {
   checkKeys(state, counted);
   checkPayloads(state, counted);
   checkData(state, counted);
-  same(state.bytes, counted.bytes, "bytes");
+  same(state.bytes, counted.bytes + recountApps(state), "bytes");
   checkFinished(state);
   for (const job of state.jobs.values()) checkProgress(state, job);
 }
@@ -140,11 +143,14 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
   const over = !job.open && unended === 0;
   holds((job.ended !== "") === over, `job ${job.number}: ended "${job.ended}", ${unended} are not`);
   holds(state.finished.has(job.number) === over, `job ${job.number} in finished`);
-  const isUnderway = !over && (job.open || job.tasks.run !== null);
+  const isUnderway = !over && !isParked(job) && (job.open || job.tasks.run !== null);
   holds(state.underway.has(job) === isUnderway, `job ${job.number} in underway`);
   // The status and the lists look only there for these.
   const hasBegun = job.startedWall !== 0 || (counts[taskState.backoff] ?? 0) > 0;
-  holds(over || isUnderway || !hasBegun, `job ${job.number} has begun and is not under way`);
+  holds(
+    over || isUnderway || isParked(job) || !hasBegun,
+    `job ${job.number} has begun and is not under way`,
+  );
   const isNeeded = job.tasks.held > 0 || job.dependents.size > 0 || hasFamily(state, job);
   const retirable = over && !isNeeded;
   holds(state.retirable.has(job.number) === retirable, `job ${job.number} in retirable`);
@@ -370,7 +376,7 @@ function checkProgress(state: State, job: Job): void {
   }
   const { heap } = state.timers;
   for (let task = 0; task < job.tasks.count; task++) {
-    if (stateOf(job.tasks, task) !== taskState.backoff) continue;
+    if (stateOf(job.tasks, task) !== taskState.backoff || isSuspended(job, task)) continue;
     if (isAsking(job, task)) {
       const isArmed = heap.some((timer) => timer.kind === "asks" && timer.job === job.number);
       holds(isArmed, `task ${job.number}/${task} asks without a timer`);

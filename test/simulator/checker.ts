@@ -131,6 +131,7 @@ export class Checker {
       this.#world.work?.checker.after(entry);
       this.#world.sharing?.checker.after(entry);
       this.#after(entry, batch);
+      this.#world.apps?.checker.after(stored, entries);
       this.#world.data?.checker.applied(entry);
       for (const effect of effects.splice(0)) this.#effect(effect);
     }
@@ -139,6 +140,7 @@ export class Checker {
     this.#world.services?.checker.committed();
     this.#world.traceBatch(batch.index, entries);
     this.#world.work?.checker.committed(entries);
+    this.#world.apps?.checker.committed();
     if (this.#world.replicas.isWorthCounting(batch.index)) {
       this.sound(shadow, `the state at ${batch.index}`);
     }
@@ -191,7 +193,8 @@ export class Checker {
     for (const [name, value] of Object.entries(job.spec.needs.required)) {
       this.#check(worker.info.labels[name] === value, `${where} is assigned in spite of ${name}`);
     }
-    const isOver = this.#endedDelays.has(job.number);
+    const isChanged = this.#world.apps?.checker.ids.isChanged(job.number) === true;
+    const isOver = isChanged || this.#endedDelays.has(job.number);
     const early = !isOver && shadow.time < job.createdTime + job.delayMs;
     this.#check(!early, `${where} is assigned before its delay is over`);
     for (let task = entry.first; task < entry.first + entry.count; task++) {
@@ -239,12 +242,12 @@ export class Checker {
   }
 
   #beforeFailed(entry: AttemptFailed): void {
-    // A replica starts again without a limit.
-    if (!entry.charged || this.shadow.jobs.get(entry.job)?.spec.serves) return;
+    const job = this.shadow.jobs.get(entry.job);
+    // A replica starts again without a limit, and apps/step-checker.ts counts the failures of named jobs.
+    if (!entry.charged || job?.spec.serves || job?.spec.code.kind === "app") return;
     const key = `${entry.job}/${entry.task}`;
     const failures = (this.#failures.get(key) ?? 0) + 1;
     this.#failures.set(key, failures);
-    const job = this.shadow.jobs.get(entry.job);
     const retry = job?.spec.retry;
     // The last failure of a task that asks is recorded like the others.
     const tries = this.#triesOf(job, key) + (job?.spec.onFailure === "ask" ? 1 : 0);
@@ -295,6 +298,7 @@ export class Checker {
 
   #effect(effect: Effect): void {
     this.#world.services?.checker.effect(effect);
+    this.#world.apps?.checker.effect(effect);
     if (effect.kind === "jobEnded") {
       const job = this.shadow.jobs.get(effect.job);
       const memory = this.jobs.get(effect.job);

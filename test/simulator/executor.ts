@@ -1,7 +1,7 @@
 // Slots in virtual time. A task's input describes its behavior (see `SimInput`), so its result depends only
 // on the job, the task and the attempt.
 
-import { endReasons } from "../../src/protocol/model.ts";
+import { endReasons, type Manifest } from "../../src/protocol/model.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import type {
   Executor,
@@ -30,6 +30,9 @@ export interface SimInput {
   readonly makes?: string | undefined;
   /** The task is a parent, and this is the seed of what it does before it runs for `run`. */
   readonly tree?: string;
+  /** The seed of the steps of a named job. Those of an invoked child are fewer. */
+  readonly flow?: string;
+  readonly isChild?: boolean;
 }
 
 const text = new TextEncoder();
@@ -147,12 +150,15 @@ export class SimSlot implements Slot {
   #flushing = false;
   readonly #executor: SimExecutor;
   readonly #handlers: SlotHandlers;
+  /** The version of the app that it has loaded. */
+  readonly #loaded: Manifest | undefined;
 
   constructor(executor: SimExecutor, job: JobDescriptor, id: number, handlers: SlotHandlers) {
     this.#executor = executor;
     this.job = job;
     this.id = id;
     this.#handlers = handlers;
+    this.#loaded = executor.world.apps?.installed.get(executor.plan.id);
     // The attempts of a shared slot each run in a slot like this, whose process is there already.
     this.#ready = job.perSlot !== undefined;
     if (this.#ready) return;
@@ -277,6 +283,7 @@ export class SimSlot implements Slot {
     }
     const { running } = this;
     const { data } = this.#executor;
+    if (this.job.code.kind === "app") return this.#runFlow(running, input);
     if (input.tree !== undefined) return this.#runParent(running, input.tree, input);
     if (running.round) return this.#runMember(running, running.round.hosts.length, input);
     if (!data || input.reads === undefined) return this.#run(next, input);
@@ -287,6 +294,18 @@ export class SimSlot implements Slot {
         else this.#end(endReasons.noInput.code);
       }),
     );
+  }
+
+  #runFlow(running: Running, input: SimInput): void {
+    const { world, process, plan } = this.#executor;
+    world.apps?.runFlow(this.#loaded, {
+      given: running.given,
+      input,
+      node: plan.id,
+      process,
+      isRunning: () => this.#alive && this.running === running,
+      done: (code, said) => void (running.cancelCode === undefined && this.#end(code, said)),
+    });
   }
 
   #runParent(running: Running, tree: string, input: SimInput): void {
@@ -338,7 +357,7 @@ export class SimSlot implements Slot {
     this.#cancelEnd = process.clock.after(late ? runMs : input.run, () => this.#end(code));
   }
 
-  #end(code: number): void {
+  #end(code: number, said?: string): void {
     const { running } = this;
     if (!running || !this.#alive) return;
     const input = JSON.parse(new TextDecoder().decode(running.input)) as SimInput;
@@ -346,7 +365,7 @@ export class SimSlot implements Slot {
     const micros = Math.max(1, Math.round((clock.now() - running.startedAt) * 1_000));
     const error =
       code === endReasons.noInput.code ? `{"hash":"${input.reads}"}` : `"failed ${code}"`;
-    const value = code === 0 ? resultOf(this.job.id, running.task, input) : error;
+    const value = code === 0 ? resultOf(this.job.id, running.task, input) : (said ?? error);
     this.running = undefined;
     running.releaseInput?.();
     if (code === 0 && input.makes !== undefined) this.#store(running, input.makes, micros, value);
@@ -401,7 +420,7 @@ export class SimSlot implements Slot {
 /** What a slot's process is bound to. */
 function processOf({ code, needs }: JobDescriptor): string {
   const amounts = Object.entries(needs.amounts).map(String).toSorted();
-  return `${code.kind === "function" ? code.bundle : "command"} ${amounts.join()}`;
+  return `${code.kind === "function" ? code.bundle : code.kind} ${amounts.join()}`;
 }
 
 function groupOf(job: JobDescriptor): string {

@@ -19,6 +19,7 @@ export function unsettledText(world: World): string {
   const left: string[] = [];
   for (const client of world.clients) if (!client.finished) left.push(`${client.name} waits`);
   if (world.work?.schedules.areRemoved === false) left.push("schedules are left");
+  left.push(...(world.apps?.unsettled() ?? []));
   if (!world.operator.idle) left.push("the operator waits");
   for (const job of shadow.jobs.values()) {
     if (job.ended === "") left.push(`job ${job.number} has ${unended(job)} unended tasks`);

@@ -1,6 +1,6 @@
 // npm run sim -- --seed N [--trace] | --seeds A..B[,C..D] | --minutes N [--from A]
 
-import { failureText, runSeed } from "./run.ts";
+import { failureText, runAnySeed } from "./run.ts";
 
 const options = new Map<string, string>();
 const words = process.argv.slice(2);
@@ -16,7 +16,7 @@ let steps = 0;
 let failed = 0;
 
 for (const seed of seedsToRun()) {
-  const result = runSeed(seed, {
+  const result = await runAnySeed(seed, {
     verbose: options.has("trace"),
     tailLines: Number(options.get("tail") ?? 60),
   });

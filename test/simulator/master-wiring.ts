@@ -193,7 +193,7 @@ function createLoop(
     },
     dispatchMax: () => world.dispatchMax,
     recalling: () => parts().sessions.recalls.recalling(),
-    resting: () => parts().sessions.recalls.resting(),
+    resting: () => parts().sessions.conditions.resting(parts().sessions.recalls.resting()),
   });
   return loop;
 }

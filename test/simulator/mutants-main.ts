@@ -1,5 +1,6 @@
 // tsx test/simulator/mutants-main.ts [seeds] [part of a name]: which bugs are caught, and how soon.
 
+import { appMutants } from "./apps/mutants.ts";
 import { dataMutants, placeMutants } from "./data/mutants.ts";
 import { masterMutants } from "./master-mutants.ts";
 import { mutants } from "./mutants.ts";
@@ -18,6 +19,7 @@ const all = [
   ...serviceMutants,
   ...workMutants,
   ...sharingMutants,
+  ...appMutants,
 ];
 for (const mutant of all) {
   if (!mutant.name.includes(part)) continue;

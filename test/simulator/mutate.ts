@@ -5,6 +5,7 @@ import { build as bundleWith, type Plugin } from "esbuild";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
+import { firstAppSeed } from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
@@ -32,6 +33,7 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
   const code = await bundle(mutant);
   const first =
     [
+      firstAppSeed,
       firstSharingSeed,
       firstWorkSeed,
       firstServiceSeed,
@@ -67,18 +69,20 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
 
 const entry = `
 import { parentPort, workerData } from "node:worker_threads";
-import { runSeed } from "./test/simulator/run.ts";
+import { runAnySeed } from "./test/simulator/run.ts";
 import { workedMs } from "./test/simulator/worked.ts";
 const until = workedMs() + workerData.limitMs;
 let caught;
 let seeds = 0;
-for (const seed of workerData.numbers) {
-  if (caught || workedMs() > until) break;
-  const { failure } = runSeed(seed);
-  if (failure) caught = { seed, message: failure.message.split("\\n")[0] };
-  parentPort.postMessage(++seeds);
-}
-parentPort.postMessage({ caught, seeds });
+(async () => {
+  for (const seed of workerData.numbers) {
+    if (caught || workedMs() > until) break;
+    const { failure } = await runAnySeed(seed);
+    if (failure) caught = { seed, message: failure.message.split("\\n")[0] };
+    parentPort.postMessage(++seeds);
+  }
+  parentPort.postMessage({ caught, seeds });
+})();
 `;
 
 async function bundle(mutant: Mutant): Promise<string> {

@@ -31,6 +31,8 @@ export interface RunResult {
   readonly work: Readonly<Record<string, number>>;
   /** The same for shared slots. */
   readonly sharing: Readonly<Record<string, number>>;
+  /** The same for the jobs of an app. */
+  readonly apps: Readonly<Record<string, number>>;
   /** How many troubles began, ended, and were ended by a later leader. */
   readonly troubles: Readonly<Record<string, number>>;
   readonly tail: readonly string[];
@@ -41,23 +43,36 @@ export interface RunOptions {
   readonly tailLines?: number;
 }
 
+/** For the seeds without an app. */
 export function runSeed(seed: number, options: RunOptions = {}): RunResult {
-  const world = new World(seed);
-  world.timeline.verbose = options.verbose ?? false;
-  const restore = applyLimits(world.knobs.limits);
-  const restoreTroubles = endTroublesSoon();
-  let failure: Error | undefined;
+  const { world, end } = begin(seed, options);
   try {
     world.run();
   } catch (error) {
-    failure = asError(error);
-  } finally {
-    restore();
-    restoreTroubles();
+    return end(asError(error));
   }
+  return end(undefined);
+}
+
+/** A seed changes the limits of this thread, so only one may run at a time. */
+export async function runAnySeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
+  const { world, end } = begin(seed, options);
+  return end(await world.runWithPromises().then(() => undefined, asError));
+}
+
+function begin(seed: number, options: RunOptions) {
+  const world = new World(seed);
+  world.timeline.verbose = options.verbose ?? false;
+  const restores = [applyLimits(world.knobs.limits), endTroublesSoon()];
+  const end = (failure: Error | undefined): RunResult => {
+    for (const restore of restores) restore();
+    return { seed, failure, ...factsOf(world, options) };
+  };
+  return { world, end };
+}
+
+function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "failure"> {
   return {
-    seed,
-    failure,
     steps: world.timeline.steps,
     batches: world.store.head.index,
     explained: world.checker.explained,
@@ -73,6 +88,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
     services: world.services?.counts ?? {},
     work: world.work?.counts ?? {},
     sharing: world.sharing?.counts ?? {},
+    apps: world.apps?.counts ?? {},
     troubles: world.troubles?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),
   };

@@ -5,9 +5,11 @@ import { runProtocol } from "../../src/protocol/run-message.ts";
 import type { MasterMessage, WorkerMessage, WorkerReport } from "../../src/protocol/messages.ts";
 import type { JournalPosition, WorkerInfo } from "../../src/protocol/model.ts";
 import { Agent } from "../../src/worker/agent/agent.ts";
+import type { AppSlots } from "../../src/worker/apps/app-slots.ts";
 import type { Spool } from "../../src/worker/reports/reports.ts";
 import type { ResultKeeper } from "../../src/worker/payloads/results.ts";
 import { Seen } from "../../src/worker/sessions/seen.ts";
+import { appSlotsOf } from "./apps/worker-app.ts";
 import { BlobDisk } from "./data/disk.ts";
 import { WorkerBlobs } from "./data/worker-blobs.ts";
 import { SimExecutor } from "./executor.ts";
@@ -117,11 +119,18 @@ export class WorkerLife {
         worker.spool = worker.spool.filter((report) => report.n > n);
       },
     };
+    const app: AppSlots | undefined =
+      world.apps &&
+      appSlotsOf(world.apps, this.executor, {
+        onAiling: () => this.agent.ails(app?.ailing !== undefined),
+        onVersion: () => this.#sessions.get(this.agent.leader ?? -1)?.end("it has a new version"),
+      });
     this.agent = new Agent(
       { info, slotsMax: info.slotsMax ?? 64, predecessor },
       {
         clock: this.process.clock,
-        executor: this.executor,
+        executor: app ?? this.executor,
+        app,
         spool: this.spool,
         results: this.data?.results ?? inlineOnly,
         ...(this.data && { blobs: this.data.blobs }),
@@ -130,7 +139,7 @@ export class WorkerLife {
         send,
         close: (session, reason) => this.#sessions.get(session)?.end(reason),
         defer: (fire) => this.process.later(0, "agent turn", fire),
-        machine: () => ({ memoryFreeMiB: 1_000, diskFreeBytes: 10 ** 9 }),
+        machine: () => ({ ...plenty, ...(app?.ailing !== undefined && { ailing: app.ailing }) }),
         position: () => this.#seen.position,
         onExit: (reason) => this.#exited(reason),
       },
@@ -222,6 +231,8 @@ export class WorkerLife {
     this.#world.obedience.receive(this, messages, () => this.agent.receive(session, messages));
   }
 }
+
+const plenty = { memoryFreeMiB: 1_000, diskFreeBytes: 10 ** 9 };
 
 /** In seeds without blobs, results travel inline. */
 const inlineOnly: ResultKeeper = {

@@ -1,9 +1,12 @@
 // The world of one seed: one to three masters, workers, clients, a journal, a network, and faults. Time
 // advances event by event. After the faults are over, all work must finish.
 
+import { setImmediate } from "node:timers/promises";
 import type { Entry } from "../../src/core/entry.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
 import type { Log, LogFields } from "../../src/lib/log.ts";
+import { SimApps } from "./apps/apps.ts";
+import { firstAppSeed, withApps } from "./apps/knobs.ts";
 import { Checker } from "./checker.ts";
 import { SimClient } from "./clients.ts";
 import type { SimInput } from "./executor.ts";
@@ -38,12 +41,14 @@ import { SimWork } from "./work/work.ts";
 import { drawWorkers } from "./worker-plan.ts";
 import { SimWorker } from "./worker.ts";
 
-export type { SimData, SimServices, SimSharing, SimWork };
+export type { SimApps, SimData, SimServices, SimSharing, SimWork };
 
 /** Almost three times what a sound run takes: seed 390, with 32 workers. */
 const stepsMax = 500_000;
 /** After the faults, everything has this long to end. */
 const settleMs = 1_200_000;
+/** The jobs of an app are short. */
+const appSettleMs = 300_000;
 /** After that, blobs have this long to be repaired and freed, and rates to be forgotten. */
 const restSettleMs = 300_000;
 
@@ -69,6 +74,7 @@ const streams = [
   "services",
   "work",
   "sharing",
+  "apps",
 ] as const;
 
 export class World {
@@ -93,6 +99,10 @@ export class World {
   readonly work: SimWork | undefined;
   /** Set in the seeds with work that also have shared slots. */
   readonly sharing: SimSharing | undefined;
+  /** Set in the seeds that have an app. */
+  readonly apps: SimApps | undefined;
+  /** The first violation. One that is thrown inside a promise may be caught by the code under test. */
+  failure: Error | undefined;
   /** Set in the seeds whose masters watch for troubles. */
   readonly troubles: TroubleChecker | undefined;
   /** The submitted inputs, keyed by "job id/task". */
@@ -111,9 +121,11 @@ export class World {
     this.random = Object.fromEntries(forks) as World["random"];
     const knobs = withStream(drawKnobs(this.random.knobs), seed, this.random.knobs);
     const { data, services, work } = this.random;
-    const shares = seed >= firstSharingSeed;
-    this.troubles = seed < firstTroubleSeed || shares ? undefined : new TroubleChecker();
-    const working = seed < firstWorkSeed || this.troubles ? undefined : drawWorkKnobs(work);
+    const hasApp = seed >= firstAppSeed;
+    const shares = seed >= firstSharingSeed && !hasApp;
+    const hasTroubles = seed >= firstTroubleSeed && seed < firstSharingSeed;
+    this.troubles = hasTroubles ? new TroubleChecker() : undefined;
+    const working = seed < firstWorkSeed || hasTroubles || hasApp ? undefined : drawWorkKnobs(work);
     const serving =
       seed < firstServiceSeed || seed >= firstWorkSeed
         ? undefined
@@ -122,6 +134,7 @@ export class World {
     const hasPlaces = hasData && seed >= firstPlaceSeed;
     if (serving) this.knobs = withServices(knobs, serving, services);
     else if (working) this.knobs = withWork(knobs, working, work);
+    else if (hasApp) this.knobs = withApps(knobs, this.random.apps);
     else if (hasPlaces) this.knobs = withPlaces(withData(knobs, data), data);
     else this.knobs = hasData ? withData(knobs, data) : knobs;
     if (shares) this.knobs = withSharing(this.knobs, this.random.sharing);
@@ -143,10 +156,26 @@ export class World {
     this.services = serving && new SimServices(this, serving);
     this.work = working && new SimWork(this, working);
     this.sharing = shares ? new SimSharing(this) : undefined;
+    this.apps = hasApp ? new SimApps(this) : undefined;
   }
 
   /** Runs the seed to its end, and throws on a violation. */
   run(): void {
+    if (this.apps) throw new Error("a seed with an app needs runWithPromises");
+    this.#events().next();
+  }
+
+  /** The same for any seed. The handlers and steps of apps use promises, which settle between two events. */
+  async runWithPromises(): Promise<void> {
+    for (const _ of this.#events()) {
+      await setImmediate();
+      if (this.failure) throw this.failure;
+    }
+    await this.apps?.finalChecks();
+  }
+
+  /** Yields after each event of a seed with an app, and never in another. */
+  *#events(): Generator<void> {
     for (const master of this.masters) this.#beginMaster(master);
     for (const worker of this.workers) this.#begin(worker);
     for (let i = 0; i < this.knobs.clients; i++)
@@ -155,23 +184,30 @@ export class World {
     if (this.knobs.damage) planDamage(this);
     if (this.knobs.corruption) planCorruption(this);
     // An older journal names blobs that were rightly deleted since. The other checkers cannot go back.
-    if (!this.data && !this.services && !this.work) planOlderCopy(this);
+    if (!this.data && !this.services && !this.work && !this.apps) planOlderCopy(this);
     this.tokens.begin();
     this.#snapshots();
     this.#supervise();
     void new Watchdog(this);
-    this.#until(this.knobs.faultsMs, () => false);
+    yield* this.#until(this.knobs.faultsMs, () => false);
     this.#heal();
     void new Liveness(this);
     const { services } = this;
-    if (services && !this.#until(this.timeline.now + settleMs, () => services.settle() === "")) {
+    if (
+      services &&
+      !(yield* this.#until(this.timeline.now + settleMs, () => services.settle() === ""))
+    ) {
       this.fail(`liveness: ${services.settle()}`);
     }
-    const settled = this.#until(this.timeline.now + settleMs, () => isSettled(this));
+    const leftMs = this.apps ? appSettleMs : settleMs;
+    const settled = yield* this.#until(this.timeline.now + leftMs, () => isSettled(this));
     if (!settled) this.fail(`liveness: ${unsettledText(this)}\n${stuckText(this)}`);
     finalChecks(this);
     const rest = this.data ?? this.work;
-    if (rest && !this.#until(this.timeline.now + restSettleMs, () => rest.settle() === "")) {
+    if (
+      rest &&
+      !(yield* this.#until(this.timeline.now + restSettleMs, () => rest.settle() === ""))
+    ) {
       this.fail(`liveness: ${rest.settle()}`);
     }
   }
@@ -187,9 +223,10 @@ export class World {
     this.timeline.after(ms, "worker starts", () => worker.start());
   }
 
-  #until(end: number, isDone: () => boolean): boolean {
+  *#until(end: number, isDone: () => boolean): Generator<void, boolean> {
     let look = this.timeline.now;
     while (this.timeline.step(end)) {
+      if (this.apps) yield;
       if (this.timeline.now < look) continue;
       look = this.timeline.now + 1_000;
       this.check(this.timeline.steps < stepsMax, `liveness: ${stepsMax} steps and no end`);
@@ -336,7 +373,9 @@ export class World {
   }
 
   fail(what: string, cause?: unknown): never {
-    throw new SimulationFailure(what, { cause });
+    const failure = new SimulationFailure(what, { cause });
+    this.failure ??= failure;
+    throw failure;
   }
 }
 

@@ -1,0 +1,26 @@
+// A few seeds with an app, and the mutants that they must catch.
+
+import { describe, expect, it } from "vitest";
+import { mutantTests } from "../mutant-tests.ts";
+import { failureText, runAnySeed } from "../run.ts";
+import { firstAppSeed } from "./knobs.ts";
+import { appMutants } from "./mutants.ts";
+
+/** This seed alone meets them all. */
+const first = firstAppSeed + 4;
+
+describe("the simulator with an app", () => {
+  it("finds nothing wrong in as many seeds as it takes to meet the situations that it counts", async () => {
+    let unmet: string[] | undefined;
+    for (let seed = first; seed < first + 40 && unmet?.length !== 0; seed++) {
+      const result = await runAnySeed(seed);
+      if (result.failure) throw new Error(failureText(result));
+      unmet = (unmet ?? Object.keys(result.apps)).filter((name) => !result.apps[name]);
+    }
+    expect(unmet).toEqual([]);
+  });
+
+  describe("notices a bug in", () => {
+    mutantTests(appMutants);
+  });
+});

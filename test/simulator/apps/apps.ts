@@ -1,0 +1,151 @@
+// What a seed with an app adds to its world: producers, a user who deploys and sets hooks, and the conditions for
+// the end.
+
+import type { HookChange, HookSettings } from "../../../src/core/hooks/hook.ts";
+import { asError } from "../../../src/lib/as-error.ts";
+import { ownTokenName, type Manifest } from "../../../src/protocol/model.ts";
+import { SimApi } from "../api.ts";
+import type { Random } from "../random.ts";
+import type { World } from "../world.ts";
+import { AppChecker } from "./checker.ts";
+import { SimFlow, type FlowOptions } from "./flow.ts";
+import { firstVersion, hasTask, versions, wholeVersion } from "./knobs.ts";
+import { SimProducer } from "./producer.ts";
+
+const by = ownTokenName;
+const target = { kind: "task", task: "refund" } as const;
+const hooks: readonly (readonly [string, HookSettings])[] = [
+  ["failures", { on: ["job.failed", "job.cancelled"], tasks: [], target, by }],
+  ["receipts", { on: ["job.succeeded"], tasks: ["mail", "refund"], target, by }],
+];
+
+export class SimApps {
+  readonly world: World;
+  readonly random: Random;
+  readonly checker = new AppChecker(this);
+  /** By worker, the version whose files are on its disk. Some workers have no app. */
+  readonly installed = new Map<string, Manifest>();
+  /** The ids of each task, and the tenants. "" stands for jobs without one. */
+  readonly idsMax: number;
+  readonly tenants: readonly string[];
+  /** A master has answered from an archive that has skipped batches, which ends some promises. */
+  hasReadGap = false;
+  /** How often each situation arose. A test fails if one never does. */
+  readonly counts = {
+    ...{ resends: 0, lateCopies: 0, repeatedIds: 0, archivedIds: 0, reusedIds: 0, retries: 0 },
+    ...{ changes: 0, deletions: 0, acceptedEvents: 0, duplicateEvents: 0, lateEvents: 0 },
+    ...{ replayedSteps: 0, copiedSteps: 0, lateSteps: 0, timeouts: 0, invokes: 0, suspensions: 0 },
+    ...{ lateSuspensions: 0, retriesLater: 0, pausedKeys: 0, tenantStarts: 0, hookJobs: 0 },
+    reloads: 0,
+  };
+  readonly #producers: readonly SimProducer[];
+  readonly #api: SimApi;
+
+  constructor(world: World) {
+    this.world = world;
+    const random = (this.random = world.random.apps);
+    this.idsMax = random.pick([1, 3, 10]);
+    this.tenants = random.pick([[""], ["", "a", "b"], ["a", "a", "a", "b", "c"]]);
+    this.#api = new SimApi(world, "operator");
+    this.#producers = ["shop1", "shop2"].map((name) => new SimProducer(this, name));
+    for (const [i, { plan }] of world.workers.entries())
+      if (i === 0 || random.chance(0.8)) this.installed.set(plan.id, firstVersion);
+    this.#repeat(random.pick([300, 800]), () => world.calm || random.pick(this.#producers).act());
+    this.#repeat(random.pick([8_000, 40_000]), () => world.calm || this.#deploy());
+    this.#repeat(2_000, () => (world.calm ? this.#helpOn() : this.#changeHook()));
+  }
+
+  /** Nobody awaits a request or an attempt, so what it throws would be lost. */
+  watch(work: Promise<unknown>): void {
+    work.catch((error: unknown) => void (this.world.failure ??= asError(error)));
+  }
+
+  /** `loaded` is the version that the attempt's slot has loaded. */
+  runFlow(loaded: Manifest | undefined, options: FlowOptions): void {
+    const { number, task } = options.given.job;
+    const has = loaded !== undefined && hasTask(loaded, task);
+    this.world.check(has, `W14: job ${number} starts in a slot without the task ${task}`);
+    this.watch(new SimFlow(this, options).run());
+  }
+
+  // ── the user ───────────────────────────────────────────────────────────────────────────
+
+  #repeat(meanMs: number, act: () => unknown): void {
+    this.world.timeline.after(2 * meanMs * this.random.float(), "user of the app", () => {
+      act();
+      this.#repeat(meanMs, act);
+    });
+  }
+
+  /** The workers get the new files one after another. Each reloads them, or is restarted. */
+  #deploy(): void {
+    const { world, random } = this;
+    const next = random.pick(versions);
+    for (const id of this.installed.keys()) {
+      world.timeline.after(random.float() * 6_000, "deploy", () => {
+        if (world.calm) return;
+        world.timeline.trace(`${id} gets ${next.version}`);
+        this.installed.set(id, next);
+        if (world.knobs.profile === "everything" && random.chance(0.3)) world.killWorker(id);
+      });
+    }
+  }
+
+  #changeHook(): void {
+    const [name, settings] = this.random.pick(hooks);
+    const set = { kind: "set", settings } as const;
+    const others = [
+      { kind: "paused", reason: "" },
+      { kind: "resumed" },
+      { kind: "removed" },
+    ] as const;
+    this.#askHook(name, this.random.chance(0.7) ? set : this.random.pick(others));
+  }
+
+  #askHook(name: string, change: HookChange): void {
+    const request = { kind: "changeHook", name, change, by, anyOwner: true, key: null } as const;
+    this.#api.call(() => request, ignore, ignore);
+  }
+
+  /** After the faults, every name is offered, no hook is paused, and every event that a job waits for is sent. */
+  #helpOn(): void {
+    const { shadow } = this.world.checker;
+    for (const id of this.installed.keys()) this.installed.set(id, wholeVersion);
+    for (const { name, paused } of shadow.hooks.values())
+      if (paused !== null) this.#askHook(name, { kind: "resumed" });
+    const producer = this.random.pick(this.#producers);
+    for (const [job, ref] of this.checker.ids.refs) {
+      const live = shadow.jobs.get(job);
+      if (live?.ended !== "") continue;
+      if (live.wakeTime > shadow.time + 60_000) producer.runNow(ref);
+      for (const name of this.checker.steps.awaited(job))
+        if (name !== "never") producer.send(ref, name);
+    }
+  }
+
+  // ── the end ────────────────────────────────────────────────────────────────────────────
+
+  /** What has not settled yet. */
+  unsettled(): string[] {
+    const owed = [...this.checker.owed].filter(([, { size }]) => size > 0);
+    return [
+      ...(this.#producers.some(({ busy }) => busy > 0) ? ["a producer waits"] : []),
+      ...owed.map(([name, [first]]) => `the hook ${name} has no job for ${first}`),
+      ...[...this.world.checker.shadow.deleting].map((job) => `job ${job} is being deleted`),
+    ];
+  }
+
+  /** An archive holds exactly the jobs that are not deleted, even if its master was killed in between. */
+  async finalChecks(): Promise<void> {
+    const { masters, checker } = this.world;
+    for (const { id, disk } of masters.filter((master) => !master.disk.archive.lacks)) {
+      for (const job of checker.jobs.keys()) {
+        const isKept = (await disk.archive.readable().job(job)).length > 0;
+        const what = `A9: the archive of ${id} ${isKept ? "keeps the deleted" : "lacks"} job ${job}`;
+        this.world.check(isKept !== this.checker.ids.deleted.has(job), what);
+      }
+    }
+  }
+}
+
+function ignore(): void {}

@@ -1,0 +1,140 @@
+// Checks what a seed with an app adds to the journal: who gets a name, paused keys (S11), the jobs of hooks (C6,
+// C7) and snapshots. Ids and steps have checkers of their own.
+
+import { digestOf } from "../../../src/core/digest.ts";
+import type { Effect } from "../../../src/core/effect.ts";
+import type { Assigned, AttemptFailed, Entry, PartAdded } from "../../../src/core/entry.ts";
+import type { HookInput, HookSettings } from "../../../src/core/hooks/hook.ts";
+import { decodeState, encodeState } from "../../../src/core/snapshot.ts";
+import type { Job } from "../../../src/core/state.ts";
+import type { Manifest } from "../../../src/protocol/model.ts";
+import type { SimInput } from "../executor.ts";
+import type { SimApps } from "../world.ts";
+import { IdChecker } from "./id-checker.ts";
+import { hasTask, versions } from "./knobs.ts";
+import { StepChecker } from "./step-checker.ts";
+
+const snapshotEvery = 16;
+
+export class AppChecker {
+  readonly ids: IdChecker;
+  readonly steps: StepChecker;
+  /** By hook, the occurrences that have no job yet, as "TYPE JOB". */
+  readonly owed = new Map<string, Set<string>>();
+  readonly #apps: SimApps;
+  readonly #hooks = new Map<string, HookSettings>();
+  readonly #pausedHooks = new Set<string>();
+  readonly #ofHooks = new Set<number>();
+  /** By worker, the version that it registered with. */
+  readonly #versions = new Map<number, Manifest | undefined>();
+  /** By concurrency key, the cluster time at which its pause ends. */
+  readonly #pauses = new Map<string, number>();
+
+  constructor(apps: SimApps) {
+    this.#apps = apps;
+    this.ids = new IdChecker(apps);
+    this.steps = new StepChecker(apps);
+  }
+
+  after(entry: Entry, batch: readonly Entry[]): void {
+    this.ids.after(entry, batch);
+    this.steps.after(entry);
+    if (entry.kind === "assigned") this.#assigned(entry);
+    else if (entry.kind === "attemptFailed") this.#failed(entry);
+    else if (entry.kind === "partAdded") this.#input(entry);
+    else if (entry.kind === "hookChanged") this.#hookChanged(entry);
+    else if (entry.kind === "workerRegistered") {
+      const own = versions.find(({ version }) => version === entry.info.app?.version);
+      this.#versions.set(entry.worker, own);
+    }
+  }
+
+  #assigned(entry: Assigned): void {
+    const { world, counts } = this.#apps;
+    const { shadow } = world.checker;
+    const { code, task, concurrency, tenant } = this.#job(entry.job).spec;
+    if (code.kind !== "app") return;
+    const own = this.#versions.get(entry.worker);
+    const has = own !== undefined && hasTask(own, task);
+    world.check(has, `names: job ${entry.job} is assigned to a worker without the task ${task}`);
+    const isFree = shadow.time >= (this.#pauses.get(concurrency?.key ?? "") ?? 0);
+    world.check(isFree, `S11: job ${entry.job} is assigned while its key is paused`);
+    if (tenant !== undefined) counts.tenantStarts++;
+  }
+
+  #failed({ job, error, until }: AttemptFailed): void {
+    const { world, counts } = this.#apps;
+    const { time } = world.checker.shadow;
+    const text = Buffer.from(error).toString();
+    if (!text.includes('"RetryAfter"')) return;
+    // The slot wrote it.
+    const { fields } = JSON.parse(text) as { fields: { afterMs: number; pauseKey: boolean } };
+    const due = time + fields.afterMs;
+    world.check(until === due, `S11: job ${job} is retried at ${until}, and was told ${due}`);
+    counts.retriesLater++;
+    const key = this.#job(job).spec.concurrency?.key;
+    if (key === undefined || !fields.pauseKey) return;
+    this.#pauses.set(key, Math.max(due, this.#pauses.get(key) ?? 0));
+    counts.pausedKeys++;
+  }
+
+  /** The ids of named jobs are made inside the masters, so their inputs become known here. */
+  #input({ job, bytes }: PartAdded): void {
+    const { world, counts } = this.#apps;
+    const { id, spec } = this.#job(job);
+    if (spec.code.kind !== "app") return;
+    // A producer, a parent or a hook wrote it.
+    const input = JSON.parse(Buffer.from(bytes).toString()) as SimInput & Partial<HookInput>;
+    world.inputs.set(`${id}/0`, input);
+    const { skeinHook: hook, occurrences = [] } = input;
+    if (hook === undefined) return;
+    this.#ofHooks.add(job);
+    world.check(!this.#pausedHooks.has(hook), `C6: the paused hook ${hook} makes job ${job}`);
+    world.check(occurrences.length === 1, `C6: job ${job} has ${occurrences.length} occurrences`);
+    const what = occurrences.map((one) => `${one.type} ${"job" in one ? one.job : ""}`).join();
+    const isOwed = this.owed.get(hook)?.delete(what) === true;
+    world.check(isOwed, `C6: the hook ${hook} makes a job too many for ${what}`);
+    counts.hookJobs++;
+  }
+
+  #hookChanged({ name, change }: Entry & { kind: "hookChanged" }): void {
+    if (change.kind === "set") {
+      this.#hooks.set(name, change.settings);
+      this.owed.set(name, this.owed.get(name) ?? new Set());
+    } else if (change.kind === "paused") this.#pausedHooks.add(name);
+    else this.#pausedHooks.delete(name);
+    if (change.kind !== "removed") return;
+    this.#hooks.delete(name);
+    this.owed.delete(name);
+  }
+
+  effect(effect: Effect): void {
+    this.steps.effect(effect);
+    if (effect.kind !== "jobEnded" || this.#ofHooks.has(effect.job)) return;
+    const { jobs, numbers } = this.#apps.world.checker;
+    const { id, spec, ended } = this.#job(effect.job);
+    const parent = spec.childOf && jobs.get(numbers.get(spec.childOf.job) ?? 0);
+    if (parent && parent.ended !== "succeeded") return;
+    for (const [name, { on, tasks }] of this.#hooks) {
+      const isMeant = tasks.length === 0 || tasks.includes(spec.task);
+      if (isMeant && on.some((type) => type === `job.${ended}`))
+        this.owed.get(name)?.add(`job.${ended} ${id}`);
+    }
+  }
+
+  committed(): void {
+    const { checker } = this.#apps.world;
+    const { shadow } = checker;
+    this.steps.committed();
+    if (shadow.index % snapshotEvery !== 0) return;
+    const copy = decodeState(structuredClone(encodeState(shadow)));
+    const same = digestOf(copy) === checker.digest() && copy.bytes === shadow.bytes;
+    this.#apps.world.check(same, `same state: the snapshot at ${shadow.index} is of another state`);
+    checker.sound(copy, `the snapshot at ${shadow.index}`);
+  }
+
+  #job(number: number): Job {
+    const { world } = this.#apps;
+    return world.checker.shadow.jobs.get(number) ?? world.fail(`job ${number} is gone`);
+  }
+}

@@ -1,0 +1,121 @@
+// What the real handlers of the API get in a simulated master: its loop, and its archive behind a slow thread.
+
+import type { FastifyRequest } from "fastify";
+import type { IncomingMessage } from "node:http";
+import type { Request } from "../../../src/core/machine.ts";
+import { ownBearer, setBearer } from "../../../src/master/access/bearer.ts";
+import type { ApiContext } from "../../../src/master/api/http/handler.ts";
+import { IdLocks } from "../../../src/master/api/http/id-locks.ts";
+import type { Archive } from "../../../src/master/storage/archive/archive.ts";
+import type { CallerRef } from "../../../src/protocol/apps/caller-id.ts";
+import type { Taker } from "../api.ts";
+import type { MasterLife } from "../master-life.ts";
+import type { SimApps } from "../world.ts";
+
+/** One request inside a master. */
+export interface Serving {
+  readonly context: ApiContext;
+  /** The journal's last index when the master took it. */
+  readonly since: number;
+  /** What its handler has asked the core to decide. */
+  readonly asked: readonly Request[];
+}
+
+const locks = new WeakMap<MasterLife, IdLocks>();
+
+export function serve(apps: SimApps, taker: Taker): Serving {
+  const { life, leadership, watch, hub } = taker;
+  const idLocks = locks.get(life) ?? new IdLocks();
+  locks.set(life, idLocks);
+  const asked: Request[] = [];
+  const master = {
+    loop: loopOf(apps, taker, asked),
+    archive: archiveOf(apps, life),
+    identity: life.identity,
+    leadership,
+    hub,
+    settings: { strictQueues: false },
+    usage: () => ({ share: 0 }),
+    metrics: { enqueued: ignore, lookedUpIds: ignore },
+  };
+  const poisoned = { check: ignore, note: ignore };
+  const parts = { master, clock: life.process.clock, watch, idLocks, poisoned };
+  // A handler that reaches for another part throws, which fails the seed.
+  return { context: parts as unknown as ApiContext, since: apps.world.store.head.index, asked };
+}
+
+function loopOf({ world }: SimApps, { loop, life }: Taker, asked: Request[]) {
+  return {
+    request(request: Request, bytes: number, done: () => void) {
+      asked.push(request);
+      // The handlers draw the ids of jobs from the system, which no seed repeats.
+      const own =
+        request.kind === "submit" ? { ...request, id: world.random.ids.hex(16) } : request;
+      if (life.process.alive) loop.request(own, bytes, done);
+    },
+    read: loop.read.bind(loop),
+    peek: loop.peek.bind(loop),
+    get leads() {
+      return loop.leads;
+    },
+    get rebuilding() {
+      return loop.rebuilding;
+    },
+    get inboxBytes() {
+      return loop.inboxBytes;
+    },
+  };
+}
+
+/** A read sees all that was added before it was requested, and perhaps more. Some take longer than an election. */
+function archiveOf(apps: SimApps, { master, process }: MasterLife) {
+  const { random, world, counts } = apps;
+  const now = () => master.disk.archive.readable();
+  const read = <T>(ask: (archive: Archive) => Promise<T>): Promise<T> => {
+    if (master.disk.archive.lacks) apps.hasReadGap = true;
+    const early = random.chance(0.7) ? ask(now()) : undefined;
+    const ms = random.float() * (!world.calm && random.chance(0.15) ? 4_000 : 5);
+    return new Promise((resolve) => {
+      process.later(ms, "archive answers", () => resolve(early ?? ask(now())));
+    });
+  };
+  const reads: Partial<Archive> = {
+    job: (ref) => read((archive) => archive.job(ref)),
+    jobs: (query) => read((archive) => archive.jobs(query)),
+    task: (job, task) => read((archive) => archive.task(job, task)),
+    steps: (job, task, after) => read((archive) => archive.steps(job, task, after)),
+    inputs: (job, first, count) => read((archive) => archive.inputs(job, first, count)),
+    async callerJobs(callers) {
+      const rows = await read((archive) => archive.callerJobs(callers));
+      if (!world.calm && random.chance(0.03)) throw new Error("the archive cannot answer");
+      if (rows.some(Boolean)) counts.archivedIds++;
+      return rows;
+    },
+    // The filter errs in one direction only.
+    mayHave: (caller) => random.chance(0.3) || isInArchive(caller),
+    lacks: now().lacks,
+  };
+  function isInArchive({ task, id }: CallerRef): boolean {
+    if (master.disk.archive.lacks) apps.hasReadGap = true;
+    for (const event of master.disk.archive.events()) {
+      const caller = event.kind === "job" ? event.facts.caller : undefined;
+      if (caller?.task === task && caller.id === id) return true;
+    }
+    return false;
+  }
+  return reads;
+}
+
+/** The parts of a call that every route has. */
+export function callOf(method: string, key?: string) {
+  // It only carries the bearer.
+  const raw = {} as IncomingMessage;
+  setBearer(raw, ownBearer);
+  // These are all that the handlers read of a request.
+  const request = { method, raw, headers: { "idempotency-key": key } } as unknown as FastifyRequest;
+  // No handler here answers by itself.
+  const reply = {} as never;
+  return { bearer: ownBearer, request, reply, query: undefined, bytes: new Uint8Array(0) };
+}
+
+function ignore(): void {}

@@ -1,0 +1,172 @@
+// A web server that enqueues jobs by name, and sends them events, changes, retries and deletions. It uses few ids,
+// and does not wait for one call before the next, so that calls for one id meet.
+
+import { handleDeleteJob } from "../../../src/master/api/deletion/delete-job.ts";
+import { handleChangeJob, handleRetryNamedJob } from "../../../src/master/api/named/by-id.ts";
+import { handleEnqueue } from "../../../src/master/api/named/enqueue.ts";
+import { findByCaller } from "../../../src/master/api/named/find.ts";
+import { handleSendEvent } from "../../../src/master/api/steps/events.ts";
+import type { CallerRef } from "../../../src/protocol/apps/caller-id.ts";
+import type { EnqueuedView } from "../../../src/protocol/routes/enqueue-routes.ts";
+import { SkeinError } from "../../../src/protocol/errors.ts";
+import { clientKeyText } from "../../../src/protocol/headers/own-headers.ts";
+import type { EventOutcome } from "../../../src/protocol/model.ts";
+import { keyText } from "../checker.ts";
+import type { SimApps } from "../world.ts";
+import { isRepeated, SimCaller, type Route } from "./caller.ts";
+import { callOf } from "./context.ts";
+import { startsAnew } from "./id-checker.ts";
+import { eventNames } from "./plans.ts";
+
+const tasks = ["order", "order", "order", "mail", "mail", "legacy", "fresh"];
+/** The refusals that a correct cluster has for a producer. */
+const expected = new Set(["not_found", "conflict", "key_expired", "archive_gone", "not_yet"]);
+
+type Item = EnqueuedView | { readonly problem: { readonly code: string } };
+
+export class SimProducer {
+  /** Its calls that have no answer yet. */
+  busy = 0;
+  readonly #apps: SimApps;
+  readonly #name: string;
+  readonly #caller: SimCaller;
+  #n = 0;
+
+  constructor(apps: SimApps, name: string) {
+    const { timeline } = apps.world;
+    this.#apps = apps;
+    this.#name = name;
+    const pause = (ms: number) =>
+      new Promise<void>((resolve) => void timeline.after(ms, `${name} goes on`, resolve));
+    // The faults cut off the machines of clients.
+    this.#caller = new SimCaller(apps, name === "shop1" ? "client0" : name, pause);
+  }
+
+  act(): void {
+    const { random, checker } = this.#apps;
+    const what = random.between(0, 11);
+    const fitting = checker.ids.callers(what === 8 || what === 9 ? "ended" : "unended");
+    const ref = fitting.length > 0 && random.chance(0.8) ? random.pick(fitting) : this.#drawRef();
+    if (what <= 3) this.#begin(this.#enqueue(this.#drawMembers()));
+    else if (what <= 6) this.send(ref, random.pick(eventNames));
+    else if (what === 7) this.#begin(this.#change(ref));
+    else if (what <= 9) this.#begin(this.#retry(ref));
+    else this.#begin(this.#delete(what === 10 ? ref : this.#drawRef()));
+  }
+
+  #begin(call: Promise<unknown>): void {
+    this.busy++;
+    const over = call.catch((error: unknown) => {
+      if (!(error instanceof SkeinError && expected.has(error.code))) throw error;
+    });
+    this.#apps.watch(over.finally(() => this.busy--));
+  }
+
+  #drawRef(): CallerRef {
+    const { random, idsMax } = this.#apps;
+    return { task: random.pick(tasks), id: String(random.between(1, idsMax)) };
+  }
+
+  #key(): string {
+    return clientKeyText({ client: this.#name, n: ++this.#n });
+  }
+
+  #drawMembers() {
+    const { random, tenants } = this.#apps;
+    return Array.from({ length: random.pick([1, 1, 4]) }, () => ({
+      ...this.#drawRef(),
+      input: { n: ++this.#n, run: 0, flow: random.hex(8) },
+      tenant: random.pick(tenants) || null,
+      delay: random.pick([null, null, 3_000]),
+      priority: random.pick([null, null, 1]),
+    }));
+  }
+
+  async #enqueue(jobs: readonly CallerRef[]): Promise<void> {
+    const { world, checker } = this.#apps;
+    const bytes = Buffer.from(JSON.stringify({ jobs }));
+    const call = { ...callOf("POST"), params: undefined, body: undefined, bytes };
+    const items = await this.#caller.call(async ({ context, since }) => {
+      // It never sends its response by itself.
+      const answer = (await handleEnqueue(context, call)) as { items: Item[] };
+      for (const [i, ref] of jobs.entries()) {
+        const item = answer.items[i] ?? world.fail("a member of an enqueue has no answer");
+        if ("jobId" in item) checker.ids.found(ref, since, item.jobId, item.created);
+      }
+      return answer.items;
+    });
+    const open = jobs.filter((_, i) => {
+      const item = items[i];
+      if (!item || !("problem" in item)) return false;
+      if (item.problem.code === "unknown_task" || item.problem.code === "not_yet") return false;
+      world.check(isRepeated(item.problem), `an enqueue gets ${item.problem.code}`);
+      return true;
+    });
+    if (open.length > 0) await this.#enqueue(open);
+  }
+
+  /** Nobody asks again after `not_found`, so it must be true. */
+  #byId<T>(ref: CallerRef, route: Route<T>, isGone = () => false): Promise<T> {
+    return this.#caller.call((serving) =>
+      route(serving).catch((error: unknown) => {
+        if (error instanceof SkeinError && error.code === "not_found" && !isGone())
+          this.#apps.checker.ids.missed(ref, serving.since);
+        throw error;
+      }),
+    );
+  }
+
+  send(ref: CallerRef, name: string): void {
+    const value = `${this.#name} ${++this.#n}`;
+    const call = { ...callOf("POST"), params: { ...ref, name }, body: { value } };
+    const route: Route<void> = async ({ context, asked }) => {
+      // It never sends its response by itself.
+      const { outcome } = (await handleSendEvent(context, call)) as { outcome: EventOutcome };
+      const job = asked.find((one) => one.kind === "sendEvent")?.job ?? 0;
+      this.#apps.checker.steps.told(job, { name, value: JSON.stringify(value) }, outcome);
+    };
+    this.#begin(this.#byId(ref, route));
+  }
+
+  #change(params: CallerRef): Promise<unknown> {
+    const { random, world } = this.#apps;
+    const soon = new Date(1_700_000_000_000 + world.timeline.now + 4_000).toISOString();
+    const body = random.pick([{ priority: random.between(0, 2) }, { at: "now" }, { at: soon }]);
+    return this.change(params, body);
+  }
+
+  change(params: CallerRef, body: { at?: string; priority?: number }): Promise<unknown> {
+    const call = { ...callOf("PATCH", this.#key()), params, body };
+    return this.#byId(params, ({ context }) => handleChangeJob(context, call));
+  }
+
+  /** The master's clock may have been wrong by an hour when the job got its time. */
+  runNow(ref: CallerRef): void {
+    this.#begin(this.change(ref, { at: "now" }));
+  }
+
+  #retry(params: CallerRef): Promise<unknown> {
+    const body = { fromStart: startsAnew(params), again: startsAnew(params) };
+    const call = { ...callOf("POST", this.#key()), params, body };
+    const { world, checker } = this.#apps;
+    const key = keyText({ kind: "client", client: this.#name, n: this.#n, fingerprint: "" });
+    // A repeat means the retry that the first request made, even if a newer job has the id.
+    const isGone = () => checker.ids.deleted.has(world.checker.keys.get(key) ?? 0);
+    return this.#byId(params, ({ context }) => handleRetryNamedJob(context, call), isGone);
+  }
+
+  /** As the real producer does, it finds the job's own id first, and sends that. */
+  async #delete(params: CallerRef): Promise<void> {
+    const { ids } = this.#apps.checker;
+    const finding = { ...callOf("DELETE"), params };
+    const { id, number } = await this.#byId(params, ({ context }) =>
+      findByCaller(context, finding),
+    );
+    ids.mayDelete(number);
+    const call = { ...callOf("DELETE"), params: { job: id }, body: undefined };
+    await this.#caller.call(async ({ context }) => {
+      await handleDeleteJob(context, call);
+      ids.deleteAcked(number);
+    });
+  }
+}

@@ -1,0 +1,73 @@
+// Recounts what apps add to a state: steps, suspensions, callers' ids and the tickets of tenants.
+
+import { isParked, stateOf } from "../../../src/core/columns.ts";
+import type { Job, Queue, State } from "../../../src/core/state.ts";
+import { allSteps, bytesOfSteps } from "../../../src/core/steps/steps.ts";
+import { taskState } from "../../../src/protocol/model.ts";
+import { holds, same } from "../counted.ts";
+
+/** Returns their bytes. */
+export function recountApps(state: State): number {
+  const jobs = [...state.jobs.values()];
+  let bytes = 0;
+  for (const { versions } of state.apps.values())
+    for (const { tasks } of versions.values()) bytes += 4 * tasks.length;
+  for (const job of jobs) bytes += checkSteps(state, job);
+  for (const queue of state.queues.values()) {
+    const own = jobs.filter(({ spec }) => spec.queue === queue.name);
+    const suspended = own.flatMap((job) => [...allSteps(job)].filter((one) => one.isSuspended));
+    same(queue.suspended, suspended.length, `queue ${queue.name} suspended`);
+    same(queue.parked, own.filter(isParked).length, `queue ${queue.name} parked`);
+    checkTickets(queue, own);
+  }
+  const holders = jobs.filter(
+    (job) => job.callerId !== "" && job.retriedBy === undefined && !state.deleting.has(job.number),
+  );
+  const known = [...state.callerIds.values()].flatMap((ids) => [...ids.values()]);
+  // An archive with a gap lets an id in twice, and the newer job then has it.
+  const newest = new Map(holders.map((job) => [`${job.spec.task} ${job.callerId}`, job.number]));
+  same(known.toSorted(rising).join(), [...newest.values()].toSorted(rising).join(), "callerIds");
+  for (const job of state.deleting) holds(state.jobs.has(job), `job ${job} is deleting and gone`);
+  return bytes;
+}
+
+function checkSteps({ timers, jobs }: State, job: Job): number {
+  let bytes = 0;
+  for (const steps of allSteps(job)) {
+    const { task, waits, isSuspended } = steps;
+    const name = `task ${job.number}/${task}`;
+    bytes += bytesOfSteps(steps);
+    holds(stateOf(job.tasks, task) < taskState.succeeded, `${name} has ended and keeps steps`);
+    const mayWake = waits.length > 0 && stateOf(job.tasks, task) === taskState.backoff;
+    holds(!isSuspended || mayWake, `${name} is suspended without a wait`);
+    for (const { type, child, time } of job.stopping === null ? waits : []) {
+      const willEnd =
+        type === "child"
+          ? jobs.get(child)?.ended === ""
+          : timers.heap.some(
+              (one) => one.kind === "step" && one.job === job.number && one.at === time,
+            );
+      holds(willEnd, `${name} has a wait that nothing ends`);
+    }
+  }
+  return bytes;
+}
+
+function checkTickets({ name, tickets }: Queue, jobs: readonly Job[]): void {
+  const counted = new Map<string, number>();
+  for (const { number, spec, tasks, ticket } of jobs) {
+    const isReady = (tasks.counts[taskState.ready] ?? 0) > 0;
+    const takesTurns = spec.tenant !== undefined || tickets?.has(spec.priority) === true;
+    holds(ticket > 0 === (isReady && takesTurns), `job ${number} has the ticket ${ticket}`);
+    const key = `${spec.priority} ${spec.tenant ?? ""}`;
+    if (ticket > 0) counted.set(key, (counted.get(key) ?? 0) + 1);
+  }
+  const kept = [...(tickets ?? [])].flatMap(([priority, { tenants }]) =>
+    [...tenants].map(([tenant, own]) => `${priority} ${tenant},${own.jobs}`),
+  );
+  same(kept.toSorted().join(), [...counted].map(String).toSorted().join(), `queue ${name} tenants`);
+}
+
+function rising(a: number, b: number): number {
+  return a - b;
+}
