@@ -44,7 +44,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/rates/key-pauses.ts",
     "until: time + ms, by",
     "until: time, by",
-    6_000_005,
+    6_000_003,
   ),
   one(
     "change: one that comes twice is made twice",
