@@ -8,6 +8,7 @@ import type { ApiContext } from "../../../src/master/api/http/handler.ts";
 import { IdLocks } from "../../../src/master/api/http/id-locks.ts";
 import type { Archive } from "../../../src/master/storage/archive/archive.ts";
 import type { CallerRef } from "../../../src/protocol/apps/caller-id.ts";
+import { SkeinError } from "../../../src/protocol/errors.ts";
 import type { Taker } from "../api.ts";
 import type { MasterLife } from "../master-life.ts";
 import type { SimApps } from "../world.ts";
@@ -39,7 +40,12 @@ export function serve(apps: SimApps, taker: Taker): Serving {
     metrics: { enqueued: ignore, lookedUpIds: ignore },
   };
   const poisoned = { check: ignore, note: ignore };
-  const parts = { master, clock: life.process.clock, watch, idLocks, poisoned };
+  // The journal is asked without a delay here. The seeds with readers run the real gate.
+  const ready = async () => {
+    const isLast = taker.loop.peek(({ term }) => term) === apps.world.store.head.term;
+    if (!isLast) throw new SkeinError("not_leading", "This master does not lead.");
+  };
+  const parts = { master, clock: life.process.clock, watch, idLocks, poisoned, reads: { ready } };
   // A handler that reaches for another part throws, which fails the seed.
   return { context: parts as unknown as ApiContext, since: apps.world.store.head.index, asked };
 }

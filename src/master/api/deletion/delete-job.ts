@@ -26,6 +26,8 @@ export async function handleDeleteJob(
   try {
     return await deleteJob(context, await findOwnJob(context, call), call.bearer);
   } catch (error) {
+    // So would a leader that does not know yet of its successor (L5).
+    if (isNotFound(error)) await context.reads.ready({ strong: true });
     // The answer to an earlier request may have been lost.
     const { job: id } = call.params;
     if (isNotFound(error) && wholeId.test(id)) return { id, jobs: 0, pending: 0 };

@@ -218,6 +218,18 @@ test("a standby reads a job by its id, and sends changes to the leader", async (
   expect(answers.map(({ json }) => json["code"])).toEqual(["not_leading", "not_leading"]);
 });
 
+test("a leader that does not know of its successor calls no job missing, deleted or enqueued", async () => {
+  await order("7");
+  const head = await world.journal.head();
+  vi.spyOn(world.journal, "head").mockResolvedValue({ ...head, term: head.term + 1 });
+  const answers = await Promise.all([
+    world.post(`${pathOf("8")}/events/paid`, {}),
+    world.call("DELETE", "/v1/jobs/0123456789abcdef"),
+    world.post("/v1/enqueue", { jobs: [{ task: "order", id: "7" }] }),
+  ]);
+  expect(answers.map(({ json }) => json["code"])).toEqual(Array(3).fill("not_leading"));
+});
+
 test("a producer waits for a result, cancels, and changes a job, whoever sent it", async () => {
   const web = await holder(world, "producer", "web");
   const { jobId } = await order("7", { delay: "1d" });

@@ -70,6 +70,8 @@ export async function handleEnqueue(
   for (const one of answers) {
     counts[one instanceof SkeinError ? "refused" : one.created ? "created" : "repeated"]++;
   }
+  // No batch has shown that this master still leads, and a successor may have deleted the jobs that it found (L5).
+  if (counts.created === 0 && counts.repeated > 0) await context.reads.ready({ strong: true });
   master.metrics.enqueued(counts);
   const [first] = answers;
   const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));

@@ -40,9 +40,12 @@ export async function findByCaller(
 ): Promise<FoundJob> {
   const caller = { task: params.task, id: checkCallerId(params.id) };
   // A standby that lags would call a new job missing, and the sender would not try again.
-  if (request.method !== "GET" && request.method !== "HEAD") await requireLead(context);
+  const changes = request.method !== "GET" && request.method !== "HEAD";
+  if (changes) await requireLead(context);
   const [found] = await findAll(context.master, [caller]);
   if (found) return found;
+  // So would a leader that does not know yet of its successor (L5).
+  if (changes) await context.reads.ready({ strong: true });
   const message = `The task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
   throw new SkeinError("not_found", message, {
     hint: "It was never enqueued, or it was deleted, or its retention is over.",
