@@ -43,7 +43,6 @@ import {
 } from "../text/job-text.ts";
 import type { Step } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
-import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
 import { usageError } from "../text/errors.ts";
 import { defineChange, defineDelete, defineSend } from "./job-named.ts";
 import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
@@ -129,6 +128,7 @@ async function waitForJob(
 /** A job of one task has that task's error. For a larger job, `skein why` groups the errors. */
 async function failureFields(job: JobView, reader: Reader, cli: Cli): Promise<PageField[]> {
   if (job.state !== "failed" || job.tasks !== 1) return [];
+  const { describeTaskError, failureOf, fieldsText } = await import("../text/task-error.ts");
   try {
     const { error, reason } = failureOf(await reader.task(job.id, 0, { signal: cli.io.signal }));
     return [
