@@ -30,7 +30,7 @@ const accepted = new Map<string, { to?: string; text?: string; id?: string }>();
 const provider = { refusals: 0, refused: 0 };
 
 const mailsTo = (name: string) =>
-  [...accepted.values()].filter(({ to }) => to === name).map(({ text }) => text);
+  [...accepted.values()].filter(({ to }) => to === name).map(({ text = "" }) => text);
 const stateOf = async (id: number) =>
   (await postgres.query(`SELECT state FROM orders WHERE id = ${id}`))[0];
 const resultOf = (id: number) => skein.job("order", String(id)).result();
@@ -185,7 +185,7 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
       await startWorker("second");
 
       expect(await Promise.all(ids.map(resultOf))).toEqual(["done", "done", "done"]);
-      const receipts = mailsTo("eve").filter((text) => text?.endsWith("EUR"));
+      const receipts = mailsTo("eve").filter((text) => text.endsWith("EUR"));
       expect(receipts.toSorted()).toEqual(ids.map((id) => `Your order ${id}: 12.50 EUR`));
     },
   );
