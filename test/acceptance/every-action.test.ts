@@ -11,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Cli } from "../../src/cli/invocation/cli.ts";
 import { fakeIo, run, wordsOf } from "../../src/cli/fakes.fixture.ts";
 import { runCli, wholeProgram } from "../../src/cli/program.ts";
+import { openShop } from "../browser/apps.fixture.ts";
 import { chromiumFound, Dashboard } from "../browser/dashboard.fixture.ts";
 import { operationOf, operationsByCall } from "../operations.ts";
 import { until } from "../processes/process-cluster.ts";
@@ -24,15 +25,12 @@ const withoutCommand: Readonly<Record<string, string>> = {
   smallPayloads: "`skein data get` asks for it by itself",
   submitJobs: "a command submits one job",
   waitJobs: "a command follows one job",
-  namedResult: "`skein enqueue --wait` sends it, and this cluster has no app",
   namedJob:
     "`skein job list --filter callerId:ID` finds the job, and the other commands take its own id",
   cancelNamedJob: "the same",
   retryNamedJob: "the same",
   changeNamedJob: "the same",
   sendNamedEvent: "the same",
-  sendEvent: "`skein job send` sends it, and this cluster has only commands, which get no events",
-  steps: "`skein job get` asks for them, and this cluster has only commands, which have none",
   findTasks: "`skein task list` and `skein worker get` ask for tasks of one job, or of one worker",
   jobAttempts: "`skein task get` tells the attempts of each task",
   graph: "`skein job get` names the jobs that a job waits for",
@@ -137,7 +135,8 @@ describe.skipIf(chromiumFound === undefined)(
       await dashboard.ended(job);
       const { id: waits } = await dashboard.job("true", { tasks: 2, needs: gpu });
       const byCommand = new Set<string>();
-      for (const line of commandsFor(job, waits)) {
+      const { order, remind } = await openShop(dashboard, "ana");
+      for (const line of [...commandsOfApps(order, remind), ...commandsFor(job, waits)]) {
         for (const operation of await operationsOf(line)) byCommand.add(operation);
       }
       for (const operation of await watched(env, asked)) byCommand.add(operation);
@@ -220,7 +219,15 @@ describe.skipIf(chromiumFound === undefined)(
   },
 );
 
-/** Every command that calls a master, ordered so that none interferes with the next. */
+const commandsOfApps = (order: string, remind: string): readonly string[] => [
+  "skein app list",
+  "skein enqueue remind --wait",
+  `skein job change ${remind} --priority 1`,
+  `skein job get ${order}`,
+  `skein job send ${order} paid`,
+];
+
+/** Every other command that calls a master, ordered so that none interferes with the next. */
 const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein version",
   "skein status",
@@ -241,8 +248,6 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   `skein logs ${job}`,
   `skein logs ${job}/0`,
   `skein results ${job}`,
-  "skein enqueue order",
-  `skein job change ${waits} --priority 1`,
   `skein job cancel ${waits}`,
   "skein job cancel --filter state:unfinished --dry-run",
   "skein data put - --name notes",

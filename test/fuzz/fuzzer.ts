@@ -37,6 +37,8 @@ export class Fuzzer {
   readonly #random: Random;
   readonly #draws: Draws;
   readonly #jobs: string[] = [];
+  /** A deleted job frees its key, and leaves the lists once its attempts have stopped. */
+  readonly #deleted = new Set<unknown>();
   readonly #keyed: { readonly body: string; readonly job: unknown }[] = [];
   #pass = "";
   #bytes = Buffer.alloc(0);
@@ -95,6 +97,7 @@ export class Fuzzer {
     const after = await this.#view();
     for (const row of before) if (!after.has(row)) this.faults.push(`changed or lost: ${row}`);
     for (const { body, job } of this.#keyed) {
+      if (this.#deleted.has(job)) continue;
       const again = await this.#send("POST", "/v1/jobs", body);
       // If its files were freed meanwhile, a client uploads them and repeats the submit.
       if (again.json["id"] === job || again.json["code"] === "payload_missing") continue;
@@ -113,6 +116,7 @@ export class Fuzzer {
       for (const item of json["items"] as Json[]) {
         // These leave their lists by themselves.
         if (item["state"] === "removing" || item["expires"]) continue;
+        if (this.#deleted.has(item["id"]) || this.#deleted.has(item["retryOf"])) continue;
         rows.add(toJson([list, fields.map((one) => item[one])]));
       }
     }
@@ -172,6 +176,10 @@ export class Fuzzer {
     const { status, json } = await this.#send(route.method, url, body, { type, token });
     if (status >= 300) return;
     this.accepted.add(name);
+    if (name === "deleteJob") this.#deleted.add(json["id"]);
+    if (name === "deleteJobs" && json["dryRun"] === false) {
+      for (const { id, ok } of json["items"] as Json[]) if (ok) this.#deleted.add(id);
+    }
     if (name !== "submit") return;
     this.#jobs.push(String(json["id"]));
     const isKeyed =

@@ -20,7 +20,7 @@ const tasksShown = 100;
 
 export function Apps() {
   useCli([
-    { does: "This list", command: "skein app" },
+    { does: "This list", command: "skein app list" },
     { does: "Load an app", command: example },
     { does: "Run a waiting job now", command: "skein job change JOB --at now" },
   ]);
