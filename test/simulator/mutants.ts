@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
   one(
     "retries are counted by attempts, lost ones included",
     "src/core/jobs/report.ts",
-    "return (job.tasks.run?.failures[task] ?? 0) + 1 < job.spec.retry.attempts;",
+    "return (job.tasks.run?.failures[task] ?? 0) + 1 < policyOf(turn.state, job.spec).retry.attempts;",
     "return attemptOf(job.tasks, task) < job.spec.retry.attempts;",
     25,
   ),
@@ -118,8 +118,8 @@ export const mutants: readonly Mutant[] = [
   one(
     "an older success wins although the task is fenced",
     "src/core/jobs/report.ts",
-    "isFenced = job.spec.fenced || ",
-    "isFenced = ",
+    "job.spec.fenced || job.flow",
+    "job.flow",
     25,
   ),
   {

@@ -11,6 +11,7 @@ import {
 } from "../../../protocol/outcome-block.ts";
 import { formatPosition, RecordReader } from "../../../protocol/outcome-stream.ts";
 import type { OutcomeRecord } from "../../../protocol/outcome-stream.ts";
+import { jobEvent } from "../../storage/archive/job-events.fixture.ts";
 import { ApiWorld, fullItem, settled } from "../api-world.fixture.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
 
@@ -148,6 +149,7 @@ describe("a feed whose reader is slow", () => {
       archive.add(index, index, [{ kind: "outcomes", job, n: 0, worker, block }]);
       hub.block(job, { index, n: 0 }, block);
     };
+    archive.add(archive.added + 1, 0, [jobEvent(job)]);
     const from = archive.added + 1;
     add(from);
     const after = { index: 0, n: 0 };
