@@ -1,6 +1,7 @@
 /**
  * `npm run bench`: Skein's goals, beside its peers (goals.ts).
  * `npm run bench -- jobs …`: many small jobs and flows, beside BullMQ and graphile-worker (jobs/main.ts).
+ * `npm run bench -- apps …`: reloads, steps, suspended flows, tenants and hooks (apps/main.ts).
  * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
  * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
  * `npm run bench -- data …`: large files between workers, against the limit of their links (data/main.ts).
@@ -12,6 +13,7 @@
  * `npm run bench -- dashboard …`: responses, viewers and pages of a large cluster (dashboard/main.ts).
  * `npm run bench -- commands …`: command times, compared with an empty Node process (commands/main.ts).
  */
+import { runApps } from "./apps/main.ts";
 import { runCalls } from "./calls/main.ts";
 import { runCommands } from "./commands/main.ts";
 import { runDashboard } from "./dashboard/main.ts";
@@ -27,6 +29,7 @@ import { runWork } from "./work/main.ts";
 
 const suite = new Map([
   ["jobs", runJobs],
+  ["apps", runApps],
   ["first-version", runFirstVersion],
   ["fleet", runFleet],
   ["data", runData],

@@ -28,6 +28,11 @@ export function medianOf(samples: readonly number[]): Pick<Row, "value" | "note"
   return { value: median(samples), note, samples };
 }
 
+/** The same for a goal that every round must meet. */
+export function worstOf(samples: readonly number[]): ReturnType<typeof medianOf> {
+  return { ...medianOf(samples), value: Math.max(...samples) };
+}
+
 export function formatRows(rows: readonly Row[]): string {
   const width = Math.max(...rows.map(({ what }) => what.length));
   const line = ([what, measured, goal, note]: Cells) =>

@@ -22,6 +22,7 @@ export interface Plan {
   readonly withPeers: boolean;
   /** False leaves out graphile-worker, which no ratio needs. */
   readonly withGraphile: boolean;
+  readonly named?: Shape["named"];
 }
 
 export type Turn = Run & ReturnType<typeof usageOf>;
@@ -32,7 +33,7 @@ export type Entrant = (open: Closer) => Promise<Side | Absent>;
 const starters = { Skein: startSkein, BullMQ: startBullmq, "graphile-worker": startGraphile };
 
 export async function compare(wanted: Shape, plan: Plan): Promise<Row[]> {
-  const shape = withDisk(wanted);
+  const shape = withDisk({ ...wanted, named: plan.named });
   if ("absent" in shape) {
     console.error(`skipped: ${shape.absent}`);
     return [];

@@ -6,6 +6,8 @@
  *
  * - `--main --seconds 6` measures the six rows that lead the README in about 15 minutes.
  * - `--only archive` first fills an archive with ten million jobs, so it runs only when it is named.
+ * - `--named` enqueues the jobs by name and with ids, for a worker with `--app`. It leaves out graphile-worker, and
+ *   has results of its own.
  * - `--quick` only shows that it all runs.
  *
  * `npm run bench -- jobs --cpu [--only stream] [--seconds 3] [--warm 2] [--profile DIR]`
@@ -24,6 +26,7 @@ const [flag, text] = [{ type: "boolean" }, { type: "string" }] as const;
 const options = {
   ...suiteOptions,
   main: flag,
+  named: flag,
   "no-graphile": flag,
   cpu: flag,
   seconds: text,
@@ -53,10 +56,11 @@ export async function runJobs(args: readonly string[]): Promise<void> {
     warmSeconds: numberOf("warm"),
     scale: quick ? 0.01 : 1,
     withPeers: !values["no-peers"],
-    withGraphile: !values["no-graphile"],
+    withGraphile: !values["no-graphile"] && !values.named,
+    named: values.named ? "plain" : undefined,
   };
-  const named = values.only?.split(",") ?? (values.main ? mainShapes : undefined);
-  if (cpu) return printCpu(named ?? ["stream"], plan, profile);
+  const chosen = values.only?.split(",") ?? (values.main ? mainShapes : undefined);
+  if (cpu) return printCpu(chosen ?? ["stream"], plan, profile);
   if (describeStorage() !== "") console.error(`All sides sync every commit${describeStorage()}.`);
   const all = {
     ...Object.fromEntries(
@@ -66,13 +70,15 @@ export async function runJobs(args: readonly string[]): Promise<void> {
     million: () => manyDelayed(plan),
     archive: () => fullArchive(plan),
   };
-  const wanted = named ?? Object.keys(all).filter((name) => quick || name !== "archive");
-  await runMeasures("jobs", all, wanted, args.length === 0 || (values.save && !quick));
+  const wanted = chosen ?? Object.keys(all).filter((name) => quick || name !== "archive");
+  const isSaved = args.every((arg) => arg === "--named") || (values.save && !quick);
+  await runMeasures(values.named ? "named-jobs" : "jobs", all, wanted, isSaved);
 }
 
 async function printCpu(wanted: readonly string[], plan: Plan, profile: string | undefined) {
   checkOnly(wanted, Object.keys(shapes));
   for (const [name, shape] of Object.entries(shapes)) {
-    if (wanted.includes(name)) console.log(await measureCpu(name, shape, { ...plan, profile }));
+    if (!wanted.includes(name)) continue;
+    console.log(await measureCpu(name, { ...shape, named: plan.named }, { ...plan, profile }));
   }
 }

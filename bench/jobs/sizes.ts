@@ -10,6 +10,7 @@ import { skeinVersion } from "../machine.ts";
 import { makeTemporaryDirectory } from "../peers/cleanup.ts";
 import { figure, medianOf, type Row } from "../rows.ts";
 import { median } from "../statistics.ts";
+import { variety } from "./app.ts";
 import { durationOf, entrantOf, inTurns, ratesOf, ratioOf } from "./compare.ts";
 import type { Entrant, Plan } from "./compare.ts";
 import { shapes } from "./shapes.ts";
@@ -18,11 +19,11 @@ import { startSkein } from "./skein.ts";
 import type { SystemName } from "./system.ts";
 import { mibOf, quiet } from "../usage.ts";
 
-export async function crowd({ rounds, withPeers }: Plan): Promise<Row> {
+export async function crowd({ rounds, withPeers, named }: Plan): Promise<Row> {
   const own: number[] = [];
   const peer: number[] = [];
   for (let round = 0; round < rounds; round++) {
-    own.push(...(await crowdedMib("Skein")));
+    own.push(...(await crowdedMib("Skein", named)));
     if (withPeers) peer.push(...(await crowdedMib("BullMQ")));
   }
   const what = `memory of the process in which ${figure(crowdSize)} jobs wait at once`;
@@ -35,11 +36,11 @@ export async function crowd({ rounds, withPeers }: Plan): Promise<Row> {
 }
 
 /** Returns nothing if the system is not installed. */
-async function crowdedMib(system: SystemName): Promise<number[]> {
+async function crowdedMib(system: SystemName, named?: Plan["named"]): Promise<number[]> {
   await using open = new Closer();
   const file = join(makeTemporaryDirectory("crowd"), "pid");
   const crowded = { work: "crowd", atOnce: crowdSize, env: { BENCH_CROWD: file } } as const;
-  const side = await entrantOf(system, { ...shapes.stream, ...crowded })(open);
+  const side = await entrantOf(system, { ...shapes.stream, ...crowded, named })(open);
   if ("absent" in side) return [];
   const measure = async () => {
     await until(() => existsSync(file));
@@ -54,11 +55,11 @@ async function crowdedMib(system: SystemName): Promise<number[]> {
 }
 
 /** A master collects its garbage only once it is idle. */
-const restMs = 11_000;
+export const restMs = 11_000;
 
-export async function manyDelayed({ rounds, scale, withPeers }: Plan): Promise<Row[]> {
+export async function manyDelayed({ rounds, scale, withPeers, named }: Plan): Promise<Row[]> {
   const jobs = 1_000_000 * scale;
-  const load = { ...shapes.delayed, callers: 1_024 };
+  const load = { ...shapes.delayed, callers: 1_024, named };
   const mibAtRest = async (side: Side) => {
     await side.run(jobs);
     await quiet(side.servers.pids(), 60_000);
@@ -104,21 +105,38 @@ export async function manyDelayed({ rounds, scale, withPeers }: Plan): Promise<R
 
 export async function fullArchive(plan: Plan): Promise<Row> {
   const jobs = 10_000_000 * plan.scale ** 2;
-  const kept = await filledFolder(jobs);
-  const load = shapes.stream;
+  const what = `64 callers go on, with ${figure(jobs)} jobs in the archive ÷ with none`;
+  return { what, goal: { atLeast: 0.9 }, ...(await shareOfEmpty(plan, jobs, plan.named)) };
+}
+
+export async function variedArchive(plan: Plan, jobs: number): Promise<Row> {
+  const many = `${variety.names} names, ${figure(variety.tenants)} tenants`;
+  const what = `64 callers enqueue, with ${many} and ${figure(jobs)} archived jobs ÷ the plain rate`;
+  const share = await shareOfEmpty({ ...plan, named: "plain" }, jobs, "varied");
+  return { what, goal: { atLeast: 0.8 }, ...share };
+}
+
+/** The rate of the stream with a full archive, divided by that of the plan's plain stream with an empty one. */
+async function shareOfEmpty(plan: Plan, jobs: number, named: Plan["named"]) {
+  const kept = await filledFolder(jobs, named !== undefined);
+  const load = { ...shapes.stream, named };
   const full: Entrant = async (open) => {
     const dir = makeTemporaryDirectory("archive");
     cpSync(kept, dir, { recursive: true });
     const servers = await startSkein(open, load, dir);
+    // Until the master has built its filter of ids, it looks up each one in the archive.
+    if (named) await quiet(servers.pids(), 600_000);
     return Side.open(open, { system: "Skein", servers, load });
   };
-  const results = await inTurns([full, entrantOf("Skein", load)], load, plan);
+  const results = await inTurns(
+    [full, entrantOf("Skein", { ...load, named: plan.named })],
+    load,
+    plan,
+  );
   const [own = [], empty = []] = results.map(ratesOf);
   const { seconds, words } = durationOf(results);
   return {
-    what: `64 callers go on, with ${figure(jobs)} jobs in the archive ÷ with none`,
     ...ratioOf(own, empty),
-    goal: { atLeast: 0.9 },
     seconds,
     note: `${figure(median(own))} and ${figure(median(empty))} a second; ${words}`,
   };
@@ -129,12 +147,13 @@ export async function fullArchive(plan: Plan): Promise<Row> {
  * directly would save little, because SQLite's inserts take a good part of that time, and it would have to forge
  * a journal that fits them.
  */
-async function filledFolder(jobs: number): Promise<string> {
-  const name = `../../.cache/bench/archive-${skeinVersion()}-${jobs}`;
+async function filledFolder(jobs: number, isNamed: boolean): Promise<string> {
+  const name = `../../.cache/bench/archive-${isNamed ? "named-" : ""}${skeinVersion()}-${jobs}`;
   const kept = fileURLToPath(new URL(name, import.meta.url));
   if (existsSync(kept)) return kept;
   await using open = new Closer();
-  const load = { ...shapes["stream-1024"], withoutKeys: true };
+  const named = isNamed ? "varied" : undefined;
+  const load = { ...shapes["stream-1024"], withoutKeys: true, named } as const;
   const servers = await startSkein(open, load);
   const side = await Side.open(open, { system: "Skein", servers, load });
   while (side.sent < jobs) {

@@ -3,6 +3,8 @@ import { connect, type Skein, type SubmitOptions, type Task } from "skein";
 import type { Closer } from "../../src/lib/closer.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import * as app from "../application.ts";
+import { builtApp } from "../built-app.ts";
+import { enqueuerOf } from "./enqueue.ts";
 import type { Caller, Servers, Setup } from "./system.ts";
 import * as tasks from "./tasks.ts";
 
@@ -22,11 +24,20 @@ const jobsEach: Partial<Record<app.Work, number>> = {
 
 /** `dir` is a data directory to go on with. It is deleted with the cluster. */
 export async function startSkein(open: Closer, setup: Setup, dir?: string): Promise<SkeinServers> {
-  const { work, atOnce, env = {} } = setup;
+  const { work, atOnce, named, env = {} } = setup;
   // With one cpu there is one shared slot, so that as many jobs wait at once as in a peer's worker.
   const cpus = atOnce === undefined ? 2 : 1;
+  const workerArgs = named ? ["--app", builtApp(new URL("./app.ts", import.meta.url))] : [];
+  // An enqueue makes one job of each child.
+  const each = jobsEach[named && work === "after" ? "running" : work] ?? 1;
   const cluster = open.use(
-    await ProcessCluster.start({ workers: 1, cpus, env: () => env, ...(dir && { dir }) }),
+    await ProcessCluster.start({
+      workers: 1,
+      cpus,
+      workerArgs,
+      env: () => env,
+      ...(dir && { dir }),
+    }),
   );
   const { client } = open.use(await cluster.connect());
   const filter = `queue:default state:${work === "delayed" ? "unfinished" : "succeeded"}`;
@@ -37,7 +48,7 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
     cluster,
     address: { url: cluster.url, token: cluster.token },
     pids: () => [cluster.master.pid ?? 0, cluster.worker("w1").pid ?? 0],
-    missing: async (sent) => sent - ((await count()) - before) / (jobsEach[work] ?? 1),
+    missing: async (sent) => sent - ((await count()) - before) / each,
   };
 }
 
@@ -45,7 +56,7 @@ export async function openSkeinCaller(address: Address, setup: Setup): Promise<C
   const skein = await connect(address);
   const { work } = setup;
   return {
-    send: senderOf(skein, setup),
+    send: setup.named ? enqueuerOf(address, setup) : senderOf(skein, setup),
     async check(n, id) {
       const job = skein.job(id);
       app.checkResult(work, n, (await job.results())[0]);

@@ -8,7 +8,9 @@ export interface Setup {
   readonly work: Work;
   /** How many jobs run at once in one process, for work that waits. */
   readonly atOnce?: number;
-  /** Leaves out the keys, of which a cluster of Skein remembers only so many. */
+  /** Skein's jobs are enqueued by name. `varied` jobs have many names and tenants. */
+  readonly named?: "plain" | "varied" | undefined;
+  /** Leaves out the keys, of which a cluster of Skein remembers only so many. Named jobs get random ids. */
   readonly withoutKeys?: boolean;
   /** Added to the environment of all servers. */
   readonly env?: Readonly<Record<string, string>>;

@@ -7,67 +7,26 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { SkeinError } from "skein";
-import type { Client } from "skein/client";
 import { inputOf } from "../../../bench/application.ts";
 import { makeTemporaryDirectory } from "../../../bench/peers/cleanup.ts";
 import { Random } from "../../simulator/random.ts";
 import { readLedger } from "../ledger.ts";
-import { descendantsOf, describeProcess, ProcessCluster, until } from "../process-cluster.ts";
-import { hasEnded, tryKill } from "../tools.ts";
+import { ProcessCluster, until } from "../process-cluster.ts";
+import { checkAllLive, faults, faultsInTurns, workers, type Target } from "./faults.ts";
 import { growthOf, samplesLeast, type Sample } from "./growth.ts";
 import { JobLoad, optionsOf } from "./job-load.ts";
 import { describeSample, ofFolder, sampleOf } from "./sample.ts";
 import { taskOf } from "./soak-tasks.ts";
 
-const workers = ["w1", "w2", "w3"];
 const ledger = join(makeTemporaryDirectory("soak"), "ledger");
 /** The least that `--history` and `--archive` take. */
 const [historyMiB, archiveMiBLeast] = [64, 16];
 /** A shorter run has no time to fill its stores, so it only proves the outcomes. */
 const judgedMinutes = 5;
 
-interface Soak {
-  readonly cluster: ProcessCluster;
-  readonly client: Client;
+interface Soak extends Target {
   readonly load: JobLoad;
-  readonly random: Random;
 }
-
-// The master m1 and the worker w1 are never killed, because a restart would hide a leak. m1 still leads at times.
-const faults: Readonly<Record<string, (soak: Soak) => Promise<void>>> = {
-  async "leader killed"({ cluster, client, random }) {
-    let leader = await cluster.leader();
-    await until(async () => {
-      if (leader.id !== "m1") return true;
-      await client.stepDown({ to: random.pick(["m2", "m3"]) }).catch((error: unknown) => {
-        // A master that was killed lately may not stand by yet.
-        if (!(error instanceof SkeinError && error.code === "conflict")) throw error;
-      });
-      leader = await cluster.leader();
-      return false;
-    });
-    await leader.restart();
-  },
-  async "worker killed"({ cluster, random }) {
-    const id = random.pick(workers.slice(1));
-    await cluster.killWorker(id);
-    cluster.startWorker(id);
-    await cluster.workersActive(workers.length);
-  },
-  async "shared slot killed"({ cluster, random }) {
-    const sharedOn = (ids: readonly string[]) =>
-      ids
-        .flatMap((id) => descendantsOf(cluster.worker(id).pid ?? 0))
-        .filter((pid) => describeProcess(pid).trimEnd().endsWith(" shared"));
-    await until(() => {
-      // Placement may keep all shared jobs on w1. Otherwise its slots are spared too.
-      const slots = [workers.slice(1), workers].map(sharedOn).find(({ length }) => length > 0);
-      if (slots) tryKill(random.pick(slots));
-      return slots !== undefined;
-    });
-  },
-};
 
 /** An empty segment of a master takes 150 KiB, and the filter of a worker's segment 256 KiB. */
 const limits = {
@@ -161,11 +120,9 @@ async function strikeAndWatch(soak: Soak, minutes: number): Promise<string[]> {
   const passed = () => (performance.now() - began) / 60_000;
   const counts = new Map<string, number>();
   const samples: Sample[] = [];
-  let left: string[] = [];
+  const next = faultsInTurns(random);
   for (let printed = 0; passed() < minutes && load.wrong.length === 0;) {
-    // Every fault has its turn before any is repeated.
-    const name = random.pick(left.length > 0 ? left : (left = Object.keys(faults)));
-    left = left.filter((other) => other !== name);
+    const name = next();
     await sleep(random.between(500, 5_000));
     checkAllLive(cluster);
     const sample = await sampleOf(cluster, workers, (await client.status()).journal.bytes);
@@ -190,15 +147,6 @@ async function strikeAndWatch(soak: Soak, minutes: number): Promise<string[]> {
   if (minutes < judgedMinutes || load.wrong.length > 0) return [];
   if (samples.length < samplesLeast) return ["retention began too late to judge the growth"];
   return [...growthOf(samples), ...(await overfullHistories(cluster))];
-}
-
-/** The others would carry on without a process that has crashed, and its memory would look flat. */
-function checkAllLive(cluster: ProcessCluster): void {
-  const ended = [
-    ...cluster.masters.filter(({ lives }) => !lives).map(({ id }) => id),
-    ...workers.filter((id) => hasEnded(cluster.worker(id))),
-  ];
-  if (ended.length > 0) throw new Error(`${ended.join(" and ")} ended without being killed`);
 }
 
 /** At a low rate the history may still be filling at the end. So it need not be flat, but must keep its limit. */

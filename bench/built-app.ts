@@ -1,0 +1,34 @@
+/** Compiles an app for `skein worker --app`, as a team does before a deploy. So no slot pays for a loader. */
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { buildSync } from "esbuild";
+import { makeTemporaryDirectory } from "./peers/cleanup.ts";
+
+const root = fileURLToPath(new URL("..", import.meta.url));
+
+/** `source` exports the list `tasks`. Each call makes a new project, and returns the path of its module. */
+export function builtApp(source: URL): string {
+  const project = makeTemporaryDirectory("app");
+  makeProject(project);
+  const outfile = join(project, "jobs.js");
+  // A worker also looks for tasks among the members of the default export.
+  const contents = `export { tasks as default } from ${JSON.stringify(fileURLToPath(source))};`;
+  buildSync({
+    stdin: { contents, resolveDir: root },
+    outfile,
+    bundle: true,
+    platform: "node",
+    format: "esm",
+    packages: "external",
+  });
+  return outfile;
+}
+
+/** Makes a folder into a project that has installed this checkout and tsx. */
+export function makeProject(folder: string): void {
+  writeFileSync(join(folder, "package.json"), '{"name": "bench", "type": "module"}');
+  mkdirSync(join(folder, "node_modules"));
+  symlinkSync(root, join(folder, "node_modules/skein"));
+  symlinkSync(join(root, "node_modules/tsx"), join(folder, "node_modules/tsx"));
+}
