@@ -13,8 +13,8 @@ export const workMutants: readonly Mutant[] = [
   one(
     "a parent that runs again does not find its children that have succeeded",
     "src/core/flows/children.ts",
-    "if (child && !isInVain(child)) return child;",
-    `if (child?.ended === "" && !isInVain(child)) return child;`,
+    "if (child && (!isInVain(child) ||",
+    `if (child?.ended === "" && (!isInVain(child) ||`,
     3_000_001,
   ),
   one(
