@@ -8,6 +8,7 @@ import { Worker } from "node:worker_threads";
 import { firstAppSeed } from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
+import { patched, staleText } from "./patch.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
 import { firstSharingSeed } from "./sharing/sharing.ts";
 import { firstStreamSeed } from "./stream.ts";
@@ -108,27 +109,17 @@ function patching(mutant: Mutant): Plugin {
   return {
     name: "mutant",
     setup(build) {
-      const left = new Set(mutant.patches);
+      const left = new Set(mutant.patches.map(({ file }) => file));
       build.onLoad({ filter: /[/\\]src[/\\].*\.ts$/ }, async ({ path }) => {
-        const own = mutant.patches.filter(({ file }) => path.replaceAll("\\", "/").endsWith(file));
-        if (own.length === 0) return undefined;
-        let contents = await readFile(path, "utf8");
-        for (const patch of own) {
-          const times = contents.split(patch.find).length - 1;
-          if (times !== 1) return { errors: [{ text: missing(mutant, patch.file, times) }] };
-          contents = contents.replace(patch.find, () => patch.replace);
-          left.delete(patch);
-        }
-        return { contents, loader: "ts" };
+        const file = [...left].find((one) => path.replaceAll("\\", "/").endsWith(one));
+        if (file === undefined) return undefined;
+        left.delete(file);
+        return { contents: patched(mutant, file, await readFile(path, "utf8")), loader: "ts" };
       });
       build.onEnd(() => {
-        const [patch] = left;
-        return patch ? { errors: [{ text: missing(mutant, patch.file, 0) }] } : undefined;
+        const [file] = left;
+        return file === undefined ? undefined : { errors: [{ text: staleText(mutant, file, 0) }] };
       });
     },
   };
-}
-
-function missing(mutant: Mutant, file: string, times: number): string {
-  return `mutant "${mutant.name}": its text is in ${file} ${times} times; bring it up to date`;
 }
