@@ -9,18 +9,31 @@ import type * as app from "./jobs.ts";
 const jobs = createProducer<typeof app>();
 const api = new Hono();
 
-/** The id makes this safe to repeat, so a client that got no answer just sends its request again. */
+/**
+ * The id makes this safe to repeat, but only while Skein keeps the job. The database remembers
+ * longer, so call this only for an order whose state is still "new".
+ */
 function begin({ id, seller, customer }: Order, payWithin = "3d") {
   const options = { id: String(id), tenant: seller, labels: { customer } };
   return jobs.enqueue("order", { id, payWithin }, options);
 }
 
+/** Skein removes an ended job after its retention, which is 30 days by default. */
+function ignoreRemoved(error: unknown): undefined {
+  if (error instanceof SkeinError && error.code === "not_found") return undefined;
+  throw error;
+}
+
+// A client that got no answer just sends its request again.
 api.put("/orders/:id", async (c) => {
   const { payWithin, ...given } = await c.req.json<Order & { payWithin?: string }>();
   const order = { ...given, id: Number(c.req.param("id")) };
   const values = [order.id, order.seller, order.customer, order.cents];
   await db.query("INSERT INTO orders VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", values);
-  return c.json(await begin(order, payWithin));
+  if ((await findOrder(order.id))?.state === "new") return c.json(await begin(order, payWithin));
+  const id = String(order.id);
+  const job = await jobs.job("order", id).view().catch(ignoreRemoved);
+  return c.json({ id, jobId: job?.id, created: false });
 });
 
 // The payment provider calls this, perhaps twice, and perhaps after the order has expired.
@@ -29,8 +42,9 @@ api.post("/payments", async (c) => {
   const order = await findOrder(number);
   if (!order) return c.notFound();
   // The server may have died between storing the order and enqueueing it.
-  await begin(order);
-  const outcome = await jobs.job("order", String(order.id)).send("paid", { id });
+  if (order.state === "new") await begin(order);
+  const sent = await jobs.job("order", String(order.id)).send("paid", { id }).catch(ignoreRemoved);
+  const outcome = sent ?? (order.state === "paid" ? "duplicate" : "late");
   if (outcome === "late") await jobs.enqueue("refund", { id }, { id });
   return c.json({ outcome });
 });
@@ -48,7 +62,7 @@ api.post("/sellers/:seller/newsletters", async (c) => {
 api.delete("/customers/:name", async (c) => {
   const name = [c.req.param("name")];
   const { rows } = await db.query<Order>("SELECT id FROM orders WHERE customer = $1", name);
-  for (const { id } of rows) await jobs.job("order", String(id)).delete();
+  for (const { id } of rows) await jobs.job("order", String(id)).delete().catch(ignoreRemoved);
   await db.query("DELETE FROM orders WHERE customer = $1", name);
   return c.json({ orders: rows.length });
 });

@@ -168,6 +168,21 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
     expect([await stateOf(3), await stateOf(4)]).toEqual(["expired", "expired"]);
   });
 
+  day("an order whose job is no longer kept does not begin again", async () => {
+    // The shortest retention is an hour. A delete frees the id in the same way.
+    for (const id of ["2", "4"]) await skein.job("order", id).delete();
+    expect([await pay(2), await pay(4)]).toEqual([{ outcome: "duplicate" }, { outcome: "late" }]);
+    expect(await place(4, "dan")).toEqual({ id: "4", created: false });
+
+    await skein.job("refund", "payment-4").result();
+    const isGone = { code: "not_found" };
+    await expect(skein.job("refund", "payment-2").view()).rejects.toMatchObject(isGone);
+    await expect(skein.job("order", "2").view()).rejects.toMatchObject(isGone);
+    await expect(skein.job("order", "4").view()).rejects.toMatchObject(isGone);
+    expect([await stateOf(2), await stateOf(4)]).toEqual(["paid", "expired"]);
+    expect(await call("DELETE", "/customers/dan")).toEqual({ orders: 1 });
+  });
+
   day(
     "a deploy reaches suspended orders, although the leader and their worker are killed",
     async () => {

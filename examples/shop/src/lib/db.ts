@@ -9,13 +9,17 @@ export interface Order {
   readonly cents: number;
 }
 
+interface StoredOrder extends Order {
+  readonly state: "new" | "reserved" | "paid" | "expired";
+}
+
 export const db = new pg.Pool({ connectionString: process.env.DATABASE_URL, max: 5 });
 // The pool replaces an idle connection that breaks. Without a listener, that would end the process.
 db.on("error", (error) => console.warn(error.message));
 
-export async function findOrder(id: number): Promise<Order | undefined> {
-  const sql = "SELECT id, seller, customer, cents FROM orders WHERE id = $1";
-  return (await db.query<Order>(sql, [id])).rows[0];
+export async function findOrder(id: number): Promise<StoredOrder | undefined> {
+  const sql = "SELECT id, seller, customer, cents, state FROM orders WHERE id = $1";
+  return (await db.query<StoredOrder>(sql, [id])).rows[0];
 }
 
 export async function setState(id: number, state: "reserved" | "paid" | "expired"): Promise<Order> {
