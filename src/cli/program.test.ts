@@ -60,6 +60,17 @@ describe("a command line that is not understood", () => {
     expect((await cluster.run(`${verb} other`)).stderr).toContain("Nothing here answers");
   });
 
+  test.each([
+    ["order", /order is a task of an app.*--filter\s+task:order/s],
+    ["odrer", /these\s+tasks:\s+greet,\s+order.*--filter\s+callerId:odrer/s],
+  ])("of why with the name %s points to the jobs of an app", async (name, advice) => {
+    await using cluster = await fakeCluster({
+      [`GET /v1/services/${name}/why`]: () => problem("unknown_service", "Nothing answers."),
+      "GET /v1/apps": () => ({ items: [{ tasks: [{ name: "greet" }, { name: "order" }] }] }),
+    });
+    expect((await cluster.run(`why ${name}`)).stderr).toMatch(advice);
+  });
+
   test("of a group without a command gets the group's help on stderr", async () => {
     const { code, stdout, stderr } = await run("queue");
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });

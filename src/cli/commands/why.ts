@@ -7,7 +7,7 @@ import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { parseServiceName } from "../services/service-name.ts";
 import { failureAdvice } from "../submit/unsent-files.ts";
 import { usageError } from "../text/errors.ts";
-import { count, duration, shortId } from "../../protocol/text.ts";
+import { count, duration, listed, shortId } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
@@ -16,6 +16,7 @@ import { jobCountsText } from "../text/job-text.ts";
 import { adviceText, linesOf, type Step } from "../text/wrap.ts";
 
 const workersShown = 6;
+const tasksShown = 10;
 
 interface WhyOptions extends ReadOptions {
   readonly waited?: boolean;
@@ -42,7 +43,11 @@ export function defineWhy(why: Command, cli: Cli): void {
         throw usageError("--waited is about a task.", "Name one, such as 4f2a/17.");
       const { showServiceWhy } = await import("../services/service-why.ts");
       return showServiceWhy(client, service, options, cli).catch(async (error: unknown) => {
-        throw (await scheduleInstead(client, text, error, signal)) ?? error;
+        if (!(error instanceof SkeinError) || error.code !== "unknown_service") throw error;
+        const instead =
+          (await scheduleInstead(client, text, error, signal)) ??
+          (await taskInstead(client, text, error, signal));
+        throw instead ?? error;
       });
     }
     const name = taskArgument(text);
@@ -89,10 +94,9 @@ export function defineWhy(why: Command, cli: Cli): void {
 async function scheduleInstead(
   client: Reader,
   name: string,
-  error: unknown,
+  error: SkeinError,
   signal: AbortSignal,
 ): Promise<SkeinError | undefined> {
-  if (!(error instanceof SkeinError) || error.code !== "unknown_service") return undefined;
   const schedule = await client.schedule(name, { signal }).catch(() => undefined);
   if (!schedule) return undefined;
   const last = schedule.last
@@ -100,6 +104,27 @@ async function scheduleInstead(
     : "";
   return new SkeinError(error.code, `${name} is a schedule, not a job or a service.`, {
     hint: `\`skein schedule get ${name}\` shows when it runs, and why a run was skipped.${last}`,
+  });
+}
+
+/** Whoever has an app types a task's name or a caller's id, and may never have heard of services. */
+async function taskInstead(
+  client: Reader,
+  name: string,
+  error: SkeinError,
+  signal: AbortSignal,
+): Promise<SkeinError | undefined> {
+  const apps = await client.apps({ signal }).catch(() => undefined);
+  const tasks = apps?.items.flatMap((app) => app.tasks.map((task) => task.name)) ?? [];
+  if (tasks.length === 0) return undefined;
+  if (tasks.includes(name)) {
+    return new SkeinError(error.code, `${name} is a task of an app, not a job or a service.`, {
+      hint: `\`skein job list --filter task:${name}\` lists its jobs, and \`skein app list\` counts its workers.`,
+    });
+  }
+  const message = `${error.message} Apps have these tasks: ${listed(tasks, tasksShown)}.`;
+  return new SkeinError(error.code, message, {
+    hint: `If you gave a job this id, \`skein job list --filter callerId:${name}\` finds the id that commands take.`,
   });
 }
 
