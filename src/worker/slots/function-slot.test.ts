@@ -137,6 +137,21 @@ describe("errors", () => {
     expect(size).toBeGreaterThan(limits.errorBytesMax / 2);
   });
 
+  test("an error that contains itself is reported, and the slot lives on", async () => {
+    await using trial = new Trial({
+      module: `export const t = task("t", (i) => {
+        if (i !== null) return i;
+        const error = new Error("round");
+        throw Object.assign(error, { cause: error, self: error });
+      });`,
+    });
+    expect(await trial.run(null, 5)).toMatchObject([
+      { reason: "error", value: { message: "round" } },
+      { reason: "succeeded", value: 5 },
+    ]);
+    expect(trial.exit).toBe(undefined);
+  });
+
   test("errors whose name is listed, or that say so themselves, are final", async () => {
     await using trial = new Trial({
       module: `export const t = task("t", (which) => {
@@ -395,6 +410,15 @@ describe("input and context", () => {
       ["0123456789abcdef", 1],
       ["fedcba9876543210", 1],
     ]);
+  });
+
+  test("a function sees the worker's variables", async () => {
+    process.env.COLOR_OF_THE_WORKER = "grey";
+    await using trial = new Trial({
+      module: `export const t = task("t", () => process.env.COLOR_OF_THE_WORKER);`,
+    });
+    delete process.env.COLOR_OF_THE_WORKER;
+    expect((await trial.one()).value).toBe("grey");
   });
 
   test("a slot does not know the worker's key", async () => {
