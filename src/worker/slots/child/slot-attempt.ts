@@ -10,6 +10,7 @@ import type { AttemptFiles, SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { SlotSkein } from "./slot-skein.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
+import { isWrapOf } from "./slot-wrap.ts";
 import type { Halt } from "../steps/step-port.ts";
 import type { StepRun } from "../steps/step-run.ts";
 
@@ -39,6 +40,8 @@ export interface RunnerAttempt {
   member: Member | undefined;
   /** Set once the task has asked for `ctx.skein`. */
   skein: SlotSkein | undefined;
+  /** The `skein` that a suspension has ended. What the function has left behind gets no other. */
+  suspended?: SlotSkein | undefined;
   /** Set once the task has asked for a step or a wait. */
   steps?: StepRun;
   /** Set while a `wrap` waits for the function. The attempt then ends when the wrapper has returned. */
@@ -93,16 +96,22 @@ export function attemptsIn(message: SlotGive, told: SlotJob | undefined): Runner
 
 /** The attempt's way to the masters. `skeinOf(host, attempt).client()` is a client with its pass. */
 export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
+  if (attempt.suspended && isLeftBehind(host, attempt)) return attempt.suspended;
   if (attempt.skein) return attempt.skein;
   const traceparent = attempt.trace?.traceparent;
   const skein = new SlotSkein({
     name: attempt.job.name,
     traceparent,
     files: host.filesOf(attempt),
+    successor: () => (isLeftBehind(host, attempt) ? undefined : skeinOf(host, attempt)),
   });
-  if (attempt.steps?.isHalted && !host.isRunning(attempt)) skein.suspend();
   if (attempt.abort || !host.isRunning(attempt)) skein.end(attempt.abort?.reason);
   return (attempt.skein = skein);
+}
+
+/** Whether a suspension has left behind the code that is being executed. A `wrap` goes on until the attempt ends. */
+export function isLeftBehind(host: AttemptHost, attempt: RunnerAttempt): boolean {
+  return attempt.suspended !== undefined && !(isWrapOf(attempt) && host.isRunning(attempt));
 }
 
 /** Whether an error of this attempt would be the task's last. */

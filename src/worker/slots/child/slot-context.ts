@@ -15,6 +15,7 @@ import {
   abortError,
   type AttemptHost,
   isLastAttempt,
+  isLeftBehind,
   type RunnerAttempt,
   skeinOf,
 } from "./slot-attempt.ts";
@@ -152,7 +153,7 @@ export class SlotTaskContext {
   /** What a suspended attempt has left behind must not act in the name of the next one. */
   #withFiles<T>(act: (files: AttemptFiles) => Promise<T>): Promise<T> {
     const attempt = this.#attempt;
-    if (attempt.steps?.isHalted && !this.#runner.isRunning(attempt)) return never();
+    if (isLeftBehind(this.#runner, attempt)) return never();
     return act(this.#runner.filesOf(attempt));
   }
 

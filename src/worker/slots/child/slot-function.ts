@@ -17,7 +17,7 @@ import {
   type TaskDefinition,
   type Validated,
 } from "./slot-module.ts";
-import { runWrapped } from "./slot-wrap.ts";
+import { asWrapOf, runWrapped } from "./slot-wrap.ts";
 import { traceAttempt } from "./slot-trace.ts";
 import { endTooLarge, endWithText, serialise } from "./slot-result.ts";
 import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
@@ -240,7 +240,8 @@ function runTask(
 ): unknown {
   const wrap = slotApp()?.wrap;
   if (!wrap) return task.run?.(input, context);
-  return runWrapped(wrap, context, () => untilHalt(attempt, () => task.run?.(input, context)));
+  const run = () => untilHalt(attempt, () => task.run?.(input, context));
+  return asWrapOf(attempt, () => runWrapped(wrap, context, run));
 }
 
 export interface Failure {

@@ -3,7 +3,7 @@
 //
 // - A task that returns succeeds only after its submits have been answered. So one without `await` loses nothing.
 // - Once the attempt has ended or is aborted, every call fails with `attempt_over`. After a suspension, no call
-//   settles.
+//   settles, except those of an app's `wrap`.
 
 import { setImmediate } from "node:timers/promises";
 import type { NamedJob } from "../../../client/named/types.ts";
@@ -27,6 +27,8 @@ export interface SlotSkeinOptions {
   readonly files: AttemptFiles;
   /** A replica has no result that could keep a file, so its `put` goes to the cluster. */
   readonly isReplica?: boolean;
+  /** After a suspension, returns the connection that takes this one's place, if the caller may go on. */
+  readonly successor?: () => SlotSkein | undefined;
 }
 
 export class SlotSkein {
@@ -151,11 +153,18 @@ export class SlotSkein {
     this.#over.abort(new SkeinError("attempt_over", message, { hint }));
   }
 
+  /** The connection that serves the caller, or undefined if a suspension has left the caller behind. */
+  #current(): SlotSkein | undefined {
+    return this.#isSuspended ? this.#o.successor?.() : this;
+  }
+
   async #use<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
+    const current = this.#current();
+    if (current && current !== this) return await current.#use(act);
     try {
       return await act(await this.track(this.#opened()));
     } catch (error) {
-      if (this.#isSuspended) return never();
+      if (!this.#current()) return never();
       // The slot knows by this error that a call without `await` is not the next attempt's fault.
       this.#over.signal.throwIfAborted();
       throw error;
@@ -204,8 +213,9 @@ export class SlotSkein {
   #standIn(): Skein {
     const { files, isReplica } = this.#o;
     const whileRunning = async <T>(act: () => Promise<T>) => {
-      if (this.#isSuspended) return never();
-      this.#over.signal.throwIfAborted();
+      const current = this.#current();
+      if (!current) return never();
+      current.#over.signal.throwIfAborted();
       return act();
     };
     const put: Skein["put"] = (source, options) => whileRunning(() => files.put(source, options));

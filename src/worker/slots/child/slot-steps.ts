@@ -7,6 +7,7 @@ import { StepRun } from "../steps/step-run.ts";
 import { type AttemptHost, isLastAttempt, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
 import type { TaskDefinition } from "./slot-module.ts";
 import { serialise } from "./slot-result.ts";
+import { isWrapOf, outsideWrap } from "./slot-wrap.ts";
 
 /** `abortSignal` aborts `ctx.signal`. */
 export function beginSteps(
@@ -19,7 +20,7 @@ export function beginSteps(
   const halt = async (how: Halt) => {
     // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
     await suspendSkein(attempt);
-    abortSignal();
+    outsideWrap(abortSignal);
     if (attempt.onHalt) attempt.onHalt(how);
     else host.end(attempt, how.code, how.value);
   };
@@ -30,6 +31,7 @@ export function beginSteps(
     finalErrors: attempt.job.finalErrors,
     lingerMs: limits.stepLingerMs,
     isLast: () => isLastAttempt(attempt),
+    isWrap: () => isWrapOf(attempt),
     onFinished() {
       // A gang counts its failures by rounds.
       if (!attempt.round) attempt.failures = 0;
@@ -39,19 +41,24 @@ export function beginSteps(
 }
 
 /** Ends the calls of `ctx.skein` so far. An app's `wrap` may then get a new one, which must be ended too. */
-export async function suspendSkein(attempt: Pick<RunnerAttempt, "skein">): Promise<void> {
+export async function suspendSkein(attempt: RunnerAttempt): Promise<void> {
   // A submit without `await` loses nothing, as when a task returns. After a refusal the outcome does not count.
   await attempt.skein?.settle().catch(() => {});
   attempt.skein?.suspend();
+  attempt.suspended ??= attempt.skein;
   attempt.skein = undefined;
 }
 
 /** Runs the function inside a `wrap`. It settles as the attempt must end, and resolves to a `Halt` at a suspension. */
 export async function untilHalt(attempt: RunnerAttempt, run: () => unknown): Promise<unknown> {
+  attempt.steps?.checkNext();
   const halted = new Promise((resolve) => (attempt.onHalt = resolve));
   const ended = (async () => run())().then(
     (value) => attempt.steps?.finish({ value }) ?? value,
     (error: unknown) => attempt.steps?.finish({ error }) ?? Promise.reject(error),
   );
-  return Promise.race([halted, ended]).finally(() => void (attempt.onHalt = undefined));
+  return Promise.race([halted, ended]).finally(() => {
+    attempt.onHalt = undefined;
+    attempt.steps?.releaseWrap();
+  });
 }

@@ -1,6 +1,24 @@
 // Runs an attempt inside its app's `wrap`. A wrapper sees the outcome, but cannot change it except by throwing.
 
+import { AsyncLocalStorage } from "node:async_hooks";
+
 export type Wrap = (ctx: unknown, next: () => Promise<void>) => unknown;
+
+/** A wrapper goes on after a suspension, and the function must not. They share one `ctx`, so only this tells them apart. */
+const wrapped = new AsyncLocalStorage<object | undefined>();
+
+export function asWrapOf<T>(attempt: object, act: () => T): T {
+  return wrapped.run(attempt, act);
+}
+
+export function outsideWrap<T>(act: () => T): T {
+  return wrapped.run(undefined, act);
+}
+
+/** Whether the code that is being executed was started by this attempt's wrapper. */
+export function isWrapOf(attempt: object): boolean {
+  return wrapped.getStore() === attempt;
+}
 
 /** Settles as `run` does, once the wrapper has returned too. */
 export async function runWrapped(wrap: Wrap, ctx: unknown, run: () => unknown): Promise<unknown> {
@@ -10,7 +28,7 @@ export async function runWrapped(wrap: Wrap, ctx: unknown, run: () => unknown): 
   const next = (): Promise<void> => {
     // A second call does not run the task again, and a late one does not run it beside its retry.
     if (ended || isOver) return ended ?? Promise.resolve();
-    running = (async () => run())();
+    running = (async () => outsideWrap(run))();
     ended = running.then(() => {});
     // The error becomes the outcome below, even if the wrapper does not await this promise.
     ended.catch(() => {});

@@ -53,6 +53,8 @@ export interface StepHost {
   readonly lingerMs: number;
   /** Whether an error would now be the task's last. */
   readonly isLast: () => boolean;
+  /** Whether the code that is being executed is the app's `wrap`, and not the function. */
+  readonly isWrap?: () => boolean;
   /** Called when a step is newly recorded, which gives the task all its attempts again. */
   readonly onFinished: () => void;
   /** Called at most once. The function's promise then never counts. */

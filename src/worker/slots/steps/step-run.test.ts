@@ -116,3 +116,19 @@ test("an attempt that is over runs no step, and fails even if it catches that", 
   await expect(run.finish({ value: 1 })).rejects.toBe(refusal);
   expect(runs).toBe(0);
 });
+
+test.each([{ error: new Error("of the function") }, { value: "done" }])(
+  "a step that awaits an outer wait does not keep a function that has ended (%#)",
+  async (end) => {
+    const { run, requests } = attempt();
+    const paid = run.wait("wait", "paid", "1d");
+    const slow = run.step("slow", () => paid);
+    const outcome = await run.finish(end).then(
+      (value) => ({ value }),
+      (error: unknown) => ({ error }),
+    );
+    expect(outcome).toEqual(end);
+    await expect(slow).rejects.toMatchObject({ code: "attempt_over" });
+    expect(requests.flatMap(({ add = [] }) => add).map(({ name }) => name)).toEqual(["paid"]);
+  },
+);

@@ -5,6 +5,8 @@
 // - An error that a retry could mend dooms the attempt. Every later call throws it, and the attempt fails with it
 //   whatever the function does. A last or final error is recorded only when the function goes on after it (Q3).
 // - The attempt ends or is suspended only while no step runs. A suspension settles nothing, ever (Q5).
+// - Nothing waits for what cannot come. A step that outlives the function loses the waits that it may await, and
+//   an app's `wrap` loses its calls when it goes on after the function.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
@@ -61,6 +63,11 @@ export class StepRun {
   #doom: { readonly error: unknown } | undefined;
   /** Running steps, and requests that record. */
   #busy = 0;
+  #runningSteps = 0;
+  /** The error of the waits that were open when the function ended while a step ran. */
+  #cutOff: SkeinError | undefined;
+  /** Each rejects a call of the app's `wrap`. */
+  readonly #refusalsOfWrap: (() => void)[] = [];
   #settled = 0;
   #isTurnDue = false;
   #isSettling = false;
@@ -88,12 +95,14 @@ export class StepRun {
       checkRoom(this.#log.used);
       const scope: { run: StepRun | undefined; name: string } = { run: this, name };
       let value: unknown;
+      this.#runningSteps++;
       try {
         value = await inStep.run(scope, (): unknown => act());
       } catch (error) {
         return this.#failed(call, error);
       } finally {
         scope.run = undefined;
+        this.#runningSteps--;
       }
       await this.#finished({ type: "value", name, value: await lineOf(this.#host, name, value) });
       return true;
@@ -144,6 +153,19 @@ export class StepRun {
     throw line === undefined ? end.error : errorOfLine(line);
   }
 
+  /** Call this when a `wrap` calls `next`. The function's end waits for all steps, so none may wait for it. */
+  checkNext(): void {
+    const scope = inStep.getStore();
+    if (scope?.run !== this) return;
+    const message = `The app's wrap called next() inside the step ${JSON.stringify(scope.name)}.`;
+    throw invalid(message, "Call next() before the step or after it.");
+  }
+
+  /** Call this when a `wrap` goes on after the function. Its open calls would never settle. */
+  releaseWrap(): void {
+    for (const refuse of this.#refusalsOfWrap.splice(0)) refuse();
+  }
+
   // ── beginning ──────────────────────────────────────────────────────────────────────────
 
   /** `begin` returns false if it has rejected the call. What it throws dooms the attempt. */
@@ -152,11 +174,17 @@ export class StepRun {
     name: string,
     begin: (call: Call) => Promise<boolean>,
   ): Promise<unknown> {
-    if (this.isHalted) return never();
+    const isOfWrap = this.#host.isWrap?.() === true;
+    if (this.isHalted && !isOfWrap) return never();
     const scope = inStep.getStore();
     const outer = scope?.run === this ? scope.name : undefined;
     const promise = new Promise((resolve, reject) => {
       if (this.#doom) return reject(this.#doom.error);
+      if (isOfWrap) {
+        const refuse = () => reject(tooLateForWrap(name));
+        if (this.isHalted || this.#isOver) return refuse();
+        this.#refusalsOfWrap.push(refuse);
+      }
       if (this.#onQuiet && outer === undefined) return reject(tooLate(name));
       const call: Call = {
         name,
@@ -222,7 +250,7 @@ export class StepRun {
     const { finalErrors, isLast } = this.#host;
     const staysFailed = !isRetryAfter(error) && (isLast() || isFinalError(error, finalErrors));
     if (staysFailed && !this.#doom) this.#unrecorded.push({ name: call.name, error });
-    else this.#condemn(error);
+    else if (!this.#cutOff || error !== this.#cutOff) this.#condemn(error);
     this.#settled++;
     call.reject(error);
     return false;
@@ -282,12 +310,20 @@ export class StepRun {
       if (call.end && call.end.n < (first?.end?.n ?? Infinity)) first = call;
     }
     if (first?.end) return void this.#settle(first, first.end);
-    if (this.#open.size === 0 || this.#onQuiet) return;
+    if (this.#open.size === 0) return;
+    if (this.#onQuiet) return this.#cutOffWaits();
     if (this.#busy > 0) return this.#poll();
     if (this.#unrecorded.length > 0) return this.#recordErrors();
     if (this.#isBlocked()) return this.#suspend();
     this.#stopLingering ??= this.#timers.after(this.#host.lingerMs, () => this.#suspend());
     this.#poll();
+  }
+
+  /** The function has ended, so nothing polls any more. A step that is cut off has not failed. */
+  #cutOffWaits(): void {
+    if (this.#runningSteps === 0) return;
+    this.#cutOff ??= new SkeinError("attempt_over", "The task returned or threw during this wait.");
+    for (const call of this.#open) call.reject(this.#cutOff);
   }
 
   #endOf({ type, name }: Call): Known | undefined {
@@ -387,6 +423,13 @@ function checkRoom(used: number): void {
 function tooLate(name: string): SkeinError {
   const message = `The step ${JSON.stringify(name)} was called after its task had returned or thrown.`;
   return new SkeinError("attempt_over", message, { hint: "Await every step." });
+}
+
+function tooLateForWrap(name: string): SkeinError {
+  const message = `The app's wrap used the step or wait ${JSON.stringify(name)} after next() had ended.`;
+  return new SkeinError("attempt_over", message, {
+    hint: "Await it before next(), or do the work without a step.",
+  });
 }
 
 /** What a suspended attempt has left behind is nobody's failure. */
