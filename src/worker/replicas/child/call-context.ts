@@ -1,5 +1,10 @@
 // The `ctx` argument of a task's `run` in a call. Job, task and attempt are those of the replica.
 
+import {
+  RetryAfter,
+  type RetryAfterOptions,
+  type RetryTime,
+} from "../../../protocol/data/retry-after.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { type SlotTaskLog, taskLog } from "../../slots/child/slot-context.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
@@ -54,6 +59,15 @@ export class CallContext {
   /** Aborted when the caller leaves, or `timeouts.run` is over. */
   get signal(): AbortSignal {
     return (this.#controller ??= new AbortController()).signal;
+  }
+
+  /** An error goes to the caller, and nothing runs the call again for it. */
+  get isLastAttempt(): boolean {
+    return true;
+  }
+
+  retryAfter(when: RetryTime, options?: RetryAfterOptions): Error {
+    return new RetryAfter(when, options, Date.now());
   }
 
   /** A call has no next attempt that could go on from a checkpoint. */
