@@ -3,6 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { formatToken } from "../../protocol/access/token.ts";
+import { writeJoined } from "../../sdk/joined.ts";
+import { workerFile } from "../../sdk/locate.ts";
 import { fakeIo } from "../fakes.fixture.ts";
 import { runCli } from "../program.ts";
 import { lasting, logoutWarning } from "./installation.ts";
@@ -38,6 +41,17 @@ test("a unit runs as its author, lets the worker drain, and restarts it", async 
   expect(lines).toEqual(expect.arrayContaining(wanted.split(/\s+/)));
   expect(lines).toContain("RestartPreventExitStatus=2 4");
   expect(stderr).toContain("has not joined in /srv/skein");
+});
+
+test("the stop timeout covers the grace that `join` remembers, unless the unit gives another", async () => {
+  const env = { SKEIN_DATA: mkdtempSync(join(tmpdir(), "skein-joined-")) };
+  onTestFinished(() => rmSync(env.SKEIN_DATA, { recursive: true }));
+  const token = formatToken({ secret: new Uint8Array(32), pin: undefined });
+  const who = { token, name: "w1", role: "worker", url: "http://127.0.0.1:1", masters: [] };
+  writeJoined({ file: workerFile(env.SKEIN_DATA), ...who, workerWords: ["--grace", "10m"] });
+  expect((await systemd("join", env)).lines).toContain("TimeoutStopSec=630");
+  expect((await systemd("join --grace=5m", env)).lines).toContain("TimeoutStopSec=330");
+  expect((await systemd("worker", env)).lines).toContain("TimeoutStopSec=120");
 });
 
 test("a gateway's unit has its cluster, no limits for tasks, and the right to a low port", async () => {

@@ -9,6 +9,8 @@ export interface Unit {
   readonly user: string;
   readonly program: string;
   readonly args: readonly string[];
+  /** The options that the command remembers from an earlier start. Those in `args` go first. */
+  readonly remembered: readonly string[];
   readonly dataDir: string;
   readonly env: Readonly<Record<string, string>>;
   /** Only root may listen on a port below 1024, unless the unit grants it. */
@@ -26,6 +28,7 @@ export function unitText(unit: Unit): string {
     ...(memoryMax === undefined ? [] : [`MemoryMax=${memoryMax}`]),
     ...(tasksMax === undefined ? [] : [`TasksMax=${tasksMax}`]),
   ];
+  const graceMs = graceMsAmong([...unit.remembered, ...unit.args]);
   return [
     "[Unit]",
     `Description=${unit.description}`,
@@ -42,7 +45,7 @@ export function unitText(unit: Unit): string {
     "SyslogIdentifier=%N",
     "# Only the main process gets SIGTERM, so that running tasks can finish.",
     "KillMode=mixed",
-    `TimeoutStopSec=${Math.max(120, Math.ceil(graceMsAmong(unit.args) / 1_000) + 30)}`,
+    `TimeoutStopSec=${Math.max(120, Math.ceil(graceMs / 1_000) + 30)}`,
     "Restart=on-failure",
     "RestartSec=500ms",
     "# A restart does not help against wrong options or an ended token.",

@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
 import { readJoinedMaster } from "../../../lib/joined-master.ts";
 import { silentLog } from "../../../lib/log.ts";
+import { readIntact } from "../../../sdk/joined.ts";
 import { defaultDataDir, workerFile } from "../../../sdk/locate.ts";
 import { parseMemoryMiB } from "../../../protocol/policy/units.ts";
 import { checkSharedFlags, type ListenFlags } from "../../daemon/listen-flags.ts";
@@ -79,6 +80,7 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
       user: userName(),
       program: lasting(process.execPath),
       args: [skeinFile(), ...args],
+      remembered: name === "join" ? rememberedWords(dataDir) : [],
       dataDir,
       env: environmentOf(name, cli),
       // A worker would hand this right on to its tasks.
@@ -92,6 +94,11 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
     cli.say(`Once this is in /etc/systemd/system/${unit}.service, start it:`);
     cli.raw(`  sudo systemctl daemon-reload && sudo systemctl enable --now ${unit}\n`);
   });
+}
+
+function rememberedWords(dataDir: string): readonly string[] {
+  const joined = readJoinedMaster(dataDir) ?? readIntact([workerFile(dataDir)])[0];
+  return joined?.workerWords ?? [];
 }
 
 function hasWorker(name: Service): boolean {
