@@ -217,6 +217,8 @@ export interface Manifest {
 /** An exported task and its policy, with all defaults filled in. */
 export interface ManifestTask extends Pick<JobSpec, PolicyField> {
   readonly name: string;
+  /** The defaults that the definition states itself. As a child, the task does not inherit these from its parent. */
+  readonly statedDefaults?: readonly ("queue" | "priority")[] | undefined;
 }
 
 /** What a caller has set for a named job. The rest comes from the task's definition, field by field. */

@@ -22,7 +22,13 @@ export const manifestTaskSchema = jobSpecSchema
     gang: true,
     perSlot: true,
   })
-  .extend({ name });
+  .extend({
+    name,
+    statedDefaults: z
+      .array(z.enum(["queue", "priority"]))
+      .max(2)
+      .optional(),
+  });
 
 export const manifestSchema = z.strictObject({
   app: label,

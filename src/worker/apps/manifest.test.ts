@@ -73,3 +73,10 @@ test("a manifest above its size is refused", () => {
   const tasks = many(50).map(({ name }) => task(name, { retry: { finalErrors } }));
   expect(() => checkSize(read({ tasks }))).toThrow(/the limit is 256 KiB/);
 });
+
+test("a manifest tells a default that a task states from one that it leaves out", () => {
+  const policies = [{ queue: "default" }, { priority: 0 }, { queue: "q", priority: 1 }, {}];
+  const manifest = read({ tasks: policies.map((policy, i) => task(`t${i}`, policy)) });
+  const stated = manifestSchema.parse(manifest).tasks.map((one) => one.statedDefaults);
+  expect(stated).toEqual([["queue"], ["priority"], undefined, undefined]);
+});

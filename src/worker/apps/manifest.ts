@@ -88,7 +88,12 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   const takesDefault = policy.perSlot === undefined && canShare(shared);
   const perSlot = takesDefault ? appPerSlot : own;
   const needs = perSlot === undefined ? fields.needs : sharedNeeds(shared);
-  return { ...fields, needs, ...defined({ scratch, gang, perSlot }) };
+  const stated = [
+    ...(policy.queue === "default" ? (["queue"] as const) : []),
+    ...(policy.priority === 0 ? (["priority"] as const) : []),
+  ];
+  const statedDefaults = stated.length > 0 ? stated : undefined;
+  return { ...fields, needs, ...defined({ scratch, gang, perSlot, statedDefaults }) };
 }
 
 function canShare(task: Parameters<typeof sharedNeeds>[0]): boolean {

@@ -111,6 +111,18 @@ test("a parent finds its named child again after a deploy that changed the child
   expect(other).toMatchObject({ queue: "bills", priority: 4, labels: { n: "2" } });
 });
 
+test("a named child keeps a default that its definition states, and inherits the other", async () => {
+  await deploy([
+    { name: "order", queue: "shop", priority: 4 },
+    { name: "mail", statedDefaults: ["queue"] },
+    { name: "bill", statedDefaults: ["priority"] },
+  ]);
+  const pass = await running(world, await submitAs(world, own, named("order")));
+  const child = async (task: string) => viewOf(world, await submitAs(world, pass, named(task)));
+  expect(await child("mail")).toMatchObject({ queue: "default", priority: 4 });
+  expect(await child("bill")).toMatchObject({ queue: "shop", priority: 0 });
+});
+
 test("each run of a schedule by name reads the current policy, and a deploy does not change the schedule", async () => {
   const put = (more: object) =>
     world.call("PUT", "/v1/schedules/s", {

@@ -15,7 +15,11 @@ export function resolveHead(master: Master, head: SubmitHead): SubmitHead {
   // A standby may not know the newest version yet.
   if (!named.ok) throw master.loop.leads ? toError(named) : notLeading(master);
   const { spec } = named;
-  // A manifest has its defaults filled in, so a child takes its parent's value in place of a default.
-  const queue = inherits.queue && spec.queue === "default";
-  return { ...head, spec, inherits: { queue, priority: inherits.priority && spec.priority === 0 } };
+  const stated = master.loop.peek(
+    ({ definitions }) => definitions.get(spec.task)?.task.statedDefaults ?? [],
+  );
+  // A manifest has its defaults filled in, so a child takes its parent's value in place of one that is not stated.
+  const queue = inherits.queue && spec.queue === "default" && !stated.includes("queue");
+  const priority = inherits.priority && spec.priority === 0 && !stated.includes("priority");
+  return { ...head, spec, inherits: { queue, priority } };
 }
