@@ -48,6 +48,8 @@ export interface WorkerOptions extends DataOptions {
   readonly sandbox?: SandboxOptions | undefined;
   /** The time by which logs and bundles expire (T4). Without it, none expire on the worker's first day. */
   readonly retentionClock?: Pick<Clock, "wall">;
+  /** No user's code runs in this process, so the worker may stop esbuild, which all code of a process shares. */
+  readonly ownsProcess?: boolean;
   /** Set by `skein drill`, and by no option of the command line. */
   readonly ofDrill?: boolean;
 }

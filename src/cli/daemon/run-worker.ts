@@ -125,6 +125,7 @@ export async function runWorker(
     id,
     dataDir: join(workersDir, id),
     ...settingsOf(options, cli, log),
+    ownsProcess: true,
     onConnected: connect,
     onMasters,
     retentionClock,

@@ -34,20 +34,22 @@ const loadHint = "Correct the module. Its top level runs in every slot, so it mu
 export class AppLoader {
   readonly #place: AppPlace;
   readonly #slots: SlotPlace;
+  readonly #stopsEsbuild: boolean;
   readonly #givenVersion: string | undefined;
   /** The hash of the code for which the given version stands. */
   #firstHash: string | undefined;
 
-  constructor(app: WorkerApp, slots: SlotPlace) {
+  constructor(app: WorkerApp, slots: SlotPlace & { readonly ownsProcess?: boolean }) {
     this.#place = placeOf(app);
     this.#slots = slots;
+    this.#stopsEsbuild = slots.ownsProcess === true;
     this.#givenVersion = app.version;
   }
 
   /** Never rejects. */
   async load(signal?: AbortSignal): Promise<LoadedApp | FailedApp> {
     for (let tries = 1; ; tries++) {
-      const files = await listOwnFiles(this.#place);
+      const files = await listOwnFiles(this.#place, { stopsEsbuild: this.#stopsEsbuild });
       const found = await this.#read(files, signal).catch((cause: unknown): FailedApp => {
         const text = `${this.#place.file} could not be loaded: ${String(cause)}`;
         const error = cause instanceof SkeinError ? cause : appFailed(text, loadHint, cause);

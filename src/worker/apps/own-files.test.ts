@@ -1,5 +1,6 @@
 import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
+import { readProc, treeOf } from "../slots/shared/process-tree.ts";
 import { placeOf } from "./app-options.ts";
 import { listOwnFiles } from "./own-files.ts";
 import { Project } from "./project.fixture.ts";
@@ -79,3 +80,20 @@ test("a file with a syntax error is listed, and the problem names its line", asy
   project.write("app/later.ts", "");
   expect(files.areSame()).toBe(false);
 });
+
+test.skipIf(process.platform !== "linux")(
+  "esbuild's process ends only if that is asked for, also after a failure",
+  async () => {
+    const helpers = () =>
+      treeOf(process.pid).filter((pid) => readProc(`${pid}/cmdline`).includes("--service="));
+    const project = new Project({ "good.js": "", "bad.js": "const = 1" });
+    const listOne = (name: string, stopsEsbuild: boolean) =>
+      listOwnFiles(placeOf({ file: project.path(name) }), { stopsEsbuild });
+    for (const name of ["good.js", "bad.js"]) {
+      expect((await listOne("good.js", false)).problem).toBeUndefined();
+      expect(helpers()).toHaveLength(1);
+      await listOne(name, true);
+      await expect.poll(helpers).toHaveLength(0);
+    }
+  },
+);

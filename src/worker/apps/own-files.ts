@@ -73,8 +73,14 @@ export class OwnFiles {
   }
 }
 
-/** Never rejects. Whether the module can be loaded shows only in a slot. */
-export async function listOwnFiles({ file, dir, imports, envFiles }: AppPlace): Promise<OwnFiles> {
+/**
+ * Never rejects. Whether the module can be loaded shows only in a slot. `stopsEsbuild` frees the memory of esbuild's
+ * process, which is quick to start again, but also ends any other build of this process.
+ */
+export async function listOwnFiles(
+  { file, dir, imports, envFiles }: AppPlace,
+  { stopsEsbuild = false } = {},
+): Promise<OwnFiles> {
   const files = new OwnFiles(file);
   const folder = dirname(files.entry);
   const isTypeScript = typeScriptPattern.test(files.entry);
@@ -84,7 +90,7 @@ export async function listOwnFiles({ file, dir, imports, envFiles }: AppPlace): 
   try {
     const first = imports.map((one) => (one.startsWith("file:") ? fileURLToPath(one) : one));
     const lines = [...first, files.entry].map((one) => `import ${JSON.stringify(one)};`);
-    const { build } = await import("esbuild");
+    const { build, stop } = await import("esbuild");
     await build({
       stdin: { contents: lines.join("\n"), resolveDir: dir },
       absWorkingDir: dir,
@@ -98,7 +104,7 @@ export async function listOwnFiles({ file, dir, imports, envFiles }: AppPlace): 
       ...(!isTypeScript && { tsconfigRaw: {} }),
       logLevel: "silent",
       plugins: [noting(files)],
-    });
+    }).finally(() => stopsEsbuild && stop());
   } catch (error) {
     // A failed build has still visited every file that it could reach.
     const [first] = (error as Partial<BuildFailure>).errors ?? [];
