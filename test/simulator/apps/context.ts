@@ -43,7 +43,8 @@ export function serve(apps: SimApps, taker: Taker): Serving {
   // The journal is asked without a delay here. The seeds with readers run the real gate.
   const ready = async () => {
     const isLast = taker.loop.peek(({ term }) => term) === apps.world.store.head.term;
-    if (!isLast) throw new SkeinError("not_leading", "This master does not lead.");
+    if (!isLast || !taker.loop.leads)
+      throw new SkeinError("not_leading", "This master does not lead.");
   };
   const parts = { master, clock: life.process.clock, watch, idLocks, poisoned, reads: { ready } };
   // A handler that reaches for another part throws, which fails the seed.
