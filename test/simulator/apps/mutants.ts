@@ -12,6 +12,13 @@ export const appMutants: readonly Mutant[] = [
     6_000_002,
   ),
   one(
+    "retry: one that comes twice makes a second job",
+    "src/master/api/jobs/retry-named.ts",
+    "if (retriedBy !== undefined) return",
+    "if (false) return",
+    6_000_002,
+  ),
+  one(
     "retry: the new job lacks the steps and events of the old one",
     "src/core/steps/copy.ts",
     "copy.records.length === 0 ||",
@@ -31,6 +38,13 @@ export const appMutants: readonly Mutant[] = [
     "steps.attempt === attempt && steps.request >= request.request",
     "false",
     6_000_004,
+  ),
+  one(
+    "wait: a master that starts from a snapshot forgets the deadline",
+    "src/core/arm-timers.ts",
+    "if (job.steps) armSteps(state, job);",
+    "",
+    6_000_005,
   ),
   one(
     "suspension: a wait that ended while it was under way wakes nobody",
@@ -67,4 +81,33 @@ export const appMutants: readonly Mutant[] = [
     "",
     6_000_005,
   ),
+  one(
+    "delete: a deleted job that retires frees the id of a newer job",
+    "src/core/ids/caller-ids.ts",
+    "if (ofTask?.get(job.callerId) !== job.number) return;",
+    "if (!ofTask || job.retriedBy !== undefined) return;",
+    6_000_005,
+  ),
+  {
+    // The producer sends the job's own id. Here its request keeps the caller's id, and each copy goes by that.
+    name: "delete: one that comes late takes the newer job with the same id",
+    patches: [
+      {
+        file: "src/master/api/deletion/delete-job.ts",
+        find: "import { specOfRow }",
+        replace: `import { findAll } from "../named/find.ts";
+          import { jobView, specOfRow, viewOfRow }`,
+      },
+      {
+        file: "src/master/api/deletion/delete-job.ts",
+        find: "deleteJob(context, await findOwnJob(context, call),",
+        replace: `deleteJob(context, await (async () => {
+          call.first ??= await seeJob(context, await findOwnJob(context, call), jobView, viewOfRow);
+          const [holder] = await findAll(context.master, [{ task: call.first.task, id: call.first.callerId }]);
+          return holder?.number ?? findOwnJob(context, call);
+        })(),`,
+      },
+    ],
+    seed: 6_000_005,
+  },
 ];
