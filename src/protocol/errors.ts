@@ -394,6 +394,8 @@ export interface ErrorDetails {
   readonly thrown?: Thrown;
   /** With `start_failed`: the version's program `ended`, was `not_ready`, or found `no_room`. */
   readonly failure?: string;
+  /** With `not_found` for a caller's id: what the archive lacks, so the job may exist after all. */
+  readonly partial?: string;
   /** If a call about a named job got no answer: the caller's id, with which an enqueue is safe to repeat. */
   readonly id?: string;
   /** From `enqueueMany`: the jobs that may not be enqueued. */
@@ -487,6 +489,7 @@ export interface Problem {
   readonly waits?: true;
   readonly thrown?: Thrown;
   readonly failure?: string;
+  readonly partial?: string;
 }
 
 export function toProblem(error: SkeinError): Problem {
@@ -508,6 +511,7 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.ended ? { ended: true } : {}),
     ...(error.details.waits && { waits: true }),
     ...(error.details.failure !== undefined && { failure: error.details.failure }),
+    ...(error.details.partial !== undefined && { partial: error.details.partial }),
   };
 }
 
@@ -526,6 +530,7 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(problem.ended === true ? { ended: true } : {}),
     ...(problem.waits === true && { waits: true }),
     ...(typeof problem.failure === "string" && { failure: problem.failure }),
+    ...(typeof problem.partial === "string" && { partial: problem.partial }),
   });
 }
 

@@ -88,8 +88,10 @@ function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
   if (flags.overlap === "skip" && (flags.wait || flags.waitTimeout !== undefined)) {
     throw usageError("--overlap skip may leave no job to wait for.", "Leave out one of them.");
   }
-  const at = flags.at === undefined ? undefined : parseDatedTime(flags.at, "--at", cli.io.now());
-  return { ...settings, id: flags.id, at };
+  const { id, at } = flags;
+  // "now" travels as the word, so that the leader's clock decides.
+  const isDated = at !== undefined && at !== "now";
+  return { ...settings, id, at: isDated ? parseDatedTime(at, "--at", cli.io.now()) : at };
 }
 
 function existsText(task: string, { jobId, skipped, state }: Enqueued): string {

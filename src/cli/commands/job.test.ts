@@ -18,3 +18,24 @@ test("an event with a number that JavaScript cannot hold is refused with advice"
   const { stderr } = await run("job send 4f2a paid 12345678901234567890", { env });
   expect(stderr).toContain("The value is not plain JSON");
 });
+
+test("a marked result with a number that JavaScript cannot hold is refused with advice", async () => {
+  await using cluster = await fakeCluster({});
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
+  const { stderr } = await run("task mark 4f2a/0 succeeded --result 12345678901234567890", { env });
+  expect(stderr).toContain("--result is not plain JSON");
+});
+
+test("an enqueue at now leaves the time to the leader's clock", async () => {
+  let sent = "";
+  await using cluster = await fakeCluster({
+    "GET /v1/version": () => ({}),
+    "POST /v1/enqueue": ({ body }) => {
+      sent = body;
+      return { items: [{ id: "7", jobId: "4f2a", created: true, state: "waiting" }] };
+    },
+  });
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
+  const { code } = await run("enqueue square 12 --at now", { env });
+  expect([code, sent]).toEqual([0, expect.stringContaining('"at":"now"')]);
+});

@@ -195,7 +195,7 @@ function defineMark(mark: Command, cli: Cli): void {
     .option("--reason <text>", "the error message of a failure");
   clusterOptions(jsonOption(mark)).action(
     async (text: string, outcome: string, options: MarkOptions) => {
-      const body = markOf(outcome, options);
+      const body = await markOf(outcome, options, cli);
       const { client, job, task, signal } = await namedTask(await cli.client(options), text, cli);
       const view = await client.markTask(job, task, body, { signal });
       if (options.json) return cli.json(view);
@@ -204,19 +204,22 @@ function defineMark(mark: Command, cli: Cli): void {
   );
 }
 
-function markOf(outcome: string, { result, reason }: MarkOptions) {
+async function markOf(outcome: string, { result, reason }: MarkOptions, cli: Cli) {
   if ((outcome === "failed" ? result : reason) !== undefined) {
     const message = "--result goes with succeeded, and --reason with failed.";
     throw usageError(message, "Leave the option out, or choose the other outcome.");
   }
   if (outcome === "failed") return { state: "failed", reason } as const;
-  try {
-    const value: unknown = JSON.parse(result ?? "null");
-    return { state: "succeeded", result: value } as const;
-  } catch {
-    // The parser's message would only repeat the text.
+  const { parses, readJson } = await import("../inputs/json-values.ts");
+  const { checkPlain } = await import("../../client/named/plain-json.ts");
+  const json = result ?? "null";
+  if (!parses(json)) {
     throw usageError("--result is not JSON.", `A text needs its own quotes: --result '"done"'`);
   }
+  const say = (notice: string) => cli.say(notice);
+  const value = readJson(json, () => "--result", { isCommand: false, say });
+  checkPlain(value, "--result");
+  return { state: "succeeded", result: value } as const;
 }
 
 function taskPage(task: AnyView<"task">, cli: Cli): string {

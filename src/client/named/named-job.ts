@@ -2,6 +2,7 @@
 // answered or its time is over.
 
 import { parseDuration } from "../../protocol/data/duration.ts";
+import { mayRemain } from "../../protocol/apps/may-remain.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import type { JobState, TaskError } from "../../protocol/model.ts";
 import type { JobView } from "../../protocol/views.ts";
@@ -88,8 +89,9 @@ function segment(text: string, what: string): string {
 }
 
 function unlessMissing(error: unknown): undefined {
-  if (error instanceof SkeinError && error.code === "not_found") return undefined;
-  throw error;
+  if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
+  if (error.details.partial === undefined) return undefined;
+  throw mayRemain("the job", error.details.partial);
 }
 
 async function resend<T>(send: Send, request: NamedRequest, limit: Limit, id: string): Promise<T> {

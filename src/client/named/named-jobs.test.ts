@@ -1,7 +1,7 @@
 // producer.test.ts has all that a caller sees. This has what a slot relies on.
 
 import { expect, test } from "vitest";
-import { SkeinError } from "../../protocol/errors.ts";
+import { fromProblem, SkeinError, toProblem } from "../../protocol/errors.ts";
 import { NamedJobs } from "./named-jobs.ts";
 import { withoutWait } from "./tries.ts";
 
@@ -28,4 +28,10 @@ test("a wait for a result can be turned into a request that is answered at once"
   await jobs.job("t", "7").result();
   const path = "/v1/tasks/t/jobs/7/result?strong=true&plain=true";
   expect(paths).toEqual([`${path}&wait=20000`, `${path}&wait=0`]);
+});
+
+test("a delete does not call a job missing that may be in a gap of the archive", async () => {
+  const missing = toProblem(new SkeinError("not_found", "No job.", { partial: "It has a gap." }));
+  const jobs = new NamedJobs(() => Promise.reject(fromProblem(missing)));
+  await expect(jobs.job("t", "7").delete()).rejects.toMatchObject({ code: "archive_gone" });
 });

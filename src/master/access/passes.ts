@@ -85,7 +85,7 @@ export class Passes {
 }
 
 /** Whether the job's code was chosen by an app, and not by whoever enqueued the job or one above it (U6). */
-function isOfApp(state: State, job: Job): boolean {
+export function isOfApp(state: State, job: Job): boolean {
   if (job.spec.code.kind === "app") return true;
   const parent = parentOf(state, job);
   return parent !== undefined && isOfApp(state, parent);

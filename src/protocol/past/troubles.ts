@@ -52,6 +52,8 @@ export interface FactsOf {
     /** The job with which the failures began, and whether it brought new code. */
     readonly job: string;
     readonly hasNewCode: boolean;
+    /** If the failures began with another version of an app than the one that worked: "version 3f2a of shop". */
+    readonly deploy?: string;
     /** The task fails on `failing` of the `workers` that run it. `firstWorker` is one on which it fails. */
     readonly failing: number;
     readonly workers: number;

@@ -92,6 +92,7 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
     task: (job, task) => read((archive) => archive.task(job, task)),
     steps: (job, task, after) => read((archive) => archive.steps(job, task, after)),
     inputs: (job, first, count) => read((archive) => archive.inputs(job, first, count)),
+    timelineAfter: (after, limit) => now().timelineAfter(after, limit),
     async callerJobs(callers) {
       const rows = await read((archive) => archive.callerJobs(callers));
       if (!world.calm && random.chance(0.03)) throw new Error("the archive cannot answer");

@@ -5,6 +5,7 @@
 import { checkDeletion, deletedAtOnce } from "../../../core/deletion/delete.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { DeletedView } from "../../../protocol/apps/deleted-view.ts";
+import { mayRemain } from "../../../protocol/apps/may-remain.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { kinOf, type Relative } from "../../storage/archive/job-kin.ts";
@@ -12,7 +13,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requireLead } from "../http/not-leading.ts";
 import { wholeId } from "../jobs/list.ts";
-import { isNotFound, seeJob } from "../jobs/lookup.ts";
+import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { specOfRow } from "../jobs/view.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
@@ -30,8 +31,10 @@ export async function handleDeleteJob(
     if (isNotFound(error)) await context.reads.ready({ strong: true });
     // The answer to an earlier request may have been lost.
     const { job: id } = call.params;
-    if (isNotFound(error) && wholeId.test(id)) return { id, jobs: 0, pending: 0 };
-    throw error;
+    if (!isNotFound(error) || !wholeId.test(id)) throw error;
+    const partial = lackingPart(context.master.archive);
+    if (partial === undefined) return { id, jobs: 0, pending: 0 };
+    throw mayRemain(`job ${id}`, partial);
   }
 }
 

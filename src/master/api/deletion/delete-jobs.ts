@@ -6,9 +6,9 @@ import type { BulkView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requireLead } from "../http/not-leading.ts";
-import { changeAll, changed, fittingJobs, planned } from "../jobs/bulk.ts";
+import { changeAll, changed, fittingJobs, joined, planned } from "../jobs/bulk.ts";
 import type { Match } from "../jobs/list.ts";
-import { isNotFound } from "../jobs/lookup.ts";
+import { isNotFound, lackingPart } from "../jobs/lookup.ts";
 import { deleteJob } from "./delete-job.ts";
 
 const atOnce = 256;
@@ -24,7 +24,8 @@ export async function handleDeleteJobs(
   );
   if (tooEarly) throw toError(tooEarly);
   const everyState = [{ states: jobStates, terms: [] }];
-  const { fitting, note } = await fittingJobs(context, bearer, body, everyState);
+  const { fitting, note: leftAlone } = await fittingJobs(context, bearer, body, everyState);
+  const note = joined(leftAlone, lackingPart(master.archive));
   if (body.dryRun) return { ...planned(fitting), note, upTo: fitting[0]?.number ?? 0 };
   const deleteOne = async ({ number }: Match) => {
     await deleteJob(context, number, bearer).catch((error: unknown) => {

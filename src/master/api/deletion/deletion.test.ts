@@ -1,10 +1,12 @@
 // Deleting and keeping through the API.
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { expireByQueue } from "../../storage/disk/queue-retention.ts";
-import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { ApiWorld, commandSpec, settled } from "../api-world.fixture.ts";
+import { IdLocks } from "../http/id-locks.ts";
+import { findArchived } from "../named/find.ts";
 import {
   fail,
   jobsThat,
@@ -240,3 +242,53 @@ test.each(["inputs", "steps"] as const)(
     expect(await left()).toEqual([]);
   },
 );
+
+test("an archive with a gap does not say that a job which it lacks is gone", async () => {
+  world.archive.skipTo(world.archive.added + 1);
+  expect((await remove("0123456789abcdef")).json["code"]).toBe("archive_gone");
+  const partial = expect.stringContaining("archive lacks");
+  expect((await world.post("/v1/jobs:delete", { filter: "task:a" })).json["note"]).toEqual(partial);
+  expect((await world.get("/v1/tasks/order/jobs/7")).json).toMatchObject({ partial });
+});
+
+test.each([
+  ["the job", (id: string) => Promise.resolve(id)],
+  [
+    "its child",
+    async (id: string) =>
+      submitAs(world, await running(world, id), { spec: { ...commandSpec, ...once } }),
+  ],
+  ["its retry", (id: string) => fail(world, id).then(() => retried(id))],
+])("a retry of %s cannot slip between a deletion's search and its removal", async (_, kinOf) => {
+  const id = await world.submit(["ana@example.com"], {}, once);
+  const kin = await kinOf(id);
+  await fail(world, kin);
+  if ((await viewOf(world, id)).ended === null) await succeed(world, id);
+  const { loop } = world.master;
+  const real = loop.request.bind(loop);
+  const removal = new Promise<() => void>((resolve) => {
+    vi.spyOn(loop, "request").mockImplementation((request, ...rest) => {
+      if (request.kind === "deleteJobs") resolve(() => real(request, ...rest));
+      else real(request, ...rest);
+    });
+  });
+  const deleting = remove(id);
+  const goOn = await removal;
+  const holding = vi.spyOn(IdLocks.prototype, "holding");
+  onTestFinished(() => holding.mockRestore());
+  let isAnswered = false;
+  const retry = world.post(`/v1/jobs/${kin}/retry`, {}).finally(() => (isAnswered = true));
+  await expect.poll(() => isAnswered || holding.mock.calls.length > 0).toBe(true);
+  goOn();
+  await deleting;
+  expect((await retry).json["code"]).toBe("not_found");
+  await expect.poll(left).toEqual([]);
+});
+
+test("lookups of ids share one copy of the deleted jobs", async () => {
+  const deleting = world.master.loop.peek((state) => state.deleting);
+  const reads = vi.spyOn(deleting, Symbol.iterator);
+  const callers = [{ task: "order", id: "7" }];
+  await Promise.all(Array.from({ length: 50 }, () => findArchived(world.master, callers)));
+  expect(reads.mock.calls.length).toBeLessThan(10);
+});

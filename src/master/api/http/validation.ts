@@ -1,6 +1,7 @@
 // Parses JSON bodies, and turns schema violations into sentences: "retry.attempts must be at least 1".
 
 import type { z } from "zod";
+import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 
@@ -131,4 +132,18 @@ export function isDeeper(value: unknown, levels: number): boolean {
   for (const key in value)
     if (isDeeper((value as Record<string, unknown>)[key], levels - 1)) return true;
   return false;
+}
+
+/** The JSON of a field of a checked body, whose parsed `value` may have lost digits of its numbers. */
+export function exactField(bytes: Uint8Array, name: string, value: unknown): string {
+  const text = utf8.decode(bytes);
+  const body = mayRound(text) ? parseExact(text) : undefined;
+  return isObject(body) && name in body ? stringifyExact(body[name]) : JSON.stringify(value);
+}
+
+/** For plain JSON from a caller. A slot would take a tag for a file or a date. @throws SkeinError `invalid` */
+export function refuseTags(json: string, what: string): void {
+  if (!/[{,]"\$skein":/.test(json)) return;
+  const message = `${what} has the key "$skein", which Skein keeps for itself.`;
+  throw new SkeinError("invalid", message, { hint: "Rename it." });
 }

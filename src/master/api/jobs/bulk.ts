@@ -1,6 +1,7 @@
 // POST /v1/jobs:cancel and /v1/jobs:retry change all jobs that match a filter, however many. The jobs are listed once,
 // checked against the expected count, and then changed one by one. There is no rollback: the response names
 // each failure, and the request can be repeated. For a submitter, the filter matches only its own jobs.
+// That holds for named jobs too, so that a person's "cancel everything" spares the app. The note counts the others.
 // The jobs of services never match, so that a script that cancels everything goes on working beside them.
 
 import { whom } from "../../../protocol/access/whom.ts";
@@ -62,8 +63,7 @@ export async function handleCancelJobs(
   const now = await fittingJobs(context, actor, { filter: body.filter }, cancellable);
   const [newest] = fitting;
   const later = newest ? now.fitting.filter(({ number }) => number > newest.number) : [];
-  const notes = [note, stillComing(later)].filter((one) => one !== undefined);
-  return { ...changed(items), ...(notes.length > 0 && { note: notes.join(" ") }) };
+  return { ...changed(items), note: joined(note, stillComing(later)) };
 }
 
 function stillComing([newest, ...others]: readonly Match[]): string | undefined {
@@ -134,7 +134,20 @@ export async function fittingJobs(
   checkCount(fitting.length, expectedCount);
   const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));
   const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
-  return { fitting, note: leftAlone(versions) };
+  const ofOthers = [byName, inServices].map((term) => ({ ...term, not: true }));
+  const others =
+    own.length === 0 ? 0 : (await listJobs(context, { filter, limit: 1 }, states, ofOthers)).total;
+  return { fitting, note: joined(leftAlone(versions), leftToOwners(others)) };
+}
+
+export function joined(...notes: (string | undefined)[]): string | undefined {
+  return notes.filter((one) => one !== undefined).join(" ") || undefined;
+}
+
+function leftToOwners(jobs: number): string | undefined {
+  if (jobs === 0) return undefined;
+  const which = jobs === 1 ? "1 job of another name is" : `${jobs} jobs of other names are`;
+  return `${which} left alone, because only an operator's filter reaches those. A submitter can change a named job by its id.`;
 }
 
 function leftAlone({ items: [first], total }: ListPage<JobView>): string | undefined {

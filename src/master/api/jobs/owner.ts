@@ -1,25 +1,50 @@
 // Keeps a submitter to the jobs of its own name (D7). A named job belongs to its task's name, whoever sent it (U6).
+// But a pass has that right only if an app's code holds it: a replica that is broken into must not delete an app's jobs.
 
 import { may } from "../../../protocol/access/may.ts";
 import { isAmong, requireAccess, type Bearer } from "../../access/bearer.ts";
+import { isOfApp } from "../../access/passes.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { specOfRow } from "./view.ts";
+
+/** Like an enqueue, an event takes nothing away. A web server must deliver it even after an operator's retry. */
+export type Use = "change" | "send an event";
 
 /** Finds a job that the bearer wants to change. @throws SkeinError `forbidden` */
 export async function findOwnJob(
   context: ApiContext,
   { bearer, params }: { readonly bearer: Bearer; readonly params: { readonly job: string } },
+  use: Use = "change",
 ): Promise<number> {
   const job = await findJob(context, params.job);
   if (isAmong(bearer, may.operate)) return job;
   // The job is durable and its owner never changes, so a part need not wait for another batch.
   const live = context.master.loop.peek(({ jobs }) => jobs.get(job)?.spec);
   const { by, code } = live ?? (await seeJob(context, job, ({ spec }) => spec, specOfRow));
-  if (code.kind === "app") return job;
+  if (code.kind === "app" && mayUseAllNamed(context, bearer, use)) return job;
   requireAccess(bearer, { may: may.submit, act: "use a job that was not enqueued by name" });
   requireOwner(bearer, by);
   return job;
+}
+
+/** For a named job that was found by its caller's id. @throws SkeinError `forbidden` */
+export async function requireNamedOwner(
+  context: ApiContext,
+  bearer: Bearer,
+  job: number,
+  use: Use = "change",
+): Promise<void> {
+  if (mayUseAllNamed(context, bearer, use)) return;
+  requireOwner(bearer, (await seeJob(context, job, ({ spec }) => spec, specOfRow)).by);
+}
+
+function mayUseAllNamed({ master }: ApiContext, { pass }: Bearer, use: Use): boolean {
+  if (!pass || use === "send an event") return true;
+  return master.loop.peek((state) => {
+    const own = state.jobs.get(pass.job);
+    return own !== undefined && isOfApp(state, own);
+  });
 }
 
 export function requireOwner(bearer: Bearer, owner: string): void {

@@ -24,7 +24,7 @@ export async function retryNamed(
 ): Promise<JobView> {
   const see = (job: number) => seeJob(context, job, jobView, viewOfRow);
   await requireLead(context);
-  return holdingIdOf(context, number, async () => {
+  return holdingLineOf(context, number, async () => {
     const term = context.master.loop.peek((state) => state.term);
     const { id, callerId, retriedBy, state } = await see(number);
     if (retriedBy !== undefined) return see(await findRetry(context, id, retriedBy));
@@ -42,8 +42,39 @@ export async function holdingIdOf<T>(
   number: number,
   work: () => Promise<T>,
 ): Promise<T> {
-  const { id, task, callerId = id } = await seeJob(context, number, jobView, viewOfRow);
-  return context.idLocks.holding([IdLocks.nameOf({ task, id: callerId })], work);
+  const job = await seeJob(context, number, jobView, viewOfRow);
+  return context.idLocks.holding([lockOf(job)], work);
+}
+
+/** For a retry. It also holds each job whose deletion takes this one along: its parent or original, and theirs. */
+export async function holdingLineOf<T>(
+  context: ApiContext,
+  number: number,
+  work: () => Promise<T>,
+): Promise<T> {
+  const names: string[] = [];
+  let job: JobView | undefined = await seeJob(context, number, jobView, viewOfRow);
+  while (job) {
+    names.push(lockOf(job));
+    // A job with a caller's id has no parent, and shares that id with its originals.
+    const above: string | null =
+      job.callerId === undefined ? (job.childOf?.job ?? job.retryOf) : null;
+    job = above === null ? undefined : await viewIfKept(context, above);
+  }
+  return context.idLocks.holding(names, work);
+}
+
+function lockOf({ id, task, callerId = id }: JobView): string {
+  return IdLocks.nameOf({ task, id: callerId });
+}
+
+async function viewIfKept(context: ApiContext, id: string): Promise<JobView | undefined> {
+  try {
+    return await seeJob(context, await findJob(context, id), jobView, viewOfRow);
+  } catch (error) {
+    if (isNotFound(error)) return undefined;
+    throw error;
+  }
 }
 
 function findRetry(context: ApiContext, id: string, retriedBy: string): Promise<number> {

@@ -29,7 +29,7 @@ import { piecesOf } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { checkCapacity, newJobId } from "./submit.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
-import { retryNamed, type NamedRetry } from "./retry-named.ts";
+import { holdingLineOf, retryNamed, type NamedRetry } from "./retry-named.ts";
 import type { Enqueued } from "../../../core/ids/entries.ts";
 import { stepsForRetry } from "../records/retry-copy.ts";
 
@@ -103,7 +103,7 @@ export async function retry(
   if (source.spec.code.kind === "app" && source.tasks === 1) {
     return retryNamed(context, number, request, submit);
   }
-  if (!request.again) return submit();
+  if (!request.again) return holdingLineOf(context, number, submit);
   const message = `Job ${source.id} is not a named job, so only its failed tasks can run again.`;
   throw new SkeinError("invalid", message, { hint: "Submit a new job." });
 }
@@ -132,6 +132,7 @@ async function submitRetry(
   const parts = partsOf(master.archive, number, tasks, pieces);
   const first = await some(parts, partsAtOnce);
   if (first.items.length === 0) {
+    if ((await master.archive.job(number)).length === 0) throw jobIsGone();
     throw new SkeinError("conflict", `All tasks of job ${source.id} succeeded.`, {
       hint: "There is nothing to retry; submit a new job to run it again.",
     });

@@ -36,7 +36,7 @@ export async function handleRetryNamedJob(
   call: Call<"retryNamedJob">,
 ): Promise<JobView> {
   const { request, bearer: actor, body, params } = call;
-  const { number } = await findByCaller(context, call);
+  const number = await findNamedJob(context, call);
   const job = await seeJob(context, number, jobView, viewOfRow);
   const isDue = job.state === "succeeded" ? body.again : isEndState(job.state) || job.asks;
   if (job.retryOf !== null && !isDue) return job;

@@ -2,6 +2,7 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
+import type { State } from "../../../core/state.ts";
 import { checkCallerId, type CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobState } from "../../../protocol/model.ts";
@@ -9,7 +10,8 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requireLead } from "../http/not-leading.ts";
-import { findOwnJob } from "../jobs/owner.ts";
+import { lackingPart } from "../jobs/lookup.ts";
+import { findOwnJob, requireNamedOwner, type Use } from "../jobs/owner.ts";
 
 export interface FoundJob {
   readonly number: number;
@@ -21,16 +23,19 @@ export interface FoundJob {
 type Finding = Pick<Call<"job">, "bearer" | "request">;
 
 /**
- * Returns the number of the job that a route names in either way, if the bearer may change it. Everybody whom
- * the route admits may change a named job. @throws SkeinError `not_found`, `forbidden`
+ * Returns the number of the job that a route names in either way, if the bearer may change it.
+ * @throws SkeinError `not_found`, `forbidden`
  */
 export async function findNamedJob(
   context: ApiContext,
   call: Finding & { readonly params: CallerRef | { readonly job: string } },
+  use?: Use,
 ): Promise<number> {
   const { bearer, request, params } = call;
-  if ("job" in params) return findOwnJob(context, { bearer, params });
-  return (await findByCaller(context, { request, params })).number;
+  if ("job" in params) return findOwnJob(context, { bearer, params }, use);
+  const { number } = await findByCaller(context, { request, params });
+  await requireNamedOwner(context, bearer, number, use);
+  return number;
 }
 
 /** @throws SkeinError `not_found` */
@@ -47,9 +52,10 @@ export async function findByCaller(
   // So would a leader that does not know yet of its successor (L5).
   if (changes) await context.reads.ready({ strong: true });
   const message = `The task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
-  throw new SkeinError("not_found", message, {
-    hint: "It was never enqueued, or it was deleted, or its retention is over.",
-  });
+  const hint = "It was never enqueued, or it was deleted, or its retention is over.";
+  const partial = lackingPart(context.master.archive);
+  if (partial === undefined) throw new SkeinError("not_found", message, { hint });
+  throw new SkeinError("not_found", message, { hint: `${hint} Or: ${partial}`, partial });
 }
 
 /** Returns only what is durable. @throws SkeinError `stalled` if the archive cannot answer */
@@ -78,7 +84,7 @@ export async function findArchived<Caller extends CallerRef>(
   master.metrics.lookedUpIds(callers.length);
   const asked = callers.map(({ task, id }) => ({ task, id }));
   // The archive keeps a deleted job until its attempts have stopped, and until the batch that says so is durable.
-  const deleting = await readState(master, (state) => new Set(state.deleting));
+  const deleting = await readState(master, deletingNow);
   const rows = await master.archive.callerJobs(asked).catch((cause: unknown) => {
     throw new SkeinError("stalled", "The archive cannot say whether this id has a job.", {
       hint: "Send it again. If this lasts, `skein status` says what is wrong with the archive.",
@@ -92,4 +98,15 @@ export async function findArchived<Caller extends CallerRef>(
     found.set(caller, { number: row.number, id: row.id, state: row.state ?? "waiting" });
   }
   return found;
+}
+
+const copies = new WeakMap<State, { readonly index: number; readonly jobs: ReadonlySet<number> }>();
+
+/** A large deletion marks many jobs, so all lookups between two batches share one copy. */
+function deletingNow(state: State): ReadonlySet<number> {
+  const known = copies.get(state);
+  if (known?.index === state.index) return known.jobs;
+  const jobs = new Set(state.deleting);
+  copies.set(state, { index: state.index, jobs });
+  return jobs;
 }

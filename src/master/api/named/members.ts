@@ -18,7 +18,7 @@ import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
 import { checkNames, givenSpec, policyNames } from "../../../protocol/policy/policy-spec.ts";
 import { parseDuration, type Duration } from "../../../protocol/policy/units.ts";
 import { sizeText } from "../../../protocol/text.ts";
-import { decodeJson, isDeeper, isObject, parseBody } from "../http/validation.ts";
+import { decodeJson, isDeeper, isObject, parseBody, refuseTags } from "../http/validation.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -132,10 +132,7 @@ function inputOf(input: unknown, isExact: boolean): PartInput {
     const hint = "Store the data elsewhere, and enqueue its address.";
     throw new SkeinError("too_large", message, { hint });
   }
-  // A slot would take it for a file or a date.
-  if (/[{,]"\$skein":/.test(line)) {
-    throw invalid('The input has the key "$skein", which Skein keeps for itself.', "Rename it.");
-  }
+  refuseTags(line, "The input");
   return { bytes, count: 1, sum: crc32(bytes), payloads: noPayloads };
 }
 

@@ -2,6 +2,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { StepRecord } from "../../../protocol/model.ts";
+import type { JobRow } from "../../storage/archive/archive.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
 
@@ -30,4 +31,15 @@ export async function mayLackLast(
   if (archive.lacks.length === 0) return false;
   const { outcome, attempts } = await archive.task(job, task);
   return !outcome || attempts.length < outcome.attempt - 1;
+}
+
+/** An event comes without an attempt, so nothing shows that it is missing if it was the task's last record. */
+export async function mayHaveLivedInGap({ archive }: Master, job: JobRow): Promise<boolean> {
+  const gap = archive.lacks.findLast(({ first }) => first <= (job.endedIndex ?? Infinity));
+  if (!gap) return false;
+  // A row does not know the batch that created its job, so the time of the first event after the gap decides.
+  const { rows } = await archive.timelineAfter({ index: gap.last + 1, n: 0 }, 1);
+  return !rows.some(
+    (row) => row.wall < job.created || (row.kind === "job.created" && row.job === job.id),
+  );
 }

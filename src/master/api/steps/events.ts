@@ -8,10 +8,11 @@ import { propose } from "../../deciding/loop/propose.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { exactField, refuseTags } from "../http/validation.ts";
 import { jobIsGone } from "../jobs/lookup.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { findNamedJob } from "../named/find.ts";
-import { mayLackLast } from "../records/whole-records.ts";
+import { mayHaveLivedInGap, mayLackLast } from "../records/whole-records.ts";
 
 export async function handleSendEvent(
   context: ApiContext,
@@ -20,9 +21,9 @@ export async function handleSendEvent(
   const { master } = context;
   const { bearer: actor, body, params } = call;
   const { name } = params;
-  const job = await findNamedJob(context, call);
+  const job = await findNamedJob(context, call, "send an event");
   const task = "task" in body ? body.task : undefined;
-  const value = jsonOf(body.value);
+  const value = jsonOf(call.bytes, body.value);
   checkCapacity(master);
   const request = { kind: "sendEvent", job, task, name, value, actor } as const;
   const { outcome } = await propose(master, request, value.length + 512);
@@ -42,20 +43,22 @@ async function afterEnd(
   const [row] = await archive.job(job);
   if (!row) throw jobIsGone();
   const hasHole = records.some(({ n }, i) => n !== i + 1);
-  if (!hasHole && !(await mayLackLast(master, job, task))) return "late";
+  const mayLack = hasHole || (await mayLackLast(master, job, task));
+  if (!mayLack && !(await mayHaveLivedInGap(master, row))) return "late";
   const message = `Job ${row.id} has ended, and may have got this event: the archive lacks batches ${rangesText(archive.lacks)}.`;
   const hint =
     "Let a master with a whole archive lead, and send it again: `skein master step-down`.";
   throw new SkeinError("archive_gone", message, { hint });
 }
 
-function jsonOf(value: unknown = true): string {
+function jsonOf(body: Uint8Array, value: unknown = true): string {
   if (value === null) {
     throw new SkeinError("invalid", "The value of an event cannot be null.", {
       hint: "ctx.waitFor returns null for a timeout. Leave the value out, and it is true.",
     });
   }
-  const json = JSON.stringify(value);
+  const json = exactField(body, "value", value);
+  refuseTags(json, "The event");
   const bytes = Buffer.byteLength(json);
   if (bytes <= limits.jobEventBytesMax) return json;
   const message = `The event has ${sizeText(bytes)}, more than ${sizeText(limits.jobEventBytesMax)}.`;

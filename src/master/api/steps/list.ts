@@ -2,6 +2,7 @@
 
 import { isEnded } from "../../../core/columns.ts";
 import type { StepsView, StepView } from "../../../protocol/apps/step-views.ts";
+import { parseForView } from "../../../protocol/data/decode.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { readLine } from "../data/kept-line.ts";
@@ -63,7 +64,7 @@ function endOf({ type, value }: ArchivedStep): Partial<StepView> {
 
 function parsed(json: string): unknown {
   try {
-    return JSON.parse(json);
+    return parseForView(json);
   } catch {
     // A step that returns nothing has an empty value.
     return undefined;

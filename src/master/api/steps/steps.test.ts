@@ -7,7 +7,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { endReasons, type StepAsk } from "../../../protocol/model.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { fail, running, succeed, viewOf, w1 } from "../jobs/flow-world.fixture.ts";
-import type { Holder } from "../tokens/holders.fixture.ts";
+import { skipAhead, type Holder } from "../tokens/holders.fixture.ts";
 
 const named = "/v1/tasks/order/jobs/7";
 let world: ApiWorld;
@@ -123,9 +123,36 @@ test("a repeated event is not called late by an archive that has skipped it", as
   expect(await send("paid")).toBe("archive_gone");
 });
 
-test("an event that is null, too large or badly named is refused", async () => {
+test("an event in a gap is not called late if it was the last record, but one for a later job is", async () => {
+  const { archive } = world.master;
+  archive.skipTo(archive.added + 1);
+  expect(await send("paid")).toBe("accepted");
+  await succeed(world, id);
+  expect(await send("paid")).toBe("archive_gone");
+  skipAhead(1_000);
+  await world.post("/v1/enqueue", { jobs: [{ task: "order", id: "8" }] });
+  const later = "/v1/tasks/order/jobs/8";
+  await succeed(world, String((await world.get(later)).json["id"]));
+  archive.skipTo(archive.added + 1);
+  expect(await send("paid", {}, later)).toBe("late");
+});
+
+test("an event and a marked result keep the digits of a long number", async () => {
+  const digits = "12345678901234567891";
+  await world.call("POST", `${named}/events/paid`, { body: `{"value": {"n": ${digits}}}` });
+  expect((await exchange({ after: 0 })).json["records"]).toMatchObject([
+    { value: `{"n":${digits}}` },
+  ]);
+  expect(JSON.stringify(await stepsOf(id))).toContain(digits);
+  const body = `{"state": "succeeded", "result": [${digits}]}`;
+  await world.call("POST", `/v1/jobs/${id}/tasks/0/mark`, { body });
+  expect((await world.get(`${named}/result`)).text).toContain(digits);
+});
+
+test("an event that is null, too large, badly named or looks like a tag is refused", async () => {
   const sized = (bytes: number) => ({ value: "x".repeat(bytes - 2) });
   expect(await send("a", { value: null })).toBe("invalid");
+  expect(await send("a", { value: { $skein: "Set", of: [] } })).toBe("invalid");
   expect(await send("a", sized(limits.jobEventBytesMax + 1))).toBe("too_large");
   expect(await send("x".repeat(256))).toMatch(/invalid|bad_request/);
   expect(await send("a", sized(limits.jobEventBytesMax))).toBe("accepted");

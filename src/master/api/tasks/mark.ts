@@ -8,16 +8,17 @@ import { sizeText } from "../../../protocol/text.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { exactField } from "../http/validation.ts";
 import { findJob } from "../jobs/lookup.ts";
 import { seeTask } from "./cancel.ts";
 
 export async function handleMarkTask(
   context: ApiContext,
-  { bearer, params, body }: Call<"markTask">,
+  { bearer, params, body, bytes }: Call<"markTask">,
 ): Promise<TaskView> {
   const { task } = params;
   const { state } = body;
-  const value = valueOf(body);
+  const value = valueOf(body, bytes);
   const job = await findJob(context, params.job);
   const { view, over } = await seeTask(context, job, task);
   if (over && view.state === state) return view;
@@ -26,12 +27,12 @@ export async function handleMarkTask(
   return (await seeTask(context, job, task)).view;
 }
 
-function valueOf(body: Call<"markTask">["body"]): Uint8Array {
+function valueOf(body: Call<"markTask">["body"], bytes: Uint8Array): Uint8Array {
   if (body.state === "failed") {
     const { name, text } = endReasons.markedFailed;
     return Buffer.from(JSON.stringify({ name, message: body.reason || text }));
   }
-  const json = Buffer.from(JSON.stringify(body.result ?? null));
+  const json = Buffer.from(exactField(bytes, "result", body.result ?? null));
   if (json.length <= limits.inlineBytesMax) return json;
   const message = `A result that is given by hand may have ${sizeText(limits.inlineBytesMax)}, and this one has ${sizeText(json.length)}.`;
   throw new SkeinError("too_large", message, {

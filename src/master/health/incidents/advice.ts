@@ -184,6 +184,11 @@ export function firstFailingJob(finding: Finding): string | undefined {
 
 export function aboutTask(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
   const job = firstFailingJob(finding);
+  const { deploy } = factsOf(finding, "TaskFailing");
+  if (deploy !== undefined) {
+    const text = `Probably ${deploy} is at fault. Deploy a fix, or the version that worked.`;
+    return [say(text, "skein app list")];
+  }
   if (!hasNewCode(finding)) {
     const text =
       "Check the task's inputs, and what it needs from outside. Probably one of them has changed.";

@@ -41,6 +41,7 @@ export function unknownsOf(
 function isExplained(finding: Finding, earlier: readonly Finding[]): boolean {
   const { kind, about } = finding;
   if (kind === "MasterAway") return factsOf(finding, kind).wasStopped === true;
+  if (factsOf(finding, "TaskFailing").deploy !== undefined) return true;
   if (kind !== "LeaderSilent") return hasNewCode(finding);
   return earlier.some(
     (one) =>

@@ -98,7 +98,7 @@ function isTaskTrouble({ jobs }: State, { worked }: TaskRecord, streak: TaskStre
 }
 
 function taskProblem(
-  { jobs }: State,
+  { jobs, definitions }: State,
   task: string,
   streak: TaskStreak,
   { failing, all }: Spread,
@@ -106,7 +106,9 @@ function taskProblem(
 ): Problem {
   const id = streak.newCode?.id ?? streak.firstJob;
   const spread = { failing: failing.length, workers: all, firstWorker: failing[0] ?? "" };
-  const facts = { job: id, hasNewCode: streak.newCode !== undefined, ...spread };
+  const app = definitions.get(task)?.app.name;
+  const deploy = streak.deploy && app ? { deploy: `version ${streak.deploy} of ${app}` } : {};
+  const facts = { job: id, hasNewCode: streak.newCode !== undefined, ...deploy, ...spread };
   const text = `${failingTaskText(task, facts)} ${ratioText(untilLastFailure(streak))} attempts failed.`;
   const cancels = streak.newCode && jobs.get(streak.newCode.number)?.ended === "";
   const problem = warn(

@@ -12,12 +12,13 @@ export function failingTaskText(
   facts: FactsOf["TaskFailing"],
   isOver = false,
 ): string {
-  const { job, hasNewCode, failing, workers, firstWorker } = facts;
+  const { job, hasNewCode, deploy, failing, workers, firstWorker } = facts;
   const every = workers === 2 ? "both workers" : `all ${workers} workers`;
   const many = failing === workers ? every : `${failing} of ${workers} workers`;
   const where = workers === 1 ? `${firstWorker}, the only worker that ran it,` : many;
   const [failed, has] = isOver ? ["failed", "had"] : ["has failed", "has"];
-  const code = hasNewCode ? "which brought new code" : `although its code ${has} not changed`;
+  const since = deploy ? `after the deploy of ${deploy}` : `although its code ${has} not changed`;
+  const code = hasNewCode ? "which brought new code" : since;
   return `Task ${task} ${failed} on ${where} since job ${shortId(job)}, ${code}.`;
 }
 

@@ -114,6 +114,8 @@ export function assumptions(recorder: Recorder, really: Measured, state: State):
       `${plural(seen.streamed.size, "job")} got more inputs while running. The inputs come when they came. If they depended on results, the real effect is larger.`,
     limited &&
       `Queue ${limited.name} limits its waiting tasks. Submits that it held back come when they were accepted, so the real effect may be larger.`,
+    seen.unfollowed.size > 0 &&
+      `${plural(seen.unfollowed.size, "job")} had a wait, a change of time or priority, or a marked task. The replay does not follow those, so its numbers may be wrong.`,
     seen.skipped > 0 &&
       `Unique names made ${plural(seen.skipped, "submit")} skip. The replay skips the same ones.`,
     seen.hasBlobs && "Tasks read or returned blobs. The replay ignores where the blobs were.",

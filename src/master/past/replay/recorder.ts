@@ -7,6 +7,8 @@ import { isAway } from "../../../core/workers/worker.ts";
 import { unended } from "../../../core/columns.ts";
 import { present } from "../../../core/invariants.ts";
 import { isAsking } from "../../../core/flows/asks.ts";
+import { isFinished } from "../../../core/steps/append.ts";
+import { suspendedIn } from "../../../core/steps/steps.ts";
 import type { State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
 import { endReasons, isDrillWorker, type WorkerInfo } from "../../../protocol/model.ts";
@@ -47,7 +49,12 @@ export class Recorder {
   /** The size of the load. */
   tasks = 0;
   /** What a replay cannot follow exactly. */
-  readonly seen = { streamed: new Set<JobId>(), skipped: 0, hasBlobs: false };
+  readonly seen = {
+    streamed: new Set<JobId>(),
+    unfollowed: new Set<number>(),
+    skipped: 0,
+    hasBlobs: false,
+  };
   readonly #state: State;
   /** The beginning, and each moment before which cluster time had stood still (T1). */
   readonly #clock: [Times, ...Times[]];
@@ -63,6 +70,7 @@ export class Recorder {
       if (job.ended !== "" || job.spec.serves) continue;
       this.#addJob({ id: job.id, spec: wholeSpec(job) }, job.createdTime);
       this.tasks += unended(job);
+      if (suspendedIn(job) > 0) this.seen.unfollowed.add(job.number);
     }
     checkSize({ tasks: this.tasks, jobs: this.load.jobs.size });
     for (const worker of state.workers.values())
@@ -78,6 +86,8 @@ export class Recorder {
     const time = Math.max(batch.time, this.#state.time);
     this.#entries.push(entry);
     this.runTimes.entry(entry, time);
+    const unfollowed = unfollowedJob(entry);
+    if (unfollowed !== undefined) this.seen.unfollowed.add(unfollowed);
     if (!isLoad(entry)) return;
     switch (entry.kind) {
       case "jobCreated":
@@ -137,6 +147,8 @@ export class Recorder {
     for (const effect of effects) {
       const job = effect.kind === "jobEnded" ? jobs.get(effect.job) : undefined;
       if (job) this.programs.ended(job, time);
+      if (effect.kind === "attempt" && effect.reason === endReasons.retryLater.code)
+        this.seen.unfollowed.add(effect.job);
       if (job?.data) this.seen.hasBlobs = true;
     }
   }
@@ -215,3 +227,14 @@ function isCancel({ spec }: JobLoad, reason: number): boolean {
   if (reason === replaced.code) return spec.childOf !== undefined;
   return reason === cancelled.code || reason === clientGone.code;
 }
+
+/** The job of an entry that moves a task in time, and that a replay leaves out: a wait, a change or a mark. */
+function unfollowedJob(entry: Entry): number | undefined {
+  const isUnfollowed =
+    entry.kind === "jobChanged" ||
+    (entry.kind === "stepsAdded" && !entry.records.every(isFinished)) ||
+    (entry.kind === "swept" && markCodes.has(entry.reason));
+  return isUnfollowed ? entry.job : undefined;
+}
+
+const markCodes = new Set<number>([endReasons.succeeded.code, endReasons.markedFailed.code]);

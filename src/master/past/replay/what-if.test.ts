@@ -382,3 +382,33 @@ test("named jobs are replayed on the workers of their app, also across a deploy"
   expect([view.replayed.tasks, changedOf(view).tasks]).toEqual([20, 20]);
   expect(changedOf(view).lengthMs).toBeLessThan(0.85 * view.really.lengthMs);
 });
+
+const aWait = { task: 0, attempt: 1, request: 1, payloads: [] };
+
+test.each<[string, (lab: Lab, job: number) => unknown]>([
+  ["changed", (lab, job) => lab.ask({ kind: "changeJob", job: job + 1, atWall: 0, key: null })],
+  [
+    "marked",
+    (lab, job) => {
+      const value = Buffer.from("1");
+      return lab.ask({ kind: "markTask", job: job + 1, task: 0, state: "succeeded", value });
+    },
+  ],
+  [
+    "waiting",
+    (lab, job) => {
+      const asks = [{ type: "sleep", name: "nap", ms: 500 }] as const;
+      return lab.ask({ kind: "recordSteps", job, ...aWait, asks });
+    },
+  ],
+])("the answer says that a replay does not follow a %s job", async (_, act) => {
+  const lab = new Lab(0);
+  lab.append({ kind: "featureLevel", v: 1, level: 7 });
+  lab.behaviors.set("order", takes(1_000));
+  appWorker(lab, "w1", manifestOf(["order"]));
+  const { number } = enqueue(lab, "order");
+  enqueue(lab, "order", { delayMs: 5_000 });
+  lab.after(100, () => expect(act(lab, number)).toMatchObject({ ok: true }));
+  const { assumed } = await ask(lab.run());
+  expect(assumed).toContainEqual(expect.stringMatching(/^1 job had a wait.*may be wrong/));
+});

@@ -3,6 +3,7 @@
 
 import { expect, test } from "vitest";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { decodeValue } from "../../../protocol/data/decode.ts";
 import { endReasons, type StepRecord } from "../../../protocol/model.ts";
 import type { Halt, StepPort, StepRequest } from "./step-port.ts";
 import { StepRun } from "./step-run.ts";
@@ -31,7 +32,7 @@ function attempt(
     submit: async () => "child",
     results: async () => [42],
   };
-  const codec = { encode: JSON.stringify, decode: JSON.parse };
+  const codec = { encode: JSON.stringify, decode: (json: string) => decodeValue(json, String) };
   const rest = { finalErrors: [], isLast: () => false, onFinished() {} };
   const run = new StepRun({ port, ...codec, ...rest, lingerMs, onHalt });
   const happen = async (record: StepRecord) => {
@@ -132,3 +133,11 @@ test.each([{ error: new Error("of the function") }, { value: "done" }])(
     expect(requests.flatMap(({ add = [] }) => add).map(({ name }) => name)).toEqual(["paid"]);
   },
 );
+
+test("a long whole number in an event arrives as a bigint, as one in an input does", async () => {
+  const { run, happen } = attempt();
+  const paid = run.wait("wait", "paid", "1d");
+  const slow = run.step("slow", async () => String(await paid));
+  await happen({ type: "event", name: "paid", value: "12345678901234567891" });
+  expect(await slow).toBe("12345678901234567891");
+});

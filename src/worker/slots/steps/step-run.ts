@@ -341,7 +341,7 @@ export class StepRun {
       const json = record && record.type !== "over" ? await jsonOf(this.#host, record.value) : "";
       if (!this.#open.has(call) || this.isHalted) return;
       if (record?.type === "error") call.reject(errorOfLine(json));
-      else if (call.type === "wait") call.resolve(json === "" ? null : JSON.parse(json));
+      else if (call.type === "wait") call.resolve(json === "" ? null : this.#host.decode(json));
       else if (record) call.resolve(json === "" ? undefined : this.#host.decode(json));
       this.#open.delete(call);
       this.#settled++;
