@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
 import { connect } from "../../src/sdk/index.ts";
+import { readProc, treeOf } from "../../src/worker/slots/shared/process-tree.ts";
 import { Terminal } from "../tools/terminal.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -33,7 +34,12 @@ await terminal.write(
       await ctx.skein.run(hidden, null).catch((error) => error.message),
     ],
   });
-  const wrap = (ctx, next) => (wrapped.set(ctx, ctx.name), next());
+  export const nap = defineTask({ name: "nap", run: (_, ctx) => ctx.sleep("night", "1d") });
+  async function wrap(ctx, next) {
+    wrapped.set(ctx, ctx.name);
+    await next();
+    if (ctx.signal.aborted) await (await connect()).enqueue("shared", null, { id: ctx.job });
+  }
   export default defineApp({ perSlot: 10, wrap });`,
 );
 const up = await terminal.up("--app jobs.js --app-version v1 --env-file .env --import ./first.js");
@@ -65,6 +71,19 @@ test("an exported child runs by name, and another one is refused with the reason
   expect(await resultOf("parent")).toEqual([1, refusal]);
   const { items } = await skein.client.jobs({ filter: "task:quote" });
   expect(items).toMatchObject([{ app: "acme-shop", state: "succeeded" }]);
+});
+
+test("a wrapper can enqueue after a suspension", async () => {
+  const { id } = await enqueue("nap");
+  await expect.poll(async () => (await skein.client.job(id)).suspended).toBeTruthy();
+  expect(await skein.job("shared", id).view()).toMatchObject({ callerId: id });
+});
+
+test("a worker that has loaded its app keeps no process of esbuild", async () => {
+  const pid = (await worker())?.pid ?? 0;
+  const commands = () => treeOf(pid).map((one) => readProc(`${one}/cmdline`));
+  expect(pid).toBeGreaterThan(0);
+  await expect.poll(() => commands().filter((line) => line.includes("--service="))).toEqual([]);
 });
 
 test("a job waits while the module is broken, and the fix reaches it under a new version", async () => {

@@ -46,7 +46,7 @@ test("a unit runs as its author, lets the worker drain, and restarts it", async 
 test("the stop timeout covers the grace that `join` remembers, unless the unit gives another", async () => {
   const env = { SKEIN_DATA: mkdtempSync(join(tmpdir(), "skein-joined-")) };
   onTestFinished(() => rmSync(env.SKEIN_DATA, { recursive: true }));
-  const token = formatToken({ secret: new Uint8Array(32), pin: undefined });
+  const token = formatToken({ secret: new Uint8Array(16), pin: undefined });
   const who = { token, name: "w1", role: "worker", url: "http://127.0.0.1:1", masters: [] };
   writeJoined({ file: workerFile(env.SKEIN_DATA), ...who, workerWords: ["--grace", "10m"] });
   expect((await systemd("join", env)).lines).toContain("TimeoutStopSec=630");

@@ -104,7 +104,7 @@ export async function listOwnFiles(
       ...(!isTypeScript && { tsconfigRaw: {} }),
       logLevel: "silent",
       plugins: [noting(files)],
-    }).finally(() => stopsEsbuild && stop());
+    }).finally(() => void (stopsEsbuild && stop()));
   } catch (error) {
     // A failed build has still visited every file that it could reach.
     const [first] = (error as Partial<BuildFailure>).errors ?? [];
