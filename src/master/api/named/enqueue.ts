@@ -15,7 +15,7 @@ import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { GivenOptions, JobSpec } from "../../../protocol/model.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
-import { requireLead } from "../http/not-leading.ts";
+import { confirmLead, requireLead } from "../http/not-leading.ts";
 import { IdLocks } from "../http/id-locks.ts";
 import { heldIfFull } from "../http/problems.ts";
 import { resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
@@ -58,8 +58,8 @@ export async function handleEnqueue(
     firsts.set(name, wanted);
     return wanted;
   }
-  await requireLead(context);
-  await answerAll(context, call, [...firsts.values()]);
+  const term = await requireLead(context);
+  await answerAll(context, call, [...firsts.values()], term);
   const answers = places.map((place, i) => {
     if (place instanceof SkeinError) return place;
     const answer = present(place.answer, "the answer for a member");
@@ -71,7 +71,7 @@ export async function handleEnqueue(
     counts[one instanceof SkeinError ? "refused" : one.created ? "created" : "repeated"]++;
   }
   // No batch has shown that this master still leads, and a successor may have deleted the jobs that it found (L5).
-  if (counts.created === 0 && counts.repeated > 0) await context.reads.ready({ strong: true });
+  if (counts.created === 0 && counts.repeated > 0) await confirmLead(context, term);
   master.metrics.enqueued(counts);
   const [first] = answers;
   const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));
@@ -83,12 +83,17 @@ export async function handleEnqueue(
 }
 
 /** A repeat of a job in the state takes no lock, so an id that many requests name does not line them up. */
-async function answerAll(context: ApiContext, call: Call<"enqueue">, all: readonly Wanted[]) {
+async function answerAll(
+  context: ApiContext,
+  call: Call<"enqueue">,
+  all: readonly Wanted[],
+  term: number,
+) {
   const live = inState(context, all);
   const rest = live.size === 0 ? all : all.filter((one) => !live.has(one));
   const names = rest.map(({ name }) => name);
   await Promise.all([
-    context.idLocks.holding(names, () => decideAll(context, call, rest)),
+    context.idLocks.holding(names, () => decideAll(context, call, rest, term)),
     live.size > 0 && answerRepeats(context, [...live]),
   ]);
 }
@@ -100,9 +105,13 @@ function inState({ master }: ApiContext, some: readonly Wanted[]): Set<Wanted> {
 }
 
 /** Gives each an answer. No other request makes a job for these ids meanwhile. */
-async function decideAll(context: ApiContext, call: Call<"enqueue">, all: readonly Wanted[]) {
+async function decideAll(
+  context: ApiContext,
+  call: Call<"enqueue">,
+  all: readonly Wanted[],
+  term: number,
+) {
   const { master } = context;
-  const term = master.loop.peek((state) => state.term);
   // The request that had the lock before may have made some.
   const live = inState(context, all);
   const doubtful = all.filter(

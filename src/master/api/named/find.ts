@@ -9,7 +9,7 @@ import type { JobState } from "../../../protocol/model.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { requireLead } from "../http/not-leading.ts";
+import { confirmLead, requireLead } from "../http/not-leading.ts";
 import { lackingPart } from "../jobs/lookup.ts";
 import { findOwnJob, requireNamedOwner, type Use } from "../jobs/owner.ts";
 
@@ -46,11 +46,11 @@ export async function findByCaller(
   const caller = { task: params.task, id: checkCallerId(params.id) };
   // A standby that lags would call a new job missing, and the sender would not try again.
   const changes = request.method !== "GET" && request.method !== "HEAD";
-  if (changes) await requireLead(context);
+  const term = changes ? await requireLead(context) : undefined;
   const [found] = await findAll(context.master, [caller]);
   if (found) return found;
   // So would a leader that does not know yet of its successor (L5).
-  if (changes) await context.reads.ready({ strong: true });
+  if (term !== undefined) await confirmLead(context, term);
   const message = `The task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
   const hint = "It was never enqueued, or it was deleted, or its retention is over.";
   const partial = lackingPart(context.master.archive);
