@@ -65,7 +65,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/ids/change.ts",
     "  if (known) return known;\n",
     "",
-    6_000_001,
+    6_000_015,
   ),
   one(
     "hook: an occurrence stays noted after its job is made",
