@@ -1,6 +1,10 @@
 // Resolves the jobs that a submit waits for. Prefixes become full ids. The final state of each ended job is
 // captured here, because the job may be retired before the submit is decided.
 
+import type { SubmitRequest } from "../../../core/jobs/create.ts";
+import type { Submitted } from "../../../core/jobs/submit.ts";
+import type { Request } from "../../../core/machine.ts";
+import { refuse } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Dependency } from "../../../protocol/model.ts";
 import type { ApiContext } from "../http/handler.ts";
@@ -32,6 +36,33 @@ export function resolveAfter(
   if (!near.includes(undefined)) return resolved(dependencies, near, gone);
   const all = dependencies.map(async ({ job }, i) => near[i] ?? upstream(context, job));
   return Promise.all(all).then((found) => resolved(dependencies, found, gone));
+}
+
+/**
+ * Has a submit decided. A job that had not ended at its lookup may have ended and retired since, and then the core
+ * does not know it. So the jobs are looked up again, for as long as that finds another end.
+ */
+export function requestSubmit(
+  context: ApiContext,
+  request: SubmitRequest & Request,
+  bytes: number,
+  answered: (answer: Submitted) => void,
+): void {
+  context.master.loop.request(request, bytes, (answer) => {
+    if (answer.ok || answer.code !== "unknown_dependency") return answered(answer);
+    void endsNow(context, request).then(
+      (archived) => {
+        if (archived.size === request.archived.size) answered(answer);
+        else requestSubmit(context, { ...request, archived }, bytes, answered);
+      },
+      () => answered(refuse("stalled", "The job it waits for cannot be looked up. Send it again.")),
+    );
+  });
+}
+
+async function endsNow(context: ApiContext, { spec, archived }: SubmitRequest) {
+  const found = await resolveAfter(context, spec.after, "leave out");
+  return new Map([...archived, ...found.archived]);
 }
 
 /** An end that is not durable yet does no harm, because the decision prefers the state that it finds. */

@@ -6,6 +6,7 @@ import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import { crc32 } from "node:zlib";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
+import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { RequestKey } from "../../../core/entry.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -19,7 +20,7 @@ import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { withScheduled } from "../../workers/orders.ts";
 import { retryAsking } from "./retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { resolveAfter } from "./dependencies.ts";
+import { requestSubmit, resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { withFiles } from "./input-lines.ts";
 import { checkArchived, jobIsGone, seeJob } from "./lookup.ts";
@@ -151,11 +152,12 @@ async function submitRetry(
   if (isDeleted) throw jobIsGone();
   const own = steps ? JSON.stringify(steps).length + 512 : 512;
   const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, own);
-  const { job, skipped } = await propose(
-    master,
-    { ...decision, enqueued, steps, actor: request.actor },
-    bytes,
-  );
+  const whole = { ...decision, enqueued, steps, actor: request.actor };
+  const answer = await new Promise<Submitted>((resolve) => {
+    requestSubmit(context, whole, bytes, resolve);
+  });
+  if (!answer.ok) throw toError(answer);
+  const { job, skipped } = answer;
   if (skipped) throw nameIsTaken(await seeJob(context, job, jobView, viewOfRow));
   // The key may belong to an earlier retry that is already closed.
   if (!first.done && (await isOpen(context, job))) await addRest(context, job, parts);

@@ -18,7 +18,7 @@ import type { Bearer } from "../../access/bearer.ts";
 import { toError, type Accepted } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
-import { resolveAfter } from "./dependencies.ts";
+import { requestSubmit, resolveAfter } from "./dependencies.ts";
 import { keyOf } from "./idempotency-key.ts";
 import { toParts, withFiles } from "./input-lines.ts";
 import { awaitEnd, type JobWait } from "./long-poll.ts";
@@ -101,7 +101,7 @@ export async function submit<Answer>(
     parent,
   };
   return new Promise((resolve, reject) => {
-    master.loop.request(decision, bytes.length + 512, (answer) => {
+    requestSubmit(context, decision, bytes.length + 512, (answer) => {
       span?.end();
       if (!answer.ok) {
         context.poisoned.note(bytes, toError(answer));

@@ -5,7 +5,7 @@ import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import type { Problem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { ApiWorld, settled, type Asked } from "../api-world.fixture.ts";
+import { ApiWorld, commandSpec, settled, type Asked } from "../api-world.fixture.ts";
 import { holder } from "../tokens/holders.fixture.ts";
 
 let store: MemoryStore;
@@ -281,3 +281,46 @@ test("a job that has succeeded runs again only on request", async () => {
   const { json } = await world.post(`${pathOf("7")}/retry`, { again: true });
   expect(json).toMatchObject({ retryOf: jobId, callerId: "7", state: "running" });
 });
+
+/** Each returns the request to send. The retry's job has been cancelled while it waited for the upstream job. */
+const dependents = {
+  "an enqueue": async (job: string) => ["/v1/enqueue", { jobs: [{ task: "order", after: [job] }] }],
+  "a submit": async (job: string) => [
+    "/v1/jobs",
+    { spec: { ...commandSpec, after: [{ job }] }, inputs: [1] },
+  ],
+  "a retry": async (job: string) => {
+    await order("2", { after: [job] });
+    await world.post(`${pathOf("2")}/cancel`, {});
+    return [`${pathOf("2")}/retry`, {}];
+  },
+} satisfies Record<string, (job: string) => Promise<[string, object]>>;
+
+test.each(Object.entries(dependents))(
+  "%s may come after a job that ends and retires between its lookup and its decision",
+  async (_, prepare) => {
+    const { jobId } = await order("1");
+    const [path, body] = await prepare(jobId);
+    const { loop } = world.master;
+    const request = loop.request.bind(loop);
+    let release: (() => void) | undefined;
+    vi.spyOn(loop, "request").mockImplementation((...args) => {
+      if (args[0].kind !== "submit" || release) request(...args);
+      else release = () => request(...args);
+    });
+    const answering = world.post(path, body);
+    await expect.poll(() => release).toBeDefined();
+    await world.work(w1, jobId, () => ({ code: endReasons.succeeded.code, text: "1" }));
+    await expect.poll(async () => (await world.master.archive.job(1))[0]?.state).toBe("succeeded");
+    world.retire(jobId);
+    const before = jobCount();
+    release?.();
+    const { json } = await answering;
+    expect(JSON.stringify(json)).not.toContain("unknown_dependency");
+    expect(jobCount()).toBe(before + 1);
+    const made = loop.peek(({ jobs }) => [...jobs.values()].at(-1)?.id);
+    await expect
+      .poll(async () => (await world.get(`/v1/jobs/${made}`)).json["state"])
+      .toBe("running");
+  },
+);

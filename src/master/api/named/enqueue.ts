@@ -18,7 +18,7 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { confirmLead, requireLead } from "../http/not-leading.ts";
 import { IdLocks } from "../http/id-locks.ts";
 import { heldIfFull } from "../http/problems.ts";
-import { resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
+import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
 import { isOfCluster } from "../jobs/submit-group.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
@@ -206,7 +206,7 @@ function send(context: ApiContext, call: Call<"enqueue">, wanted: Wanted, sendin
     strictQueues: master.settings.strictQueues,
     enqueued: { callerId: wanted.id, term: sending.term, atWall: member.atWall },
   };
-  master.loop.request(request, member.input.bytes.length + 512, (submitted) => {
+  requestSubmit(context, request, member.input.bytes.length + 512, (submitted) => {
     span?.end();
     wanted.answer = answerOf(context, wanted, submitted);
     context.poisoned.note(call.bytes, wanted.answer);
