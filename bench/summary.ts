@@ -17,6 +17,7 @@ type Line = readonly [what: string, own: Found, ...peers: (Found | undefined)[]]
 export function withFigures(page: string): string {
   const tables = {
     jobs: jobsTable(),
+    apps: table(["BullMQ"], appLines()),
     tasks: table(["BullMQ", "graphile-worker"], taskLines()),
     failover: table(["BullMQ"], failoverLines()),
     services: table(["nginx"], serviceLines()),
@@ -77,6 +78,22 @@ function jobRows() {
       return { name, row, cells, when: whenOf(date, version) };
     });
   });
+}
+
+function appLines(): Line[] {
+  const own = (what: string, row: RegExp): Line => [what, find("apps", row)];
+  const named = (what: string, row: RegExp): Line => [what, ...sides("named-jobs", row)];
+  return [
+    named("64 callers enqueue one job each and go on", /each and go on/),
+    named("the same, and every fsync is 2 ms slower", /slower/),
+    named("64 callers wait for each result", /^64 callers wait/),
+    named("jobs that wait 200 ms, 200 at once", /^jobs that wait 200 ms, 200 at/),
+    named("enqueuing 50,000 delayed jobs", /delayed jobs ÷/),
+    named("flows of 10 children by `after`, whose parent reads 10 results", /`after`/),
+    own("a step, p99", /^a step, p99/),
+    own("an event, until the code goes on, p99", /^an event .* p99/),
+    own("a saved file, until a job runs the new code", /^a saved/),
+  ];
 }
 
 function taskLines(): Line[] {
