@@ -117,6 +117,7 @@ function namedCallsOf(client: Client) {
     enqueue: () => client.enqueue({ jobs: [] }),
     namedJob: () => client.namedJob("order", "7"),
     namedResult: () => client.namedResult("order", "7"),
+    namedResults: () => client.namedResults({ jobs: [] }),
     cancelNamedJob: () => client.cancelNamedJob("order", "7"),
     retryNamedJob: () => client.retryNamedJob("order", "7"),
     changeNamedJob: () => client.changeNamedJob("order", "7", { at: "now" }),

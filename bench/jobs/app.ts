@@ -13,9 +13,9 @@ export const varied = Array.from({ length: variety.names }, (_, i) =>
 export const gather = defineTask({
   name: "gather",
   perSlot: 200,
-  run: async (children: string[], { skein }) => {
-    const results = await Promise.all(children.map((id) => skein.job(id).results()));
-    return total(results.flat().map(Number));
+  run: async (children: { task: string; id: string }[], { skein }) => {
+    const results = await Promise.all(children.map(({ task, id }) => skein.job(task, id).result()));
+    return total(results.map(Number));
   },
 });
 

@@ -33,7 +33,8 @@ export function enqueuerOf(address: ProducerOptions, setup: Setup): Caller["send
           id: `child-${child}`,
         }));
         const after = (await jobs.enqueueMany(children)).map(({ jobId }) => jobId);
-        return (await enqueue(gather.name, n, after, { after })).jobId;
+        const input = children.map(({ task, id }) => ({ task, id }));
+        return (await enqueue(gather.name, n, input, { after })).jobId;
       };
     case "delayed":
       return enqueues(tasks.plain, () => ({ delay: app.delayMs }));

@@ -387,6 +387,7 @@ export interface NamedClient {
   enqueue(body: RouteBody<"enqueue">, options?: CallOptions): Promise<Answer<"enqueue">>;
   namedJob(task: string, id: string, options?: Waiting): Promise<JobView>;
   namedResult(task: string, id: string, options?: Waiting): Promise<Answer<"namedResult">>;
+  namedResults(body: RouteBody<"namedResults">, options?: Waiting): Promise<Answer<"namedResults">>;
   cancelNamedJob(
     task: string,
     id: string,
@@ -417,6 +418,12 @@ export function namedCalls(ask: AskRoute, keys: IdempotencyKeys) {
     enqueue: (json, options) => ask("enqueue", { json }, options),
     namedJob: (task, id, options) => ask("namedJob", waiting(task, id, options), options),
     namedResult: (task, id, options) => ask("namedResult", waiting(task, id, options), options),
+    namedResults: (json, options) =>
+      ask(
+        "namedResults",
+        { json, query: { wait: options?.waitMs }, waitMs: options?.waitMs },
+        options,
+      ),
     cancelNamedJob: (task, id, json = {}, options) =>
       ask("cancelNamedJob", { params: { task, id }, json }, options),
     retryNamedJob: (task, id, json = {}, options) =>

@@ -13,9 +13,10 @@ type Address<Name extends RouteName> = readonly [
 export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["path"] } = {
   enqueue: "/v1/enqueue",
   namedJob: "/v1/tasks/:task/jobs/:id",
+  namedResults: "/v1/results",
   deleteJob: "/v1/jobs/:job",
 };
-type ProducerRoute = "enqueue" | "namedJob" | "deleteJob";
+type ProducerRoute = "enqueue" | "namedJob" | "namedResults" | "deleteJob";
 
 /** The method and the path of every route of the HTTP API, by name. */
 export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
@@ -30,6 +31,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   enqueue: ["POST", "/v1/enqueue"],
   namedJob: ["GET", "/v1/tasks/:task/jobs/:id"],
   namedResult: ["GET", "/v1/tasks/:task/jobs/:id/result"],
+  namedResults: ["POST", "/v1/results"],
   cancelNamedJob: ["POST", "/v1/tasks/:task/jobs/:id/cancel"],
   retryNamedJob: ["POST", "/v1/tasks/:task/jobs/:id/retry"],
   changeNamedJob: ["PATCH", "/v1/tasks/:task/jobs/:id"],

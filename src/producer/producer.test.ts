@@ -1,10 +1,11 @@
 import { runInNewContext } from "node:vm";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { requestJobsMax } from "../client/named/enqueues.ts";
+import { sharedResultsMax } from "../client/named/shared-results.ts";
 import { formatToken, newToken } from "../protocol/access/token.ts";
 import { SkeinError, toProblem, type ErrorCode, type ErrorDetails } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import { createProducer, type ProducerOptions } from "./index.ts";
+import { createProducer, type NamedResultOptions, type ProducerOptions } from "./index.ts";
 
 interface Sent {
   readonly origin: string;
@@ -383,5 +384,68 @@ describe("a job", () => {
     const job = producer([broken]).job("t", "1");
     expect(await ended(job.view())).toMatchObject({ code: "unreachable" });
     expect(await ended(job.send("paid", 1))).toMatchObject({ code: "outcome_unknown" });
+  });
+});
+
+describe("calls for results that begin together", () => {
+  const running = { jobId: "j", state: "running" };
+  const done = (result: unknown) => ({ jobId: "j", state: "succeeded", result });
+  const failed = { jobId: "j", state: "failed", error: { name: "Declined", message: "no" } };
+  const alone: Answer = ({ line }) => Response.json(done(`alone ${line.split("/")[5]}`));
+  const asked = () => sent.map(({ jobs }) => jobs.map(({ id }) => id).join());
+  function results(answers: Answer[], ids: string[], options: NamedResultOptions[] = []) {
+    const jobs = producer(answers);
+    const calls = ids.map((id, i) => jobs.job("t", id).result(options[i]));
+    return ended(Promise.all(calls.map((call) => call.catch((error) => error.code ?? error.name))));
+  }
+
+  test("share requests, and each gets its own end as soon as that is known", async () => {
+    const answers = [
+      json({ items: [running, done(2), running] }),
+      json({ items: [done(null), failed] }),
+    ];
+    expect(await results(answers, ["1", "2", "3"])).toEqual([null, 2, "task_failed"]);
+    expect(asked()).toEqual(["1,2,3", "1,3"]);
+  });
+
+  test("fill no request above the master's limit", async () => {
+    expect(sharedResultsMax).toBe(limits.namedResultsMax);
+    const ids = Array.from({ length: sharedResultsMax + 2 }, (_, i) => String(i));
+    const all: Answer = ({ jobs }) => Response.json({ items: jobs.map(({ id }) => done(id)) });
+    expect(await results([all], ids)).toEqual(ids);
+    expect(sent.map(({ jobs }) => jobs.length)).toEqual([sharedResultsMax, 2]);
+  });
+
+  const slow: Answer = async () => {
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    return Response.json({ items: [running, running] });
+  };
+
+  test.each([
+    ["is refused", refusing("too_large")],
+    ["breaks", broken],
+    ["is never answered", silent],
+    ["is answered by a stranger", json(null)],
+    ["does not have their results", json({ items: [null, null] })],
+    ["has waited for a second", slow],
+  ])("ask alone if their request %s", async (_, first) => {
+    expect(await results([first, alone], ["1", "2"])).toEqual(["alone 1", "alone 2"]);
+    expect(asked()).toEqual(["1,2", "", ""]);
+  });
+
+  test("go on when one of them is aborted", async () => {
+    const stop = new AbortController();
+    const aborting: Answer = () => {
+      stop.abort();
+      return Response.json({ items: [running, done(2)] });
+    };
+    const got = await results([aborting], ["1", "2"], [{ signal: stop.signal }]);
+    expect(got).toEqual([DOMException.ABORT_ERR, 2]);
+    expect(asked()).toEqual(["1,2"]);
+  });
+
+  test("ask alone if sharing could outlast their timeout", async () => {
+    await results([alone], ["1", "2"], [{ timeout: "2s" }, { timeout: "2s" }]);
+    expect(asked()).toEqual(["", ""]);
   });
 });

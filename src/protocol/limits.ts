@@ -201,6 +201,12 @@ export const limits = {
    */
   enqueueJobsMax: 1_000,
   /**
+   * The jobs of one request for their results.
+   * @reached `invalid`. The producer sends another request.
+   * @user
+   */
+  namedResultsMax: 100,
+  /**
    * The body of a request to enqueue.
    * @reached `too_large`. The producer sends another request.
    * @user

@@ -25,6 +25,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   smallPayloads: "`skein data get` asks for it by itself",
   submitJobs: "a command submits one job",
   waitJobs: "a command follows one job",
+  namedResults: "the same",
   namedJob:
     "`skein job list --filter callerId:ID` finds the job, and the other commands take its own id",
   cancelNamedJob: "the same",
@@ -55,6 +56,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   submitJobs: "the same",
   enqueue: "the same",
   waitJobs: "it changes nothing, and the page follows events",
+  namedResults: "the same",
   cancelNamedJob: "the page knows the job's own id, and uses that",
   retryNamedJob: "the same",
   changeNamedJob: "the same",

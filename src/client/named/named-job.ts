@@ -4,11 +4,11 @@
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { mayRemain } from "../../protocol/apps/may-remain.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
-import type { JobState, TaskError } from "../../protocol/model.ts";
 import type { JobView } from "../../protocol/views.ts";
 import { abortReason, pause } from "../wait.ts";
 import { producerPaths } from "../paths.ts";
 import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
+import { sharedMsMax, type Ending, type SharedResults } from "./shared-results.ts";
 import {
   atLimit,
   isPassing,
@@ -23,15 +23,9 @@ import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts"
 
 export interface Line {
   readonly send: Send;
+  readonly results: SharedResults;
   /** Inside a task, this delays the attempt's success until the change is made. A failure must show as a rejection. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
-}
-
-interface Ending {
-  readonly jobId: string;
-  readonly state: JobState;
-  readonly result?: unknown;
-  readonly error?: TaskError;
 }
 
 /** Proxies commonly end a request that is silent for 30 s or more. */
@@ -60,12 +54,13 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
     await read({ method: "DELETE", path: own }, left).catch(unlessMissing);
     return true;
   };
+  const shared = (signal: AbortSignal | undefined) => line.results.ended({ task, id }, signal);
   return {
     task,
     id,
     view: async (options = {}) => read({ method: "GET", path: path + strong }, limitOf(options)),
     // Types do not cross the wire, so trust the task's definition.
-    result: (options = {}) => resultOf(read, `${path}/result`, options) as Promise<Output>,
+    result: (options = {}) => resultOf(shared, read, `${path}/result`, options) as Promise<Output>,
     cancel: async (options = {}) => change("POST", "/cancel", {}, options),
     retry: async (options = {}) =>
       change("POST", "/retry", { fromStart: options.fromStart, again: options.again }, options),
@@ -144,6 +139,7 @@ function unanswered(
 }
 
 async function resultOf(
+  shared: (signal: AbortSignal | undefined) => Promise<Ending | undefined>,
   read: (request: NamedRequest, limit: Limit) => Promise<Ending>,
   path: string,
   options: NamedResultOptions,
@@ -151,10 +147,13 @@ async function resultOf(
   const { timeout } = options;
   const timeoutMs = timeout === undefined ? Infinity : parseDuration(timeout, "timeout");
   const end = performance.now() + timeoutMs;
+  const limit = limitOf(options);
+  const known = timeoutMs >= sharedMsMax ? await shared(limit.signal) : undefined;
   for (;;) {
+    if (limit.signal?.aborted) throw abortReason(limit.signal);
     const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, end - performance.now())));
     const request = { method: "GET", path: `${path}${strong}&plain=true&wait=${waitMs}`, waitMs };
-    const { jobId, state, result = null, error } = await read(request, limitOf(options));
+    const { jobId, state, result = null, error } = known ?? (await read(request, limit));
     if (state === "succeeded") return result;
     if (state === "failed" || state === "cancelled") {
       const what = `Job ${jobId} ${state === "failed" ? "failed" : "was cancelled"}`;

@@ -30,6 +30,17 @@ test("a wait for a result can be turned into a request that is answered at once"
   expect(paths).toEqual([`${path}&wait=20000`, `${path}&wait=0`]);
 });
 
+test("so can a shared wait, which keeps its jobs", async () => {
+  const sent: unknown[] = [];
+  const jobs = new NamedJobs(async (request) => {
+    sent.push(withoutWait(request));
+    return { items: [{ state: "succeeded" }, { state: "succeeded" }] };
+  });
+  await Promise.all([jobs.job("t", "7").result(), jobs.job("t", "8").result()]);
+  const body = '{"jobs":[{"task":"t","id":"7"},{"task":"t","id":"8"}]}';
+  expect(sent).toEqual([{ method: "POST", path: "/v1/results?plain=true&wait=0", body }]);
+});
+
 test("a delete does not call a job missing that may be in a gap of the archive", async () => {
   const missing = toProblem(new SkeinError("not_found", "No job.", { partial: "It has a gap." }));
   const jobs = new NamedJobs(() => Promise.reject(fromProblem(missing)));

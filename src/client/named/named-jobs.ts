@@ -7,6 +7,7 @@ import { abortReason } from "../wait.ts";
 import { Enqueues, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
 import { namedJob, type Line } from "./named-job.ts";
 import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
+import { SharedResults } from "./shared-results.ts";
 import { limitOf, randomId } from "./tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "./types.ts";
 import type { NamedCallOptions, NamedJob } from "./types.ts";
@@ -18,7 +19,11 @@ export class NamedJobs {
   readonly #enqueues: Enqueues;
 
   constructor(send: Line["send"], track: Line["track"] = (change) => change) {
-    this.#line = { send: (request, signal) => send(request, signal).catch(explainOlder), track };
+    this.#line = {
+      send: (request, signal) => send(request, signal).catch(explainOlder),
+      results: new SharedResults(send),
+      track,
+    };
     this.#enqueues = new Enqueues(this.#line.send);
   }
 

@@ -17,8 +17,8 @@ export interface NamedRequest {
 }
 
 /** The same read, to be answered at once. */
-export function withoutWait({ method, path }: NamedRequest): NamedRequest {
-  return { method, path: path.replace(/&wait=\d+$/, "&wait=0") };
+export function withoutWait({ method, path, body }: NamedRequest): NamedRequest {
+  return { method, body, path: path.replace(/&wait=\d+$/, "&wait=0") };
 }
 
 /** Sends a request once, and returns the JSON of the answer. After a failure it chooses the next master. */

@@ -47,7 +47,7 @@ import { handleLogs } from "./logs/task-logs.ts";
 import { handleCancelNamedJob, handleChangeJob } from "./named/by-id.ts";
 import { handleNamedJob, handleRetryNamedJob } from "./named/by-id.ts";
 import { handleEnqueue } from "./named/enqueue.ts";
-import { handleNamedResult } from "./named/result.ts";
+import { handleNamedResult, handleNamedResults } from "./named/result.ts";
 import { handleMoment } from "./past/handle-moment.ts";
 import { handleWhatIf } from "./past/what-if.ts";
 import { handleErrors } from "./pictures/errors.ts";
@@ -110,6 +110,7 @@ const handlers = {
   enqueue: handleEnqueue,
   namedJob: handleNamedJob,
   namedResult: handleNamedResult,
+  namedResults: handleNamedResults,
   cancelNamedJob: handleCancelNamedJob,
   retryNamedJob: handleRetryNamedJob,
   changeNamedJob: handleChangeJob,

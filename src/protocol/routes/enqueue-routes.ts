@@ -73,6 +73,19 @@ export const namedRetryFields = {
   again: z.boolean().optional(),
 };
 
+const resultQuery = z.object({
+  wait: waitQuery.optional(),
+  plain: z.literal("true").optional().meta({
+    description: "Gives a Map or a Set as an array, and a bigint or bytes as text, without tags.",
+  }),
+});
+const resultSchema = z.object({
+  jobId: z.string(),
+  state: z.enum(jobStates),
+  result: z.unknown().optional(),
+  error: z.unknown().optional(),
+});
+
 const path = "/v1/tasks/:task/jobs/:id";
 const mayRead = [...may.view, "producer"] as const;
 
@@ -102,18 +115,24 @@ export const enqueueRoutes = {
     may: mayRead,
     summary: "The state of that job, with its result or error; ?wait=MS waits for its end",
     params: callerPath,
-    query: z.object({
-      wait: waitQuery.optional(),
-      plain: z.literal("true").optional().meta({
-        description:
-          "Gives a Map or a Set as an array, and a bigint or bytes as text, without tags.",
-      }),
-    }),
+    query: resultQuery,
+    answer: resultSchema,
+  },
+  namedResults: {
+    method: "POST",
+    path: "/v1/results",
+    may: mayRead,
+    summary:
+      "The states and results of many named jobs, in order; ?wait=MS waits while all of them are yet to end",
+    query: resultQuery,
+    body: z.strictObject({ jobs: z.array(callerPath.strict()).max(limits.namedResultsMax) }),
     answer: z.object({
-      jobId: z.string(),
-      state: z.enum(jobStates),
-      result: z.unknown().optional(),
-      error: z.unknown().optional(),
+      items: z.array(
+        resultSchema.nullable().meta({
+          description:
+            "Null if the job is missing, or its result is large or cannot be read. Ask for that job alone.",
+        }),
+      ),
     }),
   },
   cancelNamedJob: {

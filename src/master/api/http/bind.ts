@@ -60,6 +60,7 @@ export function bindRoutes(
     submit: submitBytesMax,
     submitJobs: limits.groupBytesMax,
     enqueue: limits.enqueueBytesMax,
+    namedResults: limits.groupBytesMax,
     waitJobs: limits.groupBytesMax,
     part: limits.partBytesMax,
     // A client may escape each character of an event as six. A slot's values are JSON inside JSON.

@@ -6,8 +6,9 @@ import type { ApiContext } from "../http/handler.ts";
 /** How a wait finished: the job "ended", the wait is "over" without that, or the client is "gone". */
 export type WaitEnd = "ended" | "over" | "gone";
 
-export interface JobWait {
-  readonly job: number;
+export interface JobWait<Jobs = number> {
+  /** With several jobs, the first end finishes the wait. */
+  readonly job: Jobs;
   readonly ms: number;
   readonly response: ServerResponse;
 }
@@ -18,13 +19,13 @@ export interface JobWait {
  */
 export function awaitEnd(
   context: ApiContext,
-  wait: JobWait,
+  wait: JobWait<number | readonly number[]>,
   done: (how: WaitEnd) => void,
 ): () => void {
   const { response } = wait;
   const stop = () => {
     clearTimeout(timer);
-    unlisten();
+    for (const unlisten of listening) unlisten();
     leave();
     response.off("close", gone);
   };
@@ -34,11 +35,12 @@ export function awaitEnd(
   };
   const gone = () => finish("gone");
   const timer = setTimeout(() => finish("over"), wait.ms);
-  const unlisten = context.master.hub.listen(wait.job, {
+  const listener = {
     onEnd: () => finish("ended"),
     // The job may have ended in the missed batches. The next read finds out.
     onMissed: () => finish("over"),
-  });
+  };
+  const listening = [wait.job].flat().map((job) => context.master.hub.listen(job, listener));
   const leave = context.open.add(() => finish("over"));
   response.on("close", gone);
   return stop;

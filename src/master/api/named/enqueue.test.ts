@@ -324,3 +324,50 @@ test.each(Object.entries(dependents))(
       .toBe("running");
   },
 );
+
+const resultsOf = (ids: string[], query = "") =>
+  world.post(`/v1/results${query}`, { jobs: ids.map((id) => ({ task: "order", id })) });
+
+test("one request gives for many jobs what the route for one gives, or null for a missing one", async () => {
+  const [first, second] = [await order("1"), await order("2", { retry: { attempts: 1 } })];
+  await order("3", { delay: "1h" });
+  await world.work(w1, first.jobId, () => ({ code: endReasons.succeeded.code, text: '{"a":1}' }));
+  await fail(second.jobId);
+  const ids = ["1", "2", "3"];
+  const each = await Promise.all(
+    ids.map(async (id) => (await world.get(`${pathOf(id)}/result`)).json),
+  );
+  expect(each).toMatchObject([
+    { result: { a: 1 } },
+    { error: { message: "no stock" } },
+    { state: "waiting" },
+  ]);
+  expect((await resultsOf([...ids, "4"], "?wait=60s")).json).toEqual({ items: [...each, null] });
+
+  vi.spyOn(world.master.hub, "recent").mockReturnValue([]);
+  expect((await resultsOf(ids)).json).toEqual({ items: each });
+});
+
+test("a wait for many results ends with the first job, and leaves no listener", async () => {
+  await order("1", { delay: "1h" });
+  await order("2", { delay: "1h" });
+  const { hub } = world.master;
+  const listen = hub.listen.bind(hub);
+  let listeners = 0;
+  vi.spyOn(hub, "listen").mockImplementation((...args) => {
+    const unlisten = listen(...args);
+    listeners++;
+    return () => {
+      listeners--;
+      unlisten();
+    };
+  });
+  const answering = resultsOf(["1", "2"], "?wait=60s");
+  await expect.poll(() => listeners).toBe(2);
+  await world.post(`${pathOf("2")}/cancel`, {});
+  expect((await answering).json["items"]).toMatchObject([
+    { state: "waiting" },
+    { state: "cancelled" },
+  ]);
+  expect(listeners).toBe(0);
+});

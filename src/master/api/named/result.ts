@@ -1,14 +1,20 @@
 // GET /v1/tasks/:task/jobs/:id/result: the state of a named job, and its result or error as the slot wrote it. A
-// stored result is inlined, because a producer may not read payloads.
+// stored result is inlined, because a producer may not read payloads. POST /v1/results does this for many jobs.
 
+import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
+import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isEndState, type StoredPayload } from "../../../protocol/model.ts";
+import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
 import { sizeText } from "../../../protocol/text.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
+import { awaitEnd } from "../jobs/long-poll.ts";
 import { outcomeError, storedOf } from "../jobs/outcome-json.ts";
 import { handleNamedJob } from "./by-id.ts";
+import { findAll, type FoundJob } from "./find.ts";
 
 /** The master holds the whole answer in memory. */
 const storedBytesMax = 16 * 1024 * 1024;
@@ -18,18 +24,58 @@ export async function handleNamedResult(
   context: ApiContext,
   call: Call<"namedResult">,
 ): Promise<JsonText> {
-  const { id: jobId, number, state } = await handleNamedJob(context, { ...call });
-  if (!isEndState(state)) return new JsonText(JSON.stringify({ jobId, state }));
-  const { outcome } = await context.master.archive.task(number, 0);
-  if (!outcome) throw gone(jobId, "is not in this master's archive");
-  if (state !== "succeeded") {
-    return new JsonText(JSON.stringify({ jobId, state, error: outcomeError(outcome) }));
+  const job = await handleNamedJob(context, { ...call });
+  const read = (stored: StoredPayload) => readStored(context, job.id, stored);
+  return new JsonText(await resultJson(context.master, job, call.query, read));
+}
+
+export async function handleNamedResults(
+  context: ApiContext,
+  { body, query, reply }: Call<"namedResults">,
+): Promise<JsonText> {
+  const { master } = context;
+  // A standby that lags could still have the job that a retry has replaced.
+  await context.reads.ready({ strong: true });
+  const { wait: ms = 0 } = query;
+  const job = ms > 0 ? ifNoneHasEnded(master, body.jobs) : [];
+  if (job.length > 0) {
+    await new Promise((resolve) => awaitEnd(context, { job, ms, response: reply.raw }, resolve));
   }
+  // If a retry has taken an id over meanwhile, this finds the retry. So would the next request of the caller.
+  const items = (await findAll(master, body.jobs)).map(async (found) =>
+    // The route for one job says what is wrong with it.
+    found ? resultJson(master, found, query).catch(() => "null") : "null",
+  );
+  return new JsonText(`{"items":[${(await Promise.all(items)).join()}]}`);
+}
+
+/** Returns the numbers of all jobs, or of none if one has ended or is not in the state. */
+function ifNoneHasEnded({ loop }: Master, callers: readonly CallerRef[]): number[] {
+  if (loop.rebuilding) return [];
+  const jobs = loop.peek((state) => callers.map(({ task, id }) => jobOfCaller(state, task, id)));
+  const live = jobs.flatMap((job) => (job?.ended === "" ? [job.number] : []));
+  return live.length === jobs.length ? live : [];
+}
+
+/** Without `read`, a stored result gives "null". */
+async function resultJson(
+  master: Master,
+  { id: jobId, number, state }: FoundJob,
+  { plain }: Call<"namedResult">["query"],
+  read?: (stored: StoredPayload) => Promise<Buffer>,
+): Promise<string> {
+  if (!isEndState(state)) return JSON.stringify({ jobId, state });
+  const recent = master.hub.recent(number).at(-1);
+  const outcome = recent
+    ? outcomeItem(decodeOutcomes(recent.block), 0)
+    : (await master.archive.task(number, 0)).outcome;
+  if (!outcome) throw gone(jobId, "is not in this master's archive");
+  if (state !== "succeeded") return JSON.stringify({ jobId, state, error: outcomeError(outcome) });
   const stored = storedOf(outcome);
-  const value = stored ? await readStored(context, jobId, stored) : Buffer.from(outcome.value);
+  const value = stored ? await read?.(stored) : Buffer.from(outcome.value);
+  if (!value) return "null";
   const written = value.length === 0 ? "null" : value.toString();
-  const result = call.query.plain ? toPlain(written) : written;
-  return new JsonText(`{"jobId":"${jobId}","state":"${state}","result":${result}}`);
+  return `{"jobId":"${jobId}","state":"${state}","result":${plain ? toPlain(written) : written}}`;
 }
 
 async function readStored(
