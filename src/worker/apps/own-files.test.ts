@@ -84,11 +84,15 @@ test("a file with a syntax error is listed, and the problem names its line", asy
 test.skipIf(process.platform !== "linux")(
   "esbuild's process ends only if that is asked for, also after a failure",
   async () => {
-    const helpers = () =>
+    const all = () =>
       treeOf(process.pid).filter((pid) => readProc(`${pid}/cmdline`).includes("--service="));
     const project = new Project({ "good.js": "", "bad.js": "const = 1" });
     const listOne = (name: string, stopsEsbuild: boolean) =>
       listOwnFiles(placeOf({ file: project.path(name) }), { stopsEsbuild });
+    // An earlier test file of this process may have left its own copy of esbuild running.
+    await listOne("good.js", true);
+    const earlier = all();
+    const helpers = () => all().filter((pid) => !earlier.includes(pid));
     for (const name of ["good.js", "bad.js"]) {
       expect((await listOne("good.js", false)).problem).toBeUndefined();
       expect(helpers()).toHaveLength(1);
