@@ -28,6 +28,7 @@ const installed = [
   "@opentelemetry/*",
   "fastify",
   "light-my-request",
+  "pg",
   "prom-client",
   "undici",
   "ws",
