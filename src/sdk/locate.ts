@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { secretVariable } from "./secret-variable.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -78,7 +79,7 @@ export async function findToken(
   { token, dataDir }: TokenOptions = {},
   env: Environment = process.env,
 ): Promise<string> {
-  const given = token ?? env["SKEIN_TOKEN"];
+  const given = token ?? secretVariable(env, "SKEIN_TOKEN");
   if (given) return given.trim();
   const file = join(dataDir ?? defaultDataDir(env), "token");
   try {

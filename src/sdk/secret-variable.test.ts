@@ -1,0 +1,27 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { secretVariable } from "./secret-variable.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "skein-variable-"));
+const [full, empty] = [join(folder, "full"), join(folder, "empty")];
+writeFileSync(full, "from a file\n");
+writeFileSync(empty, "\n");
+afterAll(() => rmSync(folder, { recursive: true }));
+
+test.each([
+  [{ A: " given\n" }, "given"],
+  [{ A: "", A_FILE: full }, "from a file"],
+  [{ A: "", A_FILE: "" }, undefined],
+])("a secret is read from its variable or its file: %#", (env, value) => {
+  expect(secretVariable(env, "A")).toBe(value);
+});
+
+test.each([
+  [{ A: "given", A_FILE: full }, "Both A and A_FILE are set."],
+  [{ A_FILE: empty }, "The file that A_FILE names is empty."],
+  [{ A_FILE: "the secret itself" }, "The file that A_FILE names cannot be read (ENOENT)."],
+])("an unclear secret is refused, and not shown: %#", (env, message) => {
+  expect(() => secretVariable(env, "A")).toThrow(expect.objectContaining({ message }));
+});
