@@ -2,7 +2,7 @@
 // run them when they tail the journal.
 
 import { JournalHalt } from "./halt.ts";
-import type { EncodedBatch } from "./journal.ts";
+import type { EncodedBatch, Journal } from "./journal.ts";
 import type { Head, StoredBatch } from "./journal.ts";
 
 const restore = "Stop this master, keep a copy of the file, and restore from another master";
@@ -37,6 +37,22 @@ export function checkExtends(journalId: string, head: Head, batch: EncodedBatch)
 export function checkExpected(expected: number, batch: EncodedBatch): void {
   if (batch.index !== expected + 1) {
     throw new TypeError(`a batch of index ${batch.index} cannot be appended after ${expected}`);
+  }
+}
+
+/** Verifies a journal whose `readAfter` checks the chain. */
+export async function verifyByReading(journal: Journal, from?: number): Promise<void> {
+  const { index: end } = await journal.head();
+  let last = Math.max((from ?? 1) - 1, await journal.trimmed());
+  while (last < end) {
+    try {
+      const batches = await journal.readAfter(last);
+      last = batches.at(-1)?.index ?? end;
+    } catch (error) {
+      // A trim overtook the verification. Continue at the new start of the journal.
+      if (!(error instanceof JournalHalt) || error.kind !== "trimmed") throw error;
+      last = await journal.trimmed();
+    }
   }
 }
 

@@ -5,11 +5,13 @@
 //     sqlite:/abs/path   one file on a local disk; sqlite:rel/path is relative to the working directory
 //     etcd://a:2379,b:2379,c:2379/prefix
 //                        keys under a prefix in an etcd cluster; etcds:// uses TLS
+//     postgres://user:password@host:5432/database
+//                        a schema in PostgreSQL; postgresql:// means the same
 //
 // To add an engine, export an `open…Journal` function, list it here, and run `journalCases` against it.
 
 import type { Clock } from "../lib/clock.ts";
-import { shownUrl } from "../lib/journal-file.ts";
+import { bareUrl, shownUrl } from "../lib/journal-file.ts";
 import { openEtcdJournal } from "./etcd.ts";
 import { JournalHalt } from "./halt.ts";
 import type { Journal } from "./journal.ts";
@@ -34,10 +36,18 @@ const engines: ReadonlyMap<string, Open> = new Map<string, Open>([
   ["sqlite", (path, options) => openSqliteJournal({ ...options, path })],
   ["etcd", (place, options) => openEtcdJournal({ ...options, url: `etcd://${place}` })],
   ["etcds", (place, options) => openEtcdJournal({ ...options, url: `etcds://${place}` })],
+  ["postgres", openPostgres],
+  ["postgresql", openPostgres],
 ]);
 
-/** Opens the journal at a URL: "memory:", "sqlite:/path/journal.db" or "etcd://a:2379,b:2379,c:2379/prefix". */
-export function openJournal(url: string, options: OpenJournalOptions = {}): Promise<Journal> {
+async function openPostgres(place: string, options: OpenJournalOptions): Promise<Journal> {
+  const { openPostgresJournal } = await import("./postgres.ts");
+  return openPostgresJournal({ ...options, url: `postgres://${place}` });
+}
+
+/** Opens the journal at a URL: "memory:", "sqlite:/path/journal.db", "etcd://a:2379/prefix" or "postgres://…". */
+export function openJournal(given: string, options: OpenJournalOptions = {}): Promise<Journal> {
+  const url = bareUrl(given);
   const colon = url.indexOf(":");
   const open = engines.get(url.slice(0, Math.max(colon, 0)));
   const rest = url.slice(colon + 1).replace(/^\/\//, "");

@@ -14,7 +14,7 @@
 import { asError } from "../lib/as-error.ts";
 import { systemClock, type Clock } from "../lib/clock.ts";
 import { checkJournalId, newJournalId } from "./batch.ts";
-import { checkExpected, foreignJournal } from "./chain.ts";
+import { checkExpected, foreignJournal, verifyByReading } from "./chain.ts";
 import { EtcdClient } from "./etcd/client.ts";
 import { hiddenLeader } from "./etcd/dial.ts";
 import { checkNotEnded } from "./etcd/end.ts";
@@ -247,19 +247,8 @@ export class EtcdJournal implements Journal {
     return { bytes, bytesMax, diskFree: Number.MAX_SAFE_INTEGER };
   }
 
-  async verify(from?: number): Promise<void> {
-    const { index: end } = await this.head();
-    let last = Math.max((from ?? 1) - 1, await this.trimmed());
-    while (last < end) {
-      try {
-        const batches = await this.readAfter(last);
-        last = batches.at(-1)?.index ?? end;
-      } catch (error) {
-        // A trim overtook the verification. Continue at the new start of the journal.
-        if (!(error instanceof JournalHalt) || error.kind !== "trimmed") throw error;
-        last = await this.trimmed();
-      }
-    }
+  verify(from?: number): Promise<void> {
+    return verifyByReading(this, from);
   }
 
   follow(notify: () => void): () => void {

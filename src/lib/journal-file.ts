@@ -25,14 +25,56 @@ export function writeJournalUrl(dataDir: string, url: string): void {
   writeWholeSync(journalFile(dataDir), `${url}\n`);
 }
 
+export function isPostgresUrl(url: string): boolean {
+  return /^[\s"']*postgres(ql)?:\/\//.test(url);
+}
+
+/** Removes the spaces and quotes around a URL of PostgreSQL, which some readers of .env files leave. */
+export function bareUrl(url: string): string {
+  return isPostgresUrl(url) ? url.trim().replace(/^(["'])\s*(.*?)\s*\1$/s, "$2") : url;
+}
+
+/**
+ * Splits a URL of PostgreSQL, and unescapes only its query. The login ends at the last @, so a password needs
+ * no escapes. Returns undefined if the URL is malformed, or if that @ may belong to a parameter.
+ */
+export function postgresUrlParts(url: string) {
+  const form =
+    /^\w+:\/\/(?:(.*)@)?(\[[\w:.%]+]|[\w.%-]*)(?::(\d{0,5}))?(?:\/([^?@&=\s]*))?(?:\?([^@]*))?$/;
+  const found = form.exec(bareUrl(url));
+  if (!found || /\?[a-z_]{3,}=.*@|password=.*@|%00/.test(url)) return undefined;
+  const [, login = "", host = "", port = "", database = "", query = ""] = found;
+  // To libpq, a plus is no space.
+  return { login, host, port, database, query: new URLSearchParams(query.replaceAll("+", "%2B")) };
+}
+
+/** A text with a % that begins no escape was not escaped at all, and stays as it is. */
+export function unescaped(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
 /** The URL without its user, password and query, for messages. */
 export function shownUrl(url: string): string {
-  return url.replace(/^(\w+:\/\/)?.*@/s, "$1").replace(/\?.*/s, "");
+  if (isPostgresUrl(url) && !postgresUrlParts(url)) return "postgres://…";
+  // Other drivers have strings like "host=a password=b".
+  if (!isPostgresUrl(url) && /password\s*=/i.test(url)) return "…";
+  return bareUrl(url)
+    .replace(/^(\w+:\/\/)?.*@/s, "$1")
+    .replace(/\?.*/s, "");
 }
+
+const postgresFiles = /(?<=[?&]ssl(?:rootcert|cert|key)=)(?!system(?:&|$))[^&]+/g;
 
 /** Returns the certificate files that the URL names and this user cannot read. */
 export function unreadableFiles(url: string): string[] {
-  return [...queryOf(url).values()].filter((file) => {
+  const files = isPostgresUrl(url)
+    ? (bareUrl(url).match(postgresFiles) ?? []).map(unescaped)
+    : [...queryOf(url).values()];
+  return files.filter((file) => {
     try {
       readFileSync(file);
       return false;
@@ -44,10 +86,15 @@ export function unreadableFiles(url: string): string[] {
 
 /** Makes the paths in the URL absolute, because masters start in other working directories. */
 export function withAbsolutePaths(url: string): string {
-  const files = [...queryOf(url)].map(
-    ([name, file]) => `${name}=${encodeURIComponent(resolve(file)).replaceAll("%2F", "/")}`,
-  );
+  if (isPostgresUrl(url)) {
+    return bareUrl(url).replace(postgresFiles, (file) => absolute(unescaped(file)));
+  }
+  const files = [...queryOf(url)].map(([name, file]) => `${name}=${absolute(file)}`);
   return url.replace(/\?.*/s, () => `?${files.join("&")}`);
+}
+
+function absolute(file: string): string {
+  return encodeURIComponent(resolve(file)).replaceAll("%2F", "/");
 }
 
 function queryOf(url: string): URLSearchParams {

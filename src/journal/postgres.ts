@@ -1,0 +1,201 @@
+// The PostgreSQL engine, for masters whose machines and disks may all vanish.
+//
+//     append, read, head, trim ──▶ postgres/batches.ts ──▶ postgres/connections.ts ──▶ the primary
+//
+// - An append without a clean response is `unknown` (J3). Its row may then be visible although no synchronous
+//   standby has it. So the writer is shown that batch only after a later write, the barrier, has committed.
+// - There is no `follow`, because LISTEN hears nothing through a pooler.
+
+import { systemClock, type Clock } from "../lib/clock.ts";
+import { checkJournalId, decodeBatch, newJournalId } from "./batch.ts";
+import { checkExpected, checkExtends, checkNext, foreignJournal, gap } from "./chain.ts";
+import { headWentBack, trimmedAway, verifyByReading } from "./chain.ts";
+import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
+import type { EncodedBatch, JournalUsage, StoredBatch } from "./journal.ts";
+import { batchesBytes, deleteSlice, insertBatch, passBarrier } from "./postgres/batches.ts";
+import { selectEnds, selectPage, type Ends } from "./postgres/batches.ts";
+import { connect } from "./postgres/connections.ts";
+import type { Database } from "./postgres/database.ts";
+import { DatabaseFailure, unusable } from "./postgres/errors.ts";
+import { createJournal, findJournal } from "./postgres/layout.ts";
+import { preflight } from "./postgres/preflight.ts";
+import { sql } from "./postgres/sql.ts";
+import { parsePostgresUrl } from "./postgres/url.ts";
+import { EngineUnavailable } from "./unavailable.ts";
+
+export interface PostgresJournalOptions {
+  /** Like "postgres://user:password@host:5432/database?sslmode=require". */
+  readonly url: string;
+  /** The id to give a new journal, or the id that an existing journal must have. */
+  readonly journalId?: string;
+  /** The quota that `usage` reports. The engine does not enforce it. */
+  readonly bytesMax?: number;
+  /** Defaults to the system's clock. */
+  readonly clock?: Clock;
+}
+
+/** Rejects with a halt if this database cannot hold this journal, with `EngineUnavailable` if it is away. */
+export function openPostgresJournal(options: PostgresJournalOptions): Promise<Journal> {
+  const { journalId: wanted, bytesMax = Number.MAX_SAFE_INTEGER } = options;
+  return opened(options, async (database, notes) => {
+    if (wanted !== undefined) checkJournalId(wanted);
+    let journalId = await findJournal(database);
+    if (journalId === undefined) await createJournal(database, wanted ?? newJournalId());
+    journalId ??= await findJournal(database);
+    if (journalId === undefined) throw new EngineUnavailable("the new journal has vanished");
+    if (wanted !== undefined && wanted !== journalId) throw foreignJournal(wanted, journalId);
+    return new PostgresJournal(database, journalId, notes, bytesMax);
+  });
+}
+
+/** Runs the preflight and lends the database to `work`. Unlike opening, this creates no journal. */
+export function withPostgres<T>(url: string, work: (database: Database) => Promise<T>): Promise<T> {
+  return opened({ url }, async (database) => {
+    await using lent = database;
+    return await work(lent);
+  });
+}
+
+async function opened<T>(
+  { url, clock = systemClock }: PostgresJournalOptions,
+  work: (database: Database, notes: string[]) => Promise<T>,
+): Promise<T> {
+  const place = parsePostgresUrl(url);
+  const database = connect(place, clock);
+  try {
+    return await work(database, await preflight(database, place.trustsDurability));
+  } catch (error) {
+    await database[Symbol.asyncDispose]();
+    const isLasting = error instanceof DatabaseFailure && error.kind === "refused";
+    throw isLasting ? unusable(place.address, error.why, error.todo) : error;
+  }
+}
+
+class PostgresJournal implements Journal {
+  readonly engine = "postgres";
+  readonly batchBytesMax = 4 * 1024 * 1024;
+  readonly inlineBytesMax = 16 * 1024;
+  readonly journalId: string;
+  readonly database: Database;
+  readonly notes: readonly string[];
+  readonly #bytesMax: number;
+  /** The highest index that the database has shown. */
+  #seen = 0;
+  /** The index of the last append whose fate is unknown, until the batch there is known to be durable. */
+  #doubted: number | undefined;
+
+  constructor(database: Database, journalId: string, notes: string[], bytesMax: number) {
+    this.database = database;
+    this.journalId = journalId;
+    this.notes = notes;
+    this.#bytesMax = bytesMax;
+  }
+
+  async append(expected: number, batch: EncodedBatch): Promise<AppendResult> {
+    checkExpected(expected, batch);
+    const { bytes, journalId, index } = batch;
+    if (journalId !== this.journalId) throw foreignJournal(this.journalId, journalId);
+    if (bytes.length > this.batchBytesMax) {
+      const why = `a batch of ${bytes.length} bytes is larger than ${this.batchBytesMax}`;
+      return { kind: "refused", code: "too_large", why };
+    }
+    try {
+      if (await insertBatch(this.database, batch)) {
+        this.#seen = Math.max(this.#seen, index);
+        if (index >= (this.#doubted ?? 0)) this.#doubted = undefined;
+        return { kind: "appended" };
+      }
+      checkExtends(journalId, await this.#ends(), batch);
+      return { kind: "conflict" };
+    } catch (cause) {
+      if (!(cause instanceof DatabaseFailure)) throw cause;
+      if (cause.kind !== "away") {
+        const code = cause.kind === "full" ? "no_space" : "forbidden";
+        return { kind: "refused", code, why: cause.message };
+      }
+      this.#doubted = Math.max(index, this.#doubted ?? 0);
+      return { kind: "unknown", cause };
+    }
+  }
+
+  async read(index: number): Promise<StoredBatch | undefined> {
+    return (await this.#page(index - 1, 0)).batches[0];
+  }
+
+  async readAfter(index: number, limitBytes = readBytesDefault): Promise<StoredBatch[]> {
+    // A larger page could outlast the timeout at every try.
+    const { trimmed, batches } = await this.#page(index, Math.min(limitBytes, readBytesDefault));
+    if (index < trimmed) throw trimmedAway(index + 1, trimmed);
+    return batches;
+  }
+
+  async head(): Promise<Head> {
+    const { index, term, hash, batchId } = await this.#ends();
+    return { index, term, hash, batchId };
+  }
+
+  async trimmed(): Promise<number> {
+    return (await this.#ends()).trimmed;
+  }
+
+  async trim(below: number): Promise<void> {
+    const { index, trimmed } = await this.#ends();
+    const to = Math.min(below, index) - 1;
+    for (let [before, at] = [-1, trimmed]; before < at && at < to;) {
+      [before, at] = [at, await deleteSlice(this.database, at, to)];
+    }
+  }
+
+  async usage(): Promise<JournalUsage> {
+    const select = sql`select ${batchesBytes(this.database.schema)} as bytes`;
+    const [row] = await this.database.read<{ bytes: number }>(select);
+    return { bytes: row?.bytes ?? 0, bytesMax: this.#bytesMax, diskFree: Number.MAX_SAFE_INTEGER };
+  }
+
+  verify(from?: number): Promise<void> {
+    return verifyByReading(this, from);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.database[Symbol.asyncDispose]();
+  }
+
+  async #ends(): Promise<Ends> {
+    const before = this.#seen;
+    const ends = await selectEnds(this.database);
+    if (!ends) throw gap(before, undefined);
+    this.#saw(ends.index, before);
+    return ends;
+  }
+
+  async #page(after: number, limitBytes: number) {
+    const before = this.#seen;
+    const { trimmed, head, rows } = await selectPage(this.database, after, limitBytes);
+    this.#saw(head, before);
+    const batches: StoredBatch[] = [];
+    if (after < trimmed || after >= head) return { trimmed, batches };
+    for (const [at, { index, base64 }] of rows.entries()) {
+      if (index === after) continue;
+      const batch = decodeBatch(Buffer.from(base64, "base64"), index);
+      const trimmedRow = { ...batch, index: after, hash: batch.previousHash };
+      checkNext(this.journalId, batches.at(-1) ?? rows[at - 1] ?? trimmedRow, batch);
+      if (index === this.#doubted) await this.#confirm(batch);
+      batches.push(batch);
+    }
+    if (batches.length === 0) throw gap(after + 1, undefined);
+    return { trimmed, batches };
+  }
+
+  /** `before` is what had been seen when the read began, because an append may overtake a read. */
+  #saw(head: number, before: number): void {
+    if (head < before) throw headWentBack(head, before);
+    this.#seen = Math.max(this.#seen, head);
+  }
+
+  async #confirm(batch: Head): Promise<void> {
+    if (!(await passBarrier(this.database, batch))) {
+      throw new EngineUnavailable(`the batch at index ${batch.index} went away while it was read`);
+    }
+    if (this.#doubted === batch.index) this.#doubted = undefined;
+  }
+}

@@ -1,0 +1,112 @@
+// The table `batches`, which is the journal. Row 0 stands for the empty journal, and `total` sums the bytes of
+// all batches so far.
+//
+// An append only inserts, and the primary key is its fence (J2). A head row that each append updated would leave
+// dead versions, and those slow every append while the application holds a long transaction.
+
+import { emptyHead, type EncodedBatch, type Head } from "../journal.ts";
+import { durably, type Database } from "./database.ts";
+import { sql, type Sql } from "./sql.ts";
+
+/** The most rows that one call reads or deletes. */
+const sliceRows = 1_000;
+const trimBytesMax = 64 * 1024 * 1024;
+
+export function batchesLayout(schema: Sql): Sql {
+  // The lock keeps a late append out of a slot that a trim is emptying. The function's plans are kept, and one
+  // that was made for a nearly empty table would scan all of it.
+  return sql`
+    create table ${schema}.batches (
+      index bigint primary key, term bigint not null, total bigint not null,
+      hash text not null, batch_id text not null, bytes bytea not null);
+    alter table ${schema}.batches alter bytes set storage external;
+    insert into ${schema}.batches values (0, 0, 0, ${emptyHead.hash}, ${emptyHead.batchId}, '');
+    create function ${schema}.append(
+      expected bigint, previous text, new_term bigint, new_hash text, new_id text, body bytea
+    ) returns bool language plpgsql set enable_seqscan = off as $$ begin
+      perform ${durably};
+      insert into ${schema}.batches
+        select expected + 1, new_term, total + length(body), new_hash, new_id, body
+        from ${schema}.batches where index = expected and hash = previous and term <= new_term
+        for key share on conflict do nothing;
+      return found;
+    end $$`;
+}
+
+/** Returns whether this call stored the batch. */
+export async function insertBatch(database: Database, batch: EncodedBatch): Promise<boolean> {
+  const { index, previousHash, term, hash, batchId, bytes } = batch;
+  const [row] = await database.append<{ append: boolean }>(
+    sql`select ${database.schema}.append(${[index - 1, previousHash, term, hash, batchId, bytes]})`,
+  );
+  return row?.append === true;
+}
+
+/** Commits a write behind the batch, which is then as durable as that write. Returns false if the batch is gone. */
+export async function passBarrier(database: Database, { index, hash }: Head): Promise<boolean> {
+  const { schema } = database;
+  const rows = await database.append(sql`select ${durably};
+    update ${schema}.cluster set barrier = barrier + 1
+    where exists (select from ${schema}.batches where index = ${index} and hash = ${hash}) returning 1`);
+  return rows.length > 0;
+}
+
+export interface Ends extends Head {
+  readonly trimmed: number;
+}
+
+/** Returns undefined if the table is empty. */
+export async function selectEnds(database: Database): Promise<Ends | undefined> {
+  const { schema } = database;
+  const [ends] = await database.read<Ends>(sql`
+    select index, term, hash, batch_id as "batchId", (select trimmed from ${schema}.cluster)
+    from ${schema}.batches order by index desc limit 1`);
+  return ends;
+}
+
+export interface Page {
+  readonly trimmed: number;
+  readonly head: number;
+  /** Begins with the row at `after`, if that is still there, but without its bytes. */
+  readonly rows: readonly (Head & { readonly base64: string })[];
+}
+
+export async function selectPage(database: Database, after: number, bytes: number): Promise<Page> {
+  const { schema } = database;
+  const rows = await database.read<Omit<Page, "rows"> & Page["rows"][number]>(sql`
+    select (select trimmed from ${schema}.cluster), (select max(index) from ${schema}.batches) as head,
+      coalesce(index, -1) as index, term, hash, batch_id as "batchId",
+      case when index > ${after} then encode(bytes, 'base64') else '' end as base64
+    from (select) one left join ${schema}.batches
+      on index between ${after} and ${after + sliceRows}
+      and (index <= ${after + 1} or total - ${totalBefore(schema, sql`${after + 1}`)} <= ${bytes})
+    order by index`);
+  const { trimmed = 0, head = 0 } = rows[0] ?? {};
+  return { trimmed, head, rows: rows.filter(({ index }) => index >= 0) };
+}
+
+function totalBefore(schema: Sql, index: Sql): Sql {
+  return sql`(select total - length(bytes) from ${schema}.batches where index = ${index})`;
+}
+
+/** An expression for the bytes of the batches that are not trimmed. It reads two of them. */
+export function batchesBytes(schema: Sql): Sql {
+  return sql`coalesce((select total from ${schema}.batches order by index desc limit 1)
+    - ${totalBefore(schema, sql`(select trimmed + 1 from ${schema}.cluster)`)}, 0)`;
+}
+
+/** Deletes one slice after `from` and up to `to`, but never the head. Returns the trim point. */
+export async function deleteSlice(database: Database, from: number, to: number): Promise<number> {
+  const { schema, trimBound = sql`${to}` } = database;
+  // The lock comes first, so that the bound sees what the lock's last holder wrote.
+  const [row] = await database.write<{ trimmed: number }>(sql`
+    select from ${schema}.cluster for update;
+    update ${schema}.cluster set trimmed = greatest(trimmed, (
+      select max(index) from ${schema}.batches
+      where index between ${from} and ${Math.min(to, from + sliceRows)} and index <= (${trimBound})
+        and index < (select max(index) from ${schema}.batches)
+        and total - ${totalBefore(schema, sql`${from + 1}`)} <= ${trimBytesMax}));
+    delete from ${schema}.batches where index between ${from} and (select trimmed from ${schema}.cluster);
+    select trimmed from ${schema}.cluster`);
+  return row?.trimmed ?? from;
+}

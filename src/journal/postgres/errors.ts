@@ -1,0 +1,77 @@
+// Sorts the failures of PostgreSQL by their remedy. The driver's own error is never passed on, because its fields
+// may quote a statement or a row.
+
+import { asError } from "../../lib/as-error.ts";
+import { JournalHalt } from "../halt.ts";
+import { EngineUnavailable } from "../unavailable.ts";
+
+/** After `away`, a write may have landed or may still land. After the other kinds it has not. */
+export type FailureKind = "away" | "refused" | "full";
+
+export class DatabaseFailure extends EngineUnavailable {
+  readonly kind: FailureKind;
+  /** The SQLSTATE, or the code of Node's error. */
+  readonly code: string;
+  readonly why: string;
+  /** The remedy, as a whole sentence. */
+  readonly todo: string;
+
+  constructor(address: string, error: unknown) {
+    const found: Error & { code?: unknown; severity?: unknown } = asError(error);
+    const code = typeof found.code === "string" ? found.code : "";
+    // The messages about bad values and bad syntax quote them.
+    const why = /^(22...|42601)$/.test(code) ? `error ${code}` : found.message || code;
+    super(`PostgreSQL at ${address} cannot be used: ${why}`);
+    const [, kind, todo] = remedies.find(([sign]) => sign.test(`${code} ${why}`)) ?? otherwise;
+    // A server that panics over its full disk may have written the commit.
+    this.kind = kind === "full" && found.severity !== "ERROR" ? "away" : kind;
+    this.code = code;
+    this.why = why;
+    this.todo = todo;
+  }
+}
+
+type Remedy = readonly [sign: RegExp, kind: FailureKind, todo: string];
+
+/** PgBouncer has one code for all of its errors, and the driver has none. */
+const remedies: readonly Remedy[] = [
+  [/^53100/, "full", "Give the database a larger disk."],
+  [
+    /^42501/,
+    "refused",
+    "Use the role that owns Skein's schema. For a new cluster, run `GRANT CREATE ON DATABASE … TO …`, or `CREATE SCHEMA … AUTHORIZATION …`.",
+  ],
+  [/^3D000|^08P01 no such database/, "refused", "Create the database, or correct its name."],
+  [
+    /^28P01|^08P01 .*authentication failed|^ SASL/,
+    "refused",
+    "Check the user and the password in the URL. Write a % in a password as %25.",
+  ],
+  [
+    /^28000|^08P01 SSL required/,
+    "refused",
+    "Check the user and `sslmode` in the URL, and that the server admits this machine.",
+  ],
+  [
+    /^\w*(CERT|UNABLE_TO_VERIFY|ERR_OSSL|UNKNOWN_CA)/,
+    "refused",
+    "Set SKEIN_JOURNAL_CA to the provider's root certificate, and use the host name that the server's certificate has.",
+  ],
+  [
+    /^ The server does not support/,
+    "refused",
+    "Turn that on in the server, or change `sslmode` or `channel_binding` in the URL.",
+  ],
+  [/^25006/, "away", "Use the address of the primary, which accepts writes."],
+];
+
+const otherwise: Remedy = [
+  /^/,
+  "away",
+  "Check that PostgreSQL runs, and that this machine can reach it.",
+];
+
+export function unusable(address: string, why: string, todo: string): JournalHalt {
+  const what = `no journal can be opened at ${address}`;
+  return new JournalHalt("preflight", { what, why, todo: todo.replace(/\.$/, "") });
+}

@@ -1,0 +1,124 @@
+// Parses a URL of PostgreSQL as providers hand it out. The driver's parser is not used, because it verifies
+// certificates under `sslmode=require`, and fails on passwords that are not escaped.
+//
+// No error quotes the URL, because in a malformed one any part may belong to the password.
+
+import { readFileSync } from "node:fs";
+import { postgresUrlParts, shownUrl, unescaped } from "../../lib/journal-file.ts";
+import { unusable } from "./errors.ts";
+import { isSchemaName } from "./sql.ts";
+
+const sslModes = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
+
+export interface PostgresPlace {
+  /** For messages. */
+  readonly address: string;
+  /** A name, an IP address, or the folder of a socket. */
+  readonly host: string;
+  readonly port: number;
+  readonly user: string | undefined;
+  readonly password: string;
+  readonly database: string | undefined;
+  readonly options: string | undefined;
+  readonly applicationName: string;
+  readonly schema: string;
+  readonly trustsDurability: boolean;
+  readonly sslMode: (typeof sslModes)[number];
+  readonly bindsChannel: boolean;
+  /** PEM texts. Without `ca`, Node's own roots are used. */
+  readonly tls: Readonly<Record<"ca" | "cert" | "key" | "passphrase", string | undefined>>;
+}
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+const understood =
+  /^(host|port|user|password|dbname|options|application_name|skein_schema|durability|channel_binding|ssl(|mode|accept|rootcert|cert|key|password))$/;
+/** These tune the pools and timeouts of other clients, so that an application's URL works unchanged. */
+const forOthers =
+  /^(schema|search_path|pgbouncer|supa|pool\w*|\w+_(timeout|lifetime)|connection_limit|statement_cache_size|keepalives\w*|(client_)?encoding|target_session_attrs|uselibpqcompat|sslnegotiation)$/;
+
+export function parsePostgresUrl(url: string, env: Environment = process.env): PostgresPlace {
+  const address = shownUrl(url);
+  const parts = postgresUrlParts(url);
+  const form =
+    "Write it like postgres://user:password@host:5432/database, with one host. In a password or a parameter, write @ as %40, ? as %3F and & as %26";
+  if (!parts) throw unusable(address, "the URL is malformed", form);
+  const query = new Map(parts.query);
+  const unknown = [...query.keys()].find((name) => !understood.test(name) && !forOthers.test(name));
+  if (unknown !== undefined) {
+    const name = /password=/i.test(url) ? "" : ` "${unknown}"`;
+    throw unusable(address, `the URL has an unknown parameter${name}`, "Correct it, or remove it");
+  }
+  const host = query.get("host") ?? unescaped(parts.host).replace(/^\[(.*)]$/, "$1");
+  if (host === "") throw unusable(address, "the URL names no host", form);
+  const port = Number(query.get("port") ?? (parts.port || 5432));
+  if (!Number.isInteger(port) || port < 1 || port > 65_535) {
+    throw unusable(address, "the port is not a number from 1 to 65535", form);
+  }
+  const schema = query.get("skein_schema") ?? "skein";
+  if (!isSchemaName(schema)) {
+    const todo = "Use up to 63 lowercase letters, digits and underscores, and not `public`";
+    throw unusable(address, "`skein_schema` cannot name a schema of Skein's own", todo);
+  }
+  const [user = "", ...password] = parts.login.split(":");
+  return {
+    address,
+    host,
+    port,
+    user: query.get("user") ?? (unescaped(user) || undefined),
+    password: query.get("password") ?? unescaped(password.join(":")),
+    database: query.get("dbname") ?? (unescaped(parts.database) || undefined),
+    options: query.get("options"),
+    applicationName: query.get("application_name") ?? "skein",
+    schema,
+    trustsDurability: choice({ address, query }, "durability", ["trust"]) !== undefined,
+    ...protection({ address, query }, env),
+  };
+}
+
+interface Given {
+  readonly address: string;
+  readonly query: ReadonlyMap<string, string>;
+}
+
+function choice<const T extends string>(given: Given, name: string, values: readonly T[]) {
+  const found = values.find((value) => value === given.query.get(name));
+  if (found !== undefined || !given.query.has(name)) return found;
+  throw unusable(given.address, `\`${name}\` has an unknown value`, `Use ${values.join(", ")}`);
+}
+
+function protection(given: Given, env: Environment) {
+  const { address, query } = given;
+  const read = (name: string, file = query.get(name)): string | undefined => {
+    try {
+      return file ? readFileSync(file, "utf8") : undefined;
+    } catch {
+      throw unusable(address, `the file in ${name} cannot be read`, "Check its path and its mode");
+    }
+  };
+  const hasSystemRoots = query.get("sslrootcert") === "system";
+  const key = read("sslkey");
+  const ca =
+    // Some platforms have no line breaks in their variables.
+    (env["SKEIN_JOURNAL_CA"]?.replaceAll("\\n", "\n") || undefined) ??
+    read("SKEIN_JOURNAL_CA_FILE", env["SKEIN_JOURNAL_CA_FILE"]) ??
+    (hasSystemRoots ? undefined : read("sslrootcert")) ??
+    // To Prisma, `sslcert` names the root certificate.
+    (key === undefined ? read("sslcert") : undefined);
+  if (ca?.includes("-----BEGIN CERTIFICATE-----") === false) {
+    const todo = "Put the PEM text in SKEIN_JOURNAL_CA, or its path in SKEIN_JOURNAL_CA_FILE";
+    throw unusable(address, "the root certificate is not in PEM form", todo);
+  }
+  const ssl = choice(given, "ssl", ["true", "1", "false", "0"]);
+  const implied = ssl === undefined ? "prefer" : /true|1/.test(ssl) ? "require" : "disable";
+  const named = choice(given, "sslmode", [...sslModes, "no-verify"]) ?? implied;
+  let sslMode: PostgresPlace["sslMode"] = named === "no-verify" ? "require" : named;
+  // Whoever gives a root certificate wants it used, so there is no falling back to plain text.
+  if (ca !== undefined && /allow|prefer|require/.test(named)) sslMode = "verify-ca";
+  const isStrict = choice(given, "sslaccept", ["strict", "accept_invalid_certs"]) === "strict";
+  // Anybody can get a certificate from a public root, so only the name in it proves something.
+  if (isStrict || hasSystemRoots || (sslMode === "verify-ca" && !ca)) sslMode = "verify-full";
+  const binding = choice(given, "channel_binding", ["disable", "prefer", "require"]);
+  const tls = { ca, key, cert: key && read("sslcert"), passphrase: query.get("sslpassword") };
+  return { sslMode, bindsChannel: binding === "require", tls };
+}
