@@ -1,0 +1,216 @@
+// Signs and sends one request to a bucket, and turns each failure into a sentence with a remedy.
+//
+// Of an error's body only the code is shown, because providers quote the access key and the session's token.
+
+import { createHash } from "node:crypto";
+import { Readable } from "node:stream";
+import { AwsV4Signer } from "aws4fetch";
+import { Agent, request, type Dispatcher } from "undici";
+import { unlessAborted } from "../abort.ts";
+import { asError } from "../as-error.ts";
+import { StoreUnavailable } from "./object-store.ts";
+import { keyVariables, type BucketUrl } from "./s3-url.ts";
+
+export interface BucketKeys {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string | undefined;
+}
+
+export interface BucketOptions {
+  readonly url: BucketUrl;
+  /** It is called for each request, because the keys of a role expire. */
+  readonly keys: () => Promise<BucketKeys>;
+  /** How long a request may make no progress. */
+  readonly silenceMs?: number;
+}
+
+export interface S3Call {
+  readonly method: keyof typeof verbs;
+  /** Without a key, the call is about the bucket. */
+  readonly key?: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+  readonly signal: AbortSignal | undefined;
+}
+
+type Response = Dispatcher.ResponseData;
+
+const verbs = { GET: "read", PUT: "write", POST: "write", DELETE: "deletion" };
+const sliceBytes = 256 * 1024;
+const documentBytesMax = 8 * 2 ** 20;
+const checkEndpoint = "Check the endpoint in --store, the network and the provider's status.";
+
+const remedies: readonly (readonly [RegExp, StoreUnavailable["kind"], string])[] = [
+  [/NoSuchBucket/, "refused", "Create the bucket, or correct its name in --store."],
+  [/AccessKey|Signature|Token|^401/, "refused", `Correct ${keyVariables}.`],
+  [/Skewed/, "refused", "Set this machine's clock."],
+  [/Region|HeaderMalformed|^30/, "refused", "Give the bucket's own region or endpoint in --store."],
+  [/Quota|StorageFull|^507/, "full", "Raise the bucket's quota, or give it more room."],
+  [
+    /^403/,
+    "refused",
+    "Allow these keys to put, get, list and delete objects, and to list and abort multipart uploads.",
+  ],
+  [/Timeout|Digest|^(2|5|408|429)/, "away", checkEndpoint],
+];
+
+export class S3Http {
+  readonly #options: BucketOptions;
+  readonly #silenceMs: number;
+  readonly #dispatcher: Agent;
+  #signingKeys = new Map<string, ArrayBuffer>();
+
+  constructor(options: BucketOptions) {
+    this.#options = options;
+    this.#silenceMs = options.silenceMs ?? 30_000;
+    this.#dispatcher = new Agent({ headersTimeout: this.#silenceMs, bodyTimeout: this.#silenceMs });
+  }
+
+  /** Returns undefined if the key or the upload does not exist. The caller must read the body. */
+  async send(call: S3Call): Promise<Response | undefined> {
+    const response = await unlessAborted(this.#request(call), call.signal).catch((error) => {
+      throw this.#broken(error);
+    });
+    if (response.statusCode < 300) return response;
+    const text = await this.#textOf(response);
+    if (/^NoSuch(Key|Upload)$/.test(field(text, "Code"))) return undefined;
+    throw this.#refusal(call, response, text);
+  }
+
+  /** Returns a whole XML document. S3 may answer 200 and then fail, and a proxy may answer anything. */
+  async document(call: S3Call, root: string): Promise<string> {
+    const response = await this.send(call);
+    const text = response ? await this.#textOf(response) : "";
+    if (text.includes(`</${root}>`)) return text;
+    throw response && text.includes("<Error")
+      ? this.#refusal(call, response, text)
+      : this.strange();
+  }
+
+  /** Sends an object or a part, and returns its ETag. */
+  async put(call: Omit<S3Call, "method">): Promise<string> {
+    const response = await this.send({ ...call, method: "PUT" });
+    const text = response && (await this.#textOf(response));
+    if (response && text?.includes("<Error"))
+      throw this.#refusal({ method: "PUT" }, response, text);
+    const etag = response?.headers["etag"];
+    if (typeof etag !== "string") throw this.strange();
+    return etag;
+  }
+
+  async delete(call: Omit<S3Call, "method">): Promise<void> {
+    const response = await this.send({ ...call, method: "DELETE" });
+    if (response) await this.#textOf(response);
+  }
+
+  async *bytesOf({ body }: Response): AsyncGenerator<Uint8Array> {
+    try {
+      yield* body;
+    } catch (error) {
+      throw this.#broken(error);
+    }
+  }
+
+  strange(): StoreUnavailable {
+    return this.#failure("away", "gave an answer that S3 does not allow", checkEndpoint);
+  }
+
+  async #request({ method, key, query = {}, headers, body, signal }: S3Call): Promise<Response> {
+    const { base, prefix, region } = this.#options.url;
+    const path = key === undefined ? "" : `/${prefix}${key}`.replace(/[^/]+/g, encodeURIComponent);
+    const search = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join("="));
+    const keys = await unlessAborted(this.#options.keys(), AbortSignal.timeout(this.#silenceMs));
+    if (this.#signingKeys.size > 8) this.#signingKeys = new Map();
+    const signed = await new AwsV4Signer({
+      ...keys,
+      sessionToken: keys.sessionToken ?? "",
+      method,
+      url: `${base}${path}${search.length > 0 ? "?" : ""}${search.join("&")}`,
+      headers: { ...headers, ...(body && (await headersOf(body))) },
+      service: "s3",
+      region,
+      cache: this.#signingKeys,
+    }).sign();
+    const response = await request(signed.url, {
+      method,
+      headers: Object.fromEntries(signed.headers),
+      // Each slice that leaves counts as progress, so a slow line causes no timeout.
+      body: body?.length ? Readable.from(slicesOf(body)) : null,
+      signal,
+      dispatcher: this.#dispatcher,
+    });
+    // The body may fail before its reader begins, who then gets the error.
+    response.body.on("error", () => {});
+    return response;
+  }
+
+  async #textOf(response: Response): Promise<string> {
+    const pieces: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const piece of this.bytesOf(response)) {
+      if ((bytes += piece.length) > documentBytesMax) throw this.strange();
+      pieces.push(piece);
+    }
+    return Buffer.concat(pieces).toString();
+  }
+
+  #refusal({ method }: Pick<S3Call, "method">, { statusCode, headers }: Response, text: string) {
+    const why = `${statusCode} ${field(text, "Code").slice(0, 60)}`.trim();
+    const [, kind = "refused", todo = checkEndpoint] =
+      remedies.find(([form]) => form.test(why)) ?? [];
+    const region = String(headers["x-amz-bucket-region"] ?? field(text, "Region"));
+    const isElsewhere = statusCode <= 400 && region !== "" && region !== this.#options.url.region;
+    const what = `${kind === "away" ? "failed" : "refused"} a ${verbs[method]} (${why})`;
+    return this.#failure(kind, what, isElsewhere ? `Put region=${region} into --store.` : todo);
+  }
+
+  #broken(error: unknown): StoreUnavailable {
+    if (error instanceof StoreUnavailable) return error;
+    // The message of a bad header would quote its value.
+    const { code, name }: NodeJS.ErrnoException = asError(error);
+    const why = typeof code === "string" ? code : name;
+    const trust = "If its certificate is from your own authority, set NODE_EXTRA_CA_CERTS.";
+    return this.#failure(
+      "away",
+      `cannot be reached (${why})`,
+      /CERT|VERIFY/.test(why) ? trust : checkEndpoint,
+    );
+  }
+
+  #failure(kind: StoreUnavailable["kind"], what: string, todo: string): StoreUnavailable {
+    return new StoreUnavailable(kind, `The bucket ${this.#options.url.address} ${what}.`, todo);
+  }
+}
+
+/** Hashes in slices, because 16 MiB at once would hold up the leader's loop for 30 ms. */
+async function headersOf(body: Uint8Array): Promise<Record<string, string>> {
+  const md5 = createHash("md5");
+  for (const slice of slicesOf(body)) {
+    md5.update(slice);
+    await new Promise(setImmediate);
+  }
+  return { "content-length": String(body.length), "content-md5": md5.digest("base64") };
+}
+
+function* slicesOf(bytes: Uint8Array): Generator<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += sliceBytes) yield bytes.subarray(at, at + sliceBytes);
+}
+
+/** The elements that are read here have no attributes, and do not contain their own kind. */
+export function elements(xml: string, name: string): string[] {
+  return Array.from(
+    xml.matchAll(new RegExp(`<${name}>(.*?)</${name}>`, "gs")),
+    ([, text = ""]) => text,
+  );
+}
+
+const entities: Record<string, string> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
+
+/** The text of the first such element, or "". */
+export function field(xml: string, name: string): string {
+  const decoded = (_: string, code: string) =>
+    entities[code] ?? String.fromCodePoint(Number(`0${code}`) || 63);
+  return (elements(xml, name)[0] ?? "").replace(/&#?(\w{1,6});/g, decoded);
+}

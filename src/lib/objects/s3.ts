@@ -1,0 +1,134 @@
+// A store of objects in a bucket that speaks S3. Import it dynamically, so that only `--store` loads its libraries.
+//
+// An unfinished multipart upload is listed as an empty object, and deleting its key aborts it. So the upload of a
+// leader that died goes the way of all other garbage.
+
+import { createRequire } from "node:module";
+import { asError } from "../as-error.ts";
+import {
+  StoreUnavailable,
+  type GetOptions,
+  type ListedObject,
+  type ObjectBody,
+  type ObjectStore,
+} from "./object-store.ts";
+import { elements, field, S3Http, type BucketOptions } from "./s3-http.ts";
+import { S3Uploads } from "./s3-uploads.ts";
+import { BadBucket } from "./s3-url.ts";
+
+/** Not every provider can delete many keys in one request. */
+const deletesAtOnce = 16;
+
+const listings = {
+  objects: {
+    query: { "list-type": "2" },
+    root: "ListBucketResult",
+    item: "Contents",
+    next: [["continuation-token", "NextContinuationToken"]],
+  },
+  uploads: {
+    query: { uploads: "" },
+    root: "ListMultipartUploadsResult",
+    item: "Upload",
+    next: [
+      ["key-marker", "NextKeyMarker"],
+      ["upload-id-marker", "NextUploadIdMarker"],
+    ],
+  },
+} as const;
+
+export class S3Store implements ObjectStore {
+  readonly address: string;
+  readonly #prefix: string;
+  readonly #http: S3Http;
+  readonly #uploads: S3Uploads;
+
+  constructor(options: BucketOptions) {
+    this.address = options.url.address;
+    this.#prefix = options.url.prefix;
+    this.#http = new S3Http(options);
+    this.#uploads = new S3Uploads(this.#http);
+  }
+
+  put(key: string, body: ObjectBody, signal?: AbortSignal): Promise<void> {
+    return this.#uploads.put(key, body, signal);
+  }
+
+  async get(key: string, { range, signal }: GetOptions = {}) {
+    // HTTP cannot ask for an empty range.
+    const span = range && range.end > range.start && `${range.start}-${range.end - 1}`;
+    const headers = span ? { range: `bytes=${span}` } : {};
+    const response = await this.#http.send({ method: "GET", key, headers, signal });
+    if (!response) return undefined;
+    // A range has no hash, so nobody would notice other bytes.
+    const sent =
+      response.headers["content-range"] ??
+      `bytes 0-${Number(response.headers["content-length"]) - 1}/`;
+    if (!range || String(sent).startsWith(`bytes ${span}/`)) return this.#http.bytesOf(response);
+    response.body.destroy();
+    if (span) throw this.#http.strange();
+    return (async function* () {})();
+  }
+
+  async *list(prefix: string, signal?: AbortSignal): AsyncGenerator<ListedObject> {
+    const unfinished = new Set<string>();
+    for await (const { key } of this.#listed("uploads", prefix, signal)) unfinished.add(key);
+    for await (const { key, xml } of this.#listed("objects", prefix, signal)) {
+      unfinished.delete(key);
+      yield { key, size: Number(field(xml, "Size")) };
+    }
+    for (const key of unfinished) yield { key, size: 0 };
+  }
+
+  async delete(keys: readonly string[], signal?: AbortSignal): Promise<void> {
+    if (keys.length === 0) return;
+    for await (const { key, xml } of this.#listed("uploads", "", signal)) {
+      const query = { uploadId: field(xml, "UploadId") };
+      if (keys.includes(key)) await this.#http.delete({ key, query, signal });
+    }
+    for (let at = 0; at < keys.length; at += deletesAtOnce) {
+      const some = keys.slice(at, at + deletesAtOnce);
+      await Promise.all(some.map((key) => this.#http.delete({ key, signal })));
+    }
+  }
+
+  /** A listing that ended early in silence would make the leader strike out objects that exist. */
+  async *#listed(what: keyof typeof listings, below: string, signal: AbortSignal | undefined) {
+    const { query, root, item, next } = listings[what];
+    const prefix = this.#prefix + below;
+    for (let markers = {}; ;) {
+      const call = { method: "GET", query: { ...query, prefix, ...markers }, signal } as const;
+      const page = await this.#http.document(call, root);
+      for (const xml of elements(page, item)) {
+        const key = field(xml, "Key");
+        if (key.startsWith(prefix)) yield { key: key.slice(this.#prefix.length), xml };
+      }
+      if (field(page, "IsTruncated") !== "true") return;
+      const before = JSON.stringify(markers);
+      markers = Object.fromEntries(next.map(([name, element]) => [name, field(page, element)]));
+      if (JSON.stringify(markers) === before) throw this.#http.strange();
+    }
+  }
+}
+
+const chainPackage = "@aws-sdk/credential-provider-node";
+
+/** The keys of AWS's provider chain, which renews them by itself. @throws BadBucket */
+export function awsChain(
+  load: (name: string) => unknown = createRequire(import.meta.url),
+): BucketOptions["keys"] {
+  let provide: BucketOptions["keys"];
+  try {
+    // The package is optional, so its types are not here.
+    provide = (load(chainPackage) as { defaultProvider(): typeof provide }).defaultProvider();
+  } catch (error) {
+    const [why] = asError(error).message.split("\n");
+    const hint = `Run \`npm install ${chainPackage}\` where Skein is installed.`;
+    throw new BadBucket(`credentials=aws needs a package that cannot be loaded: ${why}.`, hint);
+  }
+  return () =>
+    provide().catch((error: unknown) => {
+      const message = `AWS's provider chain has no keys for the bucket (${asError(error).name}).`;
+      throw new StoreUnavailable("refused", message, "Give this machine or container a role.");
+    });
+}
