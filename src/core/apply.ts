@@ -48,6 +48,7 @@ import { applyJobsDeleted } from "./deletion/deleted.ts";
 import { applyHookChanged } from "./hooks/change.ts";
 import { applyHookFired } from "./hooks/fire.ts";
 import { applyStepsAdded } from "./steps/append.ts";
+import { applyStore } from "./store/change.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -117,6 +118,12 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyKeysForgotten(state, entry);
     case "payloadsFreed":
       return applyPayloadsFreed(state, entry, effects);
+    case "objectStored":
+    case "objectsStruck":
+    case "objectsTrashed":
+    case "objectsDeleted":
+    case "bucketSet":
+      return applyStore(state, entry);
     case "tokenMade":
       return applyTokenMade(state, entry, effects);
     case "tokenEnded":

@@ -25,6 +25,8 @@ export const bytesPerInput = 400;
 /** The memory for each stored payload, and for each job (retired or not) that references it. */
 export const bytesPerPayload = 320;
 export const bytesPerUse = 80;
+/** The record of a payload in the store's list. */
+export const bytesPerObject = 300;
 /** The leader's memory for the places of a blob's copies (measured). */
 export const bytesPerCopies = 176;
 export const bytesPerLack = 200;

@@ -22,6 +22,7 @@ import type { AppSet } from "./apps/app.ts";
 import type { JobChanged, JobRetried } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
 import type { StepsAdded } from "./steps/steps.ts";
+import type { StoreEntry } from "./store/list.ts";
 
 export type { RequestKey };
 
@@ -559,6 +560,7 @@ export type Entry =
   | KeyPaused
   | KeyResumed
   | PayloadsFreed
+  | StoreEntry
   | SnapshotTaken
   | Trimmed;
 

@@ -65,6 +65,7 @@ import { changeHook, type ChangeHookRequest } from "./hooks/change.ts";
 import { withHookOfSender } from "./hooks/fire.ts";
 import { sendEvent, type SendEventRequest } from "./steps/events.ts";
 import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
+import { changeStore, type ChangeStoreRequest } from "./store/change.ts";
 
 /** A request that came through the API says who sent it. */
 export type Request = Command & { readonly actor?: Actor | undefined };
@@ -107,6 +108,7 @@ type Command =
   | RecordStepsRequest
   | SendEventRequest
   | FreePayloadsRequest
+  | ChangeStoreRequest
   | KeepRequest
   | RemoveNameRequest
   | FreeResultsRequest
@@ -163,6 +165,7 @@ export interface Answers {
   readonly drain: Answer;
   readonly forgetWorker: Answer;
   readonly freePayloads: ReturnType<typeof freePayloads>;
+  readonly changeStore: Answer;
   readonly keep: Answer;
   readonly removeName: Answer;
   readonly freeResults: ReturnType<typeof freeResults>;
@@ -277,6 +280,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return sendEvent(turn, request);
     case "freePayloads":
       return freePayloads(turn, request);
+    case "changeStore":
+      return changeStore(turn, request);
     case "keep":
       return keep(turn, request);
     case "removeName":

@@ -36,11 +36,12 @@ import { holdCallerId } from "./ids/caller-ids.ts";
 import { addReader } from "./deletion/readers.ts";
 import { hasRetention } from "./jobs/queue.ts";
 import { deriveSteps } from "./steps/snapshot.ts";
+import { isStoreUsed, places, type StoreList } from "./store/list.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
  * services. Version 5 adds flows, schedules, rates, gangs and saves. Version 6 adds troubles.
- * Version 7 adds the workers that hold data, the wall-clock times of waits, and kinds.
+ * Version 7 adds the workers that hold data, the wall-clock times of waits, kinds, and the store's list.
  * A state is written in the lowest version that can hold it (L11).
  */
 const snapshotVersion = featureLevels[1];
@@ -123,6 +124,7 @@ export function encodeState(state: State): Plain {
     schedules,
     hooks,
     troubles,
+    store,
     ...rest
   } = state;
   const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
@@ -139,6 +141,7 @@ export function encodeState(state: State): Plain {
     ...(apps.size > 0 && { apps: storedApps(state) }),
     ...(schedules.size > 0 && { schedules }),
     ...(hooks.size > 0 && { hooks }),
+    ...(isStoreUsed(store) && { store }),
     ...(deleting.size > 0 && { deleting }),
     ...(troubles.size > 0 && { troubles }),
     ...(isWallDoubted(state) && { wallDoubtedUntil }),
@@ -198,6 +201,7 @@ function versionFor(state: State): number {
   if (storedPaces(state).length > 0) needs(levelOf("queueSet", 2));
   for (const { facts } of state.troubles.values()) needs(levelOf("troubleSet", facts ? 2 : 1));
   if (state.keyPauses.size > 0) needs(levelOf("keyPaused"));
+  if (isStoreUsed(state.store)) needs(levelOf("objectStored"));
   if (state.deleting.size > 0) needs(levelOf("jobsDeleted"));
   for (const { settings } of state.queues.values()) {
     if (hasRetention(settings)) needs(levelOf("queueSet", 3));
@@ -267,6 +271,7 @@ export function decodeState(data: Plain): State {
   fill(state.userKeys, loose["userKeys"]);
   fill(state.payloads, loose["payloads"]);
   for (const { copies = 0 } of state.payloads.values()) state.copiesWanted += copies;
+  if (loose["store"]) decodeStore(state.store, loose["store"] as Loose);
   fill(state.names, loose["names"] ?? []);
   fill(state.services, loose["services"] ?? [], decodeService);
   restoreSchedules(state, (loose["schedules"] ?? []) as [string, Schedule][]);
@@ -338,6 +343,12 @@ function restoreClasses(state: State, classes: readonly StoredClass[]): void {
 
 function fill<K, V>(map: Map<K, V>, value: unknown, build?: (item: Loose) => unknown): void {
   for (const [key, item] of pairs<K, Loose>(value)) map.set(key, (build ? build(item) : item) as V);
+}
+
+function decodeStore(store: StoreList, { objects, trash, ...rest }: Loose): void {
+  Object.assign(store, plain(rest));
+  fill(store.objects, objects);
+  for (const place of places) fill(store.trash[place], (trash as Loose)[place]);
 }
 
 function decodeService({ record, replicas }: Loose): unknown {

@@ -15,6 +15,7 @@ import type { Trouble } from "./troubles/trouble.ts";
 import type { App, Definition } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
 import type { JobSteps } from "./steps/steps.ts";
+import { createStoreList, type StoreList } from "./store/list.ts";
 
 export interface State {
   readonly journalId: string;
@@ -62,6 +63,7 @@ export interface State {
   readonly clients: Map<string, ClientKeys>;
   readonly userKeys: Map<string, UserKey>;
   readonly payloads: Map<PayloadHash, PayloadUse>;
+  readonly store: StoreList;
   /** Retired jobs whose stored inputs and results the archive still references, in order of retirement. */
   readonly kept: Map<JobNumber, KeptPayloads>;
   /** Kept values. Use `findName`, which leaves out those that have just expired. */
@@ -630,6 +632,7 @@ export function createState(journalId: string): State {
     clients: new Map(),
     userKeys: new Map(),
     payloads: new Map(),
+    store: createStoreList(),
     kept: new Map(),
     names: new Map(),
     apps: new Map(),

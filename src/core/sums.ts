@@ -15,9 +15,13 @@ export function sumPart(job: Job, part: Part, sign: Sign): void {
 }
 
 export function sumPayload(job: Job, hash: PayloadHash, uses: number, sign: Sign): void {
+  add(job, sumOfText(hash) ^ Math.imul(uses, 0x297a2d39), sign);
+}
+
+export function sumOfText(text: string): number {
   let a = 0x811c9dc5;
-  for (let i = 0; i < hash.length; i++) a = Math.imul(a ^ hash.charCodeAt(i), 0x01000193);
-  add(job, a ^ Math.imul(uses, 0x297a2d39), sign);
+  for (let i = 0; i < text.length; i++) a = Math.imul(a ^ text.charCodeAt(i), 0x01000193);
+  return a;
 }
 
 export function sumDependent(job: Job, dependent: number, sign: Sign): void {

@@ -1077,6 +1077,21 @@ export const limits = {
    */
   payloadLookMs: 5_000,
   /**
+   * The payloads on a master's disk that the store has too. They are only a cache.
+   * @reached Those that were not used for longest are deleted from the disk.
+   */
+  payloadCacheBytesMax: 1_024 * mib,
+  /**
+   * How long a discarded object stays in the database, so that a read which has begun can end.
+   * @reached The leader deletes it.
+   */
+  databaseTrashMs: 3_600_000,
+  /**
+   * How long a discarded object stays in a bucket, unless `--store-grace` is given. A restored database may need it.
+   * @reached The leader deletes it.
+   */
+  bucketTrashMs: 7 * 24 * 3_600_000,
+  /**
    * How long a read with `atLeast` waits for the master to apply that batch.
    * @reached `stalled`; try another master.
    */

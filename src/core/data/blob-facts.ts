@@ -10,6 +10,8 @@ export interface BlobFacts {
   size(hash: PayloadHash): number;
   /** How long no copy has been reachable. It is 0 if one is, and while the leader cannot tell (B5). */
   awayMs(hash: PayloadHash): number;
+  /** Whether a job, a name, an unrecorded result or a recent upload needs the blob (B6). */
+  isNeeded?(hash: PayloadHash): boolean;
   /** Whether a draining worker may have blobs that still need a copy elsewhere (B11). */
   handsOver?(worker: WorkerNumber): boolean;
   /** Whether a worker that drains or is away may have the last copy of a needed blob. It may if that is unknown. */

@@ -7,6 +7,7 @@ import { freeAt, unmarkBlob, unuse } from "./payload-uses.ts";
 import type { Answer } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { strikeFreed } from "../store/change.ts";
 
 /** Releases a retiring job's bundle. Its other payloads are kept as long as the archive references them. */
 export function keepForArchive(state: State, job: Job): void {
@@ -48,6 +49,7 @@ export function freePayloads(
 ): Answer<{ freed: string[] }> {
   const freed = request.hashes.filter((hash) => isUnused(turn.state, hash, turn.time));
   if (freed.length > 0) emit(turn, { kind: "payloadsFreed", v: 1, hashes: freed });
+  strikeFreed(turn, freed);
   return { ok: true, freed };
 }
 

@@ -78,6 +78,13 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   nameSet: { 1: 3 },
   resultsFreed: { 1: 3 },
 
+  // The store
+  objectStored: { 1: 7 },
+  objectsStruck: { 1: 7 },
+  objectsTrashed: { 1: 7 },
+  objectsDeleted: { 1: 7 },
+  bucketSet: { 1: 7 },
+
   // Services
   serviceSet: { 1: 4 },
   replicaChanged: { 1: 4 },

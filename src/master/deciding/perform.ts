@@ -20,6 +20,7 @@ export type PerformingParts = Pick<
   readonly history: Pick<Master["history"], "add">;
   readonly snapshots: Pick<Master["snapshots"], "appended">;
   readonly copies: Pick<Master["copies"], "elected" | "freed">;
+  readonly store?: { elected(): void; deposed(): void } | undefined;
   readonly blobs?: Master["blobs"];
   readonly services?: Master["services"];
   readonly planner?: Master["planner"];
@@ -51,6 +52,7 @@ export function perform(
       peers.followed(state.leader);
     }
     if (durable.elected) {
+      master.store?.elected();
       copies.elected();
       sessions.elected(state.term, state);
       services?.elected(state);

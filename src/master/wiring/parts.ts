@@ -36,6 +36,8 @@ import type { LogStore } from "../storage/logs/log-store.ts";
 import type { SnapshotKeeper } from "../storage/snapshots/snapshot-keeper.ts";
 import type { LogRelay } from "../workers/log-relay.ts";
 import type { WorkerSessions } from "../workers/sessions.ts";
+import type { ObjectStores } from "../../lib/objects/object-store.ts";
+import type { Graces, Store } from "../storage/store/store.ts";
 
 export interface Master {
   /** `addresses` are known once the API listens. */
@@ -60,6 +62,11 @@ export interface Master {
   readonly archiveBytesMax: number;
   readonly history: History;
   readonly payloads: PayloadStore;
+  /** The places of the store. Once the state is loaded, use them through `store`. */
+  readonly objects: ObjectStores;
+  readonly trashMs?: Graces | undefined;
+  /** Keeps what must outlast every machine. Only on PostgreSQL, or with a bucket. */
+  readonly store: Store | undefined;
   readonly snapshots: SnapshotKeeper;
   readonly logStore: LogStore;
   /** The time by which old data is deleted (T4). */
@@ -133,6 +140,8 @@ export type Stores = Pick<
   | "archiveBytesMax"
   | "history"
   | "payloads"
+  | "objects"
+  | "trashMs"
   | "snapshots"
   | "logStore"
   | "retentionClock"

@@ -41,6 +41,10 @@ export interface StoreOptions {
   readonly archiveBytes?: number | undefined;
   /** How much the journal grows between snapshots. */
   readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
+  /** Places of the store that the caller has opened. They replace those that the master would open. */
+  readonly objects?: Stores["objects"] | undefined;
+  /** How long a discarded object stays in each place of the store. */
+  readonly trashMs?: Stores["trashMs"];
   /** Aborts a start that is waiting for the journal's engine. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -85,6 +89,7 @@ export async function openStores(
   const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
   for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
   const { journalId } = journal;
+  const objects = { ...options.objects };
   const joined = joinedAs(options);
   if (joined) checkJournal(joined, journalId, dir.root);
   const remembered = [...knownMasters(dir.own), ...(joined?.masters ?? [])];
@@ -131,6 +136,8 @@ export async function openStores(
     archiveBytesMax,
     history,
     payloads,
+    objects,
+    trashMs: options.trashMs,
     snapshots,
     logStore,
     retentionClock,

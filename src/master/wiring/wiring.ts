@@ -66,6 +66,7 @@ import { LogRelay } from "../workers/log-relay.ts";
 import { reachableHost } from "../workers/rounds.ts";
 import { WorkerSessions } from "../workers/sessions.ts";
 import type { Master, Stores } from "./parts.ts";
+import { checkBucket, wireStore } from "./store-wiring.ts";
 
 export interface WiringOptions extends Pick<
   Master,
@@ -100,6 +101,8 @@ export async function wire(options: WiringOptions): Promise<Master> {
   const parts = () => master;
   const metrics = new Metrics();
   const loop = new Loop(await options.loadState(), identity, loopPorts(options, parts, metrics));
+  const wrongBucket = loop.peek((state) => checkBucket(state, stores));
+  if (wrongBucket) throw wrongBucket;
   const nearest = (address: string) =>
     loop.peek((state) => options.neighbors?.nearest(address, state, identity) ?? address);
   const known = () => loop.peek((state) => otherMasters(state, identity.id, options.others()));
@@ -123,6 +126,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     isLeaving: false,
     // Storage
     ...stores,
+    store: wireStore(wiring),
     usage: () => options.usage.usage,
     keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, dialer, others, log }),
     // Deciding
@@ -176,6 +180,7 @@ export function superviseParts(master: Master, closer: Closer): void {
   closer.defer(() => master.planner.stop());
   closer.defer(() => master.copies.stop());
   closer.defer(() => master.relay.stop());
+  closer.defer(() => master.store?.stop());
 }
 
 /** Passes the loaded state to all parts, and allows this master to campaign. */
@@ -214,6 +219,8 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     look: (done) => parts().tail.look(done),
     perform(durable) {
       const { loop } = parts();
+      const wrongBucket = loop.peek((state) => checkBucket(state, stores));
+      if (wrongBucket) return halt(wrongBucket);
       perform(parts(), durable, halt);
       parts().keyWatch?.look();
       loop.peek((state) => {
@@ -230,6 +237,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
       parts().sessions.deposed();
       parts().services.deposed();
       parts().planner.stop();
+      parts().store?.deposed();
     },
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,

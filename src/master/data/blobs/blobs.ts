@@ -65,6 +65,7 @@ export class Blobs {
   readonly facts: BlobFacts = {
     holders: (hash) => this.#term?.locations.sources(hash).map(({ number }) => number) ?? [],
     size: (hash) => this.sizeOf(hash) ?? 0,
+    isNeeded: (hash) => this.isNeeded(hash),
     awayMs: (hash) => this.#term?.seeking.awayMs(hash) ?? 0,
     handsOver: (worker) => this.#term?.locations.membership.handsOver(worker) ?? true,
     holdsLast: (worker) => this.lastCopiesOn(worker) !== 0,

@@ -36,6 +36,7 @@ import { freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
 import { pauseHooks } from "../../../core/hooks/change.ts";
+import { forgetStore } from "../../../core/store/change.ts";
 
 export interface RestoreOptions {
   readonly file: string;
@@ -166,6 +167,7 @@ function incomplete({ index }: BackupEnd, last: StoredBatch): SkeinError {
  * ended after the backup would work again. The key is not in a backup, and the new journal is in SQLite.
  */
 function renamed(state: State, journalId: string): State {
+  forgetStore(state);
   const encoded = encodeState(state) as Record<string, never>; // An encoded state is an object.
   const { index } = state;
   const begun = { snapshotIndex: index, trimIndex: index };

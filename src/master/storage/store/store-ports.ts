@@ -1,0 +1,44 @@
+// What the leader's work on the store needs from the outside. The calls take callbacks, so that the simulator can
+// run the real code. store.ts makes them from an `ObjectStore`.
+
+import type { StoreChange } from "../../../core/store/change.ts";
+import type { Place } from "../../../core/store/list.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+
+export type Done<T = void> = (result: T | Error) => void;
+
+export interface PlaceCalls {
+  readonly address: string;
+  /** How long a key stays in the trash. */
+  readonly graceMs: number;
+  /** Stores an object whose content does not matter. */
+  touch(key: string, done: Done): void;
+  exists(key: string, done: Done<boolean>): void;
+  list(prefix: string, done: Done<ReadonlySet<string>>): void;
+  delete(keys: readonly string[], done: Done): void;
+}
+
+export interface StorePorts {
+  readonly clock: Clock;
+  readonly retentionClock: Pick<Clock, "wall">;
+  readonly log: Log;
+  readonly loop: Pick<Loop, "peek" | "read" | "request">;
+  readonly places: { readonly [Name in Place]?: PlaceCalls };
+  /** Returns hex digits that never repeat. */
+  random(): string;
+  /** Reads the keys that the rows of checkpoints name now. */
+  checkpointKeys(done: Done<Iterable<string>>): void;
+  /** Stores a payload that is no blob from any master's copy, if there is one. */
+  refill(hash: string, done: Done): void;
+  /** The store has turned out to lack this payload. */
+  struck(hash: string): void;
+}
+
+/** The term, as the upkeep of one place sees it. */
+export interface UpkeepOwner {
+  /** The keys of uploads that nothing names yet. */
+  readonly working: ReadonlySet<string>;
+  change(change: StoreChange, done: Done): void;
+}

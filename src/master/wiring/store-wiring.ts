@@ -1,0 +1,38 @@
+// Connects the store to the other parts of a master.
+
+import type { State } from "../../core/state.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { Store } from "../storage/store/store.ts";
+import type { Master, Stores } from "./parts.ts";
+
+interface StoreWiring extends Pick<Master, "loop" | "log"> {
+  readonly stores: Stores;
+  readonly parts: () => Master;
+}
+
+export function wireStore({ stores, loop, log, parts }: StoreWiring): Store | undefined {
+  const { objects, retentionClock, trashMs } = stores;
+  if (!objects.database && !objects.bucket) return undefined;
+  return new Store({
+    clock: systemClock,
+    retentionClock,
+    log,
+    loop,
+    objects,
+    graceMs: trashMs,
+    checkpointKeys: () => Promise.resolve([]),
+    refill: (hash) => parts().copies.secure([hash]),
+    struck: (hash) => parts().blobs.term?.recheck(hash),
+  });
+}
+
+/** A master without the cluster's bucket would take its objects for lost. So it does not start, or halts (O8). */
+export function checkBucket({ store }: State, { objects }: Stores): SkeinError | undefined {
+  if (store.bucket === null || store.bucket === objects.bucket?.address) return undefined;
+  const own = objects.bucket ? `was given ${objects.bucket.address}` : "has no --store";
+  const message = `The cluster keeps data in ${store.bucket}, but this master ${own}.`;
+  return new SkeinError("usage", message, {
+    hint: "Give every master that bucket, with --store or SKEIN_STORE.",
+  });
+}
