@@ -1,8 +1,10 @@
 // Connects the store to the other parts of a master.
 
+import { present } from "../../core/invariants.ts";
 import type { State } from "../../core/state.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { StoredPayloads } from "../masters/payloads/stored-payloads.ts";
 import { Store } from "../storage/store/store.ts";
 import type { Master, Stores } from "./parts.ts";
 
@@ -24,6 +26,24 @@ export function wireStore({ stores, loop, log, parts }: StoreWiring): Store | un
     checkpointKeys: () => Promise.resolve([]),
     refill: (hash) => parts().copies.secure([hash]),
     struck: (hash) => parts().blobs.term?.recheck(hash),
+  });
+}
+
+export function storedPayloads({
+  stores,
+  loop,
+  log,
+  parts,
+}: StoreWiring): StoredPayloads | undefined {
+  const { objects, payloads } = stores;
+  if (!objects.database && !objects.bucket) return undefined;
+  return new StoredPayloads({
+    loop,
+    log,
+    payloads,
+    store: () => present(parts().store, "the store"),
+    keepsAll: objects.database !== undefined,
+    isBlob: (hash) => parts().blobs.isBlob(hash),
   });
 }
 

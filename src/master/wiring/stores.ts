@@ -3,6 +3,8 @@
 
 import { join } from "node:path";
 import { openJournal } from "../../journal/engines.ts";
+import { databaseOf } from "../../journal/postgres/database.ts";
+import { partsStore } from "../../journal/postgres/parts.ts";
 import type { Closer } from "../../lib/closer.ts";
 import { openConservativeClock } from "../../lib/conservative-clock.ts";
 import { readJoinedMaster, writeJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
@@ -89,7 +91,8 @@ export async function openStores(
   const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
   for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
   const { journalId } = journal;
-  const objects = { ...options.objects };
+  const database = databaseOf(journal);
+  const objects = { database: database && partsStore(database), ...options.objects };
   const joined = joinedAs(options);
   if (joined) checkJournal(joined, journalId, dir.root);
   const remembered = [...knownMasters(dir.own), ...(joined?.masters ?? [])];

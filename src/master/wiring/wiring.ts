@@ -66,7 +66,7 @@ import { LogRelay } from "../workers/log-relay.ts";
 import { reachableHost } from "../workers/rounds.ts";
 import { WorkerSessions } from "../workers/sessions.ts";
 import type { Master, Stores } from "./parts.ts";
-import { checkBucket, wireStore } from "./store-wiring.ts";
+import { checkBucket, storedPayloads, wireStore } from "./store-wiring.ts";
 
 export interface WiringOptions extends Pick<
   Master,
@@ -203,6 +203,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
   const ofJournal = journalPorts(stores.journal, halt);
   const append = metrics.timed(ofJournal.append);
   const isStored = (hash: string) => stores.payloads.has(hash);
+  const needsStore = stores.objects.database !== undefined;
   const isOnWorkers = (hash: string) => parts().blobs.has(hash);
   return {
     clock: systemClock,
@@ -241,7 +242,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     },
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
-    admit: (request, turn) => admit(request, turn, isStored, isOnWorkers),
+    admit: (request, turn) => admit(request, turn, isStored, isOnWorkers, needsStore),
     get blobs() {
       return parts().blobs.facts;
     },
@@ -496,6 +497,7 @@ function wirePayloads(
   blobs: Blobs,
 ): Pick<Master, "copies" | "relay"> {
   const { stores, loop, log, token, dialer, identity, nearest, dir, workersDir } = wiring;
+  const stored = storedPayloads(wiring);
   const copies = new PayloadCopies({
     clock: systemClock,
     log,
@@ -512,7 +514,8 @@ function wirePayloads(
     },
     others: wiring.otherAddresses,
     index: () => loop.durableIndex,
-    named: () => loop.peek(keptByMasters),
+    named: () => loop.peek((state) => keptByMasters(state, stored)),
+    stored,
     blobs: {
       exist: () => loop.peek(({ copiesWanted }) => copiesWanted > 0),
       isUsed: (hash) => loop.peek((state) => isUsedBlob(state, hash)),
@@ -530,9 +533,13 @@ function wirePayloads(
   return { copies, relay };
 }
 
-/** A blob is yielded as undefined, so that the caller can pause in a long run of them. */
-function* keptByMasters({ payloads }: State): Generator<string | undefined> {
-  for (const [hash, { copies }] of payloads) yield copies === undefined ? hash : undefined;
+/** What workers or the store keep is yielded as undefined, so that the caller can pause in a long run of them. */
+function* keptByMasters(
+  { payloads }: State,
+  stored?: { has(hash: string): boolean },
+): Generator<string | undefined> {
+  for (const [hash, { copies }] of payloads)
+    yield copies === undefined && !stored?.has(hash) ? hash : undefined;
 }
 
 // ── controllers ──────────────────────────────────────────────────────────────────────────

@@ -24,6 +24,8 @@ export const troubleSubjects = {
   ServiceShort: "service",
   NoGateway: "cluster",
   ResultsWait: "cluster",
+  StoreFailing: "cluster",
+  BucketShared: "cluster",
   DataUnreadable: "cluster",
   ScheduleStopped: "schedule",
   HookStopped: "hook",

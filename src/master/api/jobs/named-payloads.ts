@@ -26,14 +26,14 @@ export async function securePayloads(
   naming: Naming = {},
 ): Promise<void> {
   if (hashes.length === 0) return;
-  const { payloads, copies, blobs, relay, loop } = master;
+  const { copies, blobs, relay, loop } = master;
   const bundle = naming.code?.kind === "function" ? naming.code.bundle : undefined;
   if (bundle !== undefined) await takeBundle(master, bundle);
   const isOnWorkers = (hash: string) => hash !== bundle && blobs.isBlob(hash) && blobs.has(hash);
-  const lacks = (hash: string) => !payloads.has(hash) && !isOnWorkers(hash);
+  const lacks = (hash: string) => !copies.has(hash) && !isOnWorkers(hash);
   // A client names a new bundle before it uploads it, so a dead master must not make each submit wait.
   const secure = (some: readonly string[]) =>
-    copies.secure(some, { patienceMs: limits.suspectAfterMs });
+    copies.secure(some, { patienceMs: limits.suspectAfterMs, bundle });
   await secure(hashes.filter((hash) => !isOnWorkers(hash)));
   const unknown = () => hashes.filter((hash) => hash !== bundle && lacks(hash));
   if (unknown().length > 0) {

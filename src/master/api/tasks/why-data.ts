@@ -84,9 +84,9 @@ export function roomText(
   return `${has}, which fits on no worker that may run the task. ${most} ${todo}`;
 }
 
-function isReadable({ blobs, payloads, relay }: Master, hash: string): boolean {
+function isReadable({ blobs, copies, relay }: Master, hash: string): boolean {
   const isServed = blobs.copiesOf(hash).some(({ serves }) => serves);
-  return isServed || payloads.has(hash) || relay.leftovers.has(hash);
+  return isServed || copies.has(hash) || relay.leftovers.has(hash);
 }
 
 /** What the user calls this payload. Undefined if the task is not known to need it. */

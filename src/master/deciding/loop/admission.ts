@@ -1,6 +1,7 @@
-// Checks that the payloads a request names are on this master's disk (A1) or on workers (B4). The check runs in
-// the loop, right before the decision, because a payload may have been freed since the API checked it.
+// Checks that the payloads a request names are on this master's disk (A1), in the store (O2) or on workers (B4). The
+// check runs in the loop, right before the decision, because a payload may have been freed since the API checked it.
 
+import { isBlob } from "../../../core/data/users.ts";
 import type { PartInput } from "../../../core/jobs/create.ts";
 import type { ReportedBlock } from "../../../core/jobs/report.ts";
 import type { Request } from "../../../core/machine.ts";
@@ -16,20 +17,23 @@ type Has = (hash: string) => boolean;
 /**
  * Returns the request to decide, with the list of its blobs. A submit, a part, a deploy, a schedule or a name is
  * refused if it names a payload that nobody has. A result without its payload or one of its files is marked, so that its
- * task runs again.
+ * task runs again. With `needsStore`, a copy on this disk counts only for a blob.
  */
 export function admit(
   request: Request,
   turn: Turn,
   isStored: Has,
   isOnWorkers?: Has,
+  needsStore = false,
 ): Request | Refusal {
   const fragile = checkTexts(turn.state, request);
   if (fragile) return fragile;
+  const { objects } = turn.state.store;
   const code = codeOf(request);
   if (code?.kind === "function") {
     const { bundle } = code;
-    if (!isStored(bundle) || isFreedIn(turn, bundle)) return missing(bundle);
+    if (!(needsStore ? objects.has(bundle) : isOnDisk(turn, isStored, bundle)))
+      return missing(bundle);
   }
   const named = namedBy(request);
   if (named.length === 0) return request;
@@ -38,13 +42,18 @@ export function admit(
   for (const hash of new Set(named)) {
     // Workers delete a freed blob only if nothing uses it when the batch is durable, so it may be named again.
     if (isOnWorkers?.(hash)) blobs.push(hash);
-    else if (!isStored(hash) || isFreedIn(turn, hash)) gone.push(hash);
-    else if (turn.state.payloads.get(hash)?.copies !== undefined) blobs.push(hash);
+    else if (isBlob(turn.state, hash)) {
+      (objects.has(hash) || isOnDisk(turn, isStored, hash) ? blobs : gone).push(hash);
+    } else if (!(needsStore ? objects.has(hash) : isOnDisk(turn, isStored, hash))) gone.push(hash);
   }
   const marks = { blobs };
   if (gone[0] === undefined) return blobs.length === 0 ? request : { ...request, ...marks };
   const isResult = request.kind === "report" || request.kind === "register";
   return isResult ? { ...request, ...marks, gone } : missing(gone[0]);
+}
+
+function isOnDisk(turn: Turn, isStored: Has, hash: string): boolean {
+  return isStored(hash) && !isFreedIn(turn, hash);
 }
 
 function codeOf(request: Request): Code | undefined {

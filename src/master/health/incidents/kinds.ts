@@ -69,6 +69,21 @@ const table: Readonly<Record<KindName, Kind>> = {
       ...stepDown(finding, now),
     ],
   },
+  StoreFailing: {
+    sentence: (_, was) => `The store ${was} failing, and large values had to wait`,
+    remedy: () => [
+      say(
+        "Mend the database or the bucket. What waits is then stored. To see the error:",
+        "skein status",
+      ),
+    ],
+  },
+  BucketShared: {
+    sentence: (_, was) => `The bucket ${was} shared with a copy of this cluster`,
+    remedy: () => [
+      say("Stop the cluster that runs on the copy. Deletions resume after the bucket's grace."),
+    ],
+  },
   ResultsWait: {
     sentence: (_, was) => `No master ${was} able to store the results of some tasks`,
     remedy: () => [say("Free space on the disks of the masters. The results are then stored.")],

@@ -13,6 +13,7 @@ import { ofFailures } from "./of-failures.ts";
 import { ofSchedules, ofTokens } from "./of-owners.ts";
 import { ofSelf } from "./of-self.ts";
 import { ofStandbys } from "./of-standbys.ts";
+import { ofStore } from "./of-store.ts";
 import { ofQueues, ofStuck } from "./of-tasks.ts";
 import { ofAiling, ofWorkers } from "./of-workers.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
@@ -40,6 +41,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     leader: master.loop.leads ? [] : [warn(standsBy(master), null, "/masters")],
     self: found.self,
     lacking: ofLacking(master),
+    store: found.store,
     ids: found.ids,
     standbys: found.standbys,
     workers: found.workers,
@@ -104,6 +106,7 @@ function findWatched(master: Master, state: State, time: number) {
       master.retentionClock.wall(),
     ),
     ids: master.loop.leads ? ofIds(state, master.archive.lacks, time) : [],
+    store: master.store ? ofStore(master.store.facts()) : [],
     results: ofResults(master, state),
     data: unreadableBlobs(master),
     held: master.troubles.held.problems(state),

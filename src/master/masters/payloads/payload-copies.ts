@@ -1,5 +1,6 @@
 // Access to payloads on any master's disk (A1), for the API, the sessions and the peers. payload-spread.ts
-// replicates the leader's payloads, and payload-pull.ts fetches missing ones.
+// replicates the leader's payloads, and payload-pull.ts fetches missing ones. On PostgreSQL, stored-payloads.ts
+// does both with the store.
 
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
@@ -11,6 +12,7 @@ import { pullBlobs, type BlobPullOptions } from "./blob-pull.ts";
 import { PayloadPull, type PullOptions } from "./payload-pull.ts";
 import { PayloadSpread } from "./payload-spread.ts";
 import type { PeerAccess } from "../peers/peer-http.ts";
+import type { StoredPayloads } from "./stored-payloads.ts";
 
 export interface PayloadCopiesOptions extends PeerAccess {
   readonly clock: Clock;
@@ -24,6 +26,7 @@ export interface PayloadCopiesOptions extends PeerAccess {
   /** The hashes that the state names, with undefined for each blob. They may change during iteration. */
   readonly named: () => Iterable<string | undefined>;
   readonly blobs: BlobPullOptions["blobs"];
+  readonly stored?: StoredPayloads | undefined;
 }
 
 /** The other masters' lists of blobs may be long, so only one look in this many asks for them. */
@@ -57,16 +60,27 @@ export class PayloadCopies {
 
   /**
    * Prepares payloads to be named in an entry: fetches the missing ones, then waits until min(2, live
-   * masters) have each. A payload that no master has stays missing, and the decision deals with it. Rejects
-   * with `stalled`.
+   * masters) have each, or the store has. A payload that no master has stays missing, and the decision deals
+   * with it. Rejects with `stalled`, and on PostgreSQL also with `not_leading`.
    */
-  async secure(hashes: readonly string[], options?: PullOptions): Promise<void> {
-    const { payloads, clock } = this.#options;
+  async secure(
+    hashes: readonly string[],
+    options?: PullOptions & { readonly bundle?: string | undefined },
+  ): Promise<void> {
+    const { payloads, clock, stored } = this.#options;
     for (const hash of hashes) this.#wanted.set(hash, clock.now());
-    const missing = hashes.filter((hash) => !payloads.has(hash));
+    const missing = hashes.filter((hash) => !this.has(hash));
     if (missing.length > 0)
       await Promise.all(missing.map((hash) => this.#pull.pull(hash, options)));
-    await this.#spread.spread(hashes.filter((hash) => payloads.has(hash)));
+    const toStore = new Set(stored && hashes.filter((hash) => stored.wants(hash, options?.bundle)));
+    if (stored) await Promise.all([...toStore].map((hash) => stored.secure(hash)));
+    await this.#spread.spread(hashes.filter((hash) => payloads.has(hash) && !toStore.has(hash)));
+  }
+
+  /** Whether this master can read the payload without another machine of the cluster. */
+  has(hash: string): boolean {
+    const { payloads, stored } = this.#options;
+    return payloads.has(hash) || stored?.has(hash) === true;
   }
 
   /** The number of payloads that recently timed out waiting for a second copy. */
@@ -76,7 +90,8 @@ export class PayloadCopies {
 
   /** Whether `secure` would have nothing to do. */
   areSecure(hashes: readonly string[]): boolean {
-    const { payloads } = this.#options;
+    const { payloads, stored } = this.#options;
+    if (stored?.keepsAll) return hashes.every((hash) => stored.has(hash));
     return hashes.every((hash) => payloads.has(hash)) && this.#spread.areSpread(hashes);
   }
 
@@ -98,16 +113,18 @@ export class PayloadCopies {
 
   // ── every master ───────────────────────────────────────────────────────────────────────
 
-  /** Reads a payload, fetching it from another master if needed. Undefined if no master has it. */
+  /** Reads a payload, fetching it if needed. Undefined if neither the store nor a master has it. */
   async read(hash: string, range?: Partial<PayloadRange>): Promise<PayloadRead | undefined> {
     const here = await this.#options.payloads.read(hash, range);
     if (here) return here;
+    await this.#options.stored?.fetch(hash);
     return (await this.#pull.pull(hash)) ? this.#options.payloads.read(hash, range) : undefined;
   }
 
   /** Returns a payload's size, fetching it if needed. */
   async size(hash: string, options?: PullOptions): Promise<number | undefined> {
     this.#wanted.set(hash, this.#options.clock.now());
+    await this.#options.stored?.fetch(hash);
     await this.#pull.pull(hash, options);
     return this.#options.payloads.size(hash);
   }
@@ -146,7 +163,10 @@ export class PayloadCopies {
   }
 
   #look(): void {
-    const { clock, log, others } = this.#options;
+    const { clock, log, others, stored } = this.#options;
+    stored
+      ?.evict(this.#wanted)
+      .catch((error: unknown) => log.warn("cached payloads could not be deleted", { error }));
     const again = (delayMs: number) => {
       this.#cancelLook = clock.after(delayMs, () => this.#look());
     };

@@ -1,6 +1,7 @@
 // Holds back a session's message until enough masters have the payloads that it names (A1). Later messages
 // wait behind it, to keep their order.
 
+import { SkeinError } from "../../../protocol/errors.ts";
 import type { PayloadCopies } from "./payload-copies.ts";
 
 export interface PayloadGateOptions<Message> {
@@ -64,8 +65,10 @@ export class PayloadGate<Message> {
         this.#options.failed(error);
       }
     };
-    const again = () => {
-      if (!this.#isClosed) this.#wait(named);
+    const again = (error: unknown) => {
+      // Only a leader can store. The session of any other master knows what to do with the message.
+      if (error instanceof SkeinError && error.code === "not_leading") secured();
+      else if (!this.#isClosed) this.#wait(named);
     };
     this.#options.copies.secure(named).then(secured, again);
   }

@@ -120,15 +120,16 @@ export class MasterRetention {
 
   async #freeOrphans(): Promise<void> {
     const { payloads, clock, copies, loop } = this.#options;
-    const stored = [...payloads.hashes()];
     const unnamed = await readState({ loop }, (state) =>
-      stored.filter((hash) => !state.payloads.has(hash)),
+      [...payloads.hashes(), ...state.store.objects.keys()].filter(
+        (hash) => !state.payloads.has(hash),
+      ),
     );
     const now = clock.now();
     const due: string[] = [];
     const still = new Set(unnamed);
     for (const hash of this.#orphans.keys()) if (!still.has(hash)) this.#orphans.delete(hash);
-    for (const hash of unnamed) {
+    for (const hash of still) {
       const wanted = copies.wantedSince(hash, now - orphanMs);
       const since = wanted ? now : (this.#orphans.get(hash) ?? now);
       this.#orphans.set(hash, since);

@@ -1,0 +1,26 @@
+// Finds the problems of the store: a place that fails (O9), and a bucket that another cluster uses too (O7).
+
+import { iso } from "../../../lib/clock.ts";
+import type { StoreFacts } from "../../storage/store/store.ts";
+import { asTrouble, bad, warn, type Problem } from "./problem.ts";
+
+const does = { away: "does not answer", refused: "refuses requests", full: "is full" };
+
+export function ofStore({ places, sharedUntil }: StoreFacts): Problem[] {
+  const problems: Problem[] = [];
+  const failures = places.flatMap(({ place, failure }) => {
+    if (!failure) return [];
+    const why = failure.message.endsWith(".") ? failure.message : `${failure.message}.`;
+    return `The ${place} ${does[failure.kind]}, so large values wait. ${why} ${failure.todo}`;
+  });
+  if (failures.length > 0) {
+    problems.push(asTrouble(bad(failures.join(" ")), { name: "StoreFailing", about: "" }));
+  }
+  if (sharedUntil !== undefined) {
+    const text =
+      `A copy of this cluster's journal has used the same bucket, so nothing there is deleted before ${iso(sharedUntil)}. ` +
+      "Stop the copy. After a restore of the database, this is expected.";
+    problems.push(asTrouble(warn(text), { name: "BucketShared", about: "" }));
+  }
+  return problems;
+}
