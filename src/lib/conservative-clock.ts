@@ -90,7 +90,8 @@ export class ConservativeClock {
   }
 }
 
-export type SavedClock = Pick<ConservativeClock, "wall" | "latest" | "beginAt"> & AsyncDisposable;
+export type SavedClock = Pick<ConservativeClock, "wall" | "latest" | "beginAt" | "saved"> &
+  AsyncDisposable;
 
 /** Opens a clock whose readings are saved in a file. Several processes of one machine may share the file. */
 export async function openConservativeClock(
@@ -114,6 +115,7 @@ export async function openConservativeClock(
   return {
     wall: () => conservative.wall(),
     latest: () => conservative.latest(),
+    saved: () => conservative.saved(),
     beginAt(wall) {
       conservative.beginAt(wall);
       void save();

@@ -150,7 +150,7 @@ async function createMaster(
   opening: Closer,
 ): Promise<Master> {
   const { log } = options;
-  const { journal, archive, history, payloads, snapshots } = stores;
+  const { journal, archive, history, payloads, snapshots, downloads } = stores;
   const usage = watchUsage(options, stores, halt);
   opening.defer(() => usage.stop());
   const identity: Master["identity"] = {
@@ -182,7 +182,7 @@ async function createMaster(
     loadState() {
       const snapshot = (indexMax: number) => snapshots.load(indexMax);
       const { incarnation } = identity;
-      const wanted = { journal, archive, history, payloads, log, snapshot, incarnation };
+      const wanted = { journal, archive, history, payloads, downloads, log, snapshot, incarnation };
       return onceEngineAnswers(() => loadState(wanted), options);
     },
     halt,

@@ -416,6 +416,11 @@ export const limits = {
    */
   snapshotBatches: 20_000,
   /**
+   * The time between two cluster checkpoints on PostgreSQL. A deleted job stays in the older one and the journal.
+   * @reached The leader makes one, however little has happened.
+   */
+  clusterCheckpointMs: 24 * 3_600_000,
+  /**
    * The batches after which masters compare their states.
    * @reached A digest is written to the journal.
    */

@@ -2,15 +2,22 @@
 
 import { JournalHalt } from "../halt.ts";
 import { batchesLayout } from "./batches.ts";
+import { checkpointsLayout } from "./checkpoints.ts";
 import type { Database } from "./database.ts";
 import { unusable } from "./errors.ts";
+import { memosLayout } from "./memos.ts";
 import { partsLayout } from "./parts.ts";
 import { sql, type Sql } from "./sql.ts";
 
 const layoutVersion = 1;
 
 /** Each returns the statements that create one table and its functions, with a semicolon between them. */
-const tables: readonly ((schema: Sql) => Sql)[] = [batchesLayout, partsLayout];
+const tables: readonly ((schema: Sql) => Sql)[] = [
+  batchesLayout,
+  checkpointsLayout,
+  memosLayout,
+  partsLayout,
+];
 
 /** Returns the id of the journal in the schema, or undefined if the schema is missing or empty. */
 export async function findJournal(database: Database): Promise<string | undefined> {

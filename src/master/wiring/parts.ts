@@ -28,6 +28,8 @@ import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import type { Peers } from "../masters/peers/peers.ts";
 import type { PastClient } from "../past/past-client.ts";
 import type { Archive } from "../storage/archive/archive.ts";
+import type { Checkpoints } from "../storage/checkpoints/checkpoints.ts";
+import type { Downloads } from "../storage/checkpoints/downloads.ts";
 import type { ClusterKey } from "../storage/disk/key-files.ts";
 import type { Usage } from "../storage/disk/usage-watch.ts";
 import type { History } from "../storage/history/history.ts";
@@ -68,6 +70,9 @@ export interface Master {
   /** Keeps what must outlast every machine. Only on PostgreSQL, or with a bucket. */
   readonly store: Store | undefined;
   readonly snapshots: SnapshotKeeper;
+  /** Only on PostgreSQL: these store cluster checkpoints, and fill this master's folder from them. */
+  readonly checkpoints: Checkpoints | undefined;
+  readonly downloads: Downloads | undefined;
   readonly logStore: LogStore;
   /** The time by which old data is deleted (T4). */
   readonly retentionClock: Pick<SavedClock, "wall" | "latest" | "beginAt">;
@@ -143,6 +148,8 @@ export type Stores = Pick<
   | "objects"
   | "trashMs"
   | "snapshots"
+  | "checkpoints"
+  | "downloads"
   | "logStore"
   | "retentionClock"
 >;

@@ -23,7 +23,7 @@ export function wireStore({ stores, loop, log, parts }: StoreWiring): Store | un
     loop,
     objects,
     graceMs: trashMs,
-    checkpointKeys: () => Promise.resolve([]),
+    checkpointKeys: async () => (await stores.checkpoints?.keys()) ?? [],
     refill: (hash) => parts().copies.secure([hash]),
     struck: (hash) => parts().blobs.term?.recheck(hash),
   });

@@ -23,8 +23,8 @@ import { retentionOf } from "../storage/history/history-size.ts";
 import { openHistory } from "../storage/history/history.ts";
 import { openLogStore } from "../storage/logs/log-store.ts";
 import { rememberedSize } from "../storage/remembered-size.ts";
-import { SnapshotKeeper } from "../storage/snapshots/snapshot-keeper.ts";
 import { recentSnapshots } from "../storage/snapshots/snapshots.ts";
+import { attachFolder, openKeepers } from "./checkpoint-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
 
 export interface StoreOptions {
@@ -84,9 +84,6 @@ export async function openStores(
   opening: Closer,
 ): Promise<Stores> {
   const { log } = options;
-  const retain = retentionOf(dir.own, options.historyBytes, log);
-  const archiveBytesMax =
-    rememberedSize(dir.own, "archive", options.archiveBytes, log) ?? limits.archiveBytesMax;
   const journalUrl = journalUrlOf(dir, options.journalUrl);
   const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
   for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
@@ -95,6 +92,12 @@ export async function openStores(
   const objects = { database: database && partsStore(database), ...options.objects };
   const joined = joinedAs(options);
   if (joined) checkJournal(joined, journalId, dir.root);
+  const sizes = database
+    ? await onceEngineAnswers(() => attachFolder(database, dir.own, options), options)
+    : options;
+  const retain = retentionOf(dir.own, sizes.historyBytes, log);
+  const archiveBytesMax =
+    rememberedSize(dir.own, "archive", sizes.archiveBytes, log) ?? limits.archiveBytesMax;
   const remembered = [...knownMasters(dir.own), ...(joined?.masters ?? [])];
   // Repairing and copying must finish before the affected files are opened.
   const others = {
@@ -108,28 +111,18 @@ export async function openStores(
   const known = await onceEngineAnswers(() => reconcileFolder(others), options);
   if (known) opening.use(known);
   const copyWhatLacks = joined && joined.payloadsLacking === undefined ? copyFiles : catchUp;
-  await onceEngineAnswers<unknown>(() => copyWhatLacks(others), options);
+  if (!database) await onceEngineAnswers<unknown>(() => copyWhatLacks(others), options);
   const path = join(dir.own, "archive.db");
   const archive = known ?? opening.use(await openArchive({ path, journalId }));
   const payloads = await openPayloadStore({ dir: join(dir.own, "payloads"), log });
   const retentionClock = opening.use(await openConservativeClock(join(dir.own, "clock")));
-  const historyDir = join(dir.own, "history");
-  const recent = () => recentSnapshots(join(dir.own, "snapshots"), journalId);
-  const keepHistory = {
-    dir: historyDir,
-    journalId,
-    retain,
-    snapshots: recent,
-    log,
-    retentionClock,
-  };
-  const history = opening.use(await openHistory(keepHistory));
-  const { bytes, batches } = options.snapshotEvery ?? {};
-  const every = { everyBytes: bytes, everyBatches: batches };
+  const snapshots = () => recentSnapshots(join(dir.own, "snapshots"), journalId);
+  const keep = { journalId, retain, snapshots, log, retentionClock };
+  const history = opening.use(await openHistory({ ...keep, dir: join(dir.own, "history") }));
   const copy = (known: readonly string[]) =>
     copySnapshot({ ...others, addresses: () => [...known, ...others.addresses()] });
-  const keep = { dir: dir.own, journal, archive, history, log, copy, ...every };
-  const snapshots = opening.use(new SnapshotKeeper(keep));
+  const folder = { ...keep, dir: dir.own, journal, archive, history, objects, copy };
+  const keepers = await openKeepers(folder, options, opening);
   const logStore = opening.use(
     await openLogStore({ dir: join(dir.own, "logs"), log, retentionClock }),
   );
@@ -141,7 +134,7 @@ export async function openStores(
     payloads,
     objects,
     trashMs: options.trashMs,
-    snapshots,
+    ...keepers,
     logStore,
     retentionClock,
   };

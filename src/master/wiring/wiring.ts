@@ -181,10 +181,12 @@ export function superviseParts(master: Master, closer: Closer): void {
   closer.defer(() => master.copies.stop());
   closer.defer(() => master.relay.stop());
   closer.defer(() => master.store?.stop());
+  closer.defer(() => master.checkpoints?.stop());
 }
 
 /** Passes the loaded state to all parts, and allows this master to campaign. */
 export function startParts(master: Master): void {
+  if (master.store) master.checkpoints?.serve({ loop: master.loop, store: master.store });
   master.leadership.start();
   master.loop.peek((state) => adopted(master, state));
 }

@@ -31,6 +31,7 @@ export const troubleSubjects = {
   HookStopped: "hook",
   TokenEnding: "owner",
   TasksHeld: "cluster",
+  ClusterCheckpointFailing: "cluster",
   RetentionCut: "cluster",
 } as const;
 export type TroubleName = keyof typeof troubleSubjects;

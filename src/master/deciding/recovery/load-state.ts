@@ -7,6 +7,7 @@ import { zeroHash, type Journal } from "../../../journal/journal.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { PayloadStore } from "../../../payloads/payload-store.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
+import type { Downloads } from "../../storage/checkpoints/downloads.ts";
 import { feedArchive } from "../feed.ts";
 import type { History } from "../../storage/history/history.ts";
 import { DigestWitness, foldBatch, type Difference } from "../state-machine/replay.ts";
@@ -21,6 +22,8 @@ export interface LoadStateOptions {
   readonly log: Log;
   /** The newest usable snapshot up to an index, if there is one. */
   readonly snapshot: (indexMax: number) => Promise<State | undefined>;
+  /** On PostgreSQL, these fill the folder from a cluster checkpoint. */
+  readonly downloads?: Pick<Downloads, "restore" | "followHistory"> | undefined;
   /** This master's incarnation. A wrong last digest halts it only if it is alone or wrote that digest (L10). */
   readonly incarnation: string;
 }
@@ -30,10 +33,14 @@ export function loadState(options: LoadStateOptions): Promise<LoadedState> {
 }
 
 async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<LoadedState> {
-  const { journal, archive, history, payloads, log } = options;
+  const { journal, archive, history, payloads, downloads, log } = options;
   // Prefer a snapshot no later than the archive's end, so that the archive gets every missing batch.
   let loaded = await options.snapshot(archive.added);
-  if ((loaded?.index ?? 0) < trimmed) loaded = await options.snapshot(Infinity);
+  if ((loaded?.index ?? 0) < trimmed) {
+    await downloads?.restore();
+    // With cluster checkpoints the archive never skips, or the next one would make its gap permanent (O13).
+    loaded = await options.snapshot(downloads ? archive.added : Infinity);
+  }
   const state = loaded ?? createState(journal.journalId);
   if (state.index < trimmed) {
     throw new JournalHalt("trimmed", {
@@ -84,6 +91,7 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
   // digest is always the current leader's, because every election carries one.
   const own = state.leader?.incarnation === options.incarnation;
   if (last && (own || state.masters.size < 2)) throw contradicted(last);
+  downloads?.followHistory();
   return { state, hash, doubts: last?.index ?? 0 };
 }
 

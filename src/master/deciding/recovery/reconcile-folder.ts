@@ -19,8 +19,8 @@ import type { EncodedBatch, Head, Journal, StoredBatch } from "../../../journal/
 import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
-import type { Agreed, Archive } from "../../storage/archive/archive.ts";
-import { openArchive } from "../../storage/archive/sqlite/sqlite-archive.ts";
+import type { Agreed } from "../../storage/archive/archive.ts";
+import { openArchive, type ArchiveFile } from "../../storage/archive/sqlite/sqlite-archive.ts";
 import { isKeptName, listKept } from "../../storage/history/kept-snapshots.ts";
 import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
 import { latestUsable, listSnapshots } from "../../storage/snapshots/snapshots.ts";
@@ -38,7 +38,7 @@ export interface ReconcileOptions {
 }
 
 /** Returns the archive, if there is one. It had to be opened to learn its last index. */
-export async function reconcileFolder(options: ReconcileOptions): Promise<Archive | undefined> {
+export async function reconcileFolder(options: ReconcileOptions): Promise<ArchiveFile | undefined> {
   const { dir, journal } = options;
   const history = await OwnHistory.open(join(dir, "history"));
   await giveBack(options, history);
@@ -67,7 +67,7 @@ interface Parting {
 async function goBack(
   options: ReconcileOptions,
   { history, common, had, archived }: Parting,
-): Promise<Archive | undefined> {
+): Promise<ArchiveFile | undefined> {
   const { dir, log } = options;
   const moment = new Date(systemClock.wall()).toISOString().replaceAll(/[:.]/g, "-");
   const aside = join(dir, `aside-${moment}`);
@@ -90,7 +90,7 @@ async function goBack(
 async function openAgain(
   { dir, journal }: ReconcileOptions,
   state: State | undefined,
-): Promise<Archive | undefined> {
+): Promise<ArchiveFile | undefined> {
   const path = join(dir, "archive.db");
   const { journalId } = journal;
   if (!existsSync(path)) return undefined;

@@ -107,6 +107,10 @@ const table: Readonly<Record<KindName, Kind>> = {
       ),
     ],
   },
+  ClusterCheckpointFailing: {
+    sentence: (_, was) => `The leader ${was} unable to make a cluster checkpoint`,
+    remedy: () => [say("Check the leader's disk and the store.", "skein status")],
+  },
   JournalEngine: {
     sentence: (about, was) => `${masters(about)} ${was} warned by the journal's engine`,
   },

@@ -9,6 +9,7 @@ import { shortId } from "../../../protocol/text.ts";
 import { adviceOnEtcd, freshLeader } from "../../masters/leading/known-leader.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { ofCheckpoints } from "./of-checkpoints.ts";
 import { ofFailures } from "./of-failures.ts";
 import { ofSchedules, ofTokens } from "./of-owners.ts";
 import { ofSelf } from "./of-self.ts";
@@ -43,6 +44,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     lacking: ofLacking(master),
     store: found.store,
     ids: found.ids,
+    checkpoints: found.checkpoints,
     standbys: found.standbys,
     workers: found.workers,
     ailing: found.ailing.slice(0, eachMax),
@@ -107,6 +109,7 @@ function findWatched(master: Master, state: State, time: number) {
     ),
     ids: master.loop.leads ? ofIds(state, master.archive.lacks, time) : [],
     store: master.store ? ofStore(master.store.facts()) : [],
+    checkpoints: ofCheckpoints(master.checkpoints?.facts.failure),
     results: ofResults(master, state),
     data: unreadableBlobs(master),
     held: master.troubles.held.problems(state),

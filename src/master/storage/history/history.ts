@@ -20,10 +20,11 @@ import { silentLog, type Log } from "../../../lib/log.ts";
 import { syncFolder } from "../../../lib/files/whole-file.ts";
 import { diskError, StoreError } from "../store-error.ts";
 import { openFolder } from "./history-folder.ts";
-import { KeptSnapshots, listKept, type RecentSnapshot } from "./kept-snapshots.ts";
+import { KeptSnapshots, listKept } from "./kept-snapshots.ts";
+import type { KeptSnapshot, RecentSnapshot } from "./kept-snapshots.ts";
 import { bytesOf, firstMoment, planPruning, roomToKeep } from "./reach.ts";
 import type { HistoryPoint, Holdings, Retention } from "./reach.ts";
-import { headerBytes, plainName, readSegment, recordHeader, seal } from "./segment.ts";
+import { headerBytes, plainName, readSegment, recordHeader, seal, writeSealed } from "./segment.ts";
 import type { HistoryRecord, Segment } from "./segment.ts";
 
 export type { HistoryRecord } from "./segment.ts";
@@ -70,6 +71,10 @@ export interface History {
   /** Copies those recent snapshots into the history that it should keep. `prune` starts this, too. */
   keepSnapshots(): Promise<void>;
   prune(): Promise<{ readonly segments: number; readonly bytes: number }>;
+  /** True if this file of another history would fill a gap, or reach further back. */
+  wants(file: Segment | KeptSnapshot): boolean;
+  /** Takes what it wants of such a file. A snapshot must come after the batches that follow it. */
+  adopt(file: Segment | KeptSnapshot): Promise<void>;
   /** The disk space of segments and kept snapshots. */
   usage(): { readonly bytes: number; readonly bytesMax: number };
   /** True if the history covers less time than its retention asks for, because its room is used up. */
@@ -105,7 +110,7 @@ export async function openHistory(options: HistoryOptions): Promise<History> {
   }
 }
 
-const segmentBytesDefault = 8 * 1024 * 1024;
+export const segmentBytesDefault = 8 * 1024 * 1024;
 const segmentMsDefault = 600_000;
 const queueBytesDefault = 64 * 1024 * 1024;
 const writeBytesMax = 1024 * 1024;
@@ -441,6 +446,30 @@ class DiskHistory implements History {
     for (const { file } of plan.segments) await rm(file, { force: true });
     void this.keepSnapshots();
     return { segments: plan.segments.length, bytes: bytesOf(plan) };
+  }
+
+  wants(file: Segment | KeptSnapshot): boolean {
+    if ("first" in file) return this.#gapsIn(file).length > 0;
+    return !this.#kept.all.some(({ index }) => index === file.index);
+  }
+
+  async adopt(file: Segment | KeptSnapshot): Promise<void> {
+    if (!("first" in file)) return this.#kept.adopt(file);
+    const records = await readSegment(file);
+    for (const { first, last } of this.#gapsIn(file)) {
+      const part = records.filter(({ index }) => first <= index && index <= last);
+      const sealed = await writeSealed(this.#options.dir, part);
+      if (sealed) this.#segments = [...this.#segments, sealed].sort((a, b) => a.first - b.first);
+    }
+  }
+
+  /** Only the gaps before the last segment count, because the writer owns the end. */
+  #gapsIn(span: Segment): { first: number; last: number }[] {
+    return this.#segments.flatMap((next, place) => {
+      const first = Math.max(span.first, (this.#segments[place - 1]?.last ?? 0) + 1);
+      const last = Math.min(span.last, next.first - 1);
+      return first <= last ? [{ first, last }] : [];
+    });
   }
 
   /** True if a batch after this index is missing. Earlier versions pruned by age alone, which left such gaps. */

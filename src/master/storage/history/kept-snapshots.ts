@@ -6,8 +6,8 @@
 // nothing: the next try starts from the same file. Earlier versions ignore these names.
 
 import { rm, stat } from "node:fs/promises";
-import { join } from "node:path";
-import { writeWhole } from "../../../lib/files/whole-file.ts";
+import { basename, join } from "node:path";
+import { renameDurably, writeWhole } from "../../../lib/files/whole-file.ts";
 import type { Log } from "../../../lib/log.ts";
 import { namesIn } from "./history-folder.ts";
 import { padded, zipInSlices } from "./segment.ts";
@@ -93,6 +93,14 @@ export class KeptSnapshots {
     }
     this.#ratio = bytes / size;
     if (bytes > bytesMax) throw new TooLarge();
+  }
+
+  /** Moves a snapshot from elsewhere into the folder. */
+  async adopt(snapshot: KeptSnapshot): Promise<void> {
+    const file = join(this.#dir, basename(snapshot.file));
+    await renameDurably(snapshot.file, file);
+    const others = this.all.filter((each) => each.file !== file);
+    this.all = [...others, { ...snapshot, file }].sort((a, b) => a.index - b.index);
   }
 
   async remove(snapshots: readonly KeptSnapshot[]): Promise<void> {

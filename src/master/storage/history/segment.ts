@@ -120,13 +120,29 @@ export function sealedSpan(name: string): Span | undefined {
 
 /** Compresses a plain segment, and deletes it once the sealed copy is durable. */
 export async function seal(dir: string, plain: Segment): Promise<Segment> {
-  const { first, last, wallMin, wallMax } = plain;
-  const name = `${padded(first)}-${padded(last)}-${wallMin}-${wallMax}.gz`;
-  const file = join(dir, name);
+  const file = join(dir, sealedName(plain));
   await writeWhole(file, zipInSlices(plain));
   const { size } = await stat(file);
   await rm(plain.file, { force: true });
   return { ...plain, file, sealed: true, bytes: size };
+}
+
+/** Writes consecutive records as a sealed segment. Returns undefined if there are none. */
+export async function writeSealed(
+  dir: string,
+  records: readonly HistoryRecord[],
+): Promise<Segment | undefined> {
+  const span = spanOf(records);
+  if (!span) return undefined;
+  const file = join(dir, sealedName(span));
+  const raw = Buffer.concat(records.flatMap((each) => [recordHeader(each), each.bytes]));
+  const packed = await zip(raw, { level: 1, chunkSize });
+  await writeWhole(file, packed);
+  return { file, sealed: true, ...span, bytes: packed.length };
+}
+
+function sealedName({ first, last, wallMin, wallMax }: Span): string {
+  return `${padded(first)}-${padded(last)}-${wallMin}-${wallMax}.gz`;
 }
 
 /**

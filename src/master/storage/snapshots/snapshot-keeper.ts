@@ -13,6 +13,7 @@
 // - A master whose snapshots all precede the journal's start could not restart, so it gets a new one at once.
 //   It copies another master's or, failing that, encodes its own memory, which stalls the loop once.
 // - The history can also request a snapshot, because a quiet cluster's few batches still expire.
+// - On PostgreSQL the keeper requests no trims, because there they follow the cluster checkpoints (O12).
 
 import { join } from "node:path";
 import type { State } from "../../../core/state.ts";
@@ -79,6 +80,9 @@ export class SnapshotKeeper implements AsyncDisposable {
   #trimming = false;
   /** The index of the newest verified snapshot, or 0. Standbys report it to the leader. */
   newest = 0;
+  /** The last durable batch, as it was encoded. Its hash vouches for all that this master's files hold. */
+  lastBatch: Uint8Array | undefined;
+  #failure: unknown;
   #closed = false;
   readonly #ending = new AbortController();
   /** The index at which the last snapshot was started. */
@@ -118,6 +122,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     if (durable.index % reviewBatches === 0) this.standbysMoved();
     this.#bytes += durable.bytes.length;
     this.#batches++;
+    this.lastBatch = durable.bytes;
     const { everyBytes = limits.snapshotBytes, everyBatches = limits.snapshotBatches } =
       this.#options;
     // A large state is costly to write, so the journal may first grow by half of the last snapshot.
@@ -130,6 +135,15 @@ export class SnapshotKeeper implements AsyncDisposable {
   takeIfWanted(): void {
     const index = this.#loop?.durableIndex ?? 0;
     if (index > this.newest && this.#options.history.wantsSnapshot) this.#begin(index);
+  }
+
+  /** Takes a snapshot of all that is durable now. */
+  async take(): Promise<void> {
+    while (this.#making) await this.#making;
+    const index = this.#loop?.durableIndex ?? 0;
+    this.#begin(index);
+    await Promise.resolve(this.#making);
+    if (this.newest < index) throw this.#failure ?? this.#ending.signal.reason;
   }
 
   /** Takes a new snapshot after the files were deleted. A trimmed journal cannot be replayed without one. */
@@ -147,7 +161,10 @@ export class SnapshotKeeper implements AsyncDisposable {
     this.#batches = 0;
     // The leader does not wait for every standby, so it may trim the batches that one is reading.
     this.#making = despiteTrims(this.#options, () => this.#make(index))
-      .catch((error: unknown) => this.#options.log.error("no snapshot could be made", { error }))
+      .catch((error: unknown) => {
+        this.#failure = error;
+        this.#options.log.error("no snapshot could be made", { error });
+      })
       .finally(() => {
         this.#making = undefined;
       });
@@ -204,7 +221,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     }
     // Standbys do this too, because they may become the leader before their next snapshot.
     const older = await this.#usable(madeIndex - 1);
-    this.#trimUpTo = older?.index ?? 0;
+    if (journal.engine !== "postgres") this.#trimUpTo = older?.index ?? 0;
     this.standbysMoved();
     await this.#options.history.prune();
   }

@@ -25,6 +25,7 @@ import { sumOf } from "../summary-reads.ts";
 import type { IndexRange, PruneQuery, Pruned } from "../archive.ts";
 import { fewInOrder, inOrder } from "../pictures/ended-in-order.ts";
 import { codesPicture, errorsOf } from "../pictures/codes-and-errors.ts";
+import { copyStill, finishCopy } from "./still-copy.ts";
 import { takeBack } from "./take-back.ts";
 import { plainError, StoreError } from "../../store-error.ts";
 import type { ArchiveCalls, ArchiveNotice, Pack } from "./wire.ts";
@@ -78,6 +79,11 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     flush();
     opened().store.connection.db.prepare("VACUUM INTO ?").run(path);
   },
+  copyStill(path) {
+    flush();
+    return copyStill(opened().store, path);
+  },
+  finishCopy: async () => finishCopy((await withAllJobs()).store),
   close() {
     commit();
     clearTimeout(timer);
@@ -406,7 +412,8 @@ async function erase(store: ArchiveStore): Promise<void> {
     let slices = 0;
     for (let more = true; more; slices++) {
       // A slice needs a commit, so it keeps to their pace.
-      await sleep(commitGapMs);
+      do await sleep(commitGapMs);
+      while (eraser.isHeld);
       readable();
       flush();
       mustWrite(() => (more = eraser.sweepSlice()));

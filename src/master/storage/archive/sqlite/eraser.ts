@@ -20,10 +20,17 @@ export class Eraser {
   #next = 0;
   #hasDeletedSince = false;
   isWanted = false;
+  /** Set while the file must stand still for a copy. No slice may be swept then. */
+  isHeld = false;
 
   constructor(connection: ArchiveConnection) {
     this.#connection = connection;
     this.drop();
+  }
+
+  /** The only descriptor of the file besides SQLite's own. */
+  get fd(): number {
+    return (this.#fd ??= openSync(this.#connection.path, "r+"));
   }
 
   /** Loads what is committed. */
@@ -59,11 +66,10 @@ export class Eraser {
 
   /** Everything must be committed. Returns false when the sweep is over. */
   sweepSlice(): boolean {
-    const { db, path } = this.#connection;
+    const { db } = this.#connection;
     const isBusy = single(db, "PRAGMA wal_checkpoint(TRUNCATE)") !== 0;
     if (isBusy) return true;
-    this.#fd ??= openSync(path, "r+");
-    this.#next = clearPages(this.#fd, this.#next, slicePages);
+    this.#next = clearPages(this.fd, this.#next, slicePages);
     db.exec("PRAGMA shrink_memory");
     if (this.#next > 0) return true;
     if (this.#hasDeletedSince) return false;

@@ -2,10 +2,12 @@
 // thread, encodes added batches, and tracks the watermark and the queued bytes. archive.ts has the contract.
 
 import { mkdirSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import type { Worker } from "node:worker_threads";
+import { renameDurably } from "../../../../lib/files/whole-file.ts";
 import { ThreadCaller, type ArgsOf, type ResultOf } from "../../../../lib/thread-calls.ts";
 import { startThread } from "../../../../lib/thread.ts";
+import { SkeinError } from "../../../../protocol/errors.ts";
 import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { Archive, ArchiveEvent, IndexRange, ResultsPage, ResultsQuery } from "../archive.ts";
 import { isNewIndex } from "../archive.ts";
@@ -15,11 +17,22 @@ import { PackWriter, sizeOf, type ArchiveCalls, type ArchiveNotice } from "./wir
 import type { CallerRef } from "../../../../protocol/apps/caller-id.ts";
 import { IdFilter } from "../id-filter.ts";
 
-export async function openArchive(options: ArchiveOptions): Promise<Archive> {
+/** What cluster checkpoints need of an archive. */
+export interface ArchiveFile extends Archive {
+  /** Like `copyTo`, but other calls go on. The copy is checked, and has no bytes of deleted jobs. */
+  checkedCopy(path: string): Promise<void>;
+  /** Moves a closed archive into the place of this one, and goes on with it. Nothing may be added meanwhile. */
+  replaceWith(path: string): Promise<void>;
+}
+
+export function openArchive(options: ArchiveOptions): Promise<ArchiveFile> {
+  return opened(options);
+}
+
+async function opened(options: ArchiveOptions): Promise<SqliteArchive> {
   const path = resolve(options.path);
   mkdirSync(dirname(path), { recursive: true });
-  const url = new URL("./archive-thread.ts", import.meta.url);
-  const archive = new SqliteArchive(startThread(url, { name: "archive" }));
+  const archive = new SqliteArchive({ path, journalId: options.journalId });
   try {
     await archive.open({ ...options, path });
     return archive;
@@ -34,15 +47,17 @@ const packBytesMax = 1024 * 1024;
 /** A smaller buffer waits this long for more, because waking the thread costs more than a small batch. */
 const gatherMs = 5;
 
-class SqliteArchive implements Archive {
-  readonly #thread: ThreadCaller<ArchiveCalls, PlainStoreError, ArchiveNotice>;
+class SqliteArchive implements ArchiveFile {
+  readonly #file: ArchiveOptions;
+  #thread = this.#start();
   readonly #onWatermark = new Set<(watermark: number) => void>();
   readonly #onTrouble = new Set<(trouble: StoreError | undefined) => void>();
-  readonly #packed = new PackWriter();
-  readonly #ids = new IdFilter(() => this.#call("idFilter"));
+  #packed = new PackWriter();
+  #ids = new IdFilter(() => this.#call("idFilter"));
   #sending: NodeJS.Timeout | undefined;
   #sentBytes = 0;
   #closing: Promise<void> | undefined;
+  #replacing: Promise<void> | undefined;
   lacks: readonly IndexRange[] = [];
   added = 0;
   watermark = 0;
@@ -75,8 +90,14 @@ class SqliteArchive implements Archive {
   readonly prune = this.#remote("prune");
   readonly copyTo = this.#remote("copyTo");
 
-  constructor(thread: Worker) {
-    this.#thread = new ThreadCaller(thread, {
+  constructor(file: ArchiveOptions) {
+    this.#file = file;
+  }
+
+  #start(): ThreadCaller<ArchiveCalls, PlainStoreError, ArchiveNotice> {
+    const url = new URL("./archive-thread.ts", import.meta.url);
+    const thread = startThread(url, { name: "archive" });
+    return new ThreadCaller(thread, {
       decodeError: fromPlain,
       onNotice: (notice) => this.#receive(notice),
       onDeath: (cause) => this.#die(cause),
@@ -84,10 +105,40 @@ class SqliteArchive implements Archive {
   }
 
   async open(options: ArchiveOptions): Promise<void> {
-    const { watermark, lacks, extent } = await this.#call("open", options);
+    const { watermark, lacks, extent } = await this.#thread.call("open", options);
     this.added = this.watermark = watermark;
     this.lacks = lacks;
     this.extent = extent;
+  }
+
+  async checkedCopy(path: string): Promise<void> {
+    const watermark = await this.#call("copyStill", path);
+    await using copy = await opened({ ...this.#file, path });
+    // After the folder was deleted, the archive's path names an older file.
+    if (copy.watermark !== watermark) throw new Error("the archive's file is not the one in use");
+    await copy.#call("finishCopy");
+  }
+
+  replaceWith(path: string): Promise<void> {
+    this.#send();
+    this.#replacing = this.#replace(path).finally(() => (this.#replacing = undefined));
+    return this.#replacing;
+  }
+
+  /** It takes a new thread, because the old one may be amid a long read, a pruning or a sweep. */
+  async #replace(from: string): Promise<void> {
+    const { path } = this.#file;
+    await this.#thread.call("close").catch(() => {}); // A dead archive is replaced as well.
+    await this.#thread[Symbol.asyncDispose]();
+    // The old WAL must never meet the new file.
+    for (const end of ["", "-wal", "-shm"]) await rm(`${path}${end}`, { force: true });
+    await renameDurably(from, path);
+    this.#thread = this.#start();
+    this.#packed = new PackWriter();
+    this.#ids = new IdFilter(() => this.#call("idFilter"));
+    this.#sentBytes = 0;
+    await this.open(this.#file);
+    if (this.trouble) this.#setTrouble(undefined);
   }
 
   get queuedBytes(): number {
@@ -144,6 +195,7 @@ class SqliteArchive implements Archive {
     method: K,
     ...args: ArgsOf<ArchiveCalls[K]>
   ): Promise<ResultOf<ArchiveCalls[K]>> {
+    if (this.#replacing) return this.#replacing.then(() => this.#call(method, ...args));
     if (this.#isDead() && method !== "close") return Promise.reject(this.trouble);
     this.#send(); // A read must see everything that was added before it.
     return this.#thread.call(method, ...args);
@@ -165,7 +217,10 @@ class SqliteArchive implements Archive {
     for (const listener of this.#onTrouble) listener(trouble);
   }
 
-  #die(cause: Error): StoreError {
+  #die(cause: Error): Error {
+    if (this.#replacing) {
+      return new SkeinError("overloaded", "This master is loading a cluster checkpoint.");
+    }
     const why = this.#closing ? closed() : threadGone(cause);
     if (!this.#closing && !this.#isDead()) this.#setTrouble(why);
     this.trouble ??= why;

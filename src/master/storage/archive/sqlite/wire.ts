@@ -39,6 +39,9 @@ export interface ArchiveCalls
   ): Omit<ResultsPage, "items"> & { readonly bytes: Uint8Array };
   /** A filter of all callers' ids. */
   idFilter(): FilterBits;
+  /** Returns the watermark of the copy. */
+  copyStill(path: string): number;
+  finishCopy(): void;
   close(): void;
 }
 

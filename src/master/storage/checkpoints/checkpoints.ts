@@ -1,0 +1,245 @@
+// Decides when the leader makes a cluster checkpoint (O10), and trims the journal behind the older one (O12). All
+// that it goes by is in the database, so a new leader continues where the last one stopped.
+
+import { join } from "node:path";
+import { places } from "../../../core/store/list.ts";
+import { decodeBatch } from "../../../journal/batch.ts";
+import { bytesSince } from "../../../journal/postgres/checkpoints.ts";
+import { writeMemo } from "../../../journal/postgres/memos.ts";
+import { delay, unlessAborted } from "../../../lib/abort.ts";
+import { asError } from "../../../lib/as-error.ts";
+import { systemClock } from "../../../lib/clock.ts";
+import type { SavedClock } from "../../../lib/conservative-clock.ts";
+import type { StorePlace } from "../../../lib/objects/object-store.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import { propose } from "../../deciding/loop/propose.ts";
+import { bytesOf } from "../history/reach.ts";
+import type { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
+import type { Store } from "../store/store.ts";
+import { makeCheckpoint, type Making } from "./make.ts";
+import { filesOf, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
+
+export interface CheckpointsOptions extends Pick<
+  Making,
+  "dir" | "database" | "journal" | "archive" | "history" | "retain" | "log"
+> {
+  readonly place: StorePlace;
+  readonly snapshots: Pick<SnapshotKeeper, "take" | "newest" | "lastBatch">;
+  readonly retentionClock: Pick<SavedClock, "wall" | "saved">;
+  /** Makes a checkpoint after each snapshot, however little the journal has grown. */
+  readonly isEager: boolean;
+}
+
+/** On a standby, these are as of its start or its last term. */
+export interface CheckpointFacts {
+  readonly count: number;
+  /** `bytes` is what its snapshot and archive take in the store, and `archiveBytes` the size of the archive's file. */
+  readonly newest:
+    | (Pick<Checkpoint, "index" | "wall"> &
+        Pick<StoredFile, "place" | "bytes"> & { readonly archiveBytes: number })
+    | undefined;
+  readonly historyBytes: number;
+  /** What the objects of both checkpoints take in the database. */
+  readonly databaseBytes: number;
+  /** The journal was moved or restored here, and only a master's disk has what came before. */
+  readonly isNeeded: boolean;
+  readonly failure: Error | undefined;
+}
+
+interface Leader {
+  readonly loop: Loop;
+  readonly store: Pick<Store, "upload" | "release" | "discard">;
+}
+
+const lookMs = 250;
+const retryMs = { first: 1_000, max: 300_000 };
+const clockMs = 60_000;
+/** A checkpoint is worth its cost when the journal has grown by this share of the last one's files. */
+const growthShare = 1 / 8;
+
+export class Checkpoints {
+  /** Bounds the stored history more tightly than its retention does, from the next checkpoint on. */
+  historyBytesMax = Infinity;
+  readonly #options: CheckpointsOptions;
+  readonly #ending = new AbortController();
+  #leader: Leader | undefined;
+  #watching: Promise<void> | undefined;
+  #turn: Promise<unknown> = Promise.resolve();
+  /** Newest first. */
+  #rows: readonly Checkpoint[] = [];
+  /** The term in which the rows were read and acted on. */
+  #term = 0;
+  /** The time of the newest checkpoint, or else of the first batch. Undefined if that is trimmed. */
+  #since: number | undefined;
+  #judgedSnapshot = 0;
+  #failure: Error | undefined;
+  #clockAt = -Infinity;
+
+  constructor(options: CheckpointsOptions) {
+    this.#options = options;
+  }
+
+  async read(): Promise<void> {
+    const { database, journal } = this.#options;
+    this.#rows = await readCheckpoints(database);
+    const { wall } = this.#rows[0] ?? (await journal.read(1)) ?? {};
+    this.#since = wall ?? ((await journal.trimmed()) === 0 ? systemClock.wall() : undefined);
+  }
+
+  serve(leader: Leader): void {
+    this.#leader = leader;
+    this.#watching = this.#watch(leader).catch(() => {}); // Only the stop ends it.
+  }
+
+  async stop(): Promise<void> {
+    this.#ending.abort(new Error("the master is stopping"));
+    await Promise.all([this.#watching, this.#turn]);
+  }
+
+  get facts(): CheckpointFacts {
+    const [row] = this.#rows;
+    const parts = this.#rows.flatMap(filesOf).filter(({ place }) => place === "database");
+    const sizes = new Map(parts.map(({ key, bytes }) => [key, bytes]));
+    return {
+      count: this.#rows.length,
+      newest: row && {
+        index: row.index,
+        wall: row.wall,
+        place: row.archive.place,
+        bytes: row.snapshot.bytes + row.archive.bytes,
+        archiveBytes: row.archive.size,
+      },
+      historyBytes: row ? bytesOf(row) : 0,
+      databaseBytes: [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0),
+      isNeeded: this.#since === undefined,
+      failure: this.#leader?.loop.leads ? this.#failure : undefined,
+    };
+  }
+
+  /** Reads the keys that the rows name now. */
+  async keys(): Promise<string[]> {
+    return (await readCheckpoints(this.#options.database)).flatMap(filesOf).map(({ key }) => key);
+  }
+
+  /** Makes a checkpoint of all that is durable now, and requests the trim that it allows. */
+  make(): Promise<void> {
+    return this.#inTurn((leader) => this.#make(leader, false));
+  }
+
+  #inTurn(work: (leader: Leader) => Promise<void>): Promise<void> {
+    const done = this.#turn.then(() => {
+      if (!this.#leader?.loop.leads || this.#ending.signal.aborted) throw notLeading();
+      return work(this.#leader);
+    });
+    this.#turn = done.catch(() => {}); // The caller gets the error.
+    return done;
+  }
+
+  async #watch({ loop }: Leader): Promise<void> {
+    const { signal } = this.#ending;
+    let [pauseMs, dueAt] = [retryMs.first, 0];
+    for (;;) {
+      await delay(lookMs, signal);
+      if (!loop.leads) [pauseMs, dueAt, this.#failure] = [retryMs.first, 0, undefined];
+      if (!loop.leads || systemClock.now() < dueAt) continue;
+      try {
+        await this.#inTurn((leader) => this.#look(leader));
+        pauseMs = retryMs.first;
+      } catch (error) {
+        signal.throwIfAborted();
+        const why = asError(error).message;
+        if (loop.leads) this.#options.log.warn("cluster checkpoints have to wait", { why });
+        dueAt = systemClock.now() + pauseMs;
+        pauseMs = Math.min(2 * pauseMs, retryMs.max);
+      }
+    }
+  }
+
+  async #look(leader: Leader): Promise<void> {
+    const { database, snapshots, retentionClock } = this.#options;
+    const [term, noted] = leader.loop.peek((state) => [state.term, state.snapshotIndex] as const);
+    if (term !== this.#term) await this.#settle(leader, []);
+    this.#term = term;
+    if (systemClock.now() - this.#clockAt >= clockMs) {
+      await writeMemo(database, "clock", JSON.stringify(retentionClock.saved()));
+      this.#clockAt = systemClock.now();
+    }
+    // A clock that was ahead must not put off the next checkpoint.
+    const ageMs = Math.abs(systemClock.wall() - (this.#since ?? 0));
+    if (ageMs >= limits.clusterCheckpointMs || this.#failure) return this.#make(leader, false);
+    if (noted === this.#judgedSnapshot) return undefined;
+    if (await this.#hasGrown(noted)) await this.#make(leader, snapshots.newest >= noted);
+    this.#judgedSnapshot = noted;
+    return undefined;
+  }
+
+  async #hasGrown(snapshotIndex: number): Promise<boolean> {
+    const { database, isEager } = this.#options;
+    const [row] = this.#rows;
+    if (snapshotIndex <= (row?.index ?? 0)) return false;
+    if (!row || isEager) return true;
+    const size = row.snapshot.size + row.archive.size;
+    return (await bytesSince(database, row.index)) >= size * growthShare;
+  }
+
+  async #make(leader: Leader, hasSnapshot: boolean): Promise<void> {
+    const { loop, store } = leader;
+    const { dir, place, snapshots, retain } = this.#options;
+    const { signal } = this.#ending;
+    const term = loop.peek((state) => state.term);
+    const uploaded: Pick<StoredFile, "place" | "key">[] = [];
+    try {
+      if (!hasSnapshot) await unlessAborted(snapshots.take(), signal);
+      await this.#settle(leader, []);
+      await makeCheckpoint({
+        ...this.#options,
+        signal,
+        outgoing: join(dir, "outgoing"),
+        previous: this.#rows[0],
+        retain: { ...retain, bytes: Math.min(retain.bytes, this.historyBytesMax) },
+        async upload(hash, body) {
+          const stored = { place, key: await store.upload(place, hash, body, signal) };
+          uploaded.push(stored);
+          return stored;
+        },
+        fence() {
+          const last = snapshots.lastBatch && decodeBatch(snapshots.lastBatch);
+          if (!loop.leads || last?.term !== term) throw notLeading();
+          return last;
+        },
+      });
+      this.#failure = undefined;
+    } catch (error) {
+      this.#failure = asError(error);
+      throw error;
+    } finally {
+      store.release(uploaded.map(({ key }) => key));
+      // The next look tries again, and the store's listing finds what is left over.
+      if (!signal.aborted) await this.#settle(leader, uploaded).catch(() => (this.#term = 0));
+    }
+  }
+
+  /** Reads the rows, discards the objects that they do not name, and trims. Only they tell the fate of an insert. */
+  async #settle({ loop, store }: Leader, uploaded: readonly Pick<StoredFile, "place" | "key">[]) {
+    const { signal } = this.#ending;
+    const term = loop.peek((state) => state.term);
+    const known = [...(term === this.#term ? this.#rows.flatMap(filesOf) : []), ...uploaded];
+    await this.read();
+    const [, older] = this.#rows;
+    const named = new Set(this.#rows.flatMap(filesOf).map(({ key }) => key));
+    for (const place of places) {
+      const unnamed = known.filter((file) => file.place === place && !named.has(file.key));
+      const keys = [...new Set(unnamed.map(({ key }) => key))];
+      while (keys.length > 0)
+        await unlessAborted(store.discard(place, keys.splice(0, 1_000)), signal);
+    }
+    const upTo = loop.peek(({ snapshotIndex }) => Math.min(snapshotIndex, older?.index ?? 0));
+    if (upTo > 0) await unlessAborted(propose({ loop }, { kind: "trim", below: upTo + 1 }), signal);
+  }
+}
+
+function notLeading(): SkeinError {
+  return new SkeinError("not_leading", "This master does not lead.");
+}

@@ -1,0 +1,193 @@
+// Fills a master's folder from the cluster checkpoints (O13), at its start or when a trim has overtaken it.
+//
+// - A file leaves `incoming/` only when all hashes are right, and the snapshot leaves last. After a crash the folder
+//   is therefore still behind the trim point, and the download begins again.
+// - The history follows in the background, from its newest file to its oldest.
+
+import { createWriteStream } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { PassThrough } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createGunzip } from "node:zlib";
+import type { Database } from "../../../journal/postgres/database.ts";
+import { EngineUnavailable } from "../../../journal/unavailable.ts";
+import { delay, linkAbortController } from "../../../lib/abort.ts";
+import { asError } from "../../../lib/as-error.ts";
+import { renameDurably } from "../../../lib/files/whole-file.ts";
+import type { Log } from "../../../lib/log.ts";
+import { StoreUnavailable, type ObjectStores } from "../../../lib/objects/object-store.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { ArchiveFile } from "../archive/sqlite/sqlite-archive.ts";
+import type { History } from "../history/history.ts";
+import { snapshotName } from "../snapshots/snapshots.ts";
+import { diskError, StoreError } from "../store-error.ts";
+import { checked, isDamage } from "../store/watched-place.ts";
+import { checkRoom, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
+
+export interface DownloadOptions {
+  /** The master's own folder. */
+  readonly dir: string;
+  readonly database: Database;
+  readonly objects: ObjectStores;
+  readonly archive: ArchiveFile;
+  readonly history: History;
+  readonly log: Log;
+  readonly signal?: AbortSignal | undefined;
+}
+
+const againMs = 1_000;
+/** The log repeats why this master waits after this many tries. */
+const sayTries = 30;
+
+class Damaged extends Error {}
+
+export class Downloads implements AsyncDisposable {
+  readonly #options: DownloadOptions;
+  readonly #ending: AbortController;
+  readonly #incoming: string;
+  #turn: Promise<unknown> = Promise.resolve();
+  #following: Promise<void> = Promise.resolve();
+
+  constructor(options: DownloadOptions) {
+    this.#options = options;
+    this.#ending = linkAbortController(options.signal);
+    this.#incoming = join(options.dir, "incoming");
+  }
+
+  /** Gets a snapshot that the journal continues, and an archive that reaches it. Waits until there are such. */
+  restore(): Promise<void> {
+    return this.#patiently("a cluster checkpoint", () => this.#takeAny(true));
+  }
+
+  /** Tries once to get a snapshot, for a master whose archive is up to date. */
+  snapshot(): Promise<void> {
+    return this.#takeAny(false);
+  }
+
+  /** Begins to get what this master's history lacks. The state must be loaded. */
+  followHistory(): void {
+    this.#following = this.#following
+      .then(() => this.#patiently("the stored history", () => this.#takeHistory()))
+      .catch((error: unknown) => {
+        if (this.#ending.signal.aborted) return;
+        this.#options.log.warn("this master lacks old history until its next start", { error });
+      });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#ending.abort(new Error("the master is stopping"));
+    await Promise.all([this.#following, this.#turn]);
+  }
+
+  async #patiently(what: string, attempt: () => Promise<void>): Promise<void> {
+    for (let tries = 0; ; tries++) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!(error instanceof StoreUnavailable || error instanceof EngineUnavailable)) throw error;
+        const facts = { why: error.message, ...("todo" in error && { todo: error.todo }) };
+        if (tries % sayTries === 0) this.#options.log.warn(`this master waits for ${what}`, facts);
+      }
+      await delay(againMs, this.#ending.signal);
+    }
+  }
+
+  async #takeAny(withArchive: boolean): Promise<void> {
+    const { database, log } = this.#options;
+    const all = await readCheckpoints(database);
+    if (all.length === 0) {
+      const why = "The journal was moved or restored here, and has no cluster checkpoint yet.";
+      const todo = "Start a master on the data directory of the move or restore. It stores one.";
+      throw new StoreUnavailable("away", why, todo);
+    }
+    const damage: string[] = [];
+    for (const checkpoint of all) {
+      const why = await this.#inTurn(() => this.#take(checkpoint, withArchive));
+      if (why === undefined) return;
+      log.error("a cluster checkpoint is damaged", { index: checkpoint.index, why });
+      damage.push(why);
+    }
+    // The leader may have dropped both during a long download.
+    const [newest] = await readCheckpoints(database);
+    if (newest?.index !== all[0]?.index) return this.#takeAny(withArchive);
+    throw new StoreError("corrupt", {
+      what: "No cluster checkpoint can be used",
+      why: damage.join(", and "),
+      todo: "Check --store. Put these objects back, start a master that still has its disk, or restore a backup",
+    });
+  }
+
+  async #take({ index, ...stored }: Checkpoint, withArchive: boolean): Promise<void> {
+    const { dir, archive, log } = this.#options;
+    const isBehind = withArchive && archive.added < index;
+    const bytes = stored.snapshot.size + (isBehind ? stored.archive.size : 0);
+    await checkRoom(dir, bytes);
+    log.info("this master downloads a cluster checkpoint", { index, bytes });
+    const snapshot = await this.#get(stored.snapshot, snapshotName(index));
+    if (isBehind) await archive.replaceWith(await this.#get(stored.archive, "archive.db"));
+    await mkdir(join(dir, "snapshots"), { recursive: true });
+    await renameDurably(snapshot, join(dir, "snapshots", snapshotName(index)));
+  }
+
+  async #takeHistory(): Promise<void> {
+    const { dir, database, history, log } = this.#options;
+    const [{ segments = [], kept = [] } = {}] = await readCheckpoints(database);
+    await history.flush();
+    const files = [...segments, ...kept];
+    const endOf = (file: (typeof files)[number]) => ("last" in file ? file.last : file.index);
+    for (const stored of files.sort((a, b) => endOf(b) - endOf(a))) {
+      if (!history.wants(stored)) continue;
+      const why = await this.#inTurn(async () => {
+        await checkRoom(dir, stored.bytes);
+        await history.adopt({ ...stored, file: await this.#get(stored, basename(stored.file)) });
+      });
+      if (why) log.warn("a file of the stored history is damaged", { file: stored.file, why });
+    }
+    await history.prune();
+  }
+
+  /** Gives `incoming/` to one download at a time. Resolves with the damage that the download found, if any. */
+  #inTurn(download: () => Promise<void>): Promise<string | undefined> {
+    const done = this.#turn.then(async () => {
+      this.#ending.signal.throwIfAborted();
+      try {
+        await mkdir(this.#incoming, { recursive: true, mode: 0o700 });
+        await download();
+        return undefined;
+      } catch (error) {
+        if (error instanceof Damaged) return error.message;
+        throw error;
+      } finally {
+        await rm(this.#incoming, { recursive: true, force: true });
+      }
+    });
+    this.#turn = done.catch(() => {}); // The caller gets the error.
+    return done;
+  }
+
+  /** Downloads an object into a durable file. It stays compressed only if the name says so. */
+  async #get({ place, key, hash, bytes: size }: StoredFile, name: string): Promise<string> {
+    const { signal } = this.#ending;
+    const store = this.#options.objects[place];
+    if (!store) {
+      const hint = "Start it with the --store or SKEIN_STORE of the other masters.";
+      const message = "The cluster checkpoint is in a bucket, and this master was given none.";
+      throw new SkeinError("usage", message, { hint });
+    }
+    const what = `the object ${key} in ${store.address}`;
+    const chunks = await store.get(key, { signal });
+    if (!chunks) throw new Damaged(`${what} is missing`);
+    const file = join(this.#incoming, name);
+    const unzip = name.endsWith(".gz") ? new PassThrough() : createGunzip({ chunkSize: 1 << 19 });
+    const to = createWriteStream(file, { mode: 0o600, flush: true });
+    await pipeline(checked(chunks, { hash, size }, what), unzip, to, { signal }).catch(
+      (cause: unknown) => {
+        const { code, syscall }: NodeJS.ErrnoException = asError(cause);
+        if (isDamage(cause) || code?.startsWith("Z_")) throw new Damaged(`${what} has wrong bytes`);
+        throw syscall ? diskError(cause, "The cluster checkpoint cannot be downloaded") : cause;
+      },
+    );
+    return file;
+  }
+}

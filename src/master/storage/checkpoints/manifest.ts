@@ -1,0 +1,57 @@
+// What a cluster checkpoint consists of. Its row in the database holds this as JSON, so fields may only be added.
+
+import { statfs } from "node:fs/promises";
+import { checkpointRows } from "../../../journal/postgres/checkpoints.ts";
+import type { Database } from "../../../journal/postgres/database.ts";
+import type { StorePlace } from "../../../lib/objects/object-store.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { sizeText } from "../../../protocol/text.ts";
+import type { IndexRange } from "../archive/archive.ts";
+import type { KeptSnapshot } from "../history/kept-snapshots.ts";
+import type { Segment } from "../history/segment.ts";
+import { StoreError } from "../store-error.ts";
+
+/** `hash` and `bytes` are those of the compressed file. */
+export interface StoredFile {
+  readonly place: StorePlace;
+  readonly key: string;
+  readonly hash: string;
+  readonly bytes: number;
+}
+
+export interface Checkpoint {
+  /** The snapshot's batch. The archive reaches at least this far, and the history exactly. */
+  readonly index: number;
+  /** When it was made. */
+  readonly wall: number;
+  /** `size` is that of the file before it was compressed. */
+  readonly snapshot: StoredFile & { readonly size: number };
+  readonly archive: StoredFile & { readonly size: number };
+  /** The gaps that the archive had when the cluster came to PostgreSQL. */
+  readonly lacks: readonly IndexRange[];
+  /** The files of the history, oldest first. Here `file` is a name without a folder. */
+  readonly segments: readonly (Segment & StoredFile)[];
+  readonly kept: readonly (KeptSnapshot & StoredFile)[];
+}
+
+/** Newest first. */
+export async function readCheckpoints(database: Database): Promise<Checkpoint[]> {
+  // make.ts wrote this JSON.
+  return (await checkpointRows(database)).map((text) => JSON.parse(text) as Checkpoint);
+}
+
+export function filesOf({ snapshot, archive, segments, kept }: Checkpoint): StoredFile[] {
+  return [snapshot, archive, ...segments, ...kept];
+}
+
+/** Throws unless the folder's disk can take these bytes, and still has its reserve for the live archive. */
+export async function checkRoom(dir: string, bytes: number): Promise<void> {
+  const { bavail, bsize } = await statfs(dir);
+  const needed = Math.ceil(bytes) + limits.diskReserveBytes;
+  if (needed <= bavail * bsize) return;
+  throw new StoreError("full", {
+    what: `The disk of ${dir} is too small for the cluster checkpoint`,
+    why: `it needs ${sizeText(needed)}, and ${sizeText(bavail * bsize)} are free`,
+    todo: "Free space there, or give this master a larger disk",
+  });
+}
