@@ -90,6 +90,7 @@ function callsOf(
     cordonWorker: () => client.cordonWorker("w1"),
     forgetWorker: () => client.forgetWorker("w1"),
     drainWorker: () => client.drainWorker("w1"),
+    demand: () => client.demand({ pool: "gpu", cpus: "500m" }),
     poolBeat: () => client.poolBeat("gpu", poolBeat),
     beginDrill: () => client.beginDrill("4f2a91c0d1e2f3a4", { argv: ["true"] }),
     endDrill: () => client.endDrill("4f2a91c0d1e2f3a4"),

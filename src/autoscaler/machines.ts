@@ -106,7 +106,10 @@ export class MachinePolicy {
  * Placement spreads tasks, so ten tasks can keep ten large machines busy. What is in use is therefore the sum of
  * the loads, and not the number of machines that have any.
  */
-function needOf({ work, blocked, isUsed }: Demand, up: readonly Member[]): number {
+export function needOf(
+  { work, blocked, isUsed }: Demand,
+  up: readonly Pick<Member, "load">[],
+): number {
   const inUse = up.reduce((sum, { load }) => sum + load, 0);
   const forBlocked = blocked > 0 ? up.length + whole(blocked) : 0;
   return Math.max(whole(work), whole(inUse), forBlocked, isUsed ? 1 : 0);

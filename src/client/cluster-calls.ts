@@ -4,7 +4,7 @@ import type { BegunDrill } from "../protocol/past/drill-routes.ts";
 import type { IncidentView, ReportView } from "../protocol/past/incident-routes.ts";
 import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
 import type { OverviewView, SeriesView } from "../protocol/picture-views.ts";
-import type { PoolAnswer } from "../protocol/services/pool-routes.ts";
+import type { DemandView, PoolAnswer } from "../protocol/services/pool-routes.ts";
 import type { QueueActivityView } from "../protocol/summary-views.ts";
 import type { EventView, ListedAttemptView, MastersView, StatusView } from "../protocol/views.ts";
 import type { QueueDetailView, QueueView } from "../protocol/views.ts";
@@ -76,6 +76,8 @@ export interface ClusterClient {
   ): Promise<WorkerView>;
   /** Removes a lost or gone worker. Without `force`, a worker that may have the last copy of needed data is refused. */
   forgetWorker(worker: string, options?: CallOptions & { readonly force?: boolean }): Promise<void>;
+  /** How many workers a pool needs for the work that runs and waits. */
+  demand(query?: Partial<Query<"demand">>, options?: CallOptions): Promise<DemandView>;
   /** What `skein autoscale` says each second. */
   poolBeat(pool: string, beat: RouteBody<"poolBeat">, options?: CallOptions): Promise<PoolAnswer>;
   queues(query?: Partial<Query<"queues">>, options?: CallOptions): Promise<Page<QueueView>>;
@@ -148,6 +150,7 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
       const query = { force: options?.force ? "true" : undefined } as const;
       await ask("forgetWorker", { params: { worker }, query }, options);
     },
+    demand: (query, options) => ask("demand", { query }, options),
     poolBeat: (pool, json, options) => ask("poolBeat", { params: { pool }, json }, options),
     queues: (query, options) => ask("queues", { query }, options),
     queue: (queue, options) => ask("queue", { params: { queue } }, options),

@@ -109,6 +109,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   workerAttempts: ["GET", "/v1/workers/:worker/attempts"],
   cordonWorker: ["POST", "/v1/workers/:worker/cordon"],
   forgetWorker: ["DELETE", "/v1/workers/:worker"],
+  demand: ["GET", "/v1/demand"],
   poolBeat: ["POST", "/v1/pools/:pool"],
   beginDrill: ["PUT", "/v1/drills/:drill"],
   endDrill: ["DELETE", "/v1/drills/:drill"],

@@ -15,11 +15,13 @@ import type { ScalingTimes } from "../autoscaler/times.ts";
 import { featureLevels } from "../core/masters/feature-level.ts";
 import type { State } from "../core/state.ts";
 import { Closer } from "../lib/closer.ts";
+import { isPostgresUrl, readJournalUrl } from "../lib/journal-file.ts";
 import { ownProcess } from "../lib/own-process.ts";
 import { loopbackNames, planListening, type ListenOptions } from "../lib/port/listen-options.ts";
 import { version } from "../lib/version.ts";
 import { SkeinError, withSkeinCode } from "../protocol/errors.ts";
 import { jobCounts } from "./api/cluster/status.ts";
+import { ExtraPorts } from "./api/extra-ports.ts";
 import { serve } from "./api/serve.ts";
 import {
   checkNobodyElse,
@@ -50,6 +52,8 @@ import { startParts, superviseParts, wire } from "./wiring/wiring.ts";
 export interface MasterOptions extends ListenOptions, StoreOptions {
   /** Replaces the cluster's key and its own token, and ends all other tokens. */
   readonly newKey?: boolean | undefined;
+  /** A second port, with plain HTTP for a proxy that ends TLS. */
+  readonly proxyPort?: number | undefined;
   readonly allowHosts?: readonly string[] | undefined;
   readonly strictQueues?: boolean | undefined;
   /** How long a worker may be silent before it is lost. */
@@ -85,6 +89,9 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const isNew = options.newKey ?? false;
   if (isNew) await renewSecrets(options);
   await using opening = new Closer();
+  const extra = opening.use(new ExtraPorts(plan, options.proxyPort, options.log));
+  const journalUrl = options.journalUrl ?? readJournalUrl(options.dataDir) ?? "";
+  if (isPostgresUrl(journalUrl)) await extra.openEarly();
 
   // Steps 1 to 3: open, wire, and check.
   const loaded = await load(options, opening);
@@ -97,7 +104,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   }
 
   // Steps 4 and 5: serve, and campaign.
-  const { url } = await serve(master, plan, opening);
+  const { url } = await serve(master, plan, extra, opening);
   const address = hasTls ? master.identity.addresses[0] : undefined;
   startParts(master);
   publish(loaded, { url, hasTls }, opening);
@@ -200,7 +207,7 @@ function watchUsage({ log }: MasterOptions, stores: Stores, halt: (why: Error) =
   });
 }
 
-/** The check must run before this master listens, or its own address would answer. */
+/** The check must run before this master serves its API, or its own address would answer. */
 function elsewhere(options: MasterOptions, dir: DataDir, master: Master): DuplicateCheckOptions {
   const { journal, loop, tail, token, dialer, identity } = master;
   const others = [...othersNamed(options, dir), ...formerMasters(dir, master)];

@@ -79,7 +79,7 @@ async function exchange(origin: string, token: string, request: NamedRequest, si
 /** The usual advice for these errors is meant for the command line. */
 const hints: Readonly<Record<string, string>> = {
   not_leading:
-    "Name every master in SKEIN_URL, or let the proxy send to the one whose /leaderz answers 200.",
+    "Name every master in SKEIN_URL, or let the proxy send to the masters' --proxy-port.",
   wrong_host: "If a proxy passes this name on, start the master with --allow-host NAME.",
   unauthorized: "Set SKEIN_TOKEN to a token from `skein token create NAME --role producer`.",
 };

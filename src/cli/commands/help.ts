@@ -58,6 +58,8 @@ function environmentPage(style: Style): string {
     ["SKEIN_MOVE_TO", "the URL for `skein journal move`, if it has a password"],
     ["XDG_CONFIG_HOME", "joined clusters are kept in its folder skein (default: ~/.config)"],
     ["SKEIN_ALLOW_PLAIN_HTTP", "1 lets a token without a pin go to another machine by plain HTTP"],
+    ["SKEIN_PROXY_PORT", "--proxy-port of `skein master` and `skein up`"],
+    ["SKEIN_GRACE", "--grace of a worker: how long its tasks may go on after SIGTERM"],
     ["BROWSER", "the program that `skein ui` opens the dashboard with"],
     ["NO_COLOR", "disable colors; also SKEIN_NO_COLOR, TERM=dumb, --no-color"],
     ["FORCE_COLOR", "use colors even in a file or pipe"],

@@ -16,6 +16,7 @@ import {
   listenForShutdown,
 } from "../daemon/daemon.ts";
 import type { LogFlags } from "../daemon/daemon.ts";
+import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.ts";
 import { spaceBytes, spaceOptions, type SpaceFlags } from "../daemon/space-flags.ts";
 import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
@@ -30,7 +31,7 @@ import { homePath } from "../text/render.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
 import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
 
-export interface MasterOptions extends LogFlags, ListenFlags, SpaceFlags {
+export interface MasterOptions extends LogFlags, ListenFlags, ProxyFlag, SpaceFlags {
   readonly data?: string;
   readonly host?: string;
   readonly port?: number;
@@ -74,6 +75,7 @@ export function defineMaster(master: Command, cli: Cli): void {
           wholeNumber(0, 65_535),
           7420,
         )
+        .addOption(proxyOption())
         // For the further masters of `skein up --listen`.
         .addOption(new Option("--next-port", "use the next free port if it is taken").hideHelp())
         // For `skein up --remove-data`. A signal may reach its masters before it could ask them.
@@ -116,7 +118,11 @@ export async function runMaster(
   await using spareThreads = startStoreThreads();
   const { collectWhenIdle } = await import("../../lib/garbage.ts");
   const { startMaster } = await import("../../master/master.ts");
-  const settings = { ...settingsOf(options), ...testSettings(cli.io.env) };
+  const settings = {
+    ...settingsOf(options),
+    proxyPort: proxyPortOf(options, cli.io.env),
+    ...testSettings(cli.io.env),
+  };
   await using _tracing = startExport("skein-master", log);
   // Listen for signals before reporting "ready", because one may follow immediately.
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);

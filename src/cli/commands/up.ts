@@ -17,7 +17,7 @@ import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration, plural } from "../../protocol/text.ts";
 import { spaceOptions, spaceWords, type SpaceFlags } from "../daemon/space-flags.ts";
-import { graceMsOf } from "../daemon/grace-flag.ts";
+import { graceMsOf, withGrace } from "../daemon/grace-flag.ts";
 import { LaptopCluster } from "../daemon/laptop-cluster.ts";
 import {
   checkSharedFlags,
@@ -34,12 +34,13 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { limitOptions, limitWords, type LimitFlags } from "../daemon/limit-flags.ts";
+import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.ts";
 import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandbox-flag.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
 
-interface UpOptions extends ListenFlags, SandboxFlags, LimitFlags, SpaceFlags, AppFlags {
+interface UpOptions extends ListenFlags, ProxyFlag, SandboxFlags, LimitFlags, SpaceFlags, AppFlags {
   readonly logLevel: string;
   readonly allowHost?: readonly string[];
   readonly data?: string;
@@ -72,6 +73,7 @@ export function defineUp(up: Command, cli: Cli): void {
       wholeNumber(0, 65_535),
       7420,
     )
+    .addOption(proxyOption())
     .option(
       "--gateway-port <port>",
       `port for calls to services; 0 picks a free one (default: ${gatewayPort} or the next free one)`,
@@ -89,7 +91,7 @@ export function defineUp(up: Command, cli: Cli): void {
       wholeNumber(0, 64),
       1,
     )
-    .option("--grace <time>", "how long tasks may go on after Ctrl-C (default: 10s)")
+    .option("--grace <time>", "how long tasks may go on after Ctrl-C (SKEIN_GRACE, default: 10s)")
     .option("--allow-host <name>", "a Host header to accept; may be repeated", collected)
     .option("--no-restart", "do not restart processes that die; print how to instead")
     // For a parent process that may die before it can clean up.
@@ -149,8 +151,12 @@ class Up {
     this.#cluster = new LaptopCluster({
       dataDir: this.#dataDir,
       port: options.port,
+      proxyPort: proxyPortOf(options, cli.io.env),
       joinedId,
-      workerWords: [...(options.workerWords ?? []), ...wordsForWorkers(options)],
+      workerWords: [
+        ...(options.workerWords ?? []),
+        ...wordsForWorkers(withGrace(options, cli.io.env)),
+      ],
       listening: options,
       masterWords: [
         ...wordsForMasters(options),

@@ -18,6 +18,8 @@ export interface LaptopClusterOptions {
   /** The number of masters. m1 listens on `port` and the others on free ports. All share one journal. */
   readonly masters: number;
   readonly port: number;
+  /** Only the first master opens it. */
+  readonly proxyPort?: number | undefined;
   readonly listening: ListenFlags;
   /** The id under which this machine has joined as a master. It replaces m1. */
   readonly joinedId?: string | undefined;
@@ -225,7 +227,7 @@ export class LaptopCluster {
   }
 
   #startMaster(id: string, port: number, atFirst: readonly string[] = []): void {
-    const { dataDir, masters, listening, masterWords = [] } = this.#options;
+    const { dataDir, masters, listening, proxyPort, masterWords = [] } = this.#options;
     const name = masters === 1 ? "master" : `master ${id}`;
     const args = [
       "master",
@@ -235,6 +237,7 @@ export class LaptopCluster {
       id,
       ...listenWords(listening),
       ...masterWords,
+      ...(proxyPort && this.masters.length === 0 ? ["--proxy-port", String(proxyPort)] : []),
     ];
     const start = (at: number, more: readonly string[] = []) =>
       this.#start(name, [...args, "--port", String(at), ...more]);
@@ -270,7 +273,8 @@ export class LaptopCluster {
   }
 
   #start(name: string, args: readonly string[]): Child {
-    const { env, logLevel, onLine } = this.#options;
+    const { logLevel, onLine } = this.#options;
+    const env = { ...this.#options.env, SKEIN_PROXY_PORT: "" };
     const log = ["--log-level", logLevel, "--log-format", "text"];
     return startChild({ name, args: [...args, ...log], env, onLine: (line) => onLine(name, line) });
   }

@@ -19,7 +19,7 @@ import { usageError } from "../text/errors.ts";
 import { appOf, appOptions, type AppFlags } from "./app-flags.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
-import { graceMsOf } from "./grace-flag.ts";
+import { graceMsOf, withGrace } from "./grace-flag.ts";
 import { dataLimitsOf, limitOptions, type LimitFlags } from "./limit-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { takesOf, takesOptions, type TakesFlags } from "./takes-flags.ts";
@@ -76,7 +76,7 @@ export function workerOptions(command: Command): Command {
         )
         .option(
           "--grace <time>",
-          "how long tasks may go on after SIGTERM or a reload (default: 10s)",
+          "how long tasks may go on after SIGTERM or a reload (SKEIN_GRACE, default: 10s)",
         )
         .option("--pool <name>", "name for a group of similar workers", "default"),
     ),
@@ -85,10 +85,11 @@ export function workerOptions(command: Command): Command {
 
 /** Resolves when the worker has exited, and sets the exit code. */
 export async function runWorker(
-  options: WorkerFlags,
+  given: WorkerFlags,
   cli: Cli,
   cluster: WorkerCluster,
 ): Promise<void> {
+  const options = withGrace(given, cli.io.env);
   const id = options.id ?? idOfHost();
   const isText = logsAsText(options, cli);
   const graceMs = graceMsOf(options);
@@ -175,7 +176,7 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   const sandbox = sandboxOf(options, cli.io.env);
   dataLimitsOf(options);
   takesOf(options);
-  graceMsOf(options);
+  graceMsOf(withGrace(options, cli.io.env));
   checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox, app: appOf(options) });
 }
 

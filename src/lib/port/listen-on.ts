@@ -8,13 +8,13 @@ export function listenOn(
   server: Server,
   host: string | undefined,
   port: number,
-  backlog?: number,
+  { backlog, option = "--port (0: any free one)" }: { backlog?: number; option?: string } = {},
 ): Promise<AddressInfo> {
   return new Promise((resolve, reject) => {
     const listens = () => resolve(server.address() as AddressInfo); // Only a pipe has a string here.
     server.once("error", (error) => {
       server.off("listening", listens);
-      reject(cannotListen(error, host, port));
+      reject(cannotListen(error, host, port, option));
     });
     server.listen({ host: host?.replace(/^\[|\]$/g, ""), port, backlog }, listens);
   });
@@ -25,7 +25,12 @@ export function isPortTaken(error: unknown): boolean {
   return cause instanceof Error && "code" in cause && cause.code === "EADDRINUSE";
 }
 
-function cannotListen(cause: NodeJS.ErrnoException, host = "this machine", port: number) {
+function cannotListen(
+  cause: NodeJS.ErrnoException,
+  host = "this machine",
+  port: number,
+  option: string,
+) {
   // This is no usage error: at boot the address may be yet to come, and a service manager should try again.
   if (cause.code === "EADDRNOTAVAIL" || cause.syscall === "getaddrinfo") {
     return new PortRefused("conflict", `${host} is not an address of this machine.`, {
@@ -37,6 +42,6 @@ function cannotListen(cause: NodeJS.ErrnoException, host = "this machine", port:
   const message = isTaken
     ? `Port ${port} on ${host} is in use.`
     : `Cannot listen: ${cause.message}`;
-  const hint = "Stop what uses it, or choose another with --port (0: any free one).";
+  const hint = `Stop what uses it, or choose another with ${option}.`;
   return new PortRefused("conflict", message, { hint, cause });
 }

@@ -27,6 +27,8 @@ export interface SharedPortOptions {
   readonly silentMs: number;
   /** For a gateway, whose routes are open to browsers and load balancers without TLS. */
   readonly isPlainForAll?: boolean;
+  /** Clients with a pin are cut off, because another key would tell them that this is another cluster. */
+  readonly lacksPinnedKey?: boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -53,7 +55,10 @@ export class SharedPort {
     this.#tls = createTlsServer({
       ...contextOf(tls),
       ALPNProtocols: ["http/1.1"],
-      SNICallback: (name, use) => use(null, name === fixedServerName ? pinned : undefined),
+      SNICallback: (name, use) => {
+        if (name !== fixedServerName) return use(null, undefined);
+        use(options.lacksPinnedKey ? new Error("the key is not known yet") : null, pinned);
+      },
     });
     this.#tls.on("secureConnection", (socket) => this.#handOn(socket));
     const spoke = ({ socket }: IncomingMessage) => this.#connections.spoke(socket);
@@ -102,7 +107,9 @@ export class SharedPort {
 
   async #listen(host: string | undefined, port: number): Promise<AddressInfo> {
     const listener = createServer({ noDelay: true, ...keepAlive }, (one) => this.#accept(one));
-    const bound = await listenOn(listener, host, port, this.#options.http.maxConnections);
+    const bound = await listenOn(listener, host, port, {
+      backlog: this.#options.http.maxConnections,
+    });
     const { log } = this.#options;
     listener.on("error", (error) => log.warn("a connection could not be accepted", { error }));
     this.#listeners.push(listener);

@@ -27,10 +27,11 @@ import { addCompression } from "./http/compression.ts";
 import { Dashboard } from "./http/dashboard.ts";
 import { createAuthCheck, createOriginCheck, handleCors, turnAway } from "./http/auth.ts";
 import type { AuthCheck, OriginCheck } from "./http/auth.ts";
+import { Forwarder } from "./http/forwarder.ts";
 import { createRouter } from "./http/guard.ts";
 import type { ApiContext } from "./http/handler.ts";
 import { IdLocks } from "./http/id-locks.ts";
-import { Login } from "./http/login.ts";
+import { Login, loginPath } from "./http/login.ts";
 import { OpenRequests } from "./http/open-requests.ts";
 import { PackageDownload } from "./http/package-download.ts";
 import { PoisonedBodies } from "./http/poisoned-bodies.ts";
@@ -98,7 +99,8 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const checkOrigin = createOriginCheck(auth);
   const answerProbe = createProbes(master);
   const download = new PackageDownload({ version: master.version, clock, log: master.log });
-  const front = { checkOrigin, checkAuth, answerProbe, login, download, dashboard };
+  const forwarder = new Forwarder(master, newId);
+  const front = { forwarder, checkOrigin, checkAuth, answerProbe, login, download, dashboard };
   const app = createApp(master, front, newId);
   // A submit must fit into one batch together with the other decisions of its turn.
   const submitBytesMax = Math.floor(master.journal.batchBytesMax * 0.75);
@@ -141,6 +143,7 @@ function otherOrigins({ loop, identity }: Master): readonly string[] {
 }
 
 interface Front {
+  readonly forwarder: Forwarder;
   readonly checkOrigin: OriginCheck;
   readonly checkAuth: AuthCheck;
   readonly answerProbe: AnswerProbe;
@@ -151,10 +154,11 @@ interface Front {
 
 /** Checks Host and Origin, and serves the paths that need no token. Returns true if it responded. */
 function answerBeforeAuth(
-  { checkOrigin, answerProbe, login, download, dashboard }: Front,
+  { forwarder, checkOrigin, answerProbe, login, download, dashboard }: Front,
   newId: () => string,
   ...[request, response]: Parameters<RequestListener>
 ): boolean {
+  forwarder.recognize(request);
   const outside = checkOrigin(request);
   if (outside) {
     turnAway(request, response, outside);
@@ -164,6 +168,10 @@ function answerBeforeAuth(
   if (answerProbe(request, response, false)) return true;
   if (handleCors(request, response)) return true;
   if (download.serve(request, response)) return true;
+  if (request.url === loginPath && request.method === "POST" && forwarder.isForLeader(request)) {
+    forwarder.forward(response, () => login.serve(request, response, newId));
+    return true;
+  }
   return dashboard.serve(request, response) || login.serve(request, response, newId);
 }
 
@@ -186,6 +194,10 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
       ) => {
         if (problem) return turnAway(request, response, problem);
         if (front.answerProbe(request, response, true)) return;
+        if (!front.forwarder.isForLeader(request)) return route(request, response);
+        front.forwarder.forward(response, () => route(request, response));
+      };
+      const route: RequestListener = (request, response) => {
         if (ready) return handle(request, response);
         whenReady().then(() => handle(request, response), logFailure);
       };

@@ -5,7 +5,7 @@ import { handleBeginDrill, handleEndDrill } from "./cluster/drills.ts";
 import { handleMasters, handleStepDown } from "./cluster/masters.ts";
 import { handleOverview, handleSeries, type Overview } from "./cluster/overview.ts";
 import { handleQueue, handleQueues, handleSetQueue } from "./cluster/queues.ts";
-import { handlePoolBeat } from "./cluster/pools.ts";
+import { handleDemand, handlePoolBeat } from "./cluster/pools.ts";
 import { handleProbe } from "./cluster/packet-probe.ts";
 import { handleStatus, handleVersion } from "./cluster/status.ts";
 import {
@@ -184,6 +184,7 @@ const handlers = {
   removeService: handleRemoveService,
   gateways: handleGateways,
   gatewayBeat: handleGatewayBeat,
+  demand: handleDemand,
   poolBeat: handlePoolBeat,
   beginDrill: handleBeginDrill,
   endDrill: handleEndDrill,

@@ -4,6 +4,7 @@ import { systemClock } from "../../lib/clock.ts";
 import type { Closer } from "../../lib/closer.ts";
 import { peerPath, sessionPath } from "../../protocol/routes.ts";
 import { createApi } from "./api.ts";
+import type { ExtraPorts } from "./extra-ports.ts";
 import type { Master } from "../wiring/parts.ts";
 import { servePeers } from "../masters/peers/peer-server.ts";
 import type { ListenPlan } from "../../lib/port/listen-options.ts";
@@ -14,19 +15,28 @@ import { serveUpgrades, type ServeSocket } from "../access/sockets/upgrades.ts";
 import { serveSessions } from "../workers/session-server.ts";
 
 /** Starts listening, and adds the address to this master's identity. */
-export async function serve(master: Master, plan: ListenPlan, opening: Closer): Promise<Listeners> {
+export async function serve(
+  master: Master,
+  plan: ListenPlan,
+  extra: ExtraPorts,
+  opening: Closer,
+): Promise<Listeners> {
   const api = createApi(master, { hasOwnCertificate: plan.certificate !== undefined });
   let closePort = async () => {};
-  // The port waits for the streams that the API ends, so the two close together.
-  opening.defer(async () => void (await Promise.all([closePort(), api.close()])));
+  // The ports wait for the streams that the API ends, so they all close together.
+  opening.defer(
+    async () => void (await Promise.all([closePort(), extra[Symbol.asyncDispose](), api.close()])),
+  );
   const { server, checkAuth } = api;
   const { log, tls } = master;
   opening.defer(serveUpgrades({ server, checkAuth, paths: socketsOf(master) }));
   const onMoved = (address: string) => moved(master, address);
   const port = { http: server, plan, tls, log, onMoved, silentMs: limits.silentConnectionMs };
+  await extra.endStandIn();
   const listeners = await openListeners(port).catch(withSkeinCode);
   closePort = () => listeners.close();
   master.identity.addresses.push(listeners.address);
+  await extra.serve((request, response) => server.emit("request", request, response));
   return listeners;
 }
 

@@ -5,6 +5,7 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { labels, name } from "../fields.ts";
 import { limits } from "../limits.ts";
+import { amountOf, parseMemoryMiB } from "../policy/units.ts";
 import type { Route } from "../route.ts";
 
 /** A machine's name becomes a host name in most clouds. */
@@ -67,7 +68,58 @@ const poolAnswerSchema = z.discriminatedUnion("kind", [
 ]);
 export type PoolAnswer = z.infer<typeof poolAnswerSchema>;
 
+/** Reads a parameter as the command line reads the option of the same name. */
+const readAs = <T>(expected: string, read: (text: string) => T) =>
+  z.string().transform((text, context) => {
+    try {
+      return read(text);
+    } catch {
+      context.addIssue(`expected ${expected}`);
+      return z.NEVER;
+    }
+  });
+const positive = z.coerce.number().positive();
+const pair = z.tuple([z.string().min(1), z.string()]);
+const pairsIn = (text: string) =>
+  Object.fromEntries(text.split(",").map((one) => pair.parse(one.split(/=(.*)/, 2))));
+
+const demandQuery = z.strictObject({
+  pool: name.default("default"),
+  max: z.coerce.number().int().min(0).max(limits.poolMachinesMax).default(limits.poolMachinesMax),
+  /** These four say what one worker offers. They count only while the pool has none. */
+  cpus: readAs("cores, such as 2 or 500m", (text) =>
+    positive.parse(amountOf("cpu", text)),
+  ).optional(),
+  memory: readAs("a size, such as 4GiB", parseMemoryMiB).optional(),
+  amounts: readAs("a list such as gpu=1,license=2", (text) =>
+    z.record(name, positive).parse(pairsIn(text)),
+  ).optional(),
+  labels: readAs("a list such as zone=a,disk=ssd", (text) =>
+    labels.parse(pairsIn(text)),
+  ).optional(),
+});
+export type DemandAsked = z.output<typeof demandQuery>;
+
+const demandSchema = z.object({
+  pool: z.string(),
+  /** How many workers the pool's work needs. */
+  workers: z.int(),
+  /** How many take tasks now. */
+  up: z.int(),
+  /** The worker whose offer stands for all, or null if the pool has none. */
+  like: z.string().nullable(),
+});
+export type DemandView = z.infer<typeof demandSchema>;
+
 export const poolRoutes = {
+  demand: {
+    method: "GET",
+    path: "/v1/demand",
+    may: may.view,
+    summary: "How many workers a pool needs, for a scaler such as KEDA",
+    query: demandQuery,
+    answer: demandSchema,
+  },
   poolBeat: {
     method: "POST",
     path: "/v1/pools/:pool",

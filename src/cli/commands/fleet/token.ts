@@ -53,18 +53,21 @@ function defineCreate(create: Command, cli: Cli): void {
     .argument("<name>", "shown with its jobs and in the events", tokenName)
     .option("--role <role>", roles.join(", "), oneOf(...roles), "submitter")
     .option("--for <time>", "how long the token works (default: until it is revoked)", lifetime)
-    .option("--via <url>", "for use through a proxy that ends TLS at this URL", proxyUrl);
+    .option("--via <url>", "for use through a proxy that ends TLS at this URL", (text) =>
+      proxyUrl(text, cli),
+    );
   clusterOptions(create).action((name: string, options: CreateOptions) =>
     createToken(name, options, cli),
   );
 }
 
-function proxyUrl(text: string): string {
+function proxyUrl(text: string, { io }: Cli): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url?.protocol === "https:" && url.href === `${url.origin}/`) return url.origin;
+  const scheme = io.env["SKEIN_ALLOW_PLAIN_HTTP"] === "1" ? /^https?:$/ : /^https:$/;
+  if (url && scheme.test(url.protocol) && url.href === `${url.origin}/`) return url.origin;
   throw usageError(
     "--via needs an https URL without a path or a password.",
-    "Write it as https://skein.example.com.",
+    "Write it as https://skein.example.com. For http on a private network, set SKEIN_ALLOW_PLAIN_HTTP=1.",
   );
 }
 
@@ -95,6 +98,7 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
       `${cli.err.symbols.ok} The token of ${name} (${role}) works ${lasts}. It is shown only now.`,
     );
     const variables = [`SKEIN_URL=${shellWord(urls.join())}`, `SKEIN_TOKEN=${token}`];
+    if (via?.startsWith("http:")) variables.push("SKEIN_ALLOW_PLAIN_HTTP=1");
     // A producer's variables go into a .env file, which needs a line for each.
     cli.print(`${fitted(variables, role === "producer" ? 0 : cli.out.width, "\n")}\n`);
     cli.raw(`With curl:\n  ${fitted(curl, cli.err.width - 2, " \\\n    ")}\n`);

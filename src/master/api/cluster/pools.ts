@@ -1,8 +1,17 @@
-// POST /v1/pools/:pool: the beat of `skein autoscale`.
+// POST /v1/pools/:pool: the beat of `skein autoscale`. GET /v1/demand: the number that other scalers read.
 
-import type { PoolAnswer } from "../../../protocol/services/pool-routes.ts";
-import { toError } from "../../deciding/loop/propose.ts";
+import type { DemandView, PoolAnswer } from "../../../protocol/services/pool-routes.ts";
+import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+
+export async function handleDemand(
+  { master, reads }: ApiContext,
+  { query }: Call<"demand">,
+): Promise<DemandView> {
+  // A scaler keeps its workers after an error, but would remove them by a stale number.
+  await reads.ready({ strong: true });
+  return readState(master, (state, time) => master.pools.demand(query, state, time));
+}
 
 export async function handlePoolBeat(
   { master, reads }: ApiContext,

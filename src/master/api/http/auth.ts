@@ -2,7 +2,7 @@
 // and upgrades. It reads only headers: the body of a refused request is never read.
 //
 // 1. Over plain HTTP, the Host header must be on the allow-list. This defeats DNS rebinding. TLS needs no such
-//    list, because a rebound page has neither a token nor a page key (D10).
+//    list, because a rebound page has neither a token nor a page key (D10). The proxy port is behind TLS too.
 // 2. Requests from foreign web pages are refused, whatever credentials they carry. Another master's dashboard
 //    is not foreign, because the journal lists its origin. Only those origins get CORS headers.
 // 3. Every request, even a GET, needs a token or a browser session (both cookie and page key, see
@@ -32,6 +32,7 @@ import type { Passes } from "../../access/passes.ts";
 import type { RefusalLog } from "../../access/refusal-log.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
 import { pageKeyHeader, type Login } from "./login.ts";
+import { checkForProxy, isProxied } from "./proxied.ts";
 
 export interface AuthOptions {
   readonly token: string;
@@ -68,7 +69,8 @@ export function createAuthCheck(options: AuthOptions): AuthCheck {
   const admit = (request: IncomingMessage, found: Bearer | SkeinError, access?: Access) => {
     if (found instanceof SkeinError) return refuse(request, found, options);
     setBearer(request, found);
-    const refusal = access && checkAccess(found, access);
+    const misplaced = isProxied(request) ? checkForProxy(request, found) : undefined;
+    const refusal = misplaced ?? (access && checkAccess(found, access));
     return refusal && refuse(request, refusal, options, found.name);
   };
   return (request, access) => {
@@ -109,7 +111,7 @@ interface Why {
 function checkHost(request: IncomingMessage, hosts: ReadonlySet<string>): Why | undefined {
   const { host } = request.headers;
   if (host !== undefined && hosts.has(hostname(host))) return undefined;
-  if ("encrypted" in request.socket) return undefined;
+  if ("encrypted" in request.socket || isProxied(request)) return undefined;
   return {
     code: "wrong_host",
     message: `The Host header ${shown(host)} is not a name of this master.`,

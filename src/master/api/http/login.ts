@@ -25,10 +25,11 @@ import type { Clock } from "../../../lib/clock.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { sendRawProblem } from "./problems.ts";
+import { isProxied, notForProxy } from "./proxied.ts";
 
 /** The header that carries the page key. */
 export const pageKeyHeader = "skein-page";
-const loginPath = "/v1/login";
+export const loginPath = "/v1/login";
 const logoutPath = "/v1/logout";
 const roamingPath = "/v1/login/roaming";
 const bodyBytesMax = 1_024;
@@ -58,7 +59,7 @@ export class Login {
   readonly #addresses: () => readonly string[];
   readonly #cookieName: string;
   /** Each code's token and its expiry on the monotonic clock, by the code's hash. */
-  readonly #codes = new Map<string, SessionToken & { readonly end: number }>();
+  readonly #codes = new Map<string, SessionToken & { end: number; isForProxy: boolean }>();
 
   constructor({ token, clock, addresses = () => [] }: LoginOptions) {
     this.#addresses = addresses;
@@ -68,13 +69,17 @@ export class Login {
   }
 
   /** Takes the hash of the token that asks, unless that is the cluster's own. */
-  newCode(hash?: string): string {
+  newCode(hash?: string, isForProxy = false): string {
     this.#forgetOld();
     const [oldest] = this.#codes.keys();
     if (oldest !== undefined && this.#codes.size >= limits.loginCodesMax)
       this.#codes.delete(oldest);
     const code = randomBytes(24).toString("base64url");
-    this.#codes.set(hashOf(code), { hash, end: this.#clock.now() + limits.loginCodeMs });
+    this.#codes.set(hashOf(code), {
+      hash,
+      isForProxy,
+      end: this.#clock.now() + limits.loginCodeMs,
+    });
     return code;
   }
 
@@ -166,6 +171,9 @@ export class Login {
 
   #answer(text: string, response: ServerResponse, refuse: (error: SkeinError) => void): void {
     const code = codeIn(text);
+    if (isProxied(response.req) && this.#codes.get(hashOf(code ?? ""))?.isForProxy === false) {
+      return refuse(notForProxy("the login of a token that was made without --via"));
+    }
     const session = code === undefined ? undefined : this.open(code);
     if (!session) {
       const message = "This login code is invalid, already used, or older than a minute.";
@@ -208,7 +216,7 @@ function hashOf(code: string): string {
 }
 
 /** Compares in constant time. Lengths are not secret. */
-function isEqual(given: string, right: string): boolean {
+export function isEqual(given: string, right: string): boolean {
   const [a, b] = [Buffer.from(given), Buffer.from(right)];
   return a.length === b.length && timingSafeEqual(a, b);
 }

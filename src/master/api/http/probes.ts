@@ -22,7 +22,10 @@ interface Check {
   readonly trouble: string | undefined;
 }
 
-type Probed = Pick<Master, "archive" | "identity" | "leadership" | "loop" | "isLeaving">;
+type Probed = Pick<
+  Master,
+  "archive" | "identity" | "leadership" | "loop" | "isLeaving" | "journal" | "peers"
+>;
 
 export type AnswerProbe = (
   request: IncomingMessage,
@@ -42,12 +45,25 @@ export function createProbes(master: Probed): AnswerProbe {
     const mayView = isKnown && isAmong(bearerOf(request), may.view);
     const shown = !mayView ? [] : isVerbose(url) ? checks : wrong;
     const lines = [word, ...shown.map(({ name, trouble }) => `${name}: ${trouble ?? "good"}`)];
-    response.statusCode = wrong.length > 0 ? 503 : 200;
-    response.setHeader("content-type", "text/plain; charset=utf-8");
-    response.setHeader("cache-control", "no-store");
-    response.end(`${lines.join("\n")}\n`);
+    respond(response, wrong.length === 0, lines);
     return true;
   };
+}
+
+/** Answers for a master that has no state yet, and so can check no token. Returns false for other requests. */
+export function answerWhileStarting(request: IncomingMessage, response: ServerResponse): boolean {
+  const probe = isProbe(request) && probes.find(({ path }) => request.url?.startsWith(path));
+  if (!probe) return false;
+  const isGood = probe.path === "/livez";
+  respond(response, isGood, [isGood ? probe.good : probe.bad]);
+  return true;
+}
+
+function respond(response: ServerResponse, isGood: boolean, lines: readonly string[]): void {
+  response.statusCode = isGood ? 200 : 503;
+  response.setHeader("content-type", "text/plain; charset=utf-8");
+  response.setHeader("cache-control", "no-store");
+  response.end(`${lines.join("\n")}\n`);
 }
 
 function readiness(master: Probed): Check[] {
@@ -66,7 +82,14 @@ function readiness(master: Probed): Check[] {
       trouble: archive.trouble && `it cannot be written: ${archive.trouble.message}`,
     },
     { name: "leaving", trouble: master.isLeaving ? "this master is being stopped" : undefined },
+    ...(master.journal.engine === "postgres" ? [linked(master)] : []),
   ];
+}
+
+/** A rolling update stops the leader once this master is ready, so the leader must be able to hand over to it. */
+function linked({ loop, peers }: Probed): Check {
+  const isLinked = loop.leads || peers.leaderHeardMs() < Infinity;
+  return { name: "link", trouble: isLinked ? undefined : "it has no connection to the leader" };
 }
 
 /** A leader that is cut off from the journal cannot learn that it was deposed, so its lease counts too. */

@@ -7,6 +7,7 @@ import { isFull, SkeinError, toProblem, type ErrorCode } from "../../../protocol
 import { bearerOf } from "../../access/bearer.ts";
 import { adviceOnEtcd } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { isProxied } from "./proxied.ts";
 
 export const problemType = "application/problem+json";
 
@@ -60,6 +61,8 @@ export function createErrorHandler(
     const told = known
       ? withEtcdAdvice(master, heldIfFull(master, request, known))
       : new SkeinError("internal", "The master could not do this.");
+    // The client of a proxy cannot reach the leader's own address.
+    if (isProxied(request.raw)) return void sendProblem(reply, withoutLeader(told));
     // Plain HTTP comes from this machine, so that client can reach a leader here on loopback too.
     sendProblem(reply, request.protocol === "http" ? withLeaderAt(nearest, told) : told);
   };
@@ -96,6 +99,11 @@ function withLeaderAt(nearest: (address: string) => string, error: SkeinError): 
   const { code, message, hint, details } = error;
   if (details.leader === undefined) return error;
   return new SkeinError(code, message, { ...details, hint, leader: nearest(details.leader) });
+}
+
+function withoutLeader({ code, message, hint, details }: SkeinError): SkeinError {
+  const { leader: _, ...rest } = details;
+  return new SkeinError(code, message, { ...rest, hint });
 }
 
 function withInstance(error: SkeinError, instance: string): SkeinError {

@@ -3,6 +3,7 @@
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { checkForProxy } from "../http/proxied.ts";
 
 export async function handleLoginCode(
   { login, clock }: ApiContext,
@@ -13,7 +14,7 @@ export async function handleLoginCode(
     const message = "A browser session cannot create login codes.";
     throw new SkeinError("unauthorized", message, { hint: "Run `skein ui`, which has the token." });
   }
-  const code = login.newCode(bearer.hash);
+  const code = login.newCode(bearer.hash, checkForProxy(request.raw, bearer) === undefined);
   reply.header("cache-control", "no-store");
   const expires = new Date(clock.wall() + limits.loginCodeMs).toISOString();
   // Use the request's own host, which is known to reach this master.

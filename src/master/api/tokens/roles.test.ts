@@ -102,6 +102,7 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/incidents": people,
   "GET /v1/report": people,
   "POST /v1/what-if": "SsOAC",
+  "GET /v1/demand": people,
   "GET /v1/apps": people,
   "GET /v1/schedules": people,
   "GET /v1/schedules/:schedule": people,

@@ -90,6 +90,11 @@ export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" 
   return { work, blocked };
 }
 
+export function shapeOf({ total, slotsMax, info }: Worker): Shape {
+  const { labels, protocol, takes, app } = info;
+  return { total: new Map(total), labels, protocol, slotsMax, takes, app: app?.name };
+}
+
 export function fits(state: State, { amounts, spec }: Job, shape: Shape): boolean {
   const { total, labels, protocol, app } = shape;
   const isKnown = protocol !== undefined;

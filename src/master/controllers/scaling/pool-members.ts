@@ -68,7 +68,7 @@ function stateOf(worker: Worker, hasEnded: boolean): MemberState {
   return isDraining(worker) ? "closed" : "up";
 }
 
-function loadOf(state: State, worker: Worker): number {
+export function loadOf(state: State, worker: Worker): number {
   let load = 0;
   for (const [number, count] of worker.active) {
     const job = state.jobs.get(number);

@@ -12,7 +12,7 @@ import { words } from "../../../core/placement/filters.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import type { PoolBeat, PoolOrders } from "../../../protocol/services/pool-routes.ts";
 import { listed } from "../../../protocol/text.ts";
-import { demandOf, type Shape } from "./pool-demand.ts";
+import { demandOf, shapeOf, type Shape } from "./pool-demand.ts";
 import { canLeave, drainReason, membersOf, type PoolMember } from "./pool-members.ts";
 
 export interface Look {
@@ -140,15 +140,8 @@ export class Pool {
   /** Work that a real machine cannot run would stay in line, and add one machine after another. */
   #learn({ worker }: PoolMember): void {
     if (worker.registeredTime <= (this.#newest?.time ?? this.#since)) return;
-    const { id, labels, protocol, app } = worker.info;
-    this.shape = {
-      total: new Map(worker.total),
-      labels,
-      protocol,
-      slotsMax: worker.slotsMax,
-      takes: worker.info.takes,
-      app: app?.name,
-    };
+    const { id, labels } = worker.info;
+    this.shape = shapeOf(worker);
     const lacks = [
       ...Object.entries(this.beat.amounts)
         .filter(([name, amount]) => (worker.total.get(name) ?? 0) < amount)

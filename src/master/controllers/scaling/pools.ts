@@ -9,10 +9,13 @@ import type { Job, State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
   memberStates,
+  type DemandAsked,
+  type DemandView,
   type PoolAnswer,
   type PoolBeat,
 } from "../../../protocol/services/pool-routes.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
+import { DemandGauge } from "./demand-gauge.ts";
 import { poolNews, type PoolNews } from "./pool-words.ts";
 import { Pool, type Look, type PoolPorts } from "./pool.ts";
 
@@ -32,10 +35,12 @@ interface Known {
 export class Pools {
   readonly #ports: PoolsPorts;
   readonly #known = new Map<string, Known>();
+  readonly #gauge: DemandGauge;
   #term = 0;
 
   constructor(ports: PoolsPorts) {
     this.#ports = ports;
+    this.#gauge = new DemandGauge(ports.times);
   }
 
   /** Only a leader may be asked. */
@@ -50,6 +55,11 @@ export class Pools {
         done(answer);
       },
     );
+  }
+
+  /** This needs no command, and changes no pool. */
+  demand(asked: DemandAsked, state: State, time: number): DemandView {
+    return this.#gauge.read(asked, { state, time, isStopped: this.#ports.isStopped() });
   }
 
   /** What the pools do for the ready tasks of this job. */

@@ -1,0 +1,101 @@
+// What a master opens before it has its state: the proxy port (D14), and a stand-in on its own port (D15). A start
+// on PostgreSQL may wait for the database or for a download, and a platform ends a container that fails /livez.
+
+import type { RequestListener, Server } from "node:http";
+import { systemClock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import { isPortTaken, listenOn } from "../../lib/port/listen-on.ts";
+import type { ListenPlan } from "../../lib/port/listen-options.ts";
+import { SharedPort } from "../../lib/port/shared-port.ts";
+import { certificateFor, newKey } from "../../lib/tls/certificate.ts";
+import { SkeinError, withSkeinCode } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import { answerWhileStarting } from "./http/probes.ts";
+import { sendRawProblem } from "./http/problems.ts";
+import { markProxied } from "./http/proxied.ts";
+import { clientErrorHandler, closeServer, createHttpServer } from "./http/server.ts";
+
+export class ExtraPorts implements AsyncDisposable {
+  readonly #plan: ListenPlan;
+  readonly #log: Log;
+  readonly #proxy: { readonly port: number; readonly server: Server } | undefined;
+  #listener: RequestListener = notYet;
+  #standIn: { close(): Promise<void> } | undefined;
+
+  constructor(plan: ListenPlan, proxyPort: number | undefined, log: Log) {
+    this.#plan = plan;
+    this.#log = log;
+    if (proxyPort === undefined) return;
+    if (proxyPort === plan.port) {
+      throw new SkeinError("usage", `--proxy-port and --port are both ${proxyPort}.`, {
+        hint: "Give the proxy port a number of its own, such as 7430.",
+      });
+    }
+    const server = createHttpServer((request, response) => {
+      markProxied(request);
+      this.#listener(request, response);
+    });
+    this.#proxy = { port: proxyPort, server: server.on("clientError", clientErrorHandler) };
+  }
+
+  /** A port may still belong to a master that is ending. If it stays taken, a later step says so. */
+  async openEarly(): Promise<void> {
+    const unlessTaken = (error: unknown) => isPortTaken(error) || withSkeinCode(error);
+    await this.#openProxy().catch(unlessTaken);
+    if (this.#plan.port !== 0) await this.#openStandIn().catch(unlessTaken);
+  }
+
+  /** Frees the master's own port. */
+  async endStandIn(): Promise<void> {
+    await this.#standIn?.close();
+    this.#standIn = undefined;
+  }
+
+  /** Gives the requests of the proxy port to the API. */
+  async serve(listener: RequestListener): Promise<void> {
+    this.#listener = listener;
+    await this.#openProxy().catch(withSkeinCode);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([this.endStandIn(), this.#proxy && closeServer(this.#proxy.server)]);
+  }
+
+  async #openProxy(): Promise<void> {
+    if (!this.#proxy || this.#proxy.server.listening) return;
+    const { server, port } = this.#proxy;
+    const { host, hasTls } = this.#plan;
+    await listenOn(server, host, port, { option: "--proxy-port" });
+    server.on("error", (error) => this.#log.warn("a connection could not be accepted", { error }));
+    const todo = "Add --listen, unless the proxy runs on this machine.";
+    if (!hasTls) this.#log.warn("the proxy port is open on loopback only", { port, todo });
+  }
+
+  /** Only probes get an answer. So workers, clients and this master's own duplicate check find nobody here. */
+  async #openStandIn(): Promise<void> {
+    const { hasTls, host, port, certificate } = this.#plan;
+    const http = createHttpServer((request, response) => {
+      if (!answerWhileStarting(request, response)) request.socket.destroy();
+    });
+    if (!hasTls) {
+      this.#standIn = { close: () => closeServer(http) };
+      return void (await listenOn(http, host, port));
+    }
+    // The cluster's key may be in the database, and a probe checks none.
+    const key = newKey();
+    const tls = certificate?.pair ?? { key, certificate: certificateFor(key) };
+    const times = { clock: systemClock, silentMs: limits.silentConnectionMs };
+    const shared = new SharedPort({ http, tls, lacksPinnedKey: true, log: this.#log, ...times });
+    this.#standIn = { close: () => shared.close().then(() => closeServer(http)) };
+    await shared.listen(host, port);
+  }
+}
+
+const notYet: RequestListener = (request, response) => {
+  if (answerWhileStarting(request, response)) return;
+  const hint =
+    "Send it again, and let the proxy check /readyz. The master's log says why it waits.";
+  response.setHeader("connection", "close");
+  const error = new SkeinError("unreachable", "This master is still starting.", { hint });
+  sendRawProblem(response, error, "starting");
+};

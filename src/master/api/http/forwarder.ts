@@ -1,0 +1,148 @@
+// A standby passes the requests of its proxy port on to the leader, because platforms cannot route by /leaderz.
+//
+// - Reads go there too. A client with one address expects to read its own writes, and only the master that made a
+//   login code knows it.
+// - A request is forwarded once (D14). The second master answers it, whether it leads or not.
+// - It keeps its own credentials, and gets none of this master's.
+// - Nothing is buffered, so nothing can be sent again. The client retries, as it does without a proxy.
+
+import { createHmac } from "node:crypto";
+import { Agent, request as send } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
+import { pipeline } from "node:stream";
+import { delay } from "../../../lib/abort.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { freshLeader } from "../../masters/leading/known-leader.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { isEqual } from "./login.ts";
+import { sendRawProblem } from "./problems.ts";
+import { isProxied, markProxied } from "./proxied.ts";
+import { UploadBody } from "./upload-body.ts";
+
+const forwardedHeader = "skein-forwarded";
+const ofOneHop = new Set(["connection", "keep-alive", "te", "upgrade"]);
+/** The leader's port must keep room for its workers. */
+const openMax = 1_024;
+/** Shorter than the time for which the leader keeps an idle connection. */
+const idleMs = 30_000;
+const electionMs = 5_000;
+const lookMs = 20;
+/** A master that has handed over gets at least this long to finish its responses. */
+const deposedMs = 1_000;
+
+export class Forwarder {
+  readonly #master: Master;
+  readonly #newId: () => string;
+  /** Shows that a master has forwarded a request. A web page could otherwise evade the check of Host. */
+  readonly #proof: string;
+  #pool: { readonly leader: string; readonly agent: Agent } | undefined;
+  #open = 0;
+
+  constructor(master: Master, newId: () => string) {
+    this.#master = master;
+    this.#newId = newId;
+    this.#proof = createHmac("sha256", master.token).update(forwardedHeader).digest("base64url");
+  }
+
+  /** Puts a request that another master has forwarded under the rules of the proxy port. */
+  recognize(request: IncomingMessage): void {
+    if (this.#wasForwarded(request)) markProxied(request);
+  }
+
+  isForLeader(request: IncomingMessage): boolean {
+    if (!isProxied(request) || this.#master.loop.leads) return false;
+    return !this.#wasForwarded(request) && (request.url ?? "").startsWith("/v1/");
+  }
+
+  /** Calls `answerHere` if no other master leads. */
+  forward(response: ServerResponse, answerHere: () => void): void {
+    this.#leader()
+      .then((leader) => {
+        if (response.destroyed) return;
+        if (leader === undefined) answerHere();
+        else this.#send(response, leader);
+      })
+      .catch((error: Error) => this.#fail(response, error));
+  }
+
+  #wasForwarded({ headers }: IncomingMessage): boolean {
+    const proof = headers[forwardedHeader];
+    return typeof proof === "string" && isEqual(proof, this.#proof);
+  }
+
+  /** Waits for an election, unless the journal is away and none can take place. */
+  async #leader(): Promise<string | undefined> {
+    const master = this.#master;
+    for (const until = performance.now() + electionMs; ; await delay(lookMs)) {
+      const address = freshLeader(master)?.addresses[0];
+      if (address !== undefined) return master.nearest(address);
+      const isCutOff = master.leadership.newsAgeMs() > limits.leaseMs;
+      if (master.loop.leads || isCutOff || performance.now() > until) return undefined;
+    }
+  }
+
+  #send(response: ServerResponse, leader: string): void {
+    if (this.#open >= openMax) throw new Error(`${openMax} others are on their way there`);
+    const { method, url: path, headers: given } = response.req;
+    const headers = { ...endToEnd(given), [forwardedHeader]: this.#proof };
+    const onward = send({ agent: this.#agentFor(leader), method, path, headers });
+    const body = new UploadBody(response, { receivedBytes: 0 });
+    const watch = this.#whenDeposed(() => onward.destroy(new Error("another master leads now")));
+    this.#open++;
+    response.once("close", () => {
+      this.#open--;
+      clearInterval(watch);
+      if (!response.writableFinished || !onward.writableEnded) onward.destroy();
+    });
+    onward.on("error", (error) => {
+      body[Symbol.dispose]();
+      this.#fail(response, error);
+    });
+    onward.once("response", (answer) => {
+      body[Symbol.dispose]();
+      if (!response.req.complete) response.setHeader("connection", "close");
+      // A proxy may speak HTTP/1.0, which has no chunks.
+      const { "transfer-encoding": _, ...fields } = endToEnd(answer.headers);
+      response.writeHead(answer.statusCode ?? 502, fields).flushHeaders();
+      // A response that breaks off is cut here too, which is how its reader notices.
+      pipeline(answer, response, () => {});
+    });
+    const sendBody = () => void pipeline(body, onward, () => {});
+    if (given.expect === undefined) sendBody();
+    else onward.once("continue", sendBody);
+  }
+
+  /** An agent needs no closing: its idle connections time out, and keep no process alive. */
+  #agentFor(leader: string): Agent {
+    if (this.#pool?.leader !== leader) {
+      const createConnection = this.#master.dialer.connectionTo(new URL(leader));
+      const agent = new Agent({ keepAlive: true, timeout: idleMs });
+      this.#pool = { leader, agent: Object.assign(agent, { createConnection }) };
+    }
+    return this.#pool.agent;
+  }
+
+  /** A machine can vanish without closing its connections, and a stream from it would then hang. */
+  #whenDeposed(cut: () => void): NodeJS.Timeout {
+    const termNow = () => this.#master.loop.peek(({ term }) => term);
+    const first = termNow();
+    let seen = first;
+    return setInterval(() => {
+      if (seen !== first) cut();
+      seen = termNow();
+    }, deposedMs);
+  }
+
+  #fail(response: ServerResponse, cause: Error): void {
+    if (response.headersSent) return;
+    const message = `This master stands by, and got no answer to the request from the leader: ${cause.message}.`;
+    const hint = "Send it again. A change may have been made, so repeat it with the same key.";
+    response.setHeader("connection", "close");
+    sendRawProblem(response, new SkeinError("unreachable", message, { hint }), this.#newId());
+  }
+}
+
+function endToEnd(headers: IncomingHttpHeaders): IncomingHttpHeaders {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !ofOneHop.has(name)));
+}
