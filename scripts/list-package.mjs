@@ -58,6 +58,7 @@ function builtFiles() {
 
 function otherFiles() {
   const kinds = /^docs\/(reference\/|internals\/)?[^/]+\.md$|^deploy\/(etcd|prometheus|systemd)\/[^/]+\.(sh|service|timer|yml)$/;
+  const containers = /^deploy\/(docker\/(Dockerfile(\.dockerignore)?|compose\.yaml)|helm\/skein\/((Chart|values)\.yaml|templates\/[^/]+))$/;
   // Without git or a repository, this lists nothing.
   const git = spawnSync("git", ["ls-files", "-z", "--others", "docs", "deploy"], { cwd: root });
   const untracked = String(git.stdout).split("\0");
@@ -65,7 +66,7 @@ function otherFiles() {
   const named = manifest.files.filter((path) => /^[A-Z]+(\.md)?$/.test(path));
   return [
     ...[...named, "src/protocol/README.md"].filter((path) => existsSync(join(root, path))),
-    ...found.filter((path) => kinds.test(path) && !untracked.includes(path)),
+    ...found.filter((path) => (kinds.test(path) || containers.test(path)) && !untracked.includes(path)),
   ];
 }
 

@@ -40,7 +40,7 @@ export async function listen(server: Server, options: ListenOptions, log: Log): 
   const plan = await planGateway(options, log);
   if (plan.hasTls) return listenForAll(server, plan, log).catch(withSkeinCode);
   const loopback = {
-    listen: (_: unknown, port: number) => listenOn(server, "127.0.0.1", port, { backlog: backlog }),
+    listen: (_: unknown, port: number) => listenOn(server, "127.0.0.1", port, { backlog }),
   };
   const { port } = await listenOnFree(loopback, plan).catch(withSkeinCode);
   server.on("error", (error) => log.warn("a connection could not be accepted", { error }));

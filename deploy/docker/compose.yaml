@@ -1,0 +1,81 @@
+# A cluster on one machine. Only PostgreSQL has a volume, so blobs above 16 MiB outlast the workers only with a
+# bucket (SKEIN_STORE). Build the image as the Dockerfile says, copy this file to a folder, and run there:
+#
+#     (umask 077; docker run --rm skein:local skein secrets > .env)
+#     echo "POSTGRES_PASSWORD=$(openssl rand -hex 16)" >> .env
+#     docker compose up --detach --wait
+#     docker compose exec master skein run -- echo hello
+
+name: skein
+
+x-skein: &skein
+  image: skein:local
+  # An image of this name in a public registry would be a stranger's.
+  pull_policy: never
+  restart: unless-stopped
+
+services:
+  postgres:
+    image: postgres:17
+    restart: unless-stopped
+    environment:
+      POSTGRES_USER: skein
+      POSTGRES_DB: skein
+      POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?put a password of letters and digits into .env}
+    volumes:
+      - postgres:/var/lib/postgresql/data
+
+  master:
+    <<: *skein
+    command: [skein, master]
+    # Each process waits for what it needs. The order matters only for the stop, which reverses it.
+    depends_on: [postgres]
+    environment:
+      SKEIN_JOURNAL: postgres://skein:${POSTGRES_PASSWORD}@postgres:5432/skein
+      SKEIN_TOKEN: ${SKEIN_TOKEN:?put the output of skein secrets into .env}
+      SKEIN_KEY: ${SKEIN_KEY:?put the output of skein secrets into .env}
+      SKEIN_WORKER_TOKEN: ${SKEIN_WORKER_TOKEN:?put the output of skein secrets into .env}
+      SKEIN_GATEWAY_TOKEN: ${SKEIN_GATEWAY_TOKEN:?put the output of skein secrets into .env}
+      SKEIN_STORE: ${SKEIN_STORE:-}
+      SKEIN_STORE_ACCESS_KEY: ${SKEIN_STORE_ACCESS_KEY:-}
+      SKEIN_STORE_SECRET_KEY: ${SKEIN_STORE_SECRET_KEY:-}
+      SKEIN_LISTEN: all
+      SKEIN_PROXY_PORT: "7430"
+    ports:
+      - 127.0.0.1:7430:7430
+    healthcheck:
+      test:
+        - CMD
+        - node
+        - -e
+        - fetch("http://127.0.0.1:7430/readyz").then(({ ok }) => process.exit(ok ? 0:1))
+      interval: 5s
+      start_period: 10m
+    stop_grace_period: 30s
+
+  worker:
+    <<: *skein
+    # For your app, name your own image here, and add --app FILE.
+    command: [skein, worker]
+    depends_on: [master]
+    environment:
+      SKEIN_URL: master:7420
+      SKEIN_WORKER_TOKEN: ${SKEIN_WORKER_TOKEN}
+      SKEIN_GRACE: 30s
+    # After its grace, a worker needs time to end its tasks and to report them.
+    stop_grace_period: 45s
+
+  gateway:
+    <<: *skein
+    command: [skein, gateway]
+    depends_on: [master, worker]
+    environment:
+      SKEIN_URL: master:7420
+      SKEIN_GATEWAY_TOKEN: ${SKEIN_GATEWAY_TOKEN}
+      SKEIN_LISTEN: all
+    ports:
+      - 127.0.0.1:7480:7480
+    stop_grace_period: 45s
+
+volumes:
+  postgres:

@@ -1,0 +1,30 @@
+{{- $part := dict "root" . "name" "master" "own" .Values.masters "stopSeconds" 30 }}
+{{- $_ := set $part "env" (dict "SKEIN_LISTEN" "all" "SKEIN_PROXY_PORT" "7430") }}
+{{- /* A pod does not start without a key that is named. Without SKEIN_JOURNAL, it would keep a journal on its emptyDir. */}}
+{{- $_ = set $part "secrets" (list "SKEIN_JOURNAL" "SKEIN_TOKEN" "SKEIN_KEY" "SKEIN_WORKER_TOKEN" "SKEIN_GATEWAY_TOKEN") }}
+{{- $_ = set $part "envFrom" (list (dict "secretRef" (dict "name" .Values.existingSecret))) }}
+{{- include "skein.deployment" $part }}
+          ports:
+            - { name: tls, containerPort: 7420 }
+            - { name: http, containerPort: 7430 }
+          livenessProbe:
+            httpGet: { path: /livez, port: http }
+            timeoutSeconds: 5
+            # Loading a large snapshot keeps a master from answering for a while.
+            failureThreshold: 12
+          # With /leaderz, a new pod would never be ready, and a rolling update would never end.
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+---
+apiVersion: v1
+kind: Service
+{{ include "skein.metadata" $part }}
+spec:
+  selector: {{- include "skein.labels" $part | nindent 4 }}
+  ports:
+    - { name: tls, port: 7420, targetPort: tls }
+    - { name: http, port: 7430, targetPort: http }
+---
+{{ include "skein.budget" $part }}

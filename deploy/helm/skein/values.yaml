@@ -1,0 +1,55 @@
+# Required: the image that you built from deploy/docker/Dockerfile, with its tag.
+image: ""
+imagePullSecrets: []
+
+# Required: a Secret with SKEIN_JOURNAL and the four variables of `skein secrets`. The chart makes none, because a
+# generated one would change at each sync. Masters get all of its keys, so SKEIN_STORE, the bucket's keys and
+# SKEIN_JOURNAL_CA go there too. Workers and gateways get only their own token.
+#
+#     skein secrets > skein.env    # then add the line SKEIN_JOURNAL=postgres://…
+#     kubectl create secret generic skein --from-env-file skein.env
+existingSecret: ""
+
+# Each of the three parts also takes these values:
+#   image, command     another image, and how to run Skein in it (default: [skein])
+#   args               more options
+#   env, envFrom       more variables, as in a container
+#   disk               the settings of its emptyDir, such as sizeLimit
+#   podAnnotations     annotations of its pods
+#   pod                more fields of its pods, such as nodeSelector, tolerations or serviceAccountName
+
+masters:
+  replicas: 2
+  resources:
+    requests: { cpu: 500m, memory: 1Gi }
+
+workers:
+  replicas: 2
+  # The module of your app in `workers.image`, such as dist/jobs.js.
+  app: ""
+  pool: default
+  # What each worker offers to tasks. Its pod needs more memory than that.
+  cpus: 2
+  memory: 3Gi
+  amounts: {}
+  labels: {}
+  resources:
+    requests: { cpu: 2, memory: 4Gi }
+    limits: { memory: 4Gi }
+  # How long tasks may go on after SIGTERM. The pod gets 15 s more.
+  graceSeconds: 30
+
+# Only services need gateways.
+gateways:
+  replicas: 2
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
+
+# Lets KEDA set the number of workers. The notes of the first install say how to make its token.
+keda:
+  enabled: false
+  # A Secret whose key SKEIN_TOKEN has that token.
+  existingSecret: ""
+  # With 0, the cluster learns an app's new tasks only when other work has started a worker.
+  minReplicas: 1
+  maxReplicas: 20

@@ -1,0 +1,218 @@
+// The commands, variables and probes of the chart and of the Compose file, run as processes. No image is built.
+// SKEIN_TEST_OUTAGE_SECONDS=600 makes the database's outage last ten minutes.
+
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Said } from "../faults/tools.ts";
+import { hasEnded } from "../processes/tools.ts";
+import { linkSkein } from "../tools/frameworks.ts";
+import { mayNetwork } from "../tools/hosts.ts";
+import { hasPostgres, Postgres } from "../tools/postgres.ts";
+import { eventually } from "./fleet.ts";
+import { compose, helm, renderChart, renderCompose, withKeda, type Env } from "./manifests.ts";
+import { outputOn, Platform, type Container } from "./platform.ts";
+
+const outageMs = 1_000 * Number(process.env["SKEIN_TEST_OUTAGE_SECONDS"] ?? 6);
+const mayRun = mayNetwork && hasPostgres();
+const plain = { SKEIN_ALLOW_PLAIN_HTTP: "1" };
+const app = `import { defineTask } from "skein";
+export const double = defineTask({ name: "double", run: (n) => 2 * n });`;
+
+let postgres: Postgres;
+let secrets: Env;
+
+beforeAll(async () => {
+  if (!mayRun) return undefined;
+  const made = new Said(["secrets", "--json"]);
+  postgres = await Postgres.start();
+  await made.ended();
+  secrets = JSON.parse(made.stdout);
+  return () => postgres[Symbol.asyncDispose]();
+});
+
+/** Waits for a condition, and shows the log of a container that has ended meanwhile. */
+function whileUp({ process }: Container, look: () => Promise<unknown>) {
+  return eventually(() => {
+    if (hasEnded(process.child)) throw new Error(`the container has ended: ${process.stderr}`);
+    return look();
+  });
+}
+
+describe.skipIf(!mayRun || !helm.path)(
+  `the chart's pods (need root and PostgreSQL)${helm.whySkipped}`,
+  () => {
+    const url = "http://skein-master.default.svc:7430";
+    let platform: Platform;
+    let chart: Awaited<ReturnType<typeof renderChart>>;
+    let masters: Container[];
+    let gateway: Container;
+    let worker: Container | undefined;
+
+    function pod(part: string): Promise<Container> {
+      const { command, args, env } = chart.container(part);
+      return platform.run(`skein-${part}`, [...command, ...args], (ip) => {
+        const journal = "postgres://test@database/postgres";
+        const known: Env = { ...secrets, SKEIN_JOURNAL: journal, "status.podIP": ip };
+        const pairs = env.map(({ name, value, valueFrom: from }) => [
+          name,
+          value ?? known[from?.secretKeyRef?.key ?? from?.fieldRef?.fieldPath ?? ""],
+        ]);
+        return Object.fromEntries(pairs);
+      });
+    }
+
+    const portOf = (part: string, name?: string) =>
+      chart.container(part).ports.find((one) => one.name === name)?.containerPort;
+
+    async function passes({ host }: Container, probe: "livenessProbe" | "readinessProbe") {
+      const part = host.name.split("-")[1] ?? "";
+      const { port, path } = chart.container(part)[probe]?.httpGet ?? {};
+      return (
+        (await platform.get(`http://${host.address}:${portOf(part, port)}${path}`)) !== undefined
+      );
+    }
+
+    const ready = (one: Container) => whileUp(one, () => passes(one, "readinessProbe"));
+    const skein = async (line: string) => JSON.parse((await masters[0]?.exec(line, plain)) ?? "");
+    const tokenOf = async (role: string): Promise<string> =>
+      (await skein(`token create a-${role} --role ${role} --via ${url} --json`)).token;
+
+    /** Starts a task that runs until it is released, and notes each of its starts. */
+    async function heldTask(name: string) {
+      const file = join(platform.services.home, name);
+      const script =
+        "echo start >> $0.log; until [ -e $0.go ]; do sleep 0.1; done; echo end >> $0.log";
+      writeFileSync(file, script);
+      worker ??= await pod("worker");
+      const { id } = await skein(`run --detach --json -- sh ${file}`);
+      await whileUp(worker, async () => existsSync(`${file}.log`));
+      const log = () => readFileSync(`${file}.log`, "utf8");
+      return { id, log, release: () => writeFileSync(`${file}.go`, "") };
+    }
+
+    beforeAll(async () => {
+      platform = await Platform.start(postgres, [
+        "database",
+        "skein-master",
+        new URL(url).hostname,
+      ]);
+      const folder = join(platform.services.home, "app");
+      mkdirSync(folder);
+      await linkSkein(folder);
+      writeFileSync(join(folder, "jobs.mjs"), app);
+      const own = [`app=${folder}/jobs.mjs`, "labels.zone=a", "amounts.gpu=1", "graceSeconds=200"];
+      chart = await renderChart([...own.map((value) => `workers.${value}`), ...withKeda]);
+      const { ports } = chart.one("Service", "master").spec;
+      expect(ports.flatMap((one) => [one.port, portOf("master", one.targetPort)])).toEqual([
+        7420, 7420, 7430, 7430,
+      ]);
+      gateway = await pod("gateway");
+      masters = [await pod("master"), await pod("master")];
+      await Promise.all(masters.map(ready));
+      platform.route(masters);
+      await ready(gateway);
+    });
+    afterAll(() => platform?.[Symbol.asyncDispose]());
+
+    test("run a job on the first worker that KEDA's address asks for", async () => {
+      const { metadata } = chart.one("ScaledObject", "worker").spec.triggers[0];
+      const token = await tokenOf("viewer");
+      const wanted = async () =>
+        JSON.parse((await platform.get(metadata.url, token)) ?? "{}")[metadata.valueLocation];
+      await expect.poll(wanted).toBe(0);
+      const { id } = await skein("run --detach --json --needs gpu=1 -- true");
+      // The Service takes the masters in turn.
+      expect([await wanted(), await wanted()]).toEqual([1, 1]);
+      worker = await pod("worker");
+      expect(await skein(`job wait ${id} --json`)).toMatchObject({ state: "succeeded" });
+    });
+
+    test(
+      "stay alive and go on with their tasks while the database is away",
+      { timeout: 300_000 + outageMs },
+      async () => {
+        const [short, long] = [await heldTask("short"), await heldTask("long")];
+        await postgres.stop();
+        const until = performance.now() + outageMs;
+        const late = await pod("master");
+        await whileUp(late, () => platform.get(`https://${late.host.address}:7420/livez`));
+        short.release();
+        do {
+          for (const one of [...masters, late])
+            expect(await passes(one, "livenessProbe")).toBe(true);
+          await sleep(500);
+        } while (performance.now() < until);
+        await expect.poll(short.log).toBe("start\nend\n");
+        expect(await passes(late, "readinessProbe")).toBe(false);
+        expect(await passes(gateway, "readinessProbe")).toBe(true);
+
+        await postgres.restart();
+        masters.push(late);
+        await Promise.all(masters.map(ready));
+        long.release();
+        for (const { id, log } of [short, long]) {
+          expect(await skein(`job wait ${id} --json`)).toMatchObject({ state: "succeeded" });
+          expect(log()).toBe("start\nend\n");
+        }
+      },
+    );
+
+    test("fail no call of a producer while all masters are replaced", async () => {
+      const task = await heldTask("rolled");
+      const env = { ...plain, SKEIN_URL: url, SKEIN_TOKEN: await tokenOf("producer") };
+      const producer = platform.services.startProgram(
+        join(import.meta.dirname, "platform-producer.ts"),
+        [],
+        env,
+      );
+      const goesOn = () =>
+        producer.says(new RegExp(`done ${producer.stdout.split("\n").length}\n`));
+      const old = [...masters];
+      const fresh = await pod("master");
+      await Promise.all([ready(fresh), goesOn()]);
+      masters.push(fresh);
+      for (const { process, host } of old) {
+        masters.shift();
+        platform.route(masters);
+        process.signal("SIGTERM");
+        expect(await process.ended(), process.stderr).toBe(0);
+        await host.loseDisk();
+        await goesOn();
+      }
+      producer.child.stdin?.end();
+      expect(await producer.ended(), producer.stderr).toBe(0);
+      expect(fresh.process.stderr).toMatch(/stands for election.*resigned/);
+
+      worker?.process.signal("SIGTERM");
+      const seen = () => skein(`worker get ${worker?.host.name} --json`);
+      await expect.poll(seen).toMatchObject({ state: "draining" });
+      console.log(JSON.stringify(await seen()), worker?.process.stderr, fresh.process.stderr);
+      task.release();
+      expect(await worker?.process.ended()).toBe(0);
+      expect(await skein(`job wait ${task.id} --json`)).toMatchObject({ state: "succeeded" });
+    });
+  },
+);
+
+test.skipIf(!mayRun || !compose.path)(
+  `the services of the Compose file run a job (needs root and PostgreSQL)${compose.whySkipped}`,
+  async () => {
+    const services = await renderCompose({ ...secrets, POSTGRES_PASSWORD: "made-up" });
+    const { POSTGRES_USER: user, POSTGRES_DB: name } = services.postgres.environment;
+    await postgres.query(`CREATE ROLE ${user} LOGIN`);
+    await postgres.query(`CREATE DATABASE ${name} OWNER ${user}`);
+    await using platform = await Platform.start(postgres, Object.keys(services));
+    const start = (part: keyof typeof services) =>
+      platform.run(part, services[part].command, () => services[part].environment);
+    const [gateway, worker] = [await start("gateway"), await start("worker")];
+    const master = await start("master");
+    platform.route([master]);
+    const check = services.master.healthcheck.test.slice(1);
+    expect(await outputOn(worker.host, check)).toBeUndefined();
+    await whileUp(master, async () => (await outputOn(master.host, check)) !== undefined);
+    expect(await master.exec("run -- hostname")).toBe(`${worker.host.name}\n`);
+    await whileUp(gateway, () => platform.get(`http://${gateway.host.address}:7480/.skein/ready`));
+  },
+);

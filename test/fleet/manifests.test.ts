@@ -1,0 +1,134 @@
+// The chart and the Compose file, as their own tools and a bare API server of Kubernetes judge them.
+
+import { spawn } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Agent, request } from "undici";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { certificateFor, fixedServerName, newKey } from "../../src/lib/tls/certificate.ts";
+import { version } from "../../src/lib/version.ts";
+import { newFolder } from "../../src/master/listening.fixture.ts";
+import { endProcess, hasEnded } from "../processes/tools.ts";
+import { EtcdCluster, freePorts } from "../tools/etcd.ts";
+import { findConda } from "../tools/find-conda.ts";
+import { findEtcd } from "../tools/find-etcd.ts";
+import { eventually } from "./fleet.ts";
+import { compose, deployDir, helm, renderChart, renderCompose } from "./manifests.ts";
+import { required, runHelm, withKeda, type Manifest } from "./manifests.ts";
+
+const apiServer = findConda("kube-apiserver", "kubernetes-server");
+
+describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
+  test("passes helm's lint, and has the package's version", async () => {
+    expect(await runHelm(["lint", "--strict"], [...required, ...withKeda])).toContain(
+      "0 chart(s) failed",
+    );
+    expect(readFileSync(join(deployDir, "helm/skein/Chart.yaml"), "utf8")).toContain(
+      `appVersion: ${version}\n`,
+    );
+  });
+
+  test.for([
+    ["existingSecret=", "`skein secrets`"],
+    ["image=", "deploy/docker/Dockerfile"],
+    ["keda.enabled=true", "keda.existingSecret"],
+    ["workers.graceSeconds=5m", "without a unit"],
+  ] as const)("refuses %s with the remedy", async ([value, remedy]) => {
+    await expect(renderChart([value])).rejects.toThrow(remedy);
+  });
+
+  test("makes no secret, and gives workers and gateways only their own token", async () => {
+    const { all, container } = await renderChart();
+    expect(new Set(all.map(({ kind }) => kind))).toEqual(
+      new Set(["Deployment", "Service", "PodDisruptionBudget"]),
+    );
+    for (const part of ["worker", "gateway"]) {
+      const { env, envFrom } = container(part);
+      const keys = env.flatMap(({ valueFrom }) => valueFrom?.secretKeyRef?.key ?? []);
+      expect([keys, envFrom]).toEqual([[`SKEIN_${part.toUpperCase()}_TOKEN`], undefined]);
+    }
+  });
+
+  test("gives workers the team's image and 15 s more than their grace, and leaves their number to KEDA", async () => {
+    const { one } = await renderChart([
+      "workers.graceSeconds=100",
+      "workers.image=shop:7",
+      ...withKeda,
+    ]);
+    const { replicas, template } = one("Deployment", "worker").spec;
+    expect(replicas).toBeUndefined();
+    expect(template.spec).toMatchObject({
+      terminationGracePeriodSeconds: 115,
+      enableServiceLinks: false,
+      containers: [{ image: "shop:7" }],
+    });
+  });
+
+  test.skipIf(!apiServer.path || !findEtcd())(
+    `is accepted by Kubernetes, also as restricted pods (needs etcd)${apiServer.whySkipped}`,
+    async () => {
+      const post = await startApiServer();
+      const labels = { "pod-security.kubernetes.io/warn": "restricted" };
+      const namespace = { metadata: { name: "strict", labels } };
+      await eventually(async () => (await post("/api/v1/namespaces", namespace)) === "201");
+      const create = (one: Manifest) => {
+        const group = one.apiVersion === "v1" ? "api" : "apis";
+        const path = `/${group}/${one.apiVersion}/namespaces/strict/${one.kind.toLowerCase()}s`;
+        const metadata = { ...one.metadata, namespace: "strict" };
+        return post(`${path}?fieldValidation=Strict&dryRun=All`, { ...one, metadata });
+      };
+      const own = [
+        "pod.nodeSelector.disk=ssd",
+        "disk.sizeLimit=9Gi",
+        "env[0].name=A",
+        "args={--slots-max,4}",
+      ];
+      for (const one of (await renderChart(own.map((value) => `workers.${value}`))).all) {
+        // The server takes Services only once it has set up their addresses.
+        await expect.poll(() => create(one)).toBe("201");
+      }
+      const wrong = await renderChart(["masters.pod.nodeSelektor.a=b", "workers.pod.hostIPC=true"]);
+      expect(await create(wrong.one("Deployment", "master"))).toMatch(/^400.*nodeSelektor/);
+      expect(await create(wrong.one("Deployment", "worker"))).toContain("violate PodSecurity");
+    },
+  );
+});
+
+test.skipIf(!compose.path)(
+  `the Compose file says where its secrets come from (needs docker-compose)${compose.whySkipped}`,
+  async () => {
+    await expect(renderCompose({ POSTGRES_PASSWORD: "a" })).rejects.toThrow("skein secrets");
+  },
+);
+
+/** Returns a function that posts an object. Its answer is the status, with any error or warning. */
+async function startApiServer() {
+  const folder = newFolder();
+  const etcd = await EtcdCluster.start({ members: 1 });
+  onTestFinished(() => etcd[Symbol.asyncDispose]());
+  const [port] = await freePorts(1);
+  const key = newKey();
+  const ca = certificateFor(key);
+  for (const [name, text] of Object.entries({ key, ca, tokens: "test,test,1,system:masters\n" })) {
+    writeFileSync(join(folder, name), text);
+  }
+  const flags = `--etcd-servers=http://${etcd.endpoints[0]} --bind-address=127.0.0.1 --secure-port=${port}
+    --advertise-address=127.0.0.1 --endpoint-reconciler-type=none --service-cluster-ip-range=192.0.2.0/24
+    --tls-cert-file=ca --tls-private-key-file=key --token-auth-file=tokens --service-account-issuer=test
+    --service-account-key-file=ca --service-account-signing-key-file=key`;
+  const server = spawn(apiServer.path ?? "", flags.split(/\s+/), { cwd: folder, env: {} });
+  onTestFinished(() => endProcess(server, "SIGKILL"));
+  let log = "";
+  server.stderr.on("data", (text) => (log += String(text)));
+  const dispatcher = new Agent({ connect: { ca, servername: fixedServerName } });
+  const headers = { authorization: "Bearer test", "content-type": "application/json" };
+  return async (path: string, object: object) => {
+    if (hasEnded(server)) throw new Error(`kube-apiserver has ended: ${log}`);
+    const sent = { dispatcher, method: "POST", headers, body: JSON.stringify(object) };
+    const answer = await request(`https://127.0.0.1:${port}${path}`, sent).catch(String);
+    if (typeof answer === "string") return answer;
+    const text = await answer.body.text();
+    const more = answer.statusCode === 201 ? (answer.headers["warning"] ?? "") : text;
+    return `${answer.statusCode} ${String(more)}`.trim();
+  };
+}
