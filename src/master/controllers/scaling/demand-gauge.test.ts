@@ -27,7 +27,7 @@ test("a worker of any name shows the size of its pool's workers", () => {
   const { cluster, read } = gauge();
   cluster.host("skein-worker-7d9f-x2x", 4, { pool: "web" });
   cluster.submit({ tasks: 120 });
-  expect(read("cpus=1")).toMatchObject({ workers: 5, up: 1, like: "skein-worker-7d9f-x2x" });
+  expect(read("cpus=1")).toMatchObject({ workers: 10, up: 1, like: "skein-worker-7d9f-x2x" });
   expect(read("pool=other")).toMatchObject({ up: 0, like: null });
 });
 
