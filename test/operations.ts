@@ -84,14 +84,7 @@ function callsOf(
     eventList: () => client.eventList(),
     // This stream reconnects until it is aborted.
     events: () => first(client.events({ signal: AbortSignal.timeout(100) })),
-    workers: () => client.workers(),
-    worker: () => client.worker("w1"),
-    workerAttempts: () => client.workerAttempts("w1"),
-    cordonWorker: () => client.cordonWorker("w1"),
-    forgetWorker: () => client.forgetWorker("w1"),
-    drainWorker: () => client.drainWorker("w1"),
-    demand: () => client.demand({ pool: "gpu", cpus: "500m" }),
-    poolBeat: () => client.poolBeat("gpu", poolBeat),
+    ...workerCallsOf(client),
     beginDrill: () => client.beginDrill("4f2a91c0d1e2f3a4", { argv: ["true"] }),
     endDrill: () => client.endDrill("4f2a91c0d1e2f3a4"),
     masters: () => client.masters(),
@@ -110,6 +103,19 @@ function callsOf(
     queues: () => client.queues(),
     ...tokenCallsOf(client),
     setQueue: () => client.setQueue("film", { paused: true }),
+  };
+}
+
+function workerCallsOf(client: Client) {
+  return {
+    workers: () => client.workers(),
+    worker: () => client.worker("w1"),
+    workerAttempts: () => client.workerAttempts("w1"),
+    cordonWorker: () => client.cordonWorker("w1"),
+    forgetWorker: () => client.forgetWorker("w1"),
+    drainWorker: () => client.drainWorker("w1"),
+    demand: () => client.demand({ pool: "gpu", cpus: "500m" }),
+    poolBeat: () => client.poolBeat("gpu", poolBeat),
   };
 }
 
