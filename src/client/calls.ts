@@ -133,8 +133,9 @@ export class Caller {
       aside && new LivenessMonitor((master, signal) => this.#probe(aside, master, signal));
   }
 
-  /** Adds master addresses that a master reported. */
-  learn(masters: readonly string[]): void {
+  /** Adds master addresses that a master reported. With `replaces`, those that were learned earlier are dropped. */
+  learn(masters: readonly string[], replaces = false): void {
+    if (replaces) this.#masters.keepOnly(masters);
     this.#masters.learn(masters);
   }
 
@@ -234,7 +235,7 @@ export class Caller {
       if (this.#lifetime?.aborted) throw abortReason(this.#lifetime);
       const refusal = asRefusal(error);
       if (error instanceof SkeinError && !refusal) throw error;
-      this.#masters.leave(master);
+      this.#masters.failed(master);
       if (refusal) {
         const skipped = new SkeinError("unreachable", refusal.message, { hint: refusal.hint });
         return { ok: false, error: skipped, refusal: { master, error: refusal } };

@@ -2,6 +2,8 @@
 //
 // - Configured addresses are never dropped. A learned address is dropped if it turns out not to be a master
 //   of this cluster, which can happen on the other side of a tunnel.
+// - Where masters come and go, a learned address is dropped when it is no longer listed (M6). Few clients ask
+//   for that list again, so those that have failed also give way to a leader at a new address.
 // - When several calls fail on the same master, the list advances once rather than once per call.
 // - If the leader's own address fails, the list goes on after the master that named it. The leader may still
 //   be reachable at another configured address, such as a forwarded port.
@@ -13,6 +15,7 @@ export class MasterList {
   #urls: readonly string[];
   readonly #given: ReadonlySet<string>;
   readonly #wrong = new Set<string>();
+  readonly #failed = new Set<string>();
   readonly #accepts: (origin: string) => boolean;
   #current: string;
   /** The master that named the current one, if the current one is not configured. */
@@ -44,8 +47,27 @@ export class MasterList {
     this.#namedBy = undefined;
   }
 
+  /** Leaves a master that could not be reached. */
+  failed(url: string): void {
+    if (this.#urls.includes(url)) this.#failed.add(url);
+    this.leave(url);
+  }
+
+  /** Drops all other learned addresses. */
+  keepOnly(urls: readonly string[]): void {
+    const kept = new Set(urls.map(originOf));
+    this.#urls = this.#urls.filter((url) => kept.has(url) || this.#given.has(url));
+    this.#failed.clear();
+    if (!this.#urls.includes(this.#current)) this.leave(this.#current);
+  }
+
   /** Switches to the leader that `from` named. Returns false if that is `from` itself or is unusable. */
   follow(from: string, leader: string): boolean {
+    this.#failed.delete(from);
+    if (this.#usable([leader]).some((url) => !this.#urls.includes(url))) {
+      const room = Math.max(1, limits.mastersKnownMax - this.#given.size - 1);
+      this.keepOnly(this.#urls.filter((url) => !this.#failed.has(url)).slice(-room));
+    }
     const [origin] = this.learn([leader]);
     if (origin === undefined || origin === from) return false;
     this.#current = origin;
@@ -55,13 +77,17 @@ export class MasterList {
 
   /** Adds addresses and returns the usable ones. */
   learn(urls: readonly string[]): readonly string[] {
-    const origins = urls.flatMap((url) => originOf(url) ?? []);
-    const usable = origins.filter((origin) => this.#accepts(origin) && !this.#wrong.has(origin));
+    const usable = this.#usable(urls);
     this.#urls = [...new Set([...this.#urls, ...usable])].slice(
       0,
       Math.max(this.#given.size, limits.mastersKnownMax),
     );
     return usable.filter((origin) => this.#urls.includes(origin));
+  }
+
+  #usable(urls: readonly string[]): string[] {
+    const origins = urls.flatMap((url) => originOf(url) ?? []);
+    return origins.filter((origin) => this.#accepts(origin) && !this.#wrong.has(origin));
   }
 
   /** Drops an address that did not respond like our master. Returns false, and keeps it, if it was configured. */

@@ -239,7 +239,8 @@ function describeWorker(worker: Worker): string {
 function describeToken(token: Token): string {
   const { hash, name, role, untilWall, by, from, invitation, ended } = token;
   const terms = invitation && [invitation.uses, invitation.used, invitation.named];
-  return JSON.stringify(["token", hash, name, role, untilWall, by, from, terms, ended?.wall]);
+  const kind = token.shared ? "shared token" : "token";
+ return JSON.stringify([kind, hash, name, role, untilWall, by, from, terms, ended?.wall]);
 }
 
 /** Values are copied verbatim and may add up to gigabytes, so only their lengths count. */

@@ -338,7 +338,9 @@ export interface Reserved {
 
 export interface TokenMade {
   readonly kind: "tokenMade";
-  readonly v: 1;
+  readonly v: 1 | 2;
+  /** Version 2: any number of workers or gateways may use the token. */
+  readonly shared?: true;
   /** The SHA-256 of the token's secret, in hex. */
   readonly hash: string;
   readonly name: string;

@@ -191,7 +191,8 @@ function encodeServices(state: State) {
 function versionFor(state: State): number {
   let version = 1;
   const needs = (level: number) => (version = Math.max(version, level));
-  for (const { role } of state.tokens.values()) needs(roleLevel(role));
+  for (const { role, shared } of state.tokens.values())
+ needs(shared ? levelOf("tokenMade", 2) : roleLevel(role));
   if (state.apps.size > 0) needs(levelOf("appSet"));
   if (state.pin !== null) needs(levelOf("keyed"));
   if (state.moved !== null) needs(levelOf("moved"));

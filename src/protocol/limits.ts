@@ -1001,6 +1001,11 @@ export const limits = {
    */
   masterForgottenMs: 600_000,
   /**
+   * On PostgreSQL, a master or a worker that has been away for this long is taken to have vanished with its disk.
+   * @reached It is forgotten. A worker stays if it has joined, is cordoned or has the last copy of a blob.
+   */
+  vanishedMs: 60_000,
+  /**
    * How long requests are held during an election.
    * @reached `not_leading`; retry.
    */

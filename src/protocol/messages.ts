@@ -210,6 +210,8 @@ export interface MasterWelcome {
   readonly listens?: boolean;
   /** The pin of the cluster's key, if this master listens. The worker writes it into passes. */
   readonly pin?: string;
+  /** The masters come and go, so the worker drops the addresses that none announces any more. */
+  readonly disposable?: boolean;
 }
 
 /** The new list of masters. The worker keeps a session with each. Unlisted masters may still respond. */

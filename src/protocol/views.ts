@@ -349,6 +349,8 @@ export const mastersSchema = z.object({
   term: z.int(),
   /** A description of the failures that the cluster can survive. */
   survives: z.string(),
+  /** Present if the masters come and go. A client then drops the addresses that are no longer listed. */
+  disposable: z.boolean().optional(),
 });
 export type MastersView = z.infer<typeof mastersSchema>;
 

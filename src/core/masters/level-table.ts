@@ -68,7 +68,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   reserved: { 1: 1 },
 
   // Access
-  tokenMade: { 1: 2 },
+  tokenMade: { 1: 2, 2: 7 },
   tokenEnded: { 1: 2 },
   keyed: { 1: 2 },
   asked: { 1: 2 },

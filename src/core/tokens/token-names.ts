@@ -19,6 +19,7 @@ export interface NameClaim {
   readonly role: TokenRole;
   /** The machine that joins chose the name. Otherwise the maker of the token or invitation did. */
   readonly selfChosen: boolean;
+  readonly shared?: boolean | undefined;
 }
 
 export function checkName(turn: Turn, claim: NameClaim): Refusal | undefined {
@@ -35,6 +36,11 @@ export function checkName(turn: Turn, claim: NameClaim): Refusal | undefined {
   // Masters have names of their own: one machine often runs a master and a worker under its host name.
   if (role === "master") return undefined;
   const holders = tokensNamed(turn.state, name).filter((token) => token.role !== "master");
+  // Tokens are revoked by name, so the old and the new token of a rotation need a name each.
+  if (holders.some((token) => !token.ended && (token.shared || claim.shared))) {
+    const message = `The name ${name} has a token already, and a shared token needs a name of its own.`;
+    return refuse("conflict", message, { hint });
+  }
   // A person's jobs outlive the tokens, so the name stays taken after they have ended.
   const isPerson = holders.some((token) => token.role !== "worker");
   if (isPerson && (role === "worker" || selfChosen)) {

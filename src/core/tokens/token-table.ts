@@ -33,6 +33,23 @@ export function tokensNamed(state: State, name: string): Token[] {
   return [...state.tokens.values()].filter((token) => token.name === name);
 }
 
+/** The ids that have a token of their own. A shared token is good for every other id (D17). */
+export function idsWithToken({ tokens }: State, role: Token["role"]): Set<string> {
+  const ids = new Set<string>();
+  for (const token of tokens.values()) {
+    if (token.role === role && !token.invitation && !token.shared && !token.ended) ids.add(token.name);
+  }
+  return ids;
+}
+
+/** Tells the ids under which a worker or a gateway may use this token. */
+export function idsFor(state: State, hash: string | undefined): (id: string) => boolean {
+  const token = state.tokens.get(hash ?? "");
+  if (!token?.shared) return (id) => id === token?.name;
+  const taken = idsWithToken(state, token.role);
+  return (id) => !taken.has(id);
+}
+
 /** Refuses a token that is unknown or no longer valid. */
 export function checkToken(token: Token | undefined, wall: number): Refusal | undefined {
   if (!token) return refuse("unauthorized", "This cluster does not know this token.");
@@ -57,7 +74,7 @@ export function applyTokenMade(state: State, entry: TokenMade, effects: Effect[]
     put(state, { ...used, invitation: { ...terms, used: terms.used + 1 } });
   }
   const invitation = entry.invitation && { ...entry.invitation, used: 0 };
-  const made = { madeWall: state.wall, untilWall, ended: null };
+  const made = { madeWall: state.wall, untilWall, ended: null, ...(entry.shared && { shared: entry.shared }) };
   const token = { hash, name, role, invitation, on, by, from, ...made };
   put(state, token);
   effects.push({ kind: "note", note: { about: "token.made", token } });

@@ -10,7 +10,7 @@ import type { Token, TokenEnd } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Actor } from "../audit.ts";
 import { checkLevel, servicesLevel } from "../masters/feature-level.ts";
-import { roleLevel } from "../masters/level-table.ts";
+import { levelOf, roleLevel } from "../masters/level-table.ts";
 import { checkName, invitationName } from "./token-names.ts";
 import { checkToken, tokensNamed, tokenStatus } from "./token-table.ts";
 
@@ -22,6 +22,7 @@ export interface MakeTokenRequest {
   readonly name?: string | undefined;
   readonly role: TokenRole;
   readonly invitation: boolean;
+  readonly shared?: boolean | undefined;
   /** 0 is any number. That is the default for workers without a name, and 1 is for all others. */
   readonly uses?: number | undefined;
   /** By default an invitation lasts an hour, and a token has no end date. */
@@ -38,28 +39,34 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   const named = request.name !== undefined;
   const level = role === "gateway" ? servicesLevel : roleLevel(role);
   const what = role === "gateway" || role === "producer" ? `the tokens of ${role}s` : "tokens";
-  const refusal = checkLevel(turn.state, level, what) ?? checkShape(request);
+  const shared = request.shared ? ({ shared: true } as const) : undefined;
+  const early = shared && checkLevel(turn.state, levelOf("tokenMade", 2), "shared tokens");
+  const refusal = early ?? checkLevel(turn.state, level, what) ?? checkShape(request);
   if (refusal) return refusal;
   const { uses = role === "worker" && !named ? 0 : 1 } = request;
   const invitation = request.invitation ? { uses, named } : null;
   const known = turn.state.tokens.get(hash);
   if (known) {
-    const sameOrigin = known.from === null && known.by === by;
+    const sameOrigin = known.from === null && known.by === by && known.shared === shared?.shared;
     const sameTerms = known.role === role && known.invitation?.uses === invitation?.uses;
     return repeated(turn, known, sameOrigin && sameTerms && known.name === name);
   }
-  const taken = named ? checkName(turn, { name, role, selfChosen: false }) : undefined;
+  const taken = named ? checkName(turn, { name, role, selfChosen: false, ...shared }) : undefined;
   if (taken) return taken;
   const forMs = request.forMs || (invitation ? limits.invitationMs : 0);
   const untilWall = forMs === 0 ? 0 : turn.wall + forMs;
   return addToken(
     turn,
-    { hash, name, role, invitation, untilWall, on: "", by, from: null },
+    { hash, name, role, invitation, untilWall, on: "", by, from: null, ...shared },
     connected,
   );
 }
 
-function checkShape({ invitation, name, role, uses }: MakeTokenRequest): Refusal | undefined {
+function checkShape({ invitation, name, role, uses, shared }: MakeTokenRequest): Refusal | undefined {
+  if (shared && (invitation || (role !== "worker" && role !== "gateway"))) {
+    const hint = "Use `skein token create NAME --shared` with --role worker or --role gateway.";
+    return refuse("bad_request", "Only workers and gateways can share a token.", { hint });
+  }
   if (invitation && (role === "gateway" || role === "producer")) {
     const hint = `Run \`skein token create NAME --role ${role}\`.`;
     return refuse("bad_request", `A ${role} does not join by invitation.`, { hint });
@@ -140,7 +147,7 @@ export function addToken(
     const old = tokensNamed(turn.state, name).filter((one) => one.role === role && !one.invitation);
     endEach(turn, old, by, "replaced");
   }
-  emit(turn, { kind: "tokenMade", v: 1, ...token, forgets: room.forgets });
+  emit(turn, { kind: "tokenMade", v: token.shared ? 2 : 1, ...token, forgets: room.forgets });
   return { ok: true, token: present(turn.state.tokens.get(hash), "the new token") };
 }
 
@@ -153,6 +160,8 @@ function findRoom(turn: Turn, role: TokenRole): Answer<{ forgets: string | null 
   const { tokens } = state;
   if (tokens.size < limits.tokensMax - limits.tokensReserved) return { ok: true, forgets: null };
   for (const token of tokens.values()) {
+    // A master that still has it in a variable would register it again.
+    if (token.shared) continue;
     const endWall = token.ended?.wall ?? token.untilWall;
     if (endWall === 0 || wall - endWall < limits.endedTokenMs) continue;
     const invitation = tokens.get(token.from ?? "");

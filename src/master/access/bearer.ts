@@ -13,6 +13,8 @@ export interface Bearer {
   readonly hash: string | undefined;
   readonly name: string;
   readonly party: Party;
+  /** Many workers or gateways have this token, so `name` is not the id of one. */
+  readonly shared?: true;
   /** Only a pass has this. */
   readonly pass?: PassAttempt;
 }

@@ -43,8 +43,9 @@ function endWords({ by, why, wall }: TokenEnd, what: string, now: number): strin
 }
 
 /** The command that makes a token like this one. */
-function renewal({ name, role, invitation, from }: Token): string {
+function renewal({ name, role, invitation, from, shared }: Token): string {
   const option = role === "submitter" ? "" : ` --role ${role}`;
+  if (shared) return `skein token create NAME${option} --shared`;
   if (!invitation && from === null) return `skein token create ${name}${option}`;
   if (role === "worker") return "skein invite";
   return invitation?.named === false

@@ -46,7 +46,6 @@ import { Series } from "../health/metrics/series.ts";
 import { WorkerEnds } from "../health/troubles/worker-ends.ts";
 import { watchedProblems } from "../health/troubles/cluster-problems.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
-import { Absences } from "../masters/leading/absences.ts";
 import { Disputes } from "../masters/leading/disputes.ts";
 import { handOverIfCutOff } from "../masters/leading/hand-over.ts";
 import { Leadership } from "../masters/leading/leadership.ts";
@@ -65,6 +64,7 @@ import { exitDial } from "../workers/exit-probe.ts";
 import { LogRelay } from "../workers/log-relay.ts";
 import { reachableHost } from "../workers/rounds.ts";
 import { WorkerSessions } from "../workers/sessions.ts";
+import { wireAbsences } from "./absence-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
 import { checkBucket, storedPayloads, wireStore } from "./store-wiring.ts";
 
@@ -136,7 +136,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     // Other masters
     leadership: wireLeadership(wiring),
     stoppedWriters: wireStoppedWriters(wiring),
-    absences: new Absences({ clock: systemClock, loop, own: identity.id, live }),
+    absences: wireAbsences(wiring),
     peers,
     nearest,
     files: new PeerFiles({ dir, journalId: stores.journal.journalId, archive: stores.archive }),
@@ -415,6 +415,7 @@ function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessi
     version,
     identity,
     lostAfterMs,
+    disposable: stores.journal.engine === "postgres",
     headTerm: (done) => headTerm(stores.journal, done),
     blobs,
     forPort: ({ id, incarnation }) => {

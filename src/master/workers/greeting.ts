@@ -32,6 +32,7 @@ export interface Greeter {
   readonly masters: readonly string[];
   /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
+  readonly disposable?: boolean;
 }
 
 export function welcome(hello: WorkerHello, greeter: Greeter): MasterWelcome {
@@ -45,6 +46,7 @@ export function welcome(hello: WorkerHello, greeter: Greeter): MasterWelcome {
     masters: [...new Set([...identity.addresses, ...masters])],
     suspectAfterMs: limits.suspectAfterMs,
     lostAfterMs,
+    ...(greeter.disposable && { disposable: true }),
   };
 }
 

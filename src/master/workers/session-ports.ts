@@ -49,6 +49,8 @@ export interface SessionsPorts extends OrderSecrets {
   headTerm(done: (term: number | Error) => void): void;
   /** Dials the worker's own port. Reports false only if that proves that its process has exited. */
   dial(worker: Pick<WorkerInfo, "address" | "network">, done: (answers: boolean) => void): void;
+  /** The masters come and go, which the welcome tells the workers. */
+  readonly disposable?: boolean;
   /** Called once per brake (L8), with the workers that went silent. */
   onBraked?(silent: readonly number[]): void;
   /** Called when a worker says hello under an id that is not its token's. */

@@ -9,7 +9,7 @@
 // - At most one session is bound to a worker. A newer registration replaces the older one.
 // - A worker's token holds sessions only under its own name, and only until it ends (D9).
 
-import { checkToken } from "../../core/tokens/token-table.ts";
+import { checkToken, idsFor } from "../../core/tokens/token-table.ts";
 import type { StartedAttempt } from "../../core/workers/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Recall } from "../../core/placement/recall.ts";
@@ -313,12 +313,13 @@ export class WorkerSessions {
   #greet(session: WorkerSession, hello: WorkerHello): void {
     const { journalId, loop } = this.#ports;
     const { token, connection } = session;
-    const by =
-      token === undefined ? hello.id : loop.peek(({ tokens }) => tokens.get(token)?.name ?? "");
-    if (by !== hello.id) {
-      const why = `This token is for the worker ${by}, not for ${hello.id}.`;
+    if (token !== undefined && !loop.peek((state) => idsFor(state, token)(hello.id))) {
+      const { name: by = "", shared } = loop.peek(({ tokens }) => tokens.get(token)) ?? {};
+      const [why, id] = shared
+        ? [`Worker ${hello.id} has a token of its own.`, "another --id"]
+        : [`This token is for the worker ${by}, not for ${hello.id}.`, `--id ${by}`];
       this.#ports.onForbidden?.(why, { remote: connection.remote, by });
-      return this.#refuse(session, "forbidden", `${why} Start it with --id ${by}, or join again.`);
+      return this.#refuse(session, "forbidden", `${why} Start it with ${id}, or join again.`);
     }
     const refusal = checkHello(hello, journalId);
     if (refusal) return this.#refuse(session, refusal.code, refusal.message);

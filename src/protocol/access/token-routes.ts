@@ -61,6 +61,8 @@ export const tokenRoutes = {
       name: name.optional(),
       role: roleSchema,
       invitation: z.boolean().default(false),
+      /** Any number of workers or gateways may use it, under any id that has no token of its own. */
+      shared: z.boolean().optional(),
       /** By default an invitation for workers without a name has no limit, and any other has one use. */
       uses: z.int().min(1).max(1_000_000).optional(),
       /** By default an invitation lasts one hour, and a token lasts until somebody ends it. */

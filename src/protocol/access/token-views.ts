@@ -11,6 +11,8 @@ export const tokenSchema = z.object({
   /** For an invitation: the role that it gives. */
   role: roleSchema,
   invitation: z.boolean(),
+  /** Present if any number of workers or gateways may use the token. */
+  shared: z.boolean().optional(),
   /** How often an invitation can still be used. It is null for a token, and if there is no limit. */
   usesLeft: z.int().nullable(),
   /** The machine that joined with this token. */
@@ -25,7 +27,7 @@ export const tokenSchema = z.object({
 export type TokenView = z.output<typeof tokenSchema>;
 
 export const whoamiSchema = tokenSchema
-  .pick({ name: true, role: true, invitation: true, on: true, expires: true })
+  .pick({ name: true, role: true, invitation: true, shared: true, on: true, expires: true })
   .extend({
     /** Whether this is the cluster's own token. */
     own: z.boolean(),

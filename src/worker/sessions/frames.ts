@@ -254,6 +254,7 @@ const checks: { readonly [kind in SentMessage["kind"]]: Check } = {
     key: maybe(isString),
     wall: maybe(isCount),
     listens: maybe(isBoolean),
+    disposable: maybe(isBoolean),
     pin: maybe(isString),
   }),
   masters: fields({ masters: listOf(isString) }),

@@ -2,7 +2,7 @@
 //
 // The list starts with the operator's addresses and grows with those that masters announce. One master may
 // have two addresses, such as localhost and a host name. The duplicate is recognized by the master's id and
-// stays unused until the first connection is lost.
+// stays unused until the first connection is lost. Where masters come and go, the list shrinks again (M6).
 //
 // Even a master that refuses the worker is retried. It may be fixed later and become the leader. A worker
 // with a token of its own gives up on that token only when a master says that it was ended (D9).
@@ -52,6 +52,10 @@ interface Master {
   session: SessionNumber;
   connection: MasterConnection | undefined;
   welcome: MasterWelcome | undefined;
+  /** The addresses that this master announced last. */
+  listed: readonly string[];
+  /** Where requests for this master go. `url` may be the name of a service, which leads to any master. */
+  requestUrl: string;
   openedAt: number;
   tries: number;
   /** The worker has closed the connection only to register again. */
@@ -70,7 +74,8 @@ const steadyMs = 1_000;
 /** The maximum number of addresses. A longer list must be the sender's mistake. */
 const mastersMax = 64;
 const endedHint =
-  "To join again, run `skein invite` on a machine of the cluster and paste its line here.";
+  "To join again, run `skein invite` on a machine of the cluster and paste its line here. " +
+ "For a new SKEIN_WORKER_TOKEN, run `skein token create NAME --role worker --shared`.";
 const cloneHint =
   "If one machine is a copy of the other, join again on the copy, with a line from `skein invite` and --id NAME. " +
   "Do not run `skein leave` there, which would end the original too.";
@@ -130,19 +135,19 @@ export class MasterConnections {
       .filter((master) => !master.refused && master.state !== "kept back")
       .filter(({ url, state }) => state === "open" || !this.#isReachedOtherwise(url))
       .toSorted((a, b) => rank(a) - rank(b))
-      .map((master) => master.url);
+      .map((master) => master.requestUrl);
   }
 
   /** The addresses of connected masters, starting with `first`. */
   openUrls(first: SessionNumber | undefined): string[] {
     const others = [...this.#open].filter(([session]) => session !== first);
     const leader = this.urlOf(first);
-    const urls = others.map(([, { url }]) => url);
+    const urls = others.map(([, { requestUrl }]) => requestUrl);
     return leader === undefined ? urls : [leader, ...urls];
   }
 
   urlOf(session: SessionNumber | undefined): string | undefined {
-    return session === undefined ? undefined : this.#open.get(session)?.url;
+    return session === undefined ? undefined : this.#open.get(session)?.requestUrl;
   }
 
   welcomeOf(session: SessionNumber | undefined): MasterWelcome | undefined {
@@ -166,7 +171,9 @@ export class MasterConnections {
       connection?.close({ kind: "closed", reason });
   }
 
-  #announced(masters: readonly string[]): void {
+  #announced(by: Master, masters: readonly string[]): void {
+    by.listed = masters;
+    this.#forgetUnlisted();
     this.#follow(masters);
     const list = masters.toSorted().join();
     if (list === this.#lastList) return;
@@ -194,6 +201,8 @@ export class MasterConnections {
       session: 0,
       connection: undefined,
       welcome: undefined,
+      listed: [],
+      requestUrl: url,
       openedAt: 0,
       tries: 0,
       isRenewed: false,
@@ -201,6 +210,12 @@ export class MasterConnections {
     };
     this.#masters.set(url, master);
     this.#dial(master);
+  }
+
+  /** A master may lag behind the journal, so an address stays as long as any connected master lists it. */
+  #forgetUnlisted(): void {
+    const open = [...this.#open.values()];
+    if (open[0]?.welcome?.disposable) this.#forgetOld(open.flatMap(({ listed }) => listed));
   }
 
   /** Drops unconnected addresses that are neither configured nor in the newest list. */
@@ -229,7 +244,7 @@ export class MasterConnections {
       onWelcome: (welcome) => this.#welcomed(master, welcome),
       onMessages: (messages) => {
         for (const message of messages) {
-          if (message.kind === "masters") this.#announced(message.masters);
+          if (message.kind === "masters") this.#announced(master, message.masters);
         }
         this.#o.onMessages(session, messages);
       },
@@ -241,6 +256,8 @@ export class MasterConnections {
     for (const other of this.#open.values()) {
       if (other.welcome?.master.id !== welcome.master.id) continue;
       if (other.welcome.master.incarnation === welcome.master.incarnation) {
+        const isOwnAddress = originOf(welcome.masters[0] ?? "") === master.url;
+        if (welcome.disposable && isOwnAddress) other.requestUrl = master.url;
         return { kind: "closed", reason: `the same master as ${other.url}` };
       }
       // The master has restarted, so the old connection is stale.
@@ -253,7 +270,7 @@ export class MasterConnections {
     master.welcome = welcome;
     this.#open.set(master.session, master);
     this.#o.log.info("connected to a master", { url: master.url, master: welcome.master.id });
-    this.#announced(welcome.masters);
+    this.#announced(master, welcome.masters);
     this.#o.onWelcome?.(welcome);
     return undefined;
   }
@@ -261,6 +278,7 @@ export class MasterConnections {
   #ended(master: Master, session: SessionNumber, outcome: ConnectionOutcome): void {
     const wasOpen = this.#open.delete(session);
     master.connection = undefined;
+    master.requestUrl = master.url;
     if (wasOpen) this.#o.onClosed(session);
     if (this.#stopped) return;
     if (master.isRenewed) {
@@ -279,6 +297,7 @@ export class MasterConnections {
     if (outcome.kind === "closed") master.state = "kept back";
     else this.#dialLater(master);
     if (wasOpen) this.#release();
+    if (wasOpen) this.#forgetUnlisted();
   }
 
   /** Also logs failed dials, less and less often, so an operator can see why the worker is idle. */

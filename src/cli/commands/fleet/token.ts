@@ -39,6 +39,7 @@ interface CreateOptions extends ClusterOptions {
   readonly role: TokenView["role"];
   readonly for?: number;
   readonly via?: string;
+  readonly shared?: boolean;
 }
 
 function defineCreate(create: Command, cli: Cli): void {
@@ -47,12 +48,14 @@ function defineCreate(create: Command, cli: Cli): void {
     "skein token create prometheus --role viewer --json | jq -r .token",
     "skein token create web --role producer",
     "skein token create gw --role gateway",
+    "skein token create workers-2 --role worker --shared",
     "skein token create ci --via https://skein.example.com",
   ]);
   jsonOption(create)
     .argument("<name>", "shown with its jobs and in the events", tokenName)
     .option("--role <role>", roles.join(", "), oneOf(...roles), "submitter")
     .option("--for <time>", "how long the token works (default: until it is revoked)", lifetime)
+    .option("--shared", "for any number of workers or gateways, as in containers")
     .option("--via <url>", "for use through a proxy that ends TLS at this URL", (text) =>
       proxyUrl(text, cli),
     );
@@ -72,7 +75,7 @@ function proxyUrl(text: string, { io }: Cli): string {
 }
 
 async function createToken(name: string, options: CreateOptions, cli: Cli): Promise<void> {
-  const { role, via } = options;
+  const { role, via, shared } = options;
   if (via !== undefined && role === "worker") {
     throw usageError(
       "A worker cannot use --via, because it needs a session with every master.",
@@ -87,7 +90,8 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
   const isPinned = listening.length > 0;
   const urls = via !== undefined ? [via] : isPinned ? listening : (place?.urls ?? cluster.masters);
   const token = newToken((isPinned && cluster.pin) || undefined);
-  const made = await client.makeToken({ name, role, hash: hashOfToken(token), forMs: options.for });
+  const terms = { name, role, shared, forMs: options.for };
+ const made = await client.makeToken({ ...terms, hash: hashOfToken(token) });
   const curl = curlParts(urls[0] ?? "", isPinned ? cluster.fingerprint : null);
   if (options.json) cli.json({ ...made, url: urls.join(), token, curl: curl.join(" ") });
   else {
@@ -97,11 +101,12 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
     cli.say(
       `${cli.err.symbols.ok} The token of ${name} (${role}) works ${lasts}. It is shown only now.`,
     );
-    const variables = [`SKEIN_URL=${shellWord(urls.join())}`, `SKEIN_TOKEN=${token}`];
+    const variable = shared ? `SKEIN_${role.toUpperCase()}_TOKEN` : "SKEIN_TOKEN";
+    const variables = [`SKEIN_URL=${shellWord(urls.join())}`, `${variable}=${token}`];
     if (via?.startsWith("http:")) variables.push("SKEIN_ALLOW_PLAIN_HTTP=1");
     // A producer's variables go into a .env file, which needs a line for each.
-    cli.print(`${fitted(variables, role === "producer" ? 0 : cli.out.width, "\n")}\n`);
-    cli.raw(`With curl:\n  ${fitted(curl, cli.err.width - 2, " \\\n    ")}\n`);
+    cli.print(`${fitted(variables, role === "producer" || shared ? 0 : cli.out.width, "\n")}\n`);
+    if (!shared) cli.raw(`With curl:\n  ${fitted(curl, cli.err.width - 2, " \\\n    ")}\n`);
   }
   if (place?.note) cli.say(place.note);
   if (!isPinned && !place && via === undefined) {
@@ -155,8 +160,8 @@ function tokenTable(tokens: readonly TokenView[], cli: Cli): string {
   );
 }
 
-function kindOf({ invitation, usesLeft }: TokenView): string {
-  if (!invitation) return "token";
+function kindOf({ invitation, usesLeft, shared }: TokenView): string {
+  if (!invitation) return shared ? "shared token" : "token";
   return usesLeft ? `invitation, ${plural(usesLeft, "use")}` : "invitation";
 }
 

@@ -16,6 +16,7 @@ export async function handleMasters({ master }: ApiContext): Promise<RouteRespon
     items: mastersIn(master, state),
     term: state.term,
     survives: survives(master),
+    ...(master.journal.engine === "postgres" && { disposable: true }),
   }));
 }
 

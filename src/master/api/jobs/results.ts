@@ -34,7 +34,7 @@ export async function handleResults(
   call: Call<"results">,
 ): Promise<RouteResponse<"results">> {
   const { bearer, params, query, reply } = call;
-  if (bearer.party === "worker") await requireNeeded(context, bearer.name, params.job);
+  if (bearer.party === "worker") await requireNeeded(context, bearer, params.job);
   const job = await findJob(context, params.job);
   await checkArchived(context, job);
   return streamResponse(context, { reply, type: "application/x-ndjson" }, async (body) => {

@@ -6,6 +6,9 @@ import type { State } from "../../../core/state.ts";
 import { decodePieces, encodePiece, type LogPiece } from "../../../protocol/log-push.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { idsFor, idsWithToken } from "../../../core/tokens/token-table.ts";
+
+type IsSender = (worker: string) => boolean;
 
 /** A backlog has thousands of retired jobs in one push. Other reads of the archive get a turn in between. */
 const jobsAtOnce = 128;
@@ -16,15 +19,19 @@ const jobsAtOnce = 128;
  */
 export async function ownPieces(
   context: ApiContext,
-  { bearer: { name }, request }: Call<"pushLogs">,
+  { bearer: { name, hash, shared }, request }: Call<"pushLogs">,
   body: Uint8Array,
 ): Promise<Uint8Array> {
+  const { loop } = context.master;
+  // While no worker has a token of its own, a shared token is good for all of them.
+  if (shared && loop.peek((state) => idsWithToken(state, "worker").size === 0)) return body;
+  const sender = { name, isSender: loop.peek((state) => idsFor(state, hash)) };
   const pieces = decodePieces(body, crc32);
-  const doubtful = await notRunBy(context, name, pieces);
+  const doubtful = await notRunBy(context, sender, pieces);
   if (doubtful.length === 0) return body;
   // A standby may get the output before it has read the assignment.
   await context.journalEnd.reach();
-  const foreign = new Set(await notRunBy(context, name, doubtful));
+  const foreign = new Set(await notRunBy(context, sender, doubtful));
   const [first] = foreign;
   if (!first) return body;
   const attempt = `attempt ${first.attempt} of ${first.job}/${first.task}`;
@@ -40,10 +47,10 @@ export async function ownPieces(
 
 async function notRunBy(
   { master }: ApiContext,
-  name: string,
+  { name, isSender }: { readonly name: string; readonly isSender: IsSender },
   pieces: readonly LogPiece[],
 ): Promise<LogPiece[]> {
-  const older = master.loop.peek((state) => pieces.filter((one) => !isLatest(state, name, one)));
+  const older = master.loop.peek((state) => pieces.filter((one) => !isLatest(state, isSender, one)));
   const byJob = new Map<string, LogPiece[]>(older.map(({ job }) => [job, []]));
   for (const piece of older) byJob.get(piece.job)?.push(piece);
   const foreign: LogPiece[][] = [];
@@ -54,22 +61,23 @@ async function notRunBy(
   const jobs = [...byJob].filter(([id, own]) => !ended.has(id) || own.some(({ task }) => task > 0));
   for (let from = 0; from < jobs.length; from += jobsAtOnce) {
     const some = jobs.slice(from, from + jobsAtOnce);
-    const asked = some.map(([id, own]) => notArchived(master.archive, name, id, own));
+    const asked = some.map(([id, own]) => notArchived(master.archive, isSender, id, own));
     foreign.push(...(await Promise.all(asked)));
   }
   return foreign.flat();
 }
 
 /** The state knows only the latest attempt of each task. That covers almost every piece. */
-function isLatest(state: State, name: string, { job: id, task, attempt }: LogPiece): boolean {
+function isLatest(state: State, isSender: IsSender, { job: id, task, attempt }: LogPiece): boolean {
   const tasks = state.jobs.get(state.jobNumbers.get(id) ?? 0)?.tasks;
   if (!tasks || task >= tasks.count || attemptOf(tasks, task) !== attempt) return false;
-  return workerOf(tasks, task) === state.workerNumbers.get(name);
+  const worker = state.workers.get(workerOf(tasks, task));
+ return worker !== undefined && isSender(worker.info.id);
 }
 
 async function notArchived(
   archive: Archive,
-  name: string,
+  isSender: IsSender,
   id: string,
   pieces: LogPiece[],
 ): Promise<LogPiece[]> {
@@ -82,12 +90,12 @@ async function notArchived(
         pieces.map(({ task }) => task),
       )
     : [];
-  const ended = new Set(ran.filter(({ worker }) => worker === name).map(({ task }) => task));
+  const ended = new Set(ran.filter(({ worker }) => worker && isSender(worker)).map(({ task }) => task));
   const foreign: LogPiece[] = [];
   for (const piece of pieces.filter(({ task }) => !ended.has(task))) {
     const { outcome, attempts } = await archive.task(job.number, piece.task);
     const isOwn = [outcome, ...attempts].some(
-      (one) => one?.worker === name && one.attempt === piece.attempt,
+      (one) => one?.worker && isSender(one.worker) && one.attempt === piece.attempt,
     );
     if (!isOwn) foreign.push(piece);
   }

@@ -12,6 +12,7 @@ import type { BeatAnswer, ServiceTerm } from "../../controllers/services/service
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { waitUntilDone } from "./waiting.ts";
+import { idsFor } from "../../../core/tokens/token-table.ts";
 
 export async function handleGateways(
   context: ApiContext,
@@ -34,12 +35,12 @@ export async function handleGatewayBeat(
   { bearer, params, query, body: beat, request }: Call<"gatewayBeat">,
 ): Promise<RouteResponse<"gatewayBeat">> {
   const id = params.gateway;
-  if (bearer.party !== "master" && bearer.name !== id) {
+  if (bearer.party !== "master" && !master.loop.peek((state) => idsFor(state, bearer.hash)(id))) {
     throw new SkeinError(
       "forbidden",
       `The token of ${bearer.name} is not good for gateway ${id}.`,
       {
-        hint: `Start the gateway with --id ${bearer.name}.`,
+        hint: bearer.shared ? "That id has a token of its own. Start the gateway with another --id." : `Start the gateway with --id ${bearer.name}.`,
       },
     );
   }

@@ -54,6 +54,11 @@ export async function handleLeave(
   { bearer, reply }: Call<"leave">,
 ): Promise<RouteResponse<"leave">> {
   const { name, hash } = bearer;
+  if (bearer.shared) {
+    throw new SkeinError("forbidden", "This token is shared, so one worker cannot end it.", {
+      hint: `Stop the worker. An admin ends the token for all with \`skein token revoke ${name}\`.`,
+    });
+  }
   context.requests.spare(reply.raw);
   const request = { kind: "endTokens", actor: bearer, name, hash } as const;
   await propose(context.master, request).catch(explained(context, bearer));
@@ -125,6 +130,7 @@ function tokenView(token: Token, wall: number): TokenView {
     name,
     role,
     invitation: invitation !== null,
+    ...(token.shared && { shared: true }),
     usesLeft: invitation && invitation.uses !== 0 ? invitation.uses - invitation.used : null,
     on: token.on || null,
     by,

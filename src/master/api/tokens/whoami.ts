@@ -21,6 +21,7 @@ export function handleWhoami(
       name: bearer.name,
       role: token?.role ?? (pass ? "submitter" : "admin"),
       invitation: bearer.party === "invitation",
+      ...(token?.shared && { shared: true }),
       on: token?.on || null,
       expires: iso(token?.untilWall ?? 0),
       own: bearer.party === "master",

@@ -1,6 +1,11 @@
 // Forgets masters that have been away for long, so that trims and feature levels stop waiting for them. A
 // master that returns joins again.
+//
+// On PostgreSQL, each deploy brings new ids, and the old ones never return. So masters are forgotten much
+// sooner there, and so are workers (M5).
 
+import type { State } from "../../../core/state.ts";
+import { idsWithToken } from "../../../core/tokens/token-table.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
@@ -8,22 +13,31 @@ import type { Standby } from "../peers/peers.ts";
 
 export interface AbsencesOptions {
   readonly clock: Clock;
-  readonly loop: Loop;
+  readonly loop: Pick<Loop, "leads" | "peek" | "request" | "time">;
   readonly own: string;
   readonly live: () => readonly Standby[];
+  /** Set where machines come and go. It tells whether a master that is away was stopped. */
+  readonly excuseOf?: ((id: string) => "stopped" | "maybeStopped" | undefined) | undefined;
 }
 
 const lookMs = 10_000;
+const quickLookMs = 250;
+/** If each leader is replaced within a minute, the dead would crowd the living out of the lists of addresses. */
+const awayMax = 8;
+const workersPerLook = 1_000;
 
 export class Absences {
   readonly #options: AbsencesOptions;
   /** When the leader first found each master absent. */
   readonly #since = new Map<string, number>();
+  readonly #lookMs: number;
+  #workersSeenAt = -Infinity;
   #cancel: CancelTimer;
 
   constructor(options: AbsencesOptions) {
     this.#options = options;
-    this.#cancel = options.clock.after(lookMs, () => this.#look());
+    this.#lookMs = options.excuseOf ? quickLookMs : lookMs;
+    this.#cancel = options.clock.after(this.#lookMs, () => this.#look());
   }
 
   stop(): void {
@@ -31,19 +45,51 @@ export class Absences {
   }
 
   #look(): void {
-    const { clock, loop, own, live } = this.#options;
-    this.#cancel = clock.after(lookMs, () => this.#look());
+    const { clock, loop, own, live, excuseOf } = this.#options;
+    this.#cancel = clock.after(this.#lookMs, () => this.#look());
     if (!loop.leads) return this.#since.clear();
     const here = new Set(live().map(({ id }) => id));
     const known = loop.peek((state) => [...state.masters.keys()]);
     const away = known.filter((id) => id !== own && !here.has(id));
     for (const id of this.#since.keys()) if (!away.includes(id)) this.#since.delete(id);
     const now = clock.now();
-    for (const id of away) {
+    for (const [place, id] of away.entries()) {
       const since = this.#since.get(id) ?? now;
       this.#since.set(id, since);
-      if (now - since < limits.masterForgottenMs) continue;
+      if (now - since < this.#patienceMs(id, away.length - place > awayMax)) continue;
       loop.request({ kind: "forgetMaster", id }, 64, () => {});
     }
+    if (!excuseOf) return;
+    // A standby that was only slow keeps its session, and so does not say hello again.
+    for (const { id, incarnation, addresses, levels } of live()) {
+      if (known.includes(id)) continue;
+      loop.request({ kind: "joinMaster", id, incarnation, addresses, levels }, 256, () => {});
+    }
+    if (now - this.#workersSeenAt < lookMs) return;
+    this.#workersSeenAt = now;
+    for (const worker of loop.peek((state) => vanishedWorkers(state, loop.time()))) {
+      // The core refuses if the worker has returned, or may have the last copy of a blob.
+      loop.request({ kind: "forgetWorker", worker }, 64, () => {});
+    }
   }
+
+  /** A master that has only handed over connects to the new leader within one look. */
+  #patienceMs(id: string, isOneOfMany: boolean): number {
+    const { excuseOf } = this.#options;
+    if (!excuseOf) return limits.masterForgottenMs;
+    const excuse = excuseOf(id);
+    if (excuse === "stopped" || isOneOfMany) return quickLookMs;
+    return excuse ? limits.leaseMs : limits.vanishedMs;
+  }
+}
+
+/** A machine that has joined is meant to last, and an autoscaler needs its record to remove it. */
+function vanishedWorkers(state: State, time: number): number[] {
+  const joined = idsWithToken(state, "worker");
+  return [...state.away]
+    .flatMap((number) => state.workers.get(number) ?? [])
+    .filter((one) => time - one.lostTime >= limits.vanishedMs)
+    .filter((one) => !one.cordoned && !joined.has(one.info.id))
+    .slice(-workersPerLook)
+    .map(({ number }) => number);
 }

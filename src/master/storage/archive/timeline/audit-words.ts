@@ -92,6 +92,6 @@ function dateOf(wall: number): string {
   return `${iso.slice(0, 10)} ${iso.slice(11, 16)} UTC`;
 }
 
-function machineOf({ name, role, invitation }: Token) {
-  return !invitation && (role === "worker" || role === "master") ? { [role]: name } : {};
+function machineOf({ name, role, invitation, shared }: Token) {
+  return !invitation && !shared && (role === "worker" || role === "master") ? { [role]: name } : {};
 }

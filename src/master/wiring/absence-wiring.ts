@@ -1,0 +1,21 @@
+// Connects the part that forgets masters and workers that are away.
+
+import { systemClock } from "../../lib/clock.ts";
+import { Absences } from "../masters/leading/absences.ts";
+import type { Master, Stores } from "./parts.ts";
+
+interface Wiring extends Pick<Master, "loop" | "identity"> {
+  readonly stores: Stores;
+  readonly parts: () => Master;
+}
+
+export function wireAbsences({ loop, identity, stores, parts }: Wiring): Absences {
+  const excuseOf = (id: string) => parts().troubles.evidence.excuseOf(id);
+  return new Absences({
+    clock: systemClock,
+    loop,
+    own: identity.id,
+    live: () => parts().peers.live(),
+    ...(stores.journal.engine === "postgres" && { excuseOf }),
+  });
+}
