@@ -66,6 +66,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/fleet/token.ts")).defineToken,
     },
     {
+      name: "secrets",
+      summary: "print new secrets for a cluster in containers",
+      load: async () => (await import("./commands/fleet/secrets.ts")).defineSecrets,
+    },
+    {
       name: "journal",
       summary: "move the journal to etcd, for masters on several machines",
       load: async () => (await import("./commands/fleet/journal.ts")).defineJournal,

@@ -108,7 +108,7 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
       const view = await ask("masters", {}, options);
       caller.learn(
         view.items.filter(({ state }) => state !== "away").map(({ address }) => address),
- view.disposable,
+        view.disposable,
       );
       return view;
     },

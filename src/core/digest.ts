@@ -240,7 +240,7 @@ function describeToken(token: Token): string {
   const { hash, name, role, untilWall, by, from, invitation, ended } = token;
   const terms = invitation && [invitation.uses, invitation.used, invitation.named];
   const kind = token.shared ? "shared token" : "token";
- return JSON.stringify([kind, hash, name, role, untilWall, by, from, terms, ended?.wall]);
+  return JSON.stringify([kind, hash, name, role, untilWall, by, from, terms, ended?.wall]);
 }
 
 /** Values are copied verbatim and may add up to gigabytes, so only their lengths count. */

@@ -192,7 +192,7 @@ function versionFor(state: State): number {
   let version = 1;
   const needs = (level: number) => (version = Math.max(version, level));
   for (const { role, shared } of state.tokens.values())
- needs(shared ? levelOf("tokenMade", 2) : roleLevel(role));
+    needs(shared ? levelOf("tokenMade", 2) : roleLevel(role));
   if (state.apps.size > 0) needs(levelOf("appSet"));
   if (state.pin !== null) needs(levelOf("keyed"));
   if (state.moved !== null) needs(levelOf("moved"));

@@ -27,7 +27,7 @@ export function leftAddresses(dataDir: string): LeftAddress[] {
     });
 }
 
-function foldersIn(dir: string): string[] {
+export function foldersIn(dir: string): string[] {
   try {
     return readdirSync(dir);
   } catch {

@@ -32,6 +32,7 @@ import { onceEngineAnswers } from "./deciding/recovery/engine-wait.ts";
 import { loadState } from "./deciding/recovery/load-state.ts";
 import { replaceSecrets, takeKey, untilKeyIsNoted, workersNeedingTls } from "./masters/keying.ts";
 import { handOver } from "./masters/leading/hand-over.ts";
+import { placeSecrets, type GivenSecrets } from "./storage/disk/cluster-secrets.ts";
 import type { DataDir } from "./storage/disk/data-dir.ts";
 import { journalUrlOf } from "./storage/disk/journal-url.ts";
 import { readKeyFiles } from "./storage/disk/key-files.ts";
@@ -49,9 +50,7 @@ import {
 } from "./wiring/stores.ts";
 import { startParts, superviseParts, wire } from "./wiring/wiring.ts";
 
-export interface MasterOptions extends ListenOptions, StoreOptions {
-  /** Replaces the cluster's key and its own token, and ends all other tokens. */
-  readonly newKey?: boolean | undefined;
+export interface MasterOptions extends ListenOptions, StoreOptions, GivenSecrets {
   /** A second port, with plain HTTP for a proxy that ends TLS. */
   readonly proxyPort?: number | undefined;
   readonly allowHosts?: readonly string[] | undefined;
@@ -87,7 +86,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const plan = await planListening(options, options.log).catch(withSkeinCode);
   const { hasTls } = plan;
   const isNew = options.newKey ?? false;
-  if (isNew) await renewSecrets(options);
+  if (isNew && options.key === undefined) await renewSecrets(options);
   await using opening = new Closer();
   const extra = opening.use(new ExtraPorts(plan, options.proxyPort, options.log));
   const journalUrl = options.journalUrl ?? readJournalUrl(options.dataDir) ?? "";
@@ -97,7 +96,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const loaded = await load(options, opening);
   const { master, dir, stopped } = loaded;
   const { journal, log, token } = master;
-  takeKey(loaded, { hasTls, isNew });
+  takeKey(loaded, { hasTls, isNew, shared: options.sharedTokens ?? [] });
   await completeCopy(options, master);
   if (hasTls && journal.engine === "etcd") {
     opening.defer(keepKnownMasters(dir.own, () => addressesOfOthers(master), log));
@@ -133,6 +132,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
 type Loaded = Awaited<ReturnType<typeof load>>;
 
 async function load(options: MasterOptions, opening: Closer) {
+  const secretsInDatabase = await onceEngineAnswers(() => placeSecrets(options), options);
   const dir = await openFolder(options, opening);
   // This repairs the certificate, by which this master knows the others.
   if (!options.newKey) readKeyFiles(options.dataDir);
@@ -144,13 +144,13 @@ async function load(options: MasterOptions, opening: Closer) {
     options.log.error("this master stops", { error: why, ...(disk && { disk }) });
     stopped.say(disk ?? why.message);
   };
-  const master = await createMaster(options, dir, stores, halt, opening);
+  const master = await createMaster({ ...options, secretsInDatabase }, dir, stores, halt, opening);
   const check = () => checkNobodyElse(elsewhere(options, dir, master));
   return { master, dir, halt, stopped, running: await onceEngineAnswers(check, options) };
 }
 
 async function createMaster(
-  options: MasterOptions,
+  options: MasterOptions & { readonly secretsInDatabase: boolean },
   dir: DataDir,
   stores: Stores,
   halt: (why: Error) => void,
@@ -180,6 +180,7 @@ async function createMaster(
     dir: dir.own,
     workersDir: join(dir.root, "workers"),
     settings: {
+      secretsInDatabase: options.secretsInDatabase,
       strictQueues: options.strictQueues ?? false,
       allowedHosts: [...loopbackNames, ...(options.allowHosts ?? [])],
     },
@@ -266,7 +267,7 @@ async function renewSecrets(options: MasterOptions): Promise<void> {
     );
   }
   await using opening = new Closer();
-  replaceSecrets(await load(options, opening));
+  await replaceSecrets(await load(options, opening));
 }
 
 function unfinishedIn(state: State): Unfinished {

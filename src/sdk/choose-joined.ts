@@ -19,6 +19,7 @@ import {
   type Environment,
   type Located,
 } from "./locate.ts";
+import { secretVariable } from "./secret-variable.ts";
 
 export interface Wanted {
   /** A cluster's name, or addresses. */
@@ -32,7 +33,7 @@ export interface Wanted {
 
 export async function chooseJoined(wanted: Wanted, env: Environment): Promise<Located | undefined> {
   const { named, dataDir } = wanted;
-  const inEnvironment = env["SKEIN_TOKEN"]?.trim() || undefined;
+  const inEnvironment = secretVariable(env, "SKEIN_TOKEN");
   const given = { ...wanted, token: wanted.token ?? inEnvironment };
   const joined = named ? await byName(named, given, env) : await byDefault(given, env);
   if (!joined) return undefined;

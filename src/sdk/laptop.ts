@@ -14,6 +14,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { SkeinError } from "../protocol/errors.ts";
 import { defer } from "./deferred.ts";
+import { withoutSecrets } from "./secret-variable.ts";
 
 export interface LaptopOptions {
   /** Defaults to 1. */
@@ -98,7 +99,7 @@ function stopNow(child: ChildProcess, dataDir: string): void {
 
 function spawnUp(cli: string, dataDir: string, options: LaptopOptions): ChildProcess {
   const { masters = 1, workers = 1 } = options;
-  const { SKEIN_URL: _url, SKEIN_DATA: _data, SKEIN_TOKEN: _token, ...env } = process.env;
+  const { SKEIN_URL: _url, SKEIN_DATA: _data, ...env } = withoutSecrets(process.env);
   const counts = ["--masters", String(masters), "--workers", String(workers)];
   const args = ["--data", dataDir, "--port", "0", ...counts];
   // The cluster removes its own data, so that its token is not left behind if this process is killed.

@@ -39,6 +39,6 @@ function reasonToDoubt({ url, token }: Asked, env: Environment): string | undefi
   if (url !== undefined) return "The option url is empty";
   if (env["SKEIN_URL"] !== undefined) return "SKEIN_URL is empty";
   if (token) return "A token was given";
-  if (env["SKEIN_TOKEN"]) return "SKEIN_TOKEN is set";
+  if (env["SKEIN_TOKEN"] || env["SKEIN_TOKEN_FILE"]) return "SKEIN_TOKEN is set";
   return env["NODE_ENV"] === "production" ? "NODE_ENV is production" : undefined;
 }

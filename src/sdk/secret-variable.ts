@@ -4,11 +4,10 @@
 import { readFileSync } from "node:fs";
 import { SkeinError } from "../protocol/errors.ts";
 
+type Variables = Readonly<Record<string, string | undefined>>;
+
 /** Returns the trimmed value. An empty variable counts as not set. @throws SkeinError `usage` */
-export function secretVariable(
-  env: Readonly<Record<string, string | undefined>>,
-  name: string,
-): string | undefined {
+export function secretVariable(env: Variables, name: string): string | undefined {
   const value = env[name]?.trim() || undefined;
   const file = env[`${name}_FILE`];
   if (!file) return value;
@@ -27,4 +26,18 @@ export function secretVariable(
   throw new SkeinError("usage", `The file that ${name}_FILE names ${fault}.`, {
     hint: `Name a file that holds the value and that this user may read, or set ${name} instead.`,
   });
+}
+
+const ofDaemons =
+  /^SKEIN_(JOURNAL|STORE|KEY|(WORKER_|GATEWAY_)?TOKEN|LISTEN|ADVERTISE|PROXY_PORT|DATABASE_MAX)(_|$)/;
+
+/** Leaves out the secrets and the addresses, which a child process must not inherit. */
+export function withoutSecrets(env: Variables): Variables {
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !ofDaemons.test(name)));
+}
+
+/** The files that hold the secrets of this environment. */
+export function secretFiles(env: Variables): string[] {
+  const names = Object.keys(env).filter((name) => ofDaemons.test(name) && name.endsWith("_FILE"));
+  return names.flatMap((name) => env[name] || []);
 }

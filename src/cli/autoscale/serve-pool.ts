@@ -18,6 +18,7 @@ import { makeInvitation } from "../connection/invitation.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import type { Io } from "../process/io.ts";
 import { runScript, type ScriptEnd } from "./script.ts";
+import { withoutSecrets } from "../../sdk/secret-variable.ts";
 
 export interface PoolOptions {
   readonly pool: string;
@@ -155,7 +156,7 @@ export class PoolServer {
   async #start({ kind }: Script, name: string, signal: AbortSignal): Promise<ScriptEnd> {
     const { client, pool, scripts, times } = this.#options;
     // A script may pass its environment on to the machine, which must not get the operator's token.
-    const { SKEIN_TOKEN: _token, SKEIN_JOIN: _join, ...inherited } = this.#options.env;
+    const { SKEIN_JOIN: _join, ...inherited } = withoutSecrets(this.#options.env);
     const env: Record<string, string | undefined> = {
       ...inherited,
       SKEIN_WORKER: name,

@@ -55,6 +55,12 @@ function environmentPage(style: Style): string {
     ],
     ["SKEIN_JOIN", '"ADDRESS TOKEN" for `skein join`, hidden from other users'],
     ["SKEIN_DATA", "data directory (default: $XDG_STATE_HOME/skein or ~/.local/state/skein)"],
+    ["SKEIN_JOURNAL", "the URL for --journal, hidden from other users"],
+    ["SKEIN_KEY", "the cluster's key, from `skein secrets`"],
+    ["SKEIN_WORKER_TOKEN", "the token that workers share"],
+    ["SKEIN_GATEWAY_TOKEN", "the token that gateways share"],
+    ["SKEIN_LISTEN", 'the address for --listen, or "all"'],
+    ["SKEIN_ADVERTISE", "the address for --advertise"],
     ["SKEIN_MOVE_TO", "the URL for `skein journal move`, if it has a password"],
     ["XDG_CONFIG_HOME", "joined clusters are kept in its folder skein (default: ~/.config)"],
     ["SKEIN_ALLOW_PLAIN_HTTP", "1 lets a token without a pin go to another machine by plain HTTP"],
@@ -64,5 +70,5 @@ function environmentPage(style: Style): string {
     ["NO_COLOR", "disable colors; also SKEIN_NO_COLOR, TERM=dumb, --no-color"],
     ["FORCE_COLOR", "use colors even in a file or pipe"],
   ] as const;
-  return `${style.bold("Environment")}\n${fieldList(pairs, style)}\nFlags override the environment.\n`;
+  return `${style.bold("Environment")}\n${fieldList(pairs, style)}\nFlags override the environment.\nA file can hold a token, a key or the journal's URL, as with SKEIN_KEY_FILE.\n`;
 }

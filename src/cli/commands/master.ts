@@ -19,7 +19,8 @@ import type { LogFlags } from "../daemon/daemon.ts";
 import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.ts";
 import { spaceBytes, spaceOptions, type SpaceFlags } from "../daemon/space-flags.ts";
 import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
-import { idOfHost } from "../daemon/worker-offer.ts";
+import { defaultMasterId } from "../daemon/master-id.ts";
+import { givenJournal, sharedToken, withListenVariables } from "../daemon/variables.ts";
 import {
   collected,
   described,
@@ -30,6 +31,8 @@ import {
 import { homePath } from "../text/render.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
 import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
+import { givenKey } from "../connection/given-key.ts";
 
 export interface MasterOptions extends LogFlags, ListenFlags, ProxyFlag, SpaceFlags {
   readonly data?: string;
@@ -39,7 +42,7 @@ export interface MasterOptions extends LogFlags, ListenFlags, ProxyFlag, SpaceFl
   readonly tellUnfinished?: boolean;
   readonly newKey?: boolean;
   readonly id?: string;
-  readonly journal?: string;
+  readonly journal?: string | undefined;
   readonly join?: readonly string[];
   readonly allowHost?: readonly string[];
   readonly strictQueues?: boolean;
@@ -62,7 +65,7 @@ export function defineMaster(master: Command, cli: Cli): void {
         .option("--data <dir>", "data directory: journal, token, archive (SKEIN_DATA)")
         .option(
           "--journal <url>",
-          "journal shared by all masters (default: SQLite in the data directory)",
+          "PostgreSQL or etcd, shared by all masters (SKEIN_JOURNAL; default: SQLite)",
         )
         .option(
           "--host <address>",
@@ -80,7 +83,7 @@ export function defineMaster(master: Command, cli: Cli): void {
         .addOption(new Option("--next-port", "use the next free port if it is taken").hideHelp())
         // For `skein up --remove-data`. A signal may reach its masters before it could ask them.
         .addOption(new Option("--tell-unfinished", "at the end, count what is left").hideHelp())
-        .option("--id <name>", "master id (default: m1, or the host name with --journal)")
+        .option("--id <name>", "master id (default: m1, or from the host name with --journal)")
         .option(
           "--join <urls>",
           "addresses of other masters, to copy from; may be repeated",
@@ -108,9 +111,7 @@ export async function runMaster(
   // Any file that a master writes may contain inputs or secrets, wherever the journal is stored.
   process.umask(0o077);
   const dataDir = given.data ?? defaultDataDir(cli.io.env);
-  // A master that has joined keeps its name, and the other machines must always be able to reach it.
-  const joined = readJoinedMaster(dataDir);
-  const options: MasterOptions = joined ? { id: joined.id, listen: true, ...given } : given;
+  const options = completed(given, dataDir, cli.io.env);
   const log = makeLog(options, cli);
   const isText = logsAsText(options, cli);
   // Imported lazily to keep --help fast.
@@ -128,7 +129,7 @@ export async function runMaster(
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
   // A second signal exits without cleanup. The journal is safe at any moment.
   void shutdown.insisted.then(() => process.exit(exitCodes.interrupted));
-  const token = cli.io.env["SKEIN_TOKEN"] || undefined;
+  const secrets = secretsIn(cli.io.env);
   // Startup waits indefinitely for the journal's engine, so a signal must be able to abort it.
   const patience = new AbortController();
   let isStarting = true;
@@ -136,7 +137,7 @@ export async function runMaster(
     if (isStarting) patience.abort();
   });
   const { signal } = patience;
-  const starting = startMaster({ dataDir, token, log, signal, ...settings });
+  const starting = startMaster({ dataDir, ...secrets, log, signal, ...settings });
   await using master = await starting.catch((error: unknown) => {
     if (error === signal.reason) return undefined;
     throw haltError(error);
@@ -147,7 +148,7 @@ export async function runMaster(
   using _collection = collectWhenIdle();
   const { url, address, shutOut } = master;
   const warned = shutOut.length > 0 && { shutOut };
-  const id = idOf(options);
+  const { id } = options;
   if (onReady) onReady(master);
   else if (options.json)
     cli.jsonLine({ ready: true, id, url, address, pid: process.pid, ...warned });
@@ -174,9 +175,30 @@ const afterNewKey = {
   todo: "Invite everybody again. Leave out --new-key at the next start.",
 };
 
-function settingsOf(options: MasterOptions) {
+function completed(given: MasterOptions, dataDir: string, env: Cli["io"]["env"]) {
+  const journal = givenJournal(given.journal, env);
+  // A master that has joined keeps its name, and the other machines must always be able to reach it.
+  const joined = readJoinedMaster(dataDir);
+  const id = given.id ?? joined?.id ?? defaultMasterId(dataDir, journal);
+  return {
+    ...(joined && { listen: true as const }),
+    ...withListenVariables(given, env),
+    journal,
+    id,
+  };
+}
+
+function secretsIn(env: Cli["io"]["env"]) {
+  const sharedTokens = (["worker", "gateway"] as const).flatMap((role) => {
+    const token = sharedToken(role, env);
+    return token === undefined ? [] : { role, token };
+  });
+  return { token: secretVariable(env, "SKEIN_TOKEN"), key: givenKey(env), sharedTokens };
+}
+
+function settingsOf(options: MasterOptions & { readonly id: string }) {
   const { host, port, journal: journalUrl, allowHost: allowHosts, strictQueues } = options;
-  const id = idOf(options);
+  const { id } = options;
   const { listen, nextPort, newKey, cert: certFile, key: keyFile } = options;
   const advertise = options.advertise?.split(",")[0]?.trim() || undefined;
   const place = { listen, host, port, nextPort, advertise, certFile, keyFile };
@@ -202,11 +224,6 @@ function testSettings(env: Cli["io"]["env"]) {
     lostAfterMs: number("SKEIN_LOST_AFTER_MS"),
     ...(batches === undefined ? {} : { snapshotEvery: { batches } }),
   };
-}
-
-/** The default id is m1 with a local journal, and the host name with --journal. */
-function idOf({ id, journal }: MasterOptions): string {
-  return id ?? (journal === undefined ? "m1" : idOfHost());
 }
 
 /** Reports an unusable journal as a data error, not a bug. The halt's message already explains the fix. */

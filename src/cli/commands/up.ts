@@ -5,9 +5,11 @@ import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
 import { Option, type Command } from "commander";
 import { readJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
+import { isPostgresUrl, readJournalUrl, shownUrl } from "../../lib/journal-file.ts";
+import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { gatewayPort } from "../../protocol/services/calls.ts";
-import { defaultDataDir } from "../../sdk/locate.ts";
+import { defaultDataDir, type Environment } from "../../sdk/locate.ts";
 import { appOptions, appWords, type AppFlags } from "../daemon/app-flags.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -39,11 +41,15 @@ import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandb
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
+import { secretFiles, secretVariable } from "../../sdk/secret-variable.ts";
+import { defaultMasterId, isOnPostgres } from "../daemon/master-id.ts";
+import { givenJournal, withListenVariables } from "../daemon/variables.ts";
 
 interface UpOptions extends ListenFlags, ProxyFlag, SandboxFlags, LimitFlags, SpaceFlags, AppFlags {
   readonly logLevel: string;
   readonly allowHost?: readonly string[];
   readonly data?: string;
+  readonly journal?: string | undefined;
   readonly port: number;
   readonly gatewayPort?: number;
   readonly masters: number;
@@ -63,10 +69,12 @@ export function defineUp(up: Command, cli: Cli): void {
     "skein up --app ./jobs.ts        runs its tasks by name, and reloads when it changes",
     "skein up --listen               other machines can join",
     "skein up --masters 3            survives the loss of any two masters",
+    "skein up --journal postgres://user@host/db    outlasts this machine",
     "skein up --workers 2 --data /tmp/try --port 0",
   ]);
   jsonOption(up, "when ready, print one line of JSON")
     .option("--data <dir>", "data directory (SKEIN_DATA)")
+    .option("--journal <url>", "keep the cluster in PostgreSQL or etcd (SKEIN_JOURNAL)")
     .option(
       "--port <port>",
       "port of the first master; 0 picks a free one",
@@ -108,7 +116,25 @@ export function defineUp(up: Command, cli: Cli): void {
 }
 
 export function runUp(options: UpOptions, cli: Cli): Promise<void> {
-  return new Up(cli, options).run();
+  const { env } = cli.io;
+  const journal = givenJournal(options.journal, env);
+  // The workers do not get the variables that name these files.
+  const hide = [...(options.hide ?? []), ...(options.sandbox ? secretFiles(env) : [])];
+  return new Up(cli, { ...withListenVariables(options, env), journal, hide }).run();
+}
+
+/** The URL may hold a password, so it does not go into the masters' arguments. */
+function envForMasters(
+  env: Environment,
+  dataDir: string,
+  journal: string | undefined,
+): Environment {
+  const token = secretVariable(env, "SKEIN_TOKEN") ?? "";
+  // Otherwise the token is a person's, and the masters need the one in their directory.
+  const isForMasters =
+    isOnPostgres(dataDir, journal) || journal || secretVariable(env, "SKEIN_KEY");
+  const own = isForMasters && !parseToken(token) ? {} : { SKEIN_TOKEN: "", SKEIN_TOKEN_FILE: "" };
+  return { ...env, ...own, SKEIN_JOURNAL: journal, SKEIN_JOURNAL_FILE: "" };
 }
 
 function wordsForMasters(options: UpOptions): string[] {
@@ -145,14 +171,11 @@ class Up {
     const joinedId = readJoinedMaster(this.#dataDir)?.id;
     // Two machines may have one host name, but their masters cannot. The first machine's master is m1.
     const host = joinedId === undefined || joinedId === "m1" ? idOfHost() : joinedId;
-    const workers = Array.from({ length: options.workers }, (_, i) =>
-      options.workers === 1 ? host : `${host}-${i + 1}`,
-    );
     this.#cluster = new LaptopCluster({
       dataDir: this.#dataDir,
       port: options.port,
       proxyPort: proxyPortOf(options, cli.io.env),
-      joinedId,
+      firstId: joinedId ?? defaultMasterId(this.#dataDir, options.journal),
       workerWords: [
         ...(options.workerWords ?? []),
         ...wordsForWorkers(withGrace(options, cli.io.env)),
@@ -163,12 +186,12 @@ class Up {
         ...(options.removeData ? ["--tell-unfinished"] : []),
       ],
       masters: options.masters,
-      workers,
+      workers: options.workers,
+      host,
       // A cluster on any free port, as in a test, must not take the gateway's usual port either.
-      gateway: { id: host, port: options.gatewayPort ?? (options.port === 0 ? 0 : undefined) },
+      gatewayPort: options.gatewayPort ?? (options.port === 0 ? 0 : undefined),
       logLevel: options.logLevel,
-      // A token in the environment is a person's. A joined master needs the one in its directory.
-      env: joinedId === undefined ? cli.io.env : { ...cli.io.env, SKEIN_TOKEN: "" },
+      env: envForMasters(cli.io.env, this.#dataDir, options.journal),
       onLine: (child, line) => {
         // During shutdown, warnings about lost connections are noise.
         if (this.#ending.signal.aborted && / warn /.test(line)) return;
@@ -219,6 +242,11 @@ class Up {
     const shutOut = (await cluster.masters[0]?.child.ready)?.shutOut;
     this.#tellMasters((await cluster.leader())?.id);
     const { symbols } = this.#cli.err;
+    const journal = this.#options.journal ?? readJournalUrl(this.#dataDir) ?? "";
+    if (isPostgresUrl(journal)) {
+      this.#note(`${symbols.ok} journal in ${shownUrl(journal)}`);
+      await cluster.avoidTakenNames();
+    }
     cluster.startWorkers();
     const ready = await cluster.workersReady();
     for (const [i, service] of cluster.workers.entries()) {

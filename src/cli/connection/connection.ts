@@ -21,6 +21,7 @@ import type { Io } from "../process/io.ts";
 import { duration } from "../../protocol/text.ts";
 import { showingSafely } from "../text/visible-view.ts";
 import { httpTransportBy } from "./http-transport.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 
 export interface ClusterOptions {
   readonly url?: string | undefined;
@@ -97,7 +98,7 @@ async function answeringFirst(cluster: Cluster, env: Io["env"]): Promise<readonl
   return reach(cluster, { retryMs: firstContactMs, slowMs: retryMs, env });
 }
 
-function isElsewhere({ masters }: Cluster): boolean {
+function isElsewhere({ masters }: Pick<Cluster, "masters">): boolean {
   return masters.some((url) => url.startsWith("https:"));
 }
 
@@ -119,11 +120,15 @@ async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster>
     const joined = await chooseJoined(wanted, env);
     if (joined) return { ...joined, hint: joinAgain, listens: true };
   }
-  const place = await findMasters(named, dataDir, Boolean(tokenFile ?? env["SKEIN_TOKEN"]));
+  const hasToken = Boolean(tokenFile ?? secretVariable(env, "SKEIN_TOKEN"));
+  const place = await findMasters(named, dataDir, hasToken);
   // Likewise, prefer the token in --data only if a master has run there.
   const own = isOfMaster ? await readOwn(dataDir) : undefined;
   const token = given ?? own ?? (await findToken({ dataDir }, env));
   checkTokenIsWhole(token, place.masters);
+  const needsKey = !parseToken(token) && isElsewhere(place);
+  const dialer = needsKey && (await import("./given-key.ts")).dialerByKey(env);
+  if (dialer) return { ...place, token, dialer, listens: true };
   const dirs = tokenFile === undefined ? [dataDir] : [dirname(tokenFile), dataDir];
   const keyDir = dirs.find((dir) => existsSync(join(dir, "tls.pem")));
   const listens = (parseToken(token)?.pin ?? keyDir) !== undefined;

@@ -5,7 +5,12 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { takeFileLock } from "../../lib/files/file-lock.ts";
 import { readJoinedMaster } from "../../lib/joined-master.ts";
-import { readJournalUrl, shownUrl, withoutMajority } from "../../lib/journal-file.ts";
+import {
+  isPostgresUrl,
+  readJournalUrl,
+  shownUrl,
+  withoutMajority,
+} from "../../lib/journal-file.ts";
 import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 
 export interface Running {
@@ -25,7 +30,7 @@ export function runningMaster(dataDir: string): Running | undefined {
     return { message: `${runs}, but its address does not lead to it from here.`, hint };
   }
   const url = readJournalUrl(dataDir);
-  if (url === undefined) {
+  if (url === undefined || isPostgresUrl(url)) {
     return {
       message: `${runs}, but is still starting.`,
       hint: "Try again. Its log says what it waits for.",

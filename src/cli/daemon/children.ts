@@ -74,7 +74,7 @@ export class ChildFailed extends Error {
 
 export function startChild({ name, args, env, onLine }: DaemonChildOptions): Child {
   // The child's command line selects the cluster, so the environment must not.
-  const { SKEIN_URL: _url, SKEIN_TOKEN: _token, SKEIN_DATA: _data, ...rest } = env;
+  const { SKEIN_URL: _url, SKEIN_DATA: _data, ...rest } = env;
   const child = spawn(
     process.execPath,
     [...process.execArgv, mainFile(), ...args, "--json", "--exit-with-stdin"],

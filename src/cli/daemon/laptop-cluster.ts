@@ -12,6 +12,7 @@ import { graceMsAmong } from "./grace-flag.ts";
 import { firstService, Gateway } from "./laptop-gateway.ts";
 import { hasPort, listenWords, type ListenFlags } from "./listen-flags.ts";
 import type { Service } from "./supervisor.ts";
+import { withoutSecrets } from "../../sdk/secret-variable.ts";
 
 export interface LaptopClusterOptions {
   readonly dataDir: string;
@@ -21,15 +22,17 @@ export interface LaptopClusterOptions {
   /** Only the first master opens it. */
   readonly proxyPort?: number | undefined;
   readonly listening: ListenFlags;
-  /** The id under which this machine has joined as a master. It replaces m1. */
-  readonly joinedId?: string | undefined;
+  /** The id of the first master. */
+  readonly firstId: string;
   readonly masterWords?: readonly string[];
   readonly workerWords?: readonly string[] | undefined;
-  /** Ids of the workers. */
-  readonly workers: readonly string[];
+  readonly workers: number;
+  /** The workers and the gateway are named after this. */
+  readonly host: string;
   /** Without a port, the gateway takes its usual one or the next that is free. */
-  readonly gateway: { readonly id: string; readonly port: number | undefined };
+  readonly gatewayPort: number | undefined;
   readonly logLevel: string;
+  /** Only the masters get its secrets. */
   readonly env: Io["env"];
   /** Receives each line that a child prints on stderr. */
   readonly onLine: (child: string, line: string) => void;
@@ -60,13 +63,15 @@ export class LaptopCluster {
   readonly workers: Worker[] = [];
   readonly #options: LaptopClusterOptions;
   #gateway: Gateway | undefined;
+  #host: string;
   #token = "";
   #client: Client | undefined;
 
   constructor(options: LaptopClusterOptions) {
     this.#options = options;
+    this.#host = options.host;
     // The first master starts alone, so that it creates the journal and becomes the leader.
-    this.#startMaster(options.joinedId ?? "m1", options.port);
+    this.#startMaster(options.firstId, options.port);
   }
 
   /** The URLs of the masters that have started. */
@@ -92,13 +97,13 @@ export class LaptopCluster {
 
   /** Waits until all masters are ready. @throws ChildFailed */
   async mastersReady(): Promise<void> {
-    const { dataDir, masters, port, listening, joinedId } = this.#options;
+    const { dataDir, masters, port, listening, firstId } = this.#options;
     await this.#answers();
     this.#token = (await readFile(join(dataDir, "token"), "utf8")).trim();
     // Other machines and their firewalls need the same ports every day: 7422 and up. 7421 is for workers.
     const isFixed = listening.listen !== undefined && port !== 0 && port + masters <= 65_535;
     for (let n = 2; n <= masters; n++) {
-      const id = joinedId === undefined ? `m${n}` : `${joinedId}-${n}`;
+      const id = firstId === "m1" ? `m${n}` : `${firstId}-${n}`;
       this.#startMaster(id, isFixed ? port + n : 0, isFixed ? ["--next-port"] : []);
     }
     await this.#answers();
@@ -107,9 +112,25 @@ export class LaptopCluster {
     while (masters > 1 && !(await this.leader()) && performance.now() < end) await delay(lookMs);
   }
 
+  /** Names the workers after their master if another `skein up` of this cluster has the same host name. */
+  async avoidTakenNames(): Promise<void> {
+    // Without a leader, no worker is connected.
+    const page = await this.#client
+      ?.workers({ filter: "state:active", limit: 1_000 }, { strong: true, retryMs: askMs })
+      .catch(() => {});
+    const ids = this.#workerIds();
+    if (page?.items.some(({ id, connected }) => connected && ids.includes(id)))
+      this.#host = this.#options.firstId;
+  }
+
+  #workerIds(): string[] {
+    const { workers: length } = this.#options;
+    return Array.from({ length }, (_, i) => (length === 1 ? this.#host : `${this.#host}-${i + 1}`));
+  }
+
   /** Starts all workers, each with its share of this machine. */
   startWorkers(): void {
-    const { workers } = this.#options;
+    const workers = this.#workerIds();
     const share = shareOf(workers.length);
     for (const id of workers) {
       const args = [
@@ -142,7 +163,7 @@ export class LaptopCluster {
   /** Starts the gateway as soon as the cluster has a service. Rejects if the signal is aborted before that. */
   async startGateway(signal: AbortSignal): Promise<Service> {
     await firstService(this.#clientOf(this.urls), signal);
-    const { gateway, listening } = this.#options;
+    const { gatewayPort, listening } = this.#options;
     // A port in --advertise is the master's.
     const { advertise } = listening;
     const own = {
@@ -150,10 +171,10 @@ export class LaptopCluster {
       advertise: advertise && !hasPort(advertise) ? advertise : undefined,
     };
     const listen = listening.listen === undefined ? [] : listenWords(own);
-    const args = ["gateway", ...this.#place(), "--id", gateway.id, ...listen];
+    const args = ["gateway", ...this.#place(), "--id", this.#host, ...listen];
     const start = (port: number | undefined) =>
       this.#start("gateway", port === undefined ? args : [...args, "--port", String(port)]);
-    this.#gateway = new Gateway(gateway.id, gateway.port, start);
+    this.#gateway = new Gateway(this.#host, gatewayPort, start);
     return this.#gateway;
   }
 
@@ -273,8 +294,8 @@ export class LaptopCluster {
   }
 
   #start(name: string, args: readonly string[]): Child {
-    const { logLevel, onLine } = this.#options;
-    const env = { ...this.#options.env, SKEIN_PROXY_PORT: "" };
+    const { env: all, logLevel, onLine } = this.#options;
+    const env = args[0] === "master" ? { ...all, SKEIN_PROXY_PORT: "" } : withoutSecrets(all);
     const log = ["--log-level", logLevel, "--log-format", "text"];
     return startChild({ name, args: [...args, ...log], env, onLine: (line) => onLine(name, line) });
   }

@@ -9,6 +9,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { listenForShutdown, logsAsText, makeLog, type LogFlags } from "./daemon.ts";
 import type { ListenFlags } from "./listen-flags.ts";
 import { idOfHost } from "./worker-offer.ts";
+import { sharedToken } from "./variables.ts";
 
 export interface GatewayFlags extends LogFlags, ListenFlags {
   readonly json?: boolean | undefined;
@@ -28,7 +29,9 @@ export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Clust
   // A leader can vanish without closing its connections, and only a probe notices that.
   const transport = Object.assign(send, { aside: httpTransportBy(cluster.dialer) });
   const client = createClient({ masters: cluster.masters, token: cluster.token, transport });
-  const id = options.id ?? (parseToken(cluster.token) ? await tokenName(client, cli) : idOfHost());
+  // With the shared token nobody is asked, so the gateway may start before the masters.
+  const isNamed = parseToken(cluster.token) && cluster.token !== sharedToken("gateway", cli.io.env);
+  const id = options.id ?? (isNamed ? await tokenName(client, cli) : idOfHost());
   const place = { port, listen, advertise, certFile, keyFile };
   const gateway = await startGateway({ id, client, trust, log, ...place });
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
@@ -42,10 +45,10 @@ export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Clust
   if (reason) throw reason;
 }
 
-/** A gateway's token is good only for the gateway of its name. */
+/** A gateway's token is good only for the gateway of its name, unless it is shared. */
 async function tokenName(client: Client, { io }: Cli): Promise<string> {
-  const { name, role } = await client.whoami({ signal: io.signal });
-  if (role === "gateway") return name;
+  const { name, role, shared } = await client.whoami({ signal: io.signal });
+  if (role === "gateway") return shared ? idOfHost() : name;
   throw new SkeinError("forbidden", `The token of ${name} has the role ${role}, not gateway.`, {
     hint: "Run `skein token create NAME --role gateway` as an admin, and set the two variables that it prints.",
   });

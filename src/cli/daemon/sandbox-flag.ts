@@ -8,6 +8,7 @@ import { configDir, defaultDataDir, type Environment } from "../../sdk/locate.ts
 import type { SandboxOptions } from "../../worker/slots/parent/sandbox.ts";
 import { collected } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
+import { secretFiles } from "../../sdk/secret-variable.ts";
 
 export interface SandboxFlags {
   readonly sandbox?: boolean | undefined;
@@ -47,7 +48,9 @@ export function sandboxOf(flags: SandboxFlags, env: Environment): SandboxOptions
   const dataDirs = [data, defaultDataDir(env), usual, defaultDataDir({})];
   for (const dir of [usual, configDir(env)]) makeEarly(dir);
   const files = [...(tokenFile === undefined ? [] : [tokenFile]), ...dataDirs.flatMap(journalKeys)];
-  return { hidden: [...dataDirs, configDir(env), configDir({}), ...files, ...hide] };
+  return {
+    hidden: [...dataDirs, configDir(env), configDir({}), ...files, ...secretFiles(env), ...hide],
+  };
 }
 
 /** A running slot would see a directory that is made later, as by the user's first `skein join`. */
@@ -59,8 +62,8 @@ function makeEarly(dir: string): void {
   }
 }
 
-/** Whoever has the key of etcd's client certificate controls the cluster. */
+/** Whoever has the key of the journal's client certificate controls the cluster. */
 function journalKeys(dataDir: string): string[] {
   const [, query] = readJournalUrl(dataDir)?.split("?") ?? [];
-  return new URLSearchParams(query).getAll("key");
+  return ["key", "sslkey"].flatMap((name) => new URLSearchParams(query).getAll(name));
 }

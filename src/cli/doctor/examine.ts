@@ -206,7 +206,8 @@ async function* examineFleet(visit: Visit): AsyncGenerator<Finding> {
   const carried = await Promise.all(answering(reached).map((one) => carry(one, found, io)));
   const packets = network.checkPackets(carried.filter((one) => one !== undefined));
   yield packets;
-  const readsNothing = who.invitation || who.shared || who.role === "gateway" || who.role === "producer";
+  const readsNothing =
+    who.invitation || who.shared || who.role === "gateway" || who.role === "producer";
   if (readsNothing || packets.level === "bad") yield cluster.checkOwnClock(reached);
   else if (who.role === "worker") {
     yield cluster.checkOwnClock(reached);

@@ -12,6 +12,7 @@ import { startChild, type Child } from "../daemon/children.ts";
 import { listenForShutdown, makeLog } from "../daemon/daemon.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
+import { withoutSecrets } from "../../sdk/secret-variable.ts";
 
 export interface WorkerPlan {
   readonly id: string;
@@ -31,7 +32,7 @@ export function startDrillWorker(plan: WorkerPlan, cli: Cli): Child {
   return startChild({
     name: `worker ${plan.id}`,
     args: ["drill", "--as-worker"],
-    env: { ...cli.io.env, [planName]: JSON.stringify(plan) },
+    env: { ...withoutSecrets(cli.io.env), [planName]: JSON.stringify(plan) },
     onLine: (line) => cli.say(cli.err.dim(line)),
   });
 }

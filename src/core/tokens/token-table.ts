@@ -37,7 +37,8 @@ export function tokensNamed(state: State, name: string): Token[] {
 export function idsWithToken({ tokens }: State, role: Token["role"]): Set<string> {
   const ids = new Set<string>();
   for (const token of tokens.values()) {
-    if (token.role === role && !token.invitation && !token.shared && !token.ended) ids.add(token.name);
+    if (token.role === role && !token.invitation && !token.shared && !token.ended)
+      ids.add(token.name);
   }
   return ids;
 }
@@ -74,7 +75,12 @@ export function applyTokenMade(state: State, entry: TokenMade, effects: Effect[]
     put(state, { ...used, invitation: { ...terms, used: terms.used + 1 } });
   }
   const invitation = entry.invitation && { ...entry.invitation, used: 0 };
-  const made = { madeWall: state.wall, untilWall, ended: null, ...(entry.shared && { shared: entry.shared }) };
+  const made = {
+    madeWall: state.wall,
+    untilWall,
+    ended: null,
+    ...(entry.shared && { shared: entry.shared }),
+  };
   const token = { hash, name, role, invitation, on, by, from, ...made };
   put(state, token);
   effects.push({ kind: "note", note: { about: "token.made", token } });

@@ -62,7 +62,13 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   );
 }
 
-function checkShape({ invitation, name, role, uses, shared }: MakeTokenRequest): Refusal | undefined {
+function checkShape({
+  invitation,
+  name,
+  role,
+  uses,
+  shared,
+}: MakeTokenRequest): Refusal | undefined {
   if (shared && (invitation || (role !== "worker" && role !== "gateway"))) {
     const hint = "Use `skein token create NAME --shared` with --role worker or --role gateway.";
     return refuse("bad_request", "Only workers and gateways can share a token.", { hint });

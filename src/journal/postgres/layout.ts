@@ -7,6 +7,7 @@ import type { Database } from "./database.ts";
 import { unusable } from "./errors.ts";
 import { memosLayout } from "./memos.ts";
 import { partsLayout } from "./parts.ts";
+import { secretsLayout } from "./secrets.ts";
 import { sql, type Sql } from "./sql.ts";
 
 const layoutVersion = 1;
@@ -17,6 +18,7 @@ const tables: readonly ((schema: Sql) => Sql)[] = [
   checkpointsLayout,
   memosLayout,
   partsLayout,
+  secretsLayout,
 ];
 
 /** Returns the id of the journal in the schema, or undefined if the schema is missing or empty. */

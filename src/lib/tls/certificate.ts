@@ -2,7 +2,7 @@
 // write them. This file writes one fixed shape in DER and parses nothing.
 
 import { createHash, createPublicKey, generateKeyPairSync, sign } from "node:crypto";
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 
 /** Every cluster's certificate has this name, so that it stays valid when addresses change. */
 export const fixedServerName = "master.skein.internal";
@@ -11,6 +11,19 @@ export const fixedServerName = "master.skein.internal";
 export function newKey(): string {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   return privateKey.export({ type: "pkcs8", format: "pem" }).toString();
+}
+
+/** Returns a P-256 private key as PEM, or undefined if it is anything else. Bytes are taken as PKCS #8. */
+export function keyOf(key: string | Buffer): string | undefined {
+  try {
+    const read = createPrivateKey(
+      typeof key === "string" ? key : { key, type: "pkcs8", format: "der" },
+    );
+    if (read.asymmetricKeyDetails?.namedCurve !== "prime256v1") return undefined;
+    return read.export({ type: "pkcs8", format: "pem" }).toString();
+  } catch {
+    return undefined; // The caller says where the text came from.
+  }
 }
 
 /** Returns a certificate as PEM. It is valid from 1970 to 2049, so a wrong clock does no harm. */

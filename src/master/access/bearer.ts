@@ -14,7 +14,7 @@ export interface Bearer {
   readonly name: string;
   readonly party: Party;
   /** Many workers or gateways have this token, so `name` is not the id of one. */
-  readonly shared?: true;
+  readonly shared?: boolean;
   /** Only a pass has this. */
   readonly pass?: PassAttempt;
 }

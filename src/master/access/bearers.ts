@@ -53,7 +53,12 @@ export class Bearers {
     const isAdmitted = isJoin && token.invitation;
     const refusal = !isAdmitted && tokenRefusal(token, clock.wall(), retentionClock.wall());
     if (refusal) throw refusal;
-    const bearer = { hash, name: token.name, party, ...(token.shared && { shared: true }) } as const;
+    const bearer = {
+      hash,
+      name: token.name,
+      party,
+      ...(token.shared && { shared: true }),
+    } as const;
     this.#durable.set(token, bearer);
     return bearer;
   }

@@ -4,9 +4,11 @@
 import { checkLevel, fleetLevel } from "../../core/masters/feature-level.ts";
 import { tokenStatus } from "../../core/tokens/token-table.ts";
 import type { State } from "../../core/state.ts";
+import { databaseOf } from "../../journal/postgres/database.ts";
 import { delay } from "../../lib/abort.ts";
 import { newKey } from "../../lib/tls/certificate.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { storeSecretsOf, type SharedToken } from "../storage/disk/cluster-secrets.ts";
 import {
   keyAdvice,
   keyFile,
@@ -18,6 +20,7 @@ import { newOwnToken, otherRunning } from "../storage/disk/token.ts";
 import { KeyWatch } from "./leading/key-watch.ts";
 import type { Master } from "../wiring/parts.ts";
 import type { Answering } from "./peers/who-answers.ts";
+import { sharing } from "./shared-tokens.ts";
 
 export interface Starting {
   readonly master: Master;
@@ -33,11 +36,18 @@ const lookMs = 20;
 const stopAll = "Stop all masters, then start one with --new-key.";
 
 /** Sets `master.tls` and `master.keyWatch`. A cluster that has never listened gets neither. */
-export function takeKey(starting: Starting, wanted: { hasTls: boolean; isNew: boolean }): void {
+export function takeKey(
+  starting: Starting,
+  wanted: { hasTls: boolean; isNew: boolean; shared: readonly SharedToken[] },
+): void {
   const { master, dir, halt } = starting;
   const { loop } = master;
   const file = keyFile(dir.root);
   const noted = loop.peek(({ pin }) => pin);
+  if (wanted.shared.length > 0 && !wanted.hasTls) {
+    const todo = "Start this master with --listen, or set SKEIN_LISTEN=all.";
+    master.log.warn("workers and gateways with a shared token cannot reach this master", { todo });
+  }
   if (noted === null && !wanted.hasTls && !wanted.isNew) return;
   if (wanted.hasTls) checkNoneIsOld(starting);
   const key = readKeyFiles(dir.root) ?? (noted === null ? makeKeyFiles(dir.root) : undefined);
@@ -53,7 +63,14 @@ export function takeKey(starting: Starting, wanted: { hasTls: boolean; isNew: bo
   }
   const todo = "Copy tls.key and token from the leader's data directory, then start this master";
   const onOtherKey = () => halt(new Error(`the cluster has a new key, not ${file}. ${todo}`));
-  master.keyWatch = new KeyWatch({ loop, pin: key.pin, replace: wanted.isNew, onOtherKey });
+  const whileNoted = sharing(master, wanted.shared);
+  master.keyWatch = new KeyWatch({
+    loop,
+    pin: key.pin,
+    replace: wanted.isNew,
+    onOtherKey,
+    whileNoted,
+  });
   if (wanted.hasTls) master.tls = key;
 }
 
@@ -71,14 +88,16 @@ function checkNoneIsOld({ master: { loop }, running }: Starting): void {
   });
 }
 
-/** The first half of --new-key: replaces the key and the token on disk. */
-export function replaceSecrets({ master, dir, running }: Starting): void {
+/** The first half of --new-key: replaces the key and the token on disk, and then in the database. */
+export async function replaceSecrets({ master, dir, running }: Starting): Promise<void> {
   const other = running[0]?.master.id ?? otherRunning(dir.root, master.identity.id);
   if (other !== undefined) {
     const message = `Master ${other} is running with the old key. Nothing was changed.`;
     throw new SkeinError("conflict", message, { hint: stopAll });
   }
   writeKeyFiles(dir.root, { key: newKey(), token: newOwnToken() });
+  const database = databaseOf(master.journal);
+  if (database) await storeSecretsOf(database, dir.root, { replaces: true });
 }
 
 /** The second half of --new-key: waits until the journal has the new pin, which ends the old tokens. */

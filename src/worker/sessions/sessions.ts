@@ -75,7 +75,7 @@ const steadyMs = 1_000;
 const mastersMax = 64;
 const endedHint =
   "To join again, run `skein invite` on a machine of the cluster and paste its line here. " +
- "For a new SKEIN_WORKER_TOKEN, run `skein token create NAME --role worker --shared`.";
+  "For a new SKEIN_WORKER_TOKEN, run `skein token create NAME --role worker --shared`.";
 const cloneHint =
   "If one machine is a copy of the other, join again on the copy, with a line from `skein invite` and --id NAME. " +
   "Do not run `skein leave` there, which would end the original too.";

@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 import type { Client } from "../../../client/index.ts";
 import { delay } from "../../../lib/abort.ts";
-import { readJournalUrl } from "../../../lib/journal-file.ts";
+import { isPostgresUrl, readJournalUrl } from "../../../lib/journal-file.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { shortAddress, urlOfAddress } from "../../../sdk/address.ts";
 import {
@@ -107,9 +107,12 @@ function chooseFile(named: string | undefined, { data }: LeaveOptions, cli: Cli)
       ? `Run ${ways.join(" or ")}.`
       : "If a worker has joined with --data, give the same directory.";
   if (file !== undefined) throw usageError("This machine has joined more than once.", hint);
-  if (named === undefined && readJournalUrl(dataDir) !== undefined) {
+  const journal = readJournalUrl(dataDir);
+  if (named === undefined && journal !== undefined) {
     throw new SkeinError("not_found", "This machine has a master, which cannot leave by itself.", {
-      hint: "To go back to one master, stop them all, and run `skein journal move sqlite` on the machine that stays. Its --help has the steps. To replace a machine, see docs/etcd.md.",
+      hint: isPostgresUrl(journal)
+        ? "Stop it. The other masters then forget it."
+        : "To go back to one master, stop them all, and run `skein journal move sqlite` on the machine that stays. Its --help has the steps. To replace a machine, see docs/etcd.md.",
     });
   }
   throw new SkeinError(

@@ -23,6 +23,7 @@ import {
 } from "../../systemd/installation.ts";
 import { checkNoSecret, serviceWords } from "../../systemd/service-command.ts";
 import { unitText } from "../../systemd/unit-file.ts";
+import { withoutSecrets } from "../../../sdk/secret-variable.ts";
 
 const services = {
   join: { is: "worker", load: async () => (await import("./join.ts")).defineJoin },
@@ -48,6 +49,7 @@ const ceilingDefault = "90%";
 /** Variables that change what the command does, and that hold no secret. */
 const copiedNames = [
   ...["SKEIN_PASS_ENV", "SKEIN_HOSTNAME", "XDG_CONFIG_HOME", "NODE_EXTRA_CA_CERTS"],
+  ...["SKEIN_LISTEN", "SKEIN_ADVERTISE"],
   ...gpuNames,
 ];
 
@@ -154,7 +156,9 @@ function* warnings(name: Service, flags: WorkerFlags, dataDir: string, { io }: C
     yield "A gateway needs a token from `skein token create NAME --role gateway`. Put it in a file of mode 0600, and use --token-file.";
   }
   const passed = flags.passEnv ?? io.env["SKEIN_PASS_ENV"]?.split(",") ?? [];
-  const secrets = ["SKEIN_TOKEN", "SKEIN_JOIN", ...passed].filter((one) => io.env[one]);
+  const harmless = new Set([...copiedNames, ...Object.keys(withoutSecrets(io.env))]);
+  const ofCluster = Object.keys(io.env).filter((one) => !harmless.has(one));
+  const secrets = [...ofCluster, "SKEIN_JOIN", ...passed].filter((one) => io.env[one]);
   if (secrets.length > 0) {
     yield `Every user can read a unit, so it leaves out ${secrets.join(", ")}. If needed, add an EnvironmentFile= of mode 0600.`;
   }

@@ -91,7 +91,7 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
   const urls = via !== undefined ? [via] : isPinned ? listening : (place?.urls ?? cluster.masters);
   const token = newToken((isPinned && cluster.pin) || undefined);
   const terms = { name, role, shared, forMs: options.for };
- const made = await client.makeToken({ ...terms, hash: hashOfToken(token) });
+  const made = await client.makeToken({ ...terms, hash: hashOfToken(token) });
   const curl = curlParts(urls[0] ?? "", isPinned ? cluster.fingerprint : null);
   if (options.json) cli.json({ ...made, url: urls.join(), token, curl: curl.join(" ") });
   else {

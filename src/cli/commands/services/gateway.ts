@@ -8,6 +8,7 @@ import { runGateway, type GatewayFlags } from "../../daemon/run-gateway.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { collected, described, jsonOption, placeOptions } from "../../invocation/options.ts";
 import { showOptions, wholeNumber } from "../../invocation/options.ts";
+import { withListenVariables, withSharedToken } from "../../daemon/variables.ts";
 
 interface GatewayOptions extends ClusterOptions, GatewayFlags {
   readonly master?: readonly string[];
@@ -32,7 +33,11 @@ export function defineGateway(gateway: Command, cli: Cli): void {
   showOptions(placeOptions(ownedOption(logOptions(gateway)))).action(
     async (options: GatewayOptions) => {
       const url = options.master?.join(",") ?? options.url;
-      await runGateway(options, cli, await findCluster({ ...options, url }, cli.io.env));
+      const cluster = await findCluster(
+        { ...options, url },
+        withSharedToken("gateway", cli.io.env),
+      );
+      await runGateway(withListenVariables(options, cli.io.env), cli, cluster);
     },
   );
 }

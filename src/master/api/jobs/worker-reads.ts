@@ -32,7 +32,7 @@ function isNeeded(state: State, workers: readonly Worker[], id: string): boolean
   if (workers.some(({ ahead }) => ahead.some(({ job }) => waitsForIt(job)))) return true;
   // An input may also refer to a job that is no dependency: a retry drops those of mode `each`.
   const ranges = workers.flatMap((worker) => tasksOn(state, worker));
- return ranges.some(({ job: number, first, count }) => {
+  return ranges.some(({ job: number, first, count }) => {
     const job = state.jobs.get(number);
     if (!job) return false;
     for (let task = first; task < first + count; task++) if (refersTo(job, task, id)) return true;

@@ -50,7 +50,9 @@ async function notRunBy(
   { name, isSender }: { readonly name: string; readonly isSender: IsSender },
   pieces: readonly LogPiece[],
 ): Promise<LogPiece[]> {
-  const older = master.loop.peek((state) => pieces.filter((one) => !isLatest(state, isSender, one)));
+  const older = master.loop.peek((state) =>
+    pieces.filter((one) => !isLatest(state, isSender, one)),
+  );
   const byJob = new Map<string, LogPiece[]>(older.map(({ job }) => [job, []]));
   for (const piece of older) byJob.get(piece.job)?.push(piece);
   const foreign: LogPiece[][] = [];
@@ -72,7 +74,7 @@ function isLatest(state: State, isSender: IsSender, { job: id, task, attempt }: 
   const tasks = state.jobs.get(state.jobNumbers.get(id) ?? 0)?.tasks;
   if (!tasks || task >= tasks.count || attemptOf(tasks, task) !== attempt) return false;
   const worker = state.workers.get(workerOf(tasks, task));
- return worker !== undefined && isSender(worker.info.id);
+  return worker !== undefined && isSender(worker.info.id);
 }
 
 async function notArchived(
@@ -90,7 +92,9 @@ async function notArchived(
         pieces.map(({ task }) => task),
       )
     : [];
-  const ended = new Set(ran.filter(({ worker }) => worker && isSender(worker)).map(({ task }) => task));
+  const ended = new Set(
+    ran.filter(({ worker }) => worker && isSender(worker)).map(({ task }) => task),
+  );
   const foreign: LogPiece[] = [];
   for (const piece of pieces.filter(({ task }) => !ended.has(task))) {
     const { outcome, attempts } = await archive.task(job.number, piece.task);

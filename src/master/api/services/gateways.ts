@@ -40,7 +40,9 @@ export async function handleGatewayBeat(
       "forbidden",
       `The token of ${bearer.name} is not good for gateway ${id}.`,
       {
-        hint: bearer.shared ? "That id has a token of its own. Start the gateway with another --id." : `Start the gateway with --id ${bearer.name}.`,
+        hint: bearer.shared
+          ? "That id has a token of its own. Start the gateway with another --id."
+          : `Start the gateway with --id ${bearer.name}.`,
       },
     );
   }

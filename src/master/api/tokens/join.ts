@@ -57,6 +57,11 @@ export function secretsOf({
     const hint = "Move it to etcd with `skein journal move`: see docs/etcd.md.";
     throw new SkeinError("conflict", message, { hint });
   }
+  if (journal.engine === "postgres") {
+    throw new SkeinError("conflict", "A master on PostgreSQL needs no invitation.", {
+      hint: "Run `skein master --listen` there with the same SKEIN_JOURNAL, and with SKEIN_TOKEN and SKEIN_KEY if this master has them.",
+    });
+  }
   if (tls) return { token, key: tls.key, certificate: tls.certificate, journalUrl };
   throw new SkeinError("conflict", "This master does not listen for other machines.", {
     hint: "Start it with --listen.",

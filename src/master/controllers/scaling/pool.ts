@@ -178,7 +178,10 @@ function forgetting(state: State, { worker }: PoolMember, actor: Actor): Request
   const name = worker.info.id;
   return [
     ...tokensNamed(state, name)
-      .filter(({ role, invitation, ended, shared }) => role === "worker" && !invitation && !shared && !ended)
+      .filter(
+        ({ role, invitation, ended, shared }) =>
+          role === "worker" && !invitation && !shared && !ended,
+      )
       .map(({ hash }) => ({ kind: "endTokens", name, hash, actor }) as const),
     { kind: "forgetWorker", worker: worker.number, force: true, actor },
   ];

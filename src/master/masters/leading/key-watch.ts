@@ -10,6 +10,8 @@ export interface KeyWatchOptions {
   /** The key is new. It replaces the one that the journal names now, which revokes all tokens. */
   readonly replace: boolean;
   readonly onOtherKey: () => void;
+  /** Called at each look while the journal names this key. */
+  readonly whileNoted?: () => void;
 }
 
 export class KeyWatch {
@@ -28,8 +30,10 @@ export class KeyWatch {
   look(): void {
     const { loop, pin, replace, onOtherKey } = this.#options;
     const noted = loop.peek((state) => state.pin);
-    if (noted === pin) this.isNoted = true;
-    else if (noted !== this.#replaced) {
+    if (noted === pin) {
+      this.isNoted = true;
+      this.#options.whileNoted?.();
+    } else if (noted !== this.#replaced) {
       // Shutting down takes a moment, in which this master must not be elected.
       loop.stop();
       onOtherKey();

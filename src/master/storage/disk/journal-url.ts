@@ -1,16 +1,18 @@
 // Decides which journal a master opens: the one of --journal, the one in the file `journal`, or SQLite.
 
 import { existsSync } from "node:fs";
+import { basename, join } from "node:path";
 import { withEtcd } from "../../../journal/etcd.ts";
 import { movedAway } from "../../../journal/sqlite/errors.ts";
 import { endOfSqliteJournal } from "../../../journal/sqlite/end.ts";
-import { journalFile, readJournalUrl } from "../../../lib/journal-file.ts";
+import { isPostgresUrl, journalFile, readJournalUrl } from "../../../lib/journal-file.ts";
+import { foldersIn, mastersDir } from "../../../lib/master-addresses.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { DataDir } from "./data-dir.ts";
 
 /** The caller must hold its folder's lock, so that no move is under way. */
 export function journalUrlOf(
-  { root, journal }: Pick<DataDir, "root" | "journal">,
+  { root, journal, own = "" }: Pick<DataDir, "root" | "journal"> & { readonly own?: string },
   given: string | undefined,
 ): string {
   if (given !== undefined) {
@@ -20,11 +22,47 @@ export function journalUrlOf(
     return given;
   }
   const noted = readJournalUrl(root);
-  if (noted === undefined) return `sqlite:${journal}`;
-  if (/^etcds?:\/\/.+$/.test(noted)) return noted;
-  throw new SkeinError("data_unusable", `The file ${journalFile(root)} holds no etcd URL.`, {
-    hint: "Write the journal's URL into it, as one line. The other masters have the same file.",
-  });
+  if (noted === undefined) {
+    // A master that has data of its own is stopped by its archive, which names the journal that it needs.
+    const earlier = mastersWithData(root);
+    if (earlier.length === 0 || earlier.includes(basename(own)) || existsSync(journal))
+      return `sqlite:${journal}`;
+    throw new SkeinError(
+      "usage",
+      `Master ${earlier[0]} has worked in ${root}, but its journal is not there.`,
+      {
+        hint: "Name that journal with --journal or SKEIN_JOURNAL. For a new cluster, use an empty directory: --data DIR.",
+      },
+    );
+  }
+  if (/^etcds?:\/\/.+$/.test(noted) || isPostgresUrl(noted)) return noted;
+  throw new SkeinError(
+    "data_unusable",
+    `The file ${journalFile(root)} holds no etcd URL or PostgreSQL URL.`,
+    {
+      hint: "Write the journal's URL into it, as one line. The other masters have the same file.",
+    },
+  );
+}
+
+/** The ids of the masters that have worked in this directory. */
+export function mastersWithData(root: string): string[] {
+  const dir = mastersDir(root);
+  return foldersIn(dir).filter((id) => existsSync(join(dir, id, "archive.db")));
+}
+
+/** Refuses a directory whose journal is in SQLite, or is halfway through a move. */
+export function checkNoJournalIn(root: string): void {
+  const journal = join(root, "journal.db");
+  if (!existsSync(journal) || existsSync(journalFile(root))) return;
+  if (endOfSqliteJournal(journal)) throw movedAway(journal);
+  throw new SkeinError(
+    "data_unusable",
+    `${root} holds a cluster with a journal of its own. Nothing was changed.`,
+    {
+      hint: "Use an empty directory: --data DIR. To take this cluster to PostgreSQL, run `skein journal move`.",
+    },
+  );
 }
 
 /** Returns the endpoints in the URL that do not answer. Rejects if etcd cannot be used at all. */

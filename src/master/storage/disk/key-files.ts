@@ -3,12 +3,18 @@
 // - Only the key matters, because tokens pin it. A missing or damaged certificate is made again from the key.
 // - A key is never replaced unless the operator asks for it.
 
-import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";
+import { randomBytes, X509Certificate } from "node:crypto";
 import { readFileSync, renameSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { makePrivateDir } from "../../../lib/files/private-files.ts";
 import { makeWholeSync, syncFolderSync, writeWholeSync } from "../../../lib/files/whole-file.ts";
-import { certificateFor, fixedServerName, newKey, pinOf } from "../../../lib/tls/certificate.ts";
+import {
+  certificateFor,
+  fixedServerName,
+  keyOf,
+  newKey,
+  pinOf,
+} from "../../../lib/tls/certificate.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
 export interface ClusterKey {
@@ -53,29 +59,15 @@ export function writeKeyFiles(
 }
 
 function withCertificate(root: string, key: string): ClusterKey {
-  if (!isKey(key)) {
+  if (keyOf(key) === undefined) {
     const message = `The cluster's key in ${keyFile(root)} is damaged: it is not a P-256 private key.`;
     throw new SkeinError("data_unusable", message, { hint: keyAdvice });
   }
   const file = certificateFile(root);
   const found = textOf(file);
   if (found === undefined) makeWholeSync(file, certificateFor(key));
-  else if (!certifies(found, key)) {
-    // Another master may be repairing the file too, so the draft needs a name of its own.
-    const draft = `${file}.${randomBytes(4).toString("hex")}`;
-    writeWholeSync(draft, certificateFor(key));
-    renameSync(draft, file);
-    syncFolderSync(root);
-  }
+  else if (!certifies(found, key)) setSharedFile(file, certificateFor(key));
   return { key, certificate: readFileSync(file, "utf8"), pin: pinOf(key) };
-}
-
-function isKey(text: string): boolean {
-  try {
-    return createPrivateKey(text).asymmetricKeyDetails?.namedCurve === "prime256v1";
-  } catch {
-    return false; // The caller reports the file.
-  }
 }
 
 function certifies(text: string, key: string): boolean {
@@ -89,7 +81,16 @@ function certifies(text: string, key: string): boolean {
   }
 }
 
-function textOf(file: string): string | undefined {
+/** Another master of the directory may be writing the file too, so the draft has a name of its own. */
+export function setSharedFile(file: string, text: string): void {
+  if (textOf(file) === text) return;
+  const draft = `${file}.${randomBytes(4).toString("hex")}`;
+  writeWholeSync(draft, text);
+  renameSync(draft, file);
+  syncFolderSync(dirname(file));
+}
+
+export function textOf(file: string): string | undefined {
   try {
     return readFileSync(file, "utf8");
   } catch (cause) {

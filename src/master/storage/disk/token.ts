@@ -104,7 +104,7 @@ function isHeld(root: string, id: string): boolean {
   return !lock.taken;
 }
 
-function checkToken(token: string, where: string, hint: string): void {
+export function checkToken(token: string, where: string, hint: string): void {
   if (parseToken(token.trim())) {
     const message = `The token in ${where} is a person's, a program's or a worker's. As this master's own token it would open everything.`;
     throw new SkeinError("usage", message, {

@@ -1,0 +1,30 @@
+// The id of a master that was given none (M5).
+
+import { randomBytes } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { makePrivateDir } from "../../lib/files/private-files.ts";
+import { makeWholeSync } from "../../lib/files/whole-file.ts";
+import { isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
+import { mastersDir } from "../../lib/master-addresses.ts";
+import { idOfHost } from "./worker-offer.ts";
+
+export function isOnPostgres(dataDir: string, journal: string | undefined): boolean {
+  return isPostgresUrl(journal ?? readJournalUrl(dataDir) ?? "");
+}
+
+/** On PostgreSQL the id has a random suffix, because the next container may get the same host name. */
+export function defaultMasterId(dataDir: string, journal: string | undefined): string {
+  if (!isOnPostgres(dataDir, journal)) return journal === undefined ? "m1" : idOfHost();
+  const file = join(dataDir, "master-id");
+  if (!existsSync(file)) {
+    // After a move or a restore, this master has the only copy of the cluster's files.
+    if (existsSync(join(mastersDir(dataDir), "m1"))) return "m1";
+    const host = idOfHost()
+      .replace(/^_|[:@#]/g, "m")
+      .slice(0, 54);
+    makePrivateDir(dataDir);
+    makeWholeSync(file, `${host}-${randomBytes(3).toString("hex")}\n`);
+  }
+  return readFileSync(file, "utf8").trim();
+}

@@ -1,0 +1,43 @@
+// The variables that stand for options of the long-running commands, as containers set them. A flag wins.
+
+import { shownUrl } from "../../lib/journal-file.ts";
+import { parseToken } from "../../protocol/access/token.ts";
+import type { Environment } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
+import { usageError } from "../text/errors.ts";
+import type { ListenFlags } from "./listen-flags.ts";
+
+export function withListenVariables<Flags extends ListenFlags>(
+  flags: Flags,
+  env: Environment,
+): Flags {
+  const { SKEIN_LISTEN: address, SKEIN_ADVERTISE: advertise } = env;
+  const listen = /^(all|true|1)$/.test(address ?? "") || address;
+  return { ...(listen && { listen }), ...(advertise && { advertise }), ...flags };
+}
+
+/** Also takes the password of a typed URL out of the process list, which every user can read. */
+export function givenJournal(typed: string | undefined, env: Environment): string | undefined {
+  if (typed === undefined) return secretVariable(env, "SKEIN_JOURNAL");
+  if (/@|password=/.test(typed)) {
+    const words = process.argv.slice(2).map((word) => word.split(typed).join(shownUrl(typed)));
+    process.title = ["skein", ...words].join(" ");
+  }
+  return typed;
+}
+
+export function sharedToken(role: "worker" | "gateway", env: Environment): string | undefined {
+  const name = `SKEIN_${role.toUpperCase()}_TOKEN`;
+  const token = secretVariable(env, name);
+  if (token === undefined || parseToken(token)) return token;
+  throw usageError(
+    `${name} does not hold a token for ${role}s.`,
+    "Copy it again from the output of `skein secrets`, without quotes.",
+  );
+}
+
+/** Lets the shared token of this role take the place of SKEIN_TOKEN. */
+export function withSharedToken(role: "worker" | "gateway", env: Environment): Environment {
+  const token = sharedToken(role, env);
+  return token === undefined ? env : { ...env, SKEIN_TOKEN: token, SKEIN_TOKEN_FILE: "" };
+}

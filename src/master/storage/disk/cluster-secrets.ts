@@ -1,0 +1,210 @@
+// Puts the cluster's token and key into a data directory before a master opens it (D16). They come from the
+// master's variables or from PostgreSQL, and the files are only a copy.
+//
+// - Of several masters that find an empty database, one stores its secrets, and all use those.
+// - A secret that was given is never stored. The database has only what recognizes it.
+// - A master that is refused has founded nothing, and has replaced no file.
+
+import { hash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { newJournalId } from "../../../journal/batch.ts";
+import type { Database } from "../../../journal/postgres/database.ts";
+import { createJournal, findJournal } from "../../../journal/postgres/layout.ts";
+import {
+  selectSecrets,
+  swapSecrets,
+  type StoredSecrets,
+} from "../../../journal/postgres/secrets.ts";
+import { EngineUnavailable } from "../../../journal/unavailable.ts";
+import { makePrivateDir } from "../../../lib/files/private-files.ts";
+import {
+  isPostgresUrl,
+  journalFile,
+  readJournalUrl,
+  withAbsolutePaths,
+} from "../../../lib/journal-file.ts";
+import type { Log } from "../../../lib/log.ts";
+import { newKey, pinOf } from "../../../lib/tls/certificate.ts";
+import { parseToken } from "../../../protocol/access/token.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { checkNoJournalIn, mastersWithData } from "./journal-url.ts";
+import { keyFile, makeKeyFiles, readKeyFiles, setSharedFile, textOf } from "./key-files.ts";
+import { checkToken, newOwnToken } from "./token.ts";
+
+export interface GivenSecrets {
+  /** The cluster's private key, as PEM. */
+  readonly key?: string | undefined;
+  /** Tokens that this master registers as shared when it leads. */
+  readonly sharedTokens?: readonly SharedToken[] | undefined;
+  /** Replaces the cluster's key and its own token, and ends all other tokens. */
+  readonly newKey?: boolean | undefined;
+}
+
+export interface SharedToken {
+  readonly role: "worker" | "gateway";
+  readonly token: string;
+}
+
+interface Options extends GivenSecrets {
+  readonly dataDir: string;
+  readonly token?: string | undefined;
+  readonly journalUrl?: string | undefined;
+  readonly log: Log;
+}
+
+interface Secrets {
+  readonly token: string;
+  readonly key: string;
+}
+
+const renewal =
+  "set all that `skein secrets` prints, stop all masters, and start one with `skein master --new-key`";
+
+/** Returns whether the database holds the token or the key. Safe to repeat. */
+export async function placeSecrets(options: Options): Promise<boolean> {
+  const { dataDir: root, token, key } = options;
+  if (token !== undefined) checkToken(token, "SKEIN_TOKEN", "Set a longer one.");
+  const url = options.journalUrl ?? readJournalUrl(root) ?? "";
+  if (isPostgresUrl(url)) {
+    checkNoJournalIn(root);
+    const { withPostgres } = await import("../../../journal/postgres.ts");
+    return withPostgres(url, (database) => placeFrom(database, url, options));
+  }
+  if (key === undefined && !options.sharedTokens?.length) return false;
+  const own = readKeyFiles(root);
+  if (key !== undefined && (options.newKey || (own && own.pin !== pinOf(key)))) {
+    throw new SkeinError("usage", `SKEIN_KEY cannot replace the key in ${keyFile(root)}.`, {
+      hint: "Unset SKEIN_KEY, or use an empty directory: --data DIR.",
+    });
+  }
+  checkSharedTokens(options, key === undefined ? own?.pin : pinOf(key));
+  makePrivateDir(root);
+  if (key !== undefined) setSharedFile(keyFile(root), key);
+  return false;
+}
+
+async function placeFrom(database: Database, url: string, options: Options): Promise<boolean> {
+  const { dataDir: root, log } = options;
+  const hasData = mastersWithData(root).length > 0;
+  let journalId = await findJournal(database);
+  let stored = journalId === undefined ? undefined : await selectSecrets(database);
+  if (hasData) checkFolder(root, database, journalId, stored);
+  if (!stored || wantsRenewal(options, stored)) {
+    const { token = newOwnToken(), key = newKey() } = options;
+    checkSharedTokens(options, pinOf(key));
+    if (journalId === undefined) await createJournal(database, newJournalId());
+    journalId ??= await findJournal(database);
+    stored = await swapSecrets(database, stored, rowOf({ token, key }, options));
+  }
+  if (!stored) throw new EngineUnavailable("the cluster's secrets have vanished");
+  const secrets = secretsFor(stored, options);
+  checkSharedTokens(options, stored.pin);
+  makePrivateDir(root);
+  setSharedFile(journalFile(root), `${withAbsolutePaths(url)}\n`);
+  setSharedFile(join(root, "journal-id"), `${journalId}\n`);
+  setSharedFile(join(root, "token"), `${secrets.token}\n`);
+  setSharedFile(keyFile(root), secrets.key);
+  readKeyFiles(root); // This makes the certificate.
+  const isExposed = stored.token !== null || stored.key !== null;
+  if (!isExposed || options.token === undefined || options.key === undefined) return isExposed;
+  await swapSecrets(database, stored, rowOf(secrets, options));
+  log.warn("the token and the key were removed from the database, because both were given", {
+    todo: "Give SKEIN_TOKEN and SKEIN_KEY to every master from now on.",
+  });
+  return false;
+}
+
+/** A directory that was moved, restored or has joined lacks the file `journal-id`. Its token tells its cluster. */
+function checkFolder(
+  root: string,
+  { address, schemaName }: Database,
+  journalId: string | undefined,
+  stored: StoredSecrets | undefined,
+): void {
+  const noted = textOf(join(root, "journal-id"))?.trim();
+  if (noted ? noted === journalId : hashOf(tokenIn(root) ?? "") === stored?.tokenHash) return;
+  const has = journalId === undefined ? "has none" : "has another";
+  const message = `${root} holds the data of a cluster, and the schema ${schemaName} at ${address} ${has}. Nothing was changed.`;
+  throw new SkeinError("data_unusable", message, {
+    hint: "Check the URL. If it is right, use an empty directory: --data DIR.",
+  });
+}
+
+/** Secrets that the database holds are renewed by `replaceSecrets`, and given ones here. */
+function wantsRenewal({ newKey: isWanted, token, key }: Options, stored: StoredSecrets): boolean {
+  if (!isWanted || (key === undefined && stored.token !== null)) return false;
+  if (token !== undefined && key !== undefined) {
+    const isNew = pinOf(key) !== stored.pin;
+    if (isNew === (hashOf(token) !== stored.tokenHash)) return isNew;
+  }
+  throw new SkeinError(
+    "usage",
+    "--new-key needs both a new SKEIN_TOKEN and a new SKEIN_KEY here.",
+    {
+      hint: `To replace them, ${renewal}.`,
+    },
+  );
+}
+
+function secretsFor(stored: StoredSecrets, options: Options): Secrets {
+  const token = options.token ?? stored.token ?? tokenIn(options.dataDir);
+  const key = options.key ?? stored.key ?? readKeyFiles(options.dataDir)?.key;
+  const fits = token !== undefined && hashOf(token) === stored.tokenHash;
+  if (fits && key !== undefined && pinOf(key) === stored.pin) return { token, key };
+  const what = fits ? "key" : "token";
+  const name = `SKEIN_${what.toUpperCase()}`;
+  const message =
+    options[what] === undefined
+      ? `This cluster's ${what} is not in its database, and ${name} is not set.`
+      : `${name} is not the ${what} of the cluster in this database.`;
+  const todo =
+    stored[what] === null
+      ? `Set ${name} as on the cluster's other masters.`
+      : `Unset it, because the database has the ${what}.`;
+  throw new SkeinError("usage", message, { hint: `${todo} To replace the secrets, ${renewal}.` });
+}
+
+function checkSharedTokens({ sharedTokens = [] }: Options, pin: string | undefined): void {
+  for (const { role, token } of sharedTokens) {
+    if (pin !== undefined && parseToken(token)?.pin === pin) continue;
+    const message = `SKEIN_${role.toUpperCase()}_TOKEN is not a token for this cluster's key.`;
+    throw new SkeinError("usage", message, {
+      hint: "Take it and SKEIN_KEY from the same run of `skein secrets`, or unset it for this master.",
+    });
+  }
+}
+
+/** Stores the secrets of a directory whose journal was moved or restored, or that got a new key. Safe to repeat. */
+export async function storeSecretsOf(
+  database: Database,
+  root: string,
+  { replaces = false } = {},
+): Promise<void> {
+  if (!existsSync(join(root, "token"))) setSharedFile(join(root, "token"), `${newOwnToken()}\n`);
+  const token = tokenIn(root) ?? "";
+  checkToken(token, join(root, "token"), "Delete the file, and a new token is made.");
+  const next = rowOf({ token, key: (readKeyFiles(root) ?? makeKeyFiles(root)).key }, {});
+  const before = replaces ? await selectSecrets(database) : undefined;
+  const stored = await swapSecrets(database, before, next);
+  if (stored?.tokenHash === next.tokenHash && stored.pin === next.pin) return;
+  throw new SkeinError(
+    "conflict",
+    `Another master has stored its secrets at ${database.address}.`,
+    {
+      hint: "Stop that master. For a move or a restore, drop the schema, and run this again.",
+    },
+  );
+}
+
+function rowOf({ token, key }: Secrets, given: Pick<Options, "token" | "key">): StoredSecrets {
+  return {
+    tokenHash: hashOf(token),
+    pin: pinOf(key),
+    token: given.token === undefined ? token : null,
+    key: given.key === undefined ? key : null,
+  };
+}
+
+const hashOf = (token: string): string => hash("sha256", token);
+const tokenIn = (root: string) => textOf(join(root, "token"))?.trim();
