@@ -34,9 +34,13 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
 
   test("two masters that start on an empty database share one journal id, token and key", async () => {
     const [one, other] = [newFolder(), newFolder()];
-    const [a, b] = await Promise.all([start("two", { id: "a" }, one), start("two", { id: "b" }, other)]);
+    const [a, b] = await Promise.all([
+      start("two", { id: "a" }, one),
+      start("two", { id: "b" }, other),
+    ]);
     expect(a.token).toBe(b.token);
-    for (const name of ["token", "tls.key", "journal-id"]) expect(textIn(one, name)).toBe(textIn(other, name));
+    for (const name of ["token", "tls.key", "journal-id"])
+      expect(textIn(one, name)).toBe(textIn(other, name));
     for (const master of [a, b]) await master.shows("/v1/masters", /"id":"a".*"id":"b"/);
     expect(postgres.log).toContain("set token_hash");
     expect(postgres.log).not.toContain(a.token);
@@ -92,7 +96,9 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
     await first.stop();
     const second = await start("renewed", { ...next, newKey: true });
     await second.shows("/v1/tokens?all=1", /"state":"ended".*"state":"active"/);
-    const calls = [old, next].map((one) => second.call("/v1/whoami", bearing(one.sharedTokens[0].token)));
+    const calls = [old, next].map((one) =>
+      second.call("/v1/whoami", bearing(one.sharedTokens[0].token)),
+    );
     expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([401, 200]);
     await expect(start("renewed", old)).rejects.toThrow("SKEIN_TOKEN is not the token");
   });
@@ -101,7 +107,11 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
     const [ofSqlite, ofOther] = [newFolder(), newFolder()];
     const owners = [listening(ofSqlite), start("other", {}, ofOther), start("third")];
     for (const owner of await Promise.all(owners)) await owner.stop();
-    const files = () => [textIn(ofSqlite, "token"), textIn(ofOther, "token"), textIn(ofOther, "journal")];
+    const files = () => [
+      textIn(ofSqlite, "token"),
+      textIn(ofOther, "token"),
+      textIn(ofOther, "journal"),
+    ];
     const before = files();
     await expect(start("unused", {}, ofSqlite)).rejects.toThrow("a journal of its own");
     await expect(start("unused", {}, ofOther)).rejects.toThrow("has none");
