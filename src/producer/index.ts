@@ -20,6 +20,8 @@ export type {
   NamedJobOptions,
   NamedResultOptions,
   NamedRetryOptions,
+  SqlOptions,
+  SqlStatement,
 } from "../client/named/types.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export type { JobView } from "../protocol/views.ts";

@@ -4,8 +4,14 @@
 // attempts each have a pass of their own. So nothing is read or remembered before a call.
 
 import { NamedJobs } from "../client/named/named-jobs.ts";
+import { enqueueSql } from "../client/named/sql.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
-import type { NamedCallOptions, NamedJob } from "../client/named/types.ts";
+import type {
+  NamedCallOptions,
+  NamedJob,
+  SqlOptions,
+  SqlStatement,
+} from "../client/named/types.ts";
 import type { Duration } from "../protocol/data/duration.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { InputAnd, InputOf, JobOf, ResultOf, TaskName } from "./app-types.ts";
@@ -22,6 +28,8 @@ export interface ProducerOptions {
   readonly callTimeout?: Duration | undefined;
   /** Sends through what `connect()` has returned, which takes any token. `url` and `token` are then unused. */
   readonly skein?: Connection | undefined;
+  /** For `sql`: the `skein_schema` of the journal's URL. Defaults to "skein". */
+  readonly schema?: string | undefined;
 }
 
 interface Connection {
@@ -49,6 +57,19 @@ export interface Producer<App = unknown> {
    * @throws SkeinError if any job may not be enqueued. `details.failed` lists those, and the others are enqueued.
    */
   enqueueMany(jobs: Iterable<JobOf<App>>, options?: NamedCallOptions): Promise<Enqueued[]>;
+  /**
+   * Returns a statement that enqueues the job when your transaction commits. The cluster's journal must be in
+   * that PostgreSQL database. This call sends nothing, so it needs no address and no token.
+   *
+   * @example
+   * const q = jobs.sql("order", { id: 7 }, { id: "7" });
+   * await client.query(q.text, q.values);
+   * @throws SkeinError `bad_input`, `invalid`
+   */
+  sql<Name extends TaskName<App>>(
+    task: Name,
+    ...rest: InputAnd<InputOf<App, Name>, SqlOptions>
+  ): SqlStatement;
   /** Returns a handle for the job of this task that has the caller's id. */
   job<Name extends TaskName<App>>(task: Name, id: string): NamedJob<ResultOf<App, Name>>;
 }
@@ -74,6 +95,8 @@ export function createProducer<App = unknown>(options: ProducerOptions = {}): Pr
   const producer: Producer = {
     enqueue: (task, input, given) => use((jobs) => jobs.enqueue(task, input, timed(given))),
     enqueueMany: (all, given) => use((jobs) => jobs.enqueueMany(all, timed(given))),
+    sql: (task, input, given) =>
+      enqueueSql(task, input, { ...given, schema: given?.schema ?? options.schema }),
     job: (task, id) => {
       const on = <T>(act: (job: NamedJob) => Promise<T>) => use((jobs) => act(jobs.job(task, id)));
       return {

@@ -38,6 +38,10 @@ async function uses(skein: Skein) {
   await jobs.enqueueMany([{ task: "order", input: { photo: "a" } }]);
   // @ts-expect-error The input is missing.
   await jobs.enqueueMany([{ task: "order" }]);
+  jobs.sql("order", { id: 7 }, { id: "7", delay: "1m" });
+  jobs.sql("sweep");
+  // @ts-expect-error The input has another type.
+  jobs.sql("order", { id: "7" });
 
   expectTypeOf(await jobs.job("order", "7").result()).toEqualTypeOf<{
     id: number;

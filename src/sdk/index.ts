@@ -36,6 +36,7 @@ export type { InvokeOptions, StepValue } from "./step-context.ts";
 export type { Skein, MapInputs, MapOptions } from "./skein.ts";
 export type { SubmitOptions } from "./spec.ts";
 export type { Enqueued, EnqueueOptions, JobToEnqueue, NamedJob } from "../client/named/types.ts";
+export type { SqlOptions, SqlStatement } from "../client/named/types.ts";
 export type {
   JobHandle,
   JobProgress,

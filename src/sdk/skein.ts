@@ -4,8 +4,14 @@ import { EventEmitter } from "node:events";
 import type { CallOptions, Client, ScheduleChangedView, WholeClient } from "../client/index.ts";
 import type { NamedJobs } from "../client/named/named-jobs.ts";
 import { namedJobsOf } from "../client/named/over-client.ts";
+import { enqueueSql } from "../client/named/sql.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
-import type { NamedCallOptions, NamedJob } from "../client/named/types.ts";
+import type {
+  NamedCallOptions,
+  NamedJob,
+  SqlOptions,
+  SqlStatement,
+} from "../client/named/types.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -304,6 +310,11 @@ export class Skein implements AsyncDisposable {
   /** Enqueues any number of jobs by name, as a producer does. */
   async enqueueMany(jobs: Iterable<JobToEnqueue>, options?: NamedCallOptions): Promise<Enqueued[]> {
     return this.#namedJobs().enqueueMany(jobs, options);
+  }
+
+  /** Returns a statement that enqueues a job in your own transaction, as a producer does. It sends nothing. */
+  sql(task: string, input?: unknown, options?: SqlOptions): SqlStatement {
+    return enqueueSql(task, input, options);
   }
 
   /** Returns a handle for the job of a named task that has the caller's id. */

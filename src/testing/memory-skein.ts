@@ -2,6 +2,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { NamedJobs } from "../client/named/named-jobs.ts";
+import { enqueueSql } from "../client/named/sql.ts";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Skein } from "../sdk/index.ts";
@@ -22,6 +23,7 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
   const own: Record<string | symbol, unknown> = {
     enqueue: jobs.enqueue.bind(jobs),
     enqueueMany: jobs.enqueueMany.bind(jobs),
+    sql: enqueueSql,
     job: jobs.job.bind(jobs),
   };
   // `await` looks for `then`.

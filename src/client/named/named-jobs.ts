@@ -6,7 +6,7 @@ import { lacksRoute } from "../../protocol/old-messages.ts";
 import { abortReason } from "../wait.ts";
 import { Enqueues, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
 import { namedJob, type Line } from "./named-job.ts";
-import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
+import { checkedJob } from "./plain-json.ts";
 import { SharedResults } from "./shared-results.ts";
 import { limitOf, randomId } from "./tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "./types.ts";
@@ -76,30 +76,12 @@ function explainOlder(error: unknown): never {
   throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }
 
-function encode(job: JobToEnqueue, which = ""): EncodedJob {
-  const { task, input, id: given, at, after, ...settings } = job;
-  checkSegment(task, `A task's name${which}`);
-  const id = given === undefined ? randomId() : checkSegment(given, `A job's id${which}`);
-  checkPlain(input, `The input of ${task}${which}`);
-  checkPlain(settings, `An option of ${task}${which}`);
-  const json = JSON.stringify({
-    task,
-    id,
-    input,
-    at: timeText(at),
-    after: afterOf(after),
-    ...settings,
-  });
+function encode(given: JobToEnqueue, which = ""): EncodedJob {
+  const job = checkedJob(given, which);
+  const id = (job.id ??= randomId());
+  const json = JSON.stringify(job);
   const bytes = /^[ -~]*$/.test(json) ? json.length : utf8.encode(json).length;
-  return { task, id, json, bytes, isOwn: given === undefined };
-}
-
-/** The route says `job` where the SDK says `id`. It refuses whatever else a program without types gives. */
-function afterOf(after: JobToEnqueue["after"]): unknown {
-  if (!after?.map) return after;
-  return after.map((one) =>
-    typeof one === "object" && one?.id ? { job: one.id, on: one.on } : one,
-  );
+  return { task: job.task, id, json, bytes, isOwn: given.id === undefined };
 }
 
 function partly(

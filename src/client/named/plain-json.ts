@@ -2,6 +2,28 @@
 // a value that JSON would change without a word is refused.
 
 import { SkeinError } from "../../protocol/errors.ts";
+import type { JobToEnqueue } from "./types.ts";
+
+/** The job as the master reads it. @throws SkeinError `invalid`, `bad_input` */
+export function checkedJob(
+  job: JobToEnqueue,
+  which = "",
+): { task: string; id: string | undefined; [field: string]: unknown } {
+  const { task, input, id, at, after, ...settings } = job;
+  checkSegment(task, `A task's name${which}`);
+  if (id !== undefined) checkSegment(id, `A job's id${which}`);
+  checkPlain(input, `The input of ${task}${which}`);
+  checkPlain(settings, `An option of ${task}${which}`);
+  return { task, id, input, at: timeText(at), after: afterOf(after), ...settings };
+}
+
+/** The route says `job` where the SDK says `id`. It refuses whatever else a program without types gives. */
+function afterOf(after: JobToEnqueue["after"]): unknown {
+  if (!after?.map) return after;
+  return after.map((one) =>
+    typeof one === "object" && one?.id ? { job: one.id, on: one.on } : one,
+  );
+}
 
 /** A value that contains itself reaches this depth at once. */
 const depthMax = 200;

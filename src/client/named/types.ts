@@ -43,6 +43,22 @@ export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang"> {
 /** The options of `enqueue`. */
 export interface EnqueueOptions extends NamedJobOptions, NamedCallOptions {}
 
+/** The options of `sql`. */
+export interface SqlOptions extends NamedJobOptions {
+  /** The `skein_schema` of the journal's URL. Defaults to "skein". */
+  readonly schema?: string | undefined;
+}
+
+/** A statement that enqueues a job. It returns one row, whose column `id` is the caller's id. */
+export interface SqlStatement {
+  /** The statement with `$1`, `$2` and so on. */
+  readonly text: string;
+  /** The values to bind, which are all text. */
+  readonly values: string[];
+  /** The parts between the values, as a template tag gets them. */
+  readonly strings: TemplateStringsArray;
+}
+
 /** One of the jobs of `enqueueMany`. */
 export interface JobToEnqueue<Name = string, Input = unknown> extends NamedJobOptions {
   /** The name of the task. */

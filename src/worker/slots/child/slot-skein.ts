@@ -6,6 +6,7 @@
 //   settles, except those of an app's `wrap`.
 
 import { setImmediate } from "node:timers/promises";
+import { enqueueSql } from "../../../client/named/sql.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
@@ -239,6 +240,7 @@ export class SlotSkein {
         // One function stands for both signatures.
         job: ((first: string, id?: unknown) =>
           typeof id === "string" ? this.#named(first, id) : this.#handle(first)) as Skein["job"],
+        sql: enqueueSql,
         map: (task, inputs, options) => {
           markHandled(inputs);
           return this.#use((skein) => skein.map(task, inputs, options));

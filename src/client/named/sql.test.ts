@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { enqueueSql } from "./sql.ts";
+
+test("a statement binds all that the caller gave as text, with options as the master reads them", () => {
+  const options = { id: "'7", at: new Date(0), after: [{ id: "4f2a" }], schema: "jobs" };
+  expect(enqueueSql("order", { n: 7 }, options)).toMatchObject({
+    text: 'select "jobs".enqueue($1::text, $2::text::json, options => $3::text::json, id => $4::text) as id',
+    values: [
+      "order",
+      '{"n":7}',
+      '{"at":"1970-01-01T00:00:00.000Z","after":[{"job":"4f2a"}]}',
+      "'7",
+    ],
+  });
+});
+
+test("a wrong schema, id or input is refused before it can abort a transaction", () => {
+  expect(() => enqueueSql("order", 1, { schema: 'a".b' })).toThrow(/schema/);
+  expect(() => enqueueSql("order", 1, { id: "" })).toThrow(/id cannot be/);
+  expect(() => enqueueSql("order", { at: new Date() })).toThrow(/not plain JSON/);
+});

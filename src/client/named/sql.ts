@@ -1,0 +1,26 @@
+// Writes an enqueue as a call of the outbox's SQL function, in the forms that database libraries take.
+
+import { SkeinError } from "../../protocol/errors.ts";
+import { checkedJob } from "./plain-json.ts";
+import type { SqlOptions, SqlStatement } from "./types.ts";
+
+export function enqueueSql(task: string, input?: unknown, options: SqlOptions = {}): SqlStatement {
+  const { schema = "skein", ...given } = options;
+  // The name becomes part of the statement.
+  if (typeof schema !== "string" || !/^[a-z_][a-z\d_]{0,62}$/.test(schema)) {
+    throw new SkeinError("invalid", "The option schema is not a name that a journal can have.", {
+      hint: "Give the skein_schema of the journal's URL.",
+    });
+  }
+  const { task: _task, input: _input, id, ...settings } = checkedJob({ ...given, task, input });
+  const values = [task, JSON.stringify(input ?? null), JSON.stringify(settings)];
+  // A driver that learns of a parameter of the type json would encode the text a second time.
+  const parts = [`select "${schema}".enqueue(`, "::text, ", "::text::json, options => "];
+  if (id === undefined) parts.push("::text::json) as id");
+  else {
+    parts.push("::text::json, id => ", "::text) as id");
+    values.push(id);
+  }
+  const text = parts.reduce((before, part, n) => `${before}$${n}${part}`);
+  return { text, values, strings: Object.assign(parts, { raw: [...parts] }) };
+}
