@@ -2,6 +2,7 @@
 // names and payloads. It also advances work that is done in slices (K7). The leader calls `expire` once per
 // turn. Each step is bounded, and the remainder is left for the next turn.
 
+import { outboxClient } from "./ids/outbox.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
 import { endUnanswered, giveUp } from "./flows/asking.ts";
@@ -188,7 +189,8 @@ function forgetUserKey(turn: Turn, key: string): void {
 
 function forgetClient(turn: Turn, client: string): void {
   const known = turn.state.clients.get(client);
-  if (!known) return;
+  // A row of the outbox may outlast any time, and the window bounds its receipts.
+  if (!known || client === outboxClient) return;
   const at = known.seenTime + limits.clientForgottenMs;
   if (at > turn.time) addTimer(turn.state.timers, { at, kind: "keys", client });
   else emit(turn, { kind: "keysForgotten", v: 1, clients: [client], userKeys: [] });

@@ -6,6 +6,7 @@ import { checkpointsLayout } from "./checkpoints.ts";
 import type { Database } from "./database.ts";
 import { unusable } from "./errors.ts";
 import { memosLayout } from "./memos.ts";
+import { outboxLayout } from "./outbox.ts";
 import { partsLayout } from "./parts.ts";
 import { secretsLayout } from "./secrets.ts";
 import { sql, type Sql } from "./sql.ts";
@@ -17,6 +18,7 @@ const tables: readonly ((schema: Sql) => Sql)[] = [
   batchesLayout,
   checkpointsLayout,
   memosLayout,
+  outboxLayout,
   partsLayout,
   secretsLayout,
 ];

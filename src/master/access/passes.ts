@@ -15,7 +15,7 @@ import { workerKey } from "../../payloads/transfer/grants.ts";
 import { passSecret } from "../../payloads/transfer/passes.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { ownTokenName } from "../../protocol/model.ts";
+import { outboxName, ownTokenName } from "../../protocol/model.ts";
 import { readState } from "../deciding/loop/propose.ts";
 import type { Bearer } from "./bearer.ts";
 import type { BearersPorts } from "./bearers.ts";
@@ -24,6 +24,8 @@ import { parentOf } from "../../core/flows/families.ts";
 
 interface PassesPorts extends BearersPorts {
   readonly held: { hold(state: State, pass: PassAttempt, error: SkeinError): SkeinError };
+  /** Without one, the outbox's name can only be that of a person. */
+  readonly hasOutbox: boolean;
 }
 
 export class Passes {
@@ -75,6 +77,7 @@ export class Passes {
     const { tokens } = state;
     const { by } = job.spec;
     if (by === ownTokenName || isOfApp(state, job)) return true;
+    if (by === outboxName && this.#ports.hasOutbox) return true;
     const wall = this.#ports.clock.wall();
     const vouches = (token: Token | undefined) => vouchesFor(token, by, wall);
     if (vouches(tokens.get(this.#vouchers.get(job) ?? ""))) return true;

@@ -42,6 +42,7 @@ import { clientErrorHandler, closeServer, createHttpServer } from "./http/server
 import { TokenRequests } from "./http/token-requests.ts";
 import { ClientWatch } from "./jobs/client-watch.ts";
 import { bindPeerLogRoutes } from "./logs/peer-logs.ts";
+import { drainOutbox } from "./named/outbox.ts";
 
 export interface Api {
   /** The server is not listening yet. The caller handles upgrades, after calling `checkAuth`. */
@@ -75,7 +76,8 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const others = () => otherOrigins(master);
   const journalEnd = new JournalEnd(master, clock);
   const bearers = new Bearers({ loop, clock, journalEnd, retentionClock });
-  const passes = new Passes(token, { loop, clock, journalEnd, held: master.troubles.held });
+  const owners = { held: master.troubles.held, hasOutbox: master.journal.engine === "postgres" };
+  const passes = new Passes(token, { loop, clock, journalEnd, ...owners });
   const { allowedHosts } = settings;
   const auth = { token, allowedHosts, newId, login, bearers, passes, refusals, others };
   const checkAuth = createAuthCheck(auth);
@@ -96,6 +98,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     reads: new Reads(master, clock),
     hasOwnCertificate: options.hasOwnCertificate ?? false,
   };
+  master.outbox = drainOutbox(context);
   const checkOrigin = createOriginCheck(auth);
   const answerProbe = createProbes(master);
   const download = new PackageDownload({ version: master.version, clock, log: master.log });
@@ -117,6 +120,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     checkAuth,
     routes: router.all,
     async close() {
+      master.outbox?.stop();
       watch.stop();
       streams.stop();
       context.open.close();

@@ -6,6 +6,7 @@ import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
+import type { OutboxDrain } from "../controllers/outbox/drain.ts";
 import type { Pools } from "../controllers/scaling/pools.ts";
 import type { Planner } from "../controllers/schedules/planner.ts";
 import type { Services } from "../controllers/services/services.ts";
@@ -126,6 +127,8 @@ export interface Master {
   readonly pools: Pools;
   /** Computes when schedules are due. */
   readonly planner: Planner;
+  /** Only on PostgreSQL. Set once the master serves. */
+  outbox?: OutboxDrain | undefined;
 
   // Health, the past and access
   readonly metrics: Metrics;

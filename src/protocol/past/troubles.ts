@@ -28,6 +28,7 @@ export const troubleSubjects = {
   BucketShared: "cluster",
   DataUnreadable: "cluster",
   ScheduleStopped: "schedule",
+  OutboxWaits: "cluster",
   HookStopped: "hook",
   TokenEnding: "owner",
   TasksHeld: "cluster",

@@ -3,6 +3,7 @@
 // that the archive has never seen these (I2).
 
 import { namedSpec } from "../../../core/apps/named-spec.ts";
+import type { Actor } from "../../../core/audit.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { SubmitRequest } from "../../../core/jobs/create.ts";
@@ -27,6 +28,13 @@ import { readMembers, type Member } from "./members.ts";
 
 type Answer = EnqueuedView | SkeinError;
 
+interface Sender {
+  readonly actor: Actor;
+  /** The body and the header of a request. */
+  readonly bytes?: Uint8Array;
+  readonly traceparent?: string | string[] | undefined;
+}
+
 /** A member on its way. `id` is the job's own if the caller gave none. */
 interface Wanted extends CallerRef {
   /** The name of its lock. */
@@ -45,6 +53,25 @@ export async function handleEnqueue(
   checkCapacity(master);
   context.poisoned.check(call.bytes);
   const members = readMembers(call.bytes, Math.floor(clock.wall()));
+  const { bearer: actor, bytes, request } = call;
+  const sender = { actor, bytes, traceparent: request.headers["traceparent"] };
+  const answers = await enqueueMembers(context, sender, members, await requireLead(context));
+  const [first] = answers;
+  const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));
+  if (isRefused && first instanceof SkeinError) throw first;
+  const problemOf = (error: SkeinError) => toProblem(heldIfFull(master, call.request, error));
+  return {
+    items: answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
+  };
+}
+
+/** Answers each member once its job is durable. It makes jobs only in `term`. */
+export async function enqueueMembers(
+  context: ApiContext,
+  sender: Sender,
+  members: readonly (Member | SkeinError)[],
+  term: number,
+): Promise<Answer[]> {
   // Of the members with one id, only the first is decided.
   const firsts = new Map<string, Wanted>();
   const places = members.map((member) => (member instanceof SkeinError ? member : want(member)));
@@ -58,8 +85,7 @@ export async function handleEnqueue(
     firsts.set(name, wanted);
     return wanted;
   }
-  const term = await requireLead(context);
-  await answerAll(context, call, [...firsts.values()], term);
+  await answerAll(context, sender, [...firsts.values()], term);
   const answers = places.map((place, i) => {
     if (place instanceof SkeinError) return place;
     const answer = present(place.answer, "the answer for a member");
@@ -72,20 +98,14 @@ export async function handleEnqueue(
   }
   // No batch has shown that this master still leads, and a successor may have deleted the jobs that it found (L5).
   if (counts.created === 0 && counts.repeated > 0) await confirmLead(context, term);
-  master.metrics.enqueued(counts);
-  const [first] = answers;
-  const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));
-  if (isRefused && first instanceof SkeinError) throw first;
-  const problemOf = (error: SkeinError) => toProblem(heldIfFull(master, call.request, error));
-  return {
-    items: answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
-  };
+  context.master.metrics.enqueued(counts);
+  return answers;
 }
 
 /** A repeat of a job in the state takes no lock, so an id that many requests name does not line them up. */
 async function answerAll(
   context: ApiContext,
-  call: Call<"enqueue">,
+  sender: Sender,
   all: readonly Wanted[],
   term: number,
 ) {
@@ -93,7 +113,7 @@ async function answerAll(
   const rest = live.size === 0 ? all : all.filter((one) => !live.has(one));
   const names = rest.map(({ name }) => name);
   await Promise.all([
-    context.idLocks.holding(names, () => decideAll(context, call, rest, term)),
+    context.idLocks.holding(names, () => decideAll(context, sender, rest, term)),
     live.size > 0 && answerRepeats(context, [...live]),
   ]);
 }
@@ -107,7 +127,7 @@ function inState({ master }: ApiContext, some: readonly Wanted[]): Set<Wanted> {
 /** Gives each an answer. No other request makes a job for these ids meanwhile. */
 async function decideAll(
   context: ApiContext,
-  call: Call<"enqueue">,
+  sender: Sender,
   all: readonly Wanted[],
   term: number,
 ) {
@@ -127,7 +147,7 @@ async function decideAll(
   const decided = new Promise<void>((resolve) => {
     if (open === 0) resolve();
     const done = () => --open === 0 && resolve();
-    for (const wanted of unanswered) send(context, call, wanted, { term, specs, done });
+    for (const wanted of unanswered) send(context, sender, wanted, { term, specs, done });
   });
   await Promise.all([decided, live.size > 0 && answerRepeats(context, [...live])]);
 }
@@ -181,26 +201,26 @@ interface Sending {
 
 const noneArchived: ReadonlyMap<string, string> = new Map();
 
-function send(context: ApiContext, call: Call<"enqueue">, wanted: Wanted, sending: Sending): void {
+function send(context: ApiContext, sender: Sender, wanted: Wanted, sending: Sending): void {
   const { master } = context;
   const { member, jobId, upstream } = wanted;
-  const common = specOf(context, member, call.bearer.name, sending.specs);
+  const common = specOf(context, member, sender.actor.name, sending.specs);
   if (common instanceof SkeinError) {
     wanted.answer = common;
     return sending.done();
   }
   const after = upstream && { after: upstream.after };
   const whole = member.own ? Object.assign({}, common, member.own, after) : common;
-  const trace = member.traceparent ?? call.request.headers["traceparent"];
+  const trace = member.traceparent ?? sender.traceparent;
   const { spec, span } = traceSubmit(trace, whole, jobId);
   // It has no parent even with a pass, so code that enqueues works the same inside a task.
   const request: SubmitRequest & Request = {
     kind: "submit",
-    actor: call.bearer,
+    actor: sender.actor,
     id: jobId,
     spec,
     open: false,
-    key: null,
+    key: member.key ?? null,
     parts: [member.input],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,
@@ -209,7 +229,7 @@ function send(context: ApiContext, call: Call<"enqueue">, wanted: Wanted, sendin
   requestSubmit(context, request, member.input.bytes.length + 512, (submitted) => {
     span?.end();
     wanted.answer = answerOf(context, wanted, submitted);
-    context.poisoned.note(call.bytes, wanted.answer);
+    if (sender.bytes) context.poisoned.note(sender.bytes, wanted.answer);
     sending.done();
   });
 }

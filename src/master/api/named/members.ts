@@ -3,6 +3,8 @@
 import { crc32 } from "node:zlib";
 import { z } from "zod";
 import type { PartInput } from "../../../core/jobs/create.ts";
+import type { RequestKey } from "../../../core/jobs/request-key.ts";
+import type { OutboxRow } from "../../../journal/postgres/outbox.ts";
 import { checkCallerId } from "../../../protocol/apps/caller-id.ts";
 import { enqueuedJobSchema } from "../../../protocol/routes/enqueue-routes.ts";
 import { givenSchema } from "../../../protocol/apps/given-options.ts";
@@ -33,6 +35,8 @@ export interface Member {
   /** The options that differ between most jobs, if it has any. */
   readonly own: GivenOptions | undefined;
   readonly traceparent: string | undefined;
+  /** The receipt of a row of the outbox. */
+  readonly key?: RequestKey;
 }
 
 const bodySchema = z.strictObject({ jobs: z.array(z.unknown()).max(limits.enqueueJobsMax) });
@@ -59,6 +63,29 @@ export function readMembers(bytes: Uint8Array, wall: number): (Member | SkeinErr
       throw error;
     }
   });
+}
+
+/** The table's types guarantee that `input` is JSON, and that `options` is. */
+export function readRow(row: OutboxRow, reading: Reading): Member | SkeinError {
+  const options: unknown = JSON.parse(row.options);
+  if (!isObject(options) || ["task", "id", "input"].some((name) => name in options)) {
+    const hint = "Give those three as arguments of the function.";
+    return invalid("The options must be an object without task, id and input.", hint);
+  }
+  const member = { ...options, task: row.task, id: row.id, input: JSON.parse(row.input) };
+  try {
+    // PostgreSQL takes JSON that is too deep for the exact parser.
+    const isPlain = !losesDigits(`[${row.input}`) || isDeeper(member, limits.nestingMax + 1);
+    return readMember(
+      member,
+      isPlain ? member : { ...member, input: parseExact(row.input) },
+      reading,
+    );
+  } catch (error) {
+    if (error instanceof SkeinError) return error;
+    // A request would get 500. A row would come back in each round, and block all others.
+    return invalid("The options cannot be read.", "GET /v1/reference shows what each one takes.");
+  }
 }
 
 function withoutMembers(body: unknown): unknown {

@@ -231,6 +231,12 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (about, was) => `Schedule ${listed(about)} ${was} unable to make its runs`,
     remedy: ({ hint }) => [say("Let the schedule make its runs again.", hint)],
   },
+  OutboxWaits: {
+    sentence: (_, was) => `The outbox ${was} holding rows that did not become jobs`,
+    remedy: () => [
+      say("Deploy the missing task, or repair or delete the refused rows.", "skein status"),
+    ],
+  },
   HookStopped: {
     sentence: (about, was) => `Hook ${listed(about)} ${was} unable to do its work`,
     remedy: ({ hint }) => [say("Let the hook work again.", hint)],

@@ -24,6 +24,7 @@ import { askingProblems } from "./of-asking.ts";
 import { floodProblems } from "./of-floods.ts";
 import { ofRetention } from "./of-retention.ts";
 import { ofHooks } from "./of-hooks.ts";
+import { ofOutbox } from "./of-outbox.ts";
 import { ofIds } from "./of-ids.ts";
 
 export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link">;
@@ -50,6 +51,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ailing: found.ailing.slice(0, eachMax),
     services: found.services,
     schedules: found.schedules.slice(0, eachMax),
+    outbox: found.outbox,
     hooks: found.hooks.slice(0, eachMax),
     results: found.results,
     held: found.held,
@@ -99,6 +101,7 @@ function findWatched(master: Master, state: State, time: number) {
     ailing: ofAiling(state, ailing),
     services: serviceProblems(master, state, time),
     schedules: ofSchedules(state, systemClock.wall()),
+    outbox: master.outbox ? ofOutbox(master.outbox.facts) : [],
     hooks: ofHooks(state, master.token, systemClock.wall()),
     tokens: ofTokens(state, systemClock.wall()),
     retention: ofRetention(

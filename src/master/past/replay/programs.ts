@@ -1,6 +1,7 @@
 // Guesses which programs waited for their jobs before they sent more (X22). The history does not say so, but
 // such a program sends its next job right after the end of its last unfinished one.
 
+import { outboxClient } from "../../../core/ids/outbox.ts";
 import type { RequestKey } from "../../../core/entry.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
@@ -37,7 +38,9 @@ export class Programs {
 
   /** Notes a job that is no child, and says what it has waited for. */
   sent(id: JobId, by: string, key: RequestKey | null, time: number): Following | undefined {
-    const program = key?.kind === "client" ? this.#programOf(key.client) : undefined;
+    // The rows of the outbox come from any number of programs, none of which waits for a result.
+    const isOfClient = key?.kind === "client" && key.client !== outboxClient;
+    const program = isOfClient ? this.#programOf(key.client) : undefined;
     const follows = program && followingOf(program, time);
     if (follows) this.counts.following++;
     else if (isSoon(time - (this.#endedTimes.get(by) ?? -Infinity))) this.counts.doubtful++;

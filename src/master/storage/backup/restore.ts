@@ -24,7 +24,7 @@ import { makeDir } from "../../../lib/files/make-dir.ts";
 import { mastersDir } from "../../../lib/master-addresses.ts";
 import { openPayloadStore, type PayloadStore } from "../../../payloads/payload-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { ownTokenName } from "../../../protocol/model.ts";
+import { outboxName, ownTokenName } from "../../../protocol/model.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { reassignArchive } from "../archive/sqlite/connection.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
@@ -142,6 +142,7 @@ function ownersOf({ jobs, schedules, hooks }: State): string[] {
   for (const { ended, spec } of jobs.values()) if (ended === "") owners.add(spec.by);
   for (const { settings } of hooks.values()) owners.add(settings.by);
   owners.delete(ownTokenName);
+  owners.delete(outboxName);
   return [...owners].toSorted();
 }
 

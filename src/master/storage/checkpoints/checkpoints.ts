@@ -57,7 +57,7 @@ const lookMs = 250;
 const retryMs = { first: 1_000, max: 300_000 };
 const clockMs = 60_000;
 /** A checkpoint is worth its cost when the journal has grown by this share of the last one's files. */
-const growthShare = 1 / 8;
+export const growthShare = 1 / 8;
 
 export class Checkpoints {
   /** Bounds the stored history more tightly than its retention does, from the next checkpoint on. */

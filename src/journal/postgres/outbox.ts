@@ -1,0 +1,129 @@
+// The table `outbox`, and the function with which an application adds a row in its own transaction.
+//
+// - A row is known by a random id, because a restored sequence would repeat its numbers. `place` only orders rows.
+// - The type `json` keeps the caller's text. `jsonb` would refuse a zero character, and reorder the keys.
+
+import type { Database } from "./database.ts";
+import { sql, type Sql } from "./sql.ts";
+
+/** The table of limits is in another layer, so a test compares the two. */
+export const outboxLimits = {
+  jsonBytesMax: 256 * 1024,
+  idCharsMax: 255,
+  roundRowsMax: 500,
+  roundBytesMax: 4 * 1024 * 1024,
+} as const;
+
+export function outboxLayout(schema: Sql): Sql {
+  const { jsonBytesMax, idCharsMax } = outboxLimits;
+  // In a database without an encoding, `convert_to` also refuses the bytes that would make every read fail.
+  return sql`
+    create table ${schema}.outbox (
+      row_id uuid primary key, place bigint generated always as identity,
+      task text not null, id text not null, input json not null, options json not null, bytes int not null,
+      made timestamptz not null default clock_timestamp(),
+      retry timestamptz not null default '-infinity', code text, error text);
+    create index on ${schema}.outbox (retry, place);
+    create function ${schema}.enqueue(
+      task text, input json default 'null', id text default null, options json default '{}'
+    ) returns text language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+    declare
+      own uuid := gen_random_uuid();
+      input_bytes int := length(convert_to(input::text, 'UTF8'));
+      options_bytes int := length(convert_to(options::text, 'UTF8'));
+    begin
+      if task is null or length(task) > 128 or task !~ '^[A-Za-z0-9_][A-Za-z0-9_.:@#-]*$' then
+        raise invalid_parameter_value using message = 'The task of a job is not a name.',
+          hint = 'Give the name from its defineTask: up to 128 letters, digits and _ . : @ # -.';
+      elsif input is null then
+        raise invalid_parameter_value using message = 'The input of a job is NULL, which is not JSON.',
+          hint = 'Leave the input out, or write ''null'' in quotes.';
+      elsif input_bytes > ${jsonBytesMax} then
+        raise invalid_parameter_value using
+          message = format('The input has %s bytes, which is more than ${jsonBytesMax / 1024} KiB.', input_bytes),
+          hint = 'Store the data elsewhere, and enqueue its address.';
+      elsif id in ('', '.', '..') or length(convert_to(id, 'UTF8'), 'UTF8') > ${idCharsMax} or id ~ E'[\\x01-\\x1f\\x7f]' then
+        raise invalid_parameter_value using message = 'The id of a job is not valid.',
+          hint = 'Give 1 to ${idCharsMax} characters without a control character, other than "." and "..".';
+      elsif options is null or json_typeof(options) <> 'object' or options_bytes > ${jsonBytesMax} then
+        raise invalid_parameter_value using
+          message = 'The options of a job must be a JSON object of up to ${jsonBytesMax / 1024} KiB.',
+          hint = 'Leave them out, or write some such as ''{"delay": "5m"}''.';
+      end if;
+      id := coalesce(id, own::text);
+      insert into ${schema}.outbox (row_id, task, id, input, options, bytes)
+        values (own, task, id, input, options, input_bytes + options_bytes);
+      return id;
+    end $$`;
+}
+
+export interface OutboxRow {
+  readonly row: string;
+  readonly task: string;
+  readonly id: string;
+  /** These two are JSON, as the caller wrote it. */
+  readonly input: string;
+  readonly options: string;
+  readonly ageMs: number;
+}
+
+/** The number of refused rows, and the oldest of them. */
+export interface RefusedRows extends Pick<OutboxRow, "task" | "ageMs"> {
+  readonly rows: number;
+  readonly code: string;
+  readonly error: string;
+}
+
+const ageMs = sql`greatest(0, floor(1000 * extract(epoch from now() - made))) as "ageMs"`;
+const errorCharsMax = 1_000;
+
+export class OutboxTable {
+  readonly schema: string;
+  readonly #database: Database;
+  readonly #table: Sql;
+
+  constructor(database: Database) {
+    this.schema = database.schemaName;
+    this.#database = database;
+    this.#table = sql`${database.schema}.outbox`;
+  }
+
+  /** Reads the rows of one round. New rows go before those that were refused (I9). */
+  async read(): Promise<{ readonly rows: readonly OutboxRow[]; readonly isFull: boolean }> {
+    const { roundRowsMax, roundBytesMax } = outboxLimits;
+    const rows = await this.#database.bulk<OutboxRow & { total: number }>(sql`
+      select replace(row_id::text, '-', '') as row, task, id, input::text, options::text, total, ${ageMs}
+      from (select *, sum(bytes) over (order by retry, place) as total from
+        (select * from ${this.#table} where retry <= now() order by retry, place limit ${roundRowsMax}) due) summed
+      where total - bytes < ${roundBytesMax} order by retry, place`);
+    const bytes = rows.at(-1)?.total ?? 0;
+    return { rows, isFull: rows.length === roundRowsMax || bytes >= roundBytesMax };
+  }
+
+  async remove(rows: readonly string[]): Promise<void> {
+    if (rows.length === 0) return;
+    const ids = sql`array(select unnest(array[${rows}])::uuid)`;
+    await this.#database.write(sql`delete from ${this.#table} where row_id = any (${ids})`);
+  }
+
+  async refuse(
+    rows: ReadonlyMap<string, { code: string; message: string; hint: string }>,
+  ): Promise<void> {
+    if (rows.size === 0) return;
+    const values = [...rows].map(([row, { code, message, hint }]) => {
+      // A message may quote the caller, and not every database can store every character.
+      const error = `${message} ${hint}`.slice(0, errorCharsMax).replaceAll(/[^ -~]/g, "?");
+      return sql`(${[row, code, error]})`;
+    });
+    await this.#database.write(sql`
+      update ${this.#table} set retry = now() + interval '1 minute', code = column2, error = column3
+      from (values ${values}) refused where row_id = column1::uuid`);
+  }
+
+  async refused(): Promise<RefusedRows | undefined> {
+    const refused = sql`from ${this.#table} where retry > '-infinity'`;
+    const [oldest] = await this.#database.bulk<RefusedRows>(sql`
+      select (select count(*) ${refused}) as rows, task, code, error, ${ageMs} ${refused} order by place limit 1`);
+    return oldest;
+  }
+}

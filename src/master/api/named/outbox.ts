@@ -1,0 +1,58 @@
+// Enqueues the rows of the outbox as the members of a request are enqueued, under the same locks (I2).
+
+import { receiptFor } from "../../../core/ids/outbox.ts";
+import { databaseOf } from "../../../journal/postgres/database.ts";
+import { OutboxTable, type OutboxRow } from "../../../journal/postgres/outbox.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { outboxName } from "../../../protocol/model.ts";
+import { OutboxDrain, type Drained } from "../../controllers/outbox/drain.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { confirmLead } from "../http/not-leading.ts";
+import { isOfCluster } from "../jobs/submit-group.ts";
+import { checkCapacity } from "../jobs/submit.ts";
+import { enqueueMembers } from "./enqueue.ts";
+import { readRow } from "./members.ts";
+
+/** Only a journal on PostgreSQL has an outbox. */
+export function drainOutbox(context: ApiContext): OutboxDrain | undefined {
+  const { journal, loop, log } = context.master;
+  const database = databaseOf(journal);
+  if (!database) return undefined;
+  const enqueue = (rows: readonly OutboxRow[], term: number) => enqueueRows(context, rows, term);
+  return new OutboxDrain({
+    table: new OutboxTable(database),
+    clock: context.clock,
+    loop,
+    log,
+    enqueue,
+  });
+}
+
+async function enqueueRows(
+  context: ApiContext,
+  rows: readonly OutboxRow[],
+  term: number,
+): Promise<Drained> {
+  const { master, clock } = context;
+  checkCapacity(master);
+  const policies = new Map();
+  const members = rows.map((row, place) => {
+    // A delay counts from the call. The database measures the row's age, so its clock need not agree with ours.
+    const member = readRow(row, { wall: Math.floor(clock.wall()) - row.ageMs, policies });
+    if (member instanceof SkeinError) return member;
+    return { ...member, key: master.loop.peek((state) => receiptFor(state, row.row, place)) };
+  });
+  const answers = await enqueueMembers(context, { actor: { name: outboxName } }, members, term);
+  const done: string[] = [];
+  const refused = new Map<string, SkeinError>();
+  let failure: SkeinError | undefined;
+  for (const [place, { row }] of rows.entries()) {
+    const answer = answers[place];
+    if (!(answer instanceof SkeinError)) done.push(row);
+    else if (isOfCluster(answer)) failure = answer;
+    else refused.set(row, answer);
+  }
+  // A successor may know a task that this master does not.
+  if (refused.size > 0) await confirmLead(context, term);
+  return { done, refused, failure };
+}

@@ -1,0 +1,127 @@
+// Turns the rows of the outbox into jobs while this master leads (I7). A round reads rows, enqueues them, and
+// deletes them. It keeps no cursor, because transactions commit out of order.
+//
+// - The rows of a round are enqueued only in the term in which they were read.
+// - No round reads before all rows with a receipt are deleted (I8). So no row makes a second job.
+
+import { receivedRows } from "../../../core/ids/outbox.ts";
+import type { OutboxRow, OutboxTable, RefusedRows } from "../../../journal/postgres/outbox.ts";
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import type { SkeinError } from "../../../protocol/errors.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import { readState } from "../../deciding/loop/propose.ts";
+
+export interface Drained {
+  /** The rows whose jobs are durable. */
+  readonly done: readonly string[];
+  readonly refused: ReadonlyMap<string, SkeinError>;
+  /** Why the fate of the other rows is not known. */
+  readonly failure: SkeinError | undefined;
+}
+
+export interface DrainPorts {
+  readonly table: Pick<OutboxTable, keyof OutboxTable>;
+  readonly loop: Loop;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly enqueue: (rows: readonly OutboxRow[], term: number) => Promise<Drained>;
+}
+
+export interface OutboxFacts {
+  readonly schema: string;
+  readonly refused: RefusedRows | undefined;
+  /** Why the last round failed. */
+  readonly failure: string | undefined;
+}
+
+const everyMs = 100;
+const afterFailureMs = 1_000;
+const countEveryMs = 5_000;
+/** Dead rows behind a long transaction make a read slow. A rest this much longer leaves it a tenth of the time. */
+const restFactor = 9;
+
+export class OutboxDrain {
+  readonly #ports: DrainPorts;
+  /** The term in which no row with a receipt is left, or 0. */
+  #cleanTerm = 0;
+  #lastReadMs = 0;
+  #countAt = 0;
+  #refused: RefusedRows | undefined;
+  #failure: string | undefined;
+  #cancel: CancelTimer | undefined;
+  #isStopped = false;
+
+  constructor(ports: DrainPorts) {
+    this.#ports = ports;
+    this.#after(everyMs);
+  }
+
+  get facts(): OutboxFacts {
+    return { schema: this.#ports.table.schema, refused: this.#refused, failure: this.#failure };
+  }
+
+  /** A round may be cut off anywhere, so this does not wait for a database that hangs. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancel?.();
+  }
+
+  #after(ms: number): void {
+    if (this.#isStopped) return;
+    this.#cancel = this.#ports.clock.after(ms, () => {
+      void this.#turn().then((restMs) => this.#after(restMs));
+    });
+  }
+
+  /** Returns how long to rest. */
+  async #turn(): Promise<number> {
+    const { loop, log } = this.#ports;
+    if (!loop.leads || loop.rebuilding) {
+      this.#refused = this.#failure = undefined;
+      return everyMs;
+    }
+    try {
+      const restMs = await this.#round(loop.peek(({ term }) => term));
+      await this.#count();
+      this.#failure = undefined;
+      return restMs;
+    } catch (error) {
+      this.#cleanTerm = 0;
+      const isNews = this.#failure === undefined && loop.leads && !this.#isStopped;
+      if (isNews) log.warn("the outbox could not be drained", { error });
+      this.#failure = error instanceof Error ? error.message : String(error);
+      return afterFailureMs;
+    }
+  }
+
+  async #round(term: number): Promise<number> {
+    const { table, clock, enqueue } = this.#ports;
+    if (this.#cleanTerm !== term) {
+      await table.remove(await readState(this.#ports, receivedRows));
+      this.#cleanTerm = term;
+    }
+    const began = clock.now();
+    const { rows, isFull } = await table.read();
+    const readMs = clock.now() - began;
+    // One slow read is usually a pause of this process, and must not delay the next jobs ninefold.
+    const restMs = Math.max(everyMs, restFactor * Math.min(readMs, this.#lastReadMs));
+    this.#lastReadMs = readMs;
+    if (rows.length === 0) return restMs;
+    const { done, refused, failure } = await enqueue(rows, term);
+    await table.remove(done);
+    await table.refuse(refused);
+    if (failure) throw failure;
+    if (refused.size > 0 && !this.#refused) this.#countAt = 0;
+    return isFull ? 0 : restMs;
+  }
+
+  /** Operators repair and delete refused rows, so only the table knows how many there are. */
+  async #count(): Promise<void> {
+    const { table, clock } = this.#ports;
+    const began = clock.now();
+    if (began < this.#countAt) return;
+    this.#refused = await table.refused();
+    this.#countAt = clock.now() + Math.max(countEveryMs, restFactor * (clock.now() - began));
+  }
+}

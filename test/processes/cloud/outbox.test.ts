@@ -1,0 +1,293 @@
+// Jobs from SQL, on real masters. Their connections pass a proxy, which can hold one message and signal the leader.
+
+import { mkdtemp, rm } from "node:fs/promises";
+import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import pg from "pg";
+import type { Skein } from "skein";
+import { createProducer, type SqlStatement } from "skein/producer";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { Closer } from "../../../src/lib/closer.ts";
+import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { ProcessCluster } from "../process-cluster.ts";
+import { writeOutboxApp } from "./outbox-app.ts";
+
+const open = new Closer();
+// The schema's name is a keyword of SQL.
+const jobs = createProducer({ schema: "user" });
+let postgres: Postgres;
+let cluster: ProcessCluster;
+let skein: Skein;
+let db: pg.Pool;
+let runsOf: (input: unknown) => Promise<number>;
+let trap: ((text: string, isAnswer: boolean) => Promise<void> | undefined) | undefined;
+
+async function startProxy(): Promise<number> {
+  const pass = async (from: Socket, to: Socket, isAnswer: boolean) => {
+    for await (const chunk of from.setNoDelay()) {
+      await trap?.(String(chunk), isAnswer);
+      to.write(chunk);
+    }
+  };
+  const server = createServer((near) => {
+    const far = connect(postgres.port, "127.0.0.1");
+    const end = () => void [near.destroy(), far.destroy()];
+    Promise.race([pass(near, far, false), pass(far, near, true)]).then(end, end);
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  open.defer(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+type Step = (text: string, isAnswer: boolean, id: string) => boolean;
+
+/** A batch travels as base64, in which a text has one of three forms. */
+const hasEncoded = (text: string, id: string) =>
+  [0, 1, 2].some((from) => text.includes(btoa(id.slice(from)).slice(0, -4)));
+
+const steps = {
+  "gets the row": (text, isAnswer, id) => isAnswer && text.includes(id),
+  "appends the job": (text, isAnswer, id) => !isAnswer && hasEncoded(text, id),
+  "deletes the row": (text, isAnswer) => !isAnswer && /delete from \S+outbox/i.test(text),
+  "hears that the row is deleted": (text, isAnswer) => isAnswer && text.includes("DELETE 1\0"),
+} satisfies Record<string, Step>;
+
+/** Enqueues a job, and signals the leader at that step. The step's message is held until `release`. */
+async function interrupt(step: keyof typeof steps, signal: NodeJS.Signals, id: string) {
+  await settled();
+  const leader = await cluster.leader();
+  const sprung = new Promise<() => void>((resolve) => {
+    trap = (text, isAnswer) => {
+      if (!steps[step](text, isAnswer, id)) return undefined;
+      trap = undefined;
+      leader.child.kill(signal);
+      return new Promise((release) => resolve(release));
+    };
+  });
+  await run(jobs.sql("echo", id, { id }));
+  return { leader, release: await sprung };
+}
+
+const run = async ({ text, values }: SqlStatement, on: Pick<pg.Pool, "query"> = db) =>
+  String((await on.query(text, values)).rows[0].id);
+const call = (args: string) => db.query(`select "user".enqueue(${args})`);
+const rows = async () => (await db.query('select id, code from "user".outbox order by id')).rows;
+const jobOf = (id: string) => skein.job("echo", id);
+const patient = { callTimeout: "1m" } as const;
+const problems = async () => JSON.stringify((await (await cluster.leader()).status())?.verdict);
+
+async function resultOf(id: string, task = "echo") {
+  await expect.poll(() => skein.job(task, id).view()).toBeDefined();
+  return skein.job(task, id).result(patient);
+}
+
+/** A later row has made its job and that has run, so an earlier one would have too. */
+async function settled() {
+  await resultOf(await run(jobs.sql("echo")));
+  await expect.poll(rows).toEqual([]);
+}
+
+async function session() {
+  const client = await db.connect();
+  onTestFinished(() => client.release(true));
+  return client;
+}
+
+describe.skipIf(!hasPostgres())("the outbox (skipped without PostgreSQL)", () => {
+  beforeAll(async () => {
+    const folder = await mkdtemp(join(tmpdir(), "skein-outbox-"));
+    open.defer(() => rm(folder, { recursive: true }));
+    const app = await writeOutboxApp(folder);
+    runsOf = app.runsOf;
+    postgres = open.use(await Postgres.start());
+    const journal = postgres.journalUrl({ schema: "user", port: await startProxy() });
+    cluster = open.use(await ProcessCluster.start({ masters: 2, workers: 1, journal, ...app }));
+    skein = open.use(await cluster.connect());
+    db = new pg.Pool({ connectionString: postgres.tcpUrl() });
+    open.defer(() => db.end());
+  });
+  afterAll(() => open[Symbol.asyncDispose]());
+
+  test("an id makes one job, from SQL and over HTTP, and a statement without one makes a job each time", async () => {
+    const once = jobs.sql("echo", "once", { id: "once" });
+    await Promise.all([run(once), run(once), skein.enqueue("echo", "once", { id: "once" })]);
+    const each = skein.sql("echo", "each", { schema: "user" });
+    expect(await run(each)).not.toBe(await run(each));
+    await settled();
+    expect([await runsOf("once"), await runsOf("each")]).toEqual([1, 2]);
+  });
+
+  test("the job has its options, and an owner who needs no token and can get none", async () => {
+    const id = await run(jobs.sql("relay", "relayed", { labels: { a: "b" }, priority: 3 }));
+    expect(await resultOf(id, "relay")).toEqual([true, "echo"]);
+    const view = await skein.job("relay", id).view();
+    expect(view).toMatchObject({ by: "outbox", labels: { a: "b" }, priority: 3 });
+    const token = skein.client.makeToken({
+      name: "outbox",
+      role: "submitter",
+      hash: "ab".repeat(32),
+    });
+    await expect(token).rejects.toThrow(/reserved/);
+  });
+
+  test("a trigger enqueues, and its jobs keep their order", async () => {
+    await db.query(`create table things (n int);
+      create function tell() returns trigger language plpgsql as
+        $$ begin perform "user".enqueue('echo', to_json(new), 'thing-' || new.n, '{"delay": "1d"}'); return new; end $$;
+      create trigger tell after insert on things for each row execute function tell();
+      insert into things select generate_series(1, 1100)`);
+    await expect.poll(rows).toEqual([]);
+    const { items } = await skein.client.jobs({ limit: 1_000 });
+    const newestFirst = Array.from({ length: 1_000 }, (_, i) => `thing-${1_100 - i}`);
+    expect(items.map(({ callerId }) => callerId)).toEqual(newestFirst);
+  });
+
+  test("long numbers, a zero character and half an emoji arrive as they were written", async () => {
+    const inputs = ["12345678901234567890123", String.raw`{"z":1e400,"a":"\u0000\ud83e"}`];
+    for (const [n, input] of inputs.entries()) {
+      await call(`'echo', '${input}', 'exact-${n}', '{"delay": "1d"}'`);
+      await expect.poll(rows).toEqual([]);
+      const { id } = await jobOf(`exact-${n}`).view();
+      const headers = { authorization: `Bearer ${cluster.token}` };
+      const response = await fetch(`${cluster.url}/v1/jobs/${id}/tasks/0`, { headers });
+      // The view puts a long number in quotes.
+      expect(await response.text()).toContain(input.replace("1e400", '"$&"'));
+    }
+  });
+
+  test("more inputs of the largest size than one round takes all arrive", async () => {
+    await db.query(`select "user".enqueue('echo', to_json(repeat('x', 262142)), 'large-' || n, '{"delay": "1d"}')
+      from generate_series(1, 18) n`);
+    await expect.poll(rows).toEqual([]);
+    for (let n = 1; n <= 18; n++) expect(await jobOf(`large-${n}`).delete()).toBe(true);
+  });
+
+  test.each([
+    ["null", /task/],
+    ["'no name'", /task/],
+    ["'echo', null", /input.*NULL/],
+    ["'echo', to_json(repeat('é', 131072))", /262146 bytes/],
+    ["'echo', id => ''", /id/],
+    ["'echo', id => '..'", /id/],
+    ["'echo', id => repeat('x', 256)", /id/],
+    ["'echo', id => chr(10)", /id/],
+    ["'echo', options => null", /options/],
+    ["'echo', options => '[]'", /options/],
+    ["'echo', options => json_build_object('tenant', repeat('x', 262144))", /options/],
+  ])("enqueue(%s) fails with a remedy", async (args, message) => {
+    const error = { message: expect.stringMatching(message), hint: expect.any(String) };
+    await expect(call(args)).rejects.toMatchObject({ code: "22023", ...error });
+  });
+
+  test("a role needs both grants, and then can do nothing else in the schema", async () => {
+    const shop = await session();
+    await shop.query("create role shop; set role shop");
+    const enqueue = () => run(jobs.sql("echo", "granted"), shop);
+    await expect(enqueue()).rejects.toThrow(/permission denied for schema/);
+    await db.query('grant usage on schema "user" to shop');
+    await expect(enqueue()).rejects.toThrow(/permission denied for function/);
+    await db.query('grant execute on function "user".enqueue to shop');
+    expect(await resultOf(await enqueue())).toBe("granted");
+    const allowed = await shop.query(`
+      select proname from pg_proc where pronamespace = '"user"'::regnamespace and has_function_privilege(oid, 'execute')
+      union select relname from pg_class where relnamespace = '"user"'::regnamespace and has_table_privilege(oid, 'select, insert, update, delete')`);
+    expect(allowed.rows).toEqual([{ proname: "enqueue" }]);
+  });
+
+  test("refused rows block no others, show as a trouble, and run once they are repaired", async () => {
+    await call("'ecko', '7', 'a'");
+    await call(String.raw`'echo', '1', 'b', '{"de\u0000l''ay": 1}'`);
+    await call(`'echo', '1', 'c', '{"id": "other"}'`);
+    await call(`'echo', (repeat('[', 9000) || '1e400' || repeat(']', 9000))::json, 'd'`);
+    await db.query(
+      `select "user".enqueue('absent', id => 'z' || n) from generate_series(1, 600) n`,
+    );
+    expect(await resultOf(await run(jobs.sql("echo", "behind")))).toBe("behind");
+    const codes = (await rows()).filter(({ id }) => id.length === 1).map(({ code }) => code);
+    expect(codes).toEqual(["unknown_task", "invalid", "invalid", "invalid"]);
+    await expect.poll(problems).toMatch(/refuses 604 rows.*for ecko.*unknown_task.*Did you mean/);
+    await db.query(`delete from "user".outbox where id <> 'a';
+      update "user".outbox set task = 'echo', retry = retry - interval '1 minute'`);
+    expect(await resultOf("a")).toBe(7);
+    await expect.poll(problems).not.toMatch(/outbox/);
+  });
+
+  test("a transaction of an hour holds up no other job, its own runs once, and delays count from the call", async () => {
+    const long = await session();
+    await long.query("begin isolation level serializable");
+    await run(jobs.sql("echo", "due", { delay: "59m" }), long);
+    await run(jobs.sql("echo", "early", { id: "early", delay: "2h" }), long);
+    await long.query(
+      `update "user".outbox set made = made - interval '1 hour' where options::text like '%delay%'`,
+    );
+    await settled();
+    expect(await runsOf("due")).toBe(0);
+    await long.query("commit");
+    await settled();
+    expect([await runsOf("due"), await runsOf("early")]).toEqual([1, 0]);
+    expect(await jobOf("early").view()).toMatchObject({ state: "waiting" });
+  });
+
+  test("a job that is deleted before its row does not come back, also under a new leader", async () => {
+    await db.query(`create function keep() returns trigger language plpgsql as $$ begin raise 'kept'; end $$;
+      create trigger keep before delete on "user".outbox for each row execute function keep()`);
+    await resultOf(await run(jobs.sql("echo", "gone", { id: "gone" })));
+    expect(await jobOf("gone").delete()).toBe(true);
+    await (await cluster.leader()).restart();
+    expect(await rows()).toHaveLength(1);
+    await db.query('drop trigger keep on "user".outbox');
+    await settled();
+    expect(await runsOf("gone")).toBe(1);
+    // The id is free for another row.
+    expect(await resultOf(await run(jobs.sql("echo", "anew", { id: "gone" })))).toBe("anew");
+  });
+
+  const names = Object.keys(steps) as (keyof typeof steps)[];
+
+  test.each(names)(
+    "the job runs once if all masters and their disks go as the leader %s",
+    async (step) => {
+      const id = `dies as it ${step}`;
+      await interrupt(step, "SIGKILL", id);
+      await Promise.all(cluster.masters.map((master) => master.kill()));
+      await rm(join(cluster.dir, "masters"), { recursive: true });
+      await cluster.startMasters();
+      expect(await resultOf(id)).toBe(id);
+      await settled();
+      expect(await runsOf(id)).toBe(1);
+    },
+  );
+
+  test.each(names.slice(0, 3))(
+    "a deposed leader that %s late makes no second job",
+    async (step) => {
+      const id = `is deposed as it ${step}`;
+      const { leader, release } = await interrupt(step, "SIGSTOP", id);
+      await expect.poll(() => runsOf(id)).toBe(1);
+      const successor = await cluster.leader();
+      const there = createProducer({ url: successor.url, token: cluster.token });
+      await there.job("echo", id).result();
+      await expect.poll(rows).toEqual([]);
+      expect(await there.job("echo", id).delete()).toBe(true);
+      leader.resume();
+      release();
+      await expect.poll(async () => (await leader.status())?.master.leads).toBe(false);
+      await settled();
+      expect(await runsOf(id)).toBe(1);
+    },
+  );
+
+  test("a master that leads again does not enqueue what it has read in its earlier term", async () => {
+    const id = "read in an earlier term";
+    const { leader, release } = await interrupt("gets the row", "SIGCONT", id);
+    await skein.client.stepDown({});
+    await resultOf(id);
+    expect(await jobOf(id).delete()).toBe(true);
+    await skein.client.stepDown({});
+    await expect.poll(async () => (await leader.status())?.master.leads).toBe(true);
+    release();
+    await settled();
+    expect(await runsOf(id)).toBe(1);
+  });
+});
