@@ -39,6 +39,7 @@ import { readKeyFiles } from "./storage/disk/key-files.ts";
 import { keepKnownMasters, knownMasters } from "./storage/disk/known-masters.ts";
 import { isReadOnly, OwnFolder } from "./storage/disk/own-folder.ts";
 import { EngineWarnings, UsageWatch } from "./storage/disk/usage-watch.ts";
+import { tryBucket } from "./wiring/blob-store.ts";
 import type { Master, Stores } from "./wiring/parts.ts";
 import {
   completeCopy,
@@ -97,6 +98,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const { master, dir, stopped } = loaded;
   const { journal, log, token } = master;
   takeKey(loaded, { hasTls, isNew, shared: options.sharedTokens ?? [] });
+  await tryBucket(master);
   await completeCopy(options, master);
   if (hasTls && journal.engine === "etcd") {
     opening.defer(keepKnownMasters(dir.own, () => addressesOfOthers(master), log));

@@ -348,6 +348,11 @@ export const limits = {
    */
   uploadKeptMs: 3_600_000,
   /**
+   * The largest blob that PostgreSQL keeps for a cluster without a bucket.
+   * @reached A larger blob has two copies on machines, and is lost with them. With `--store`, the bucket keeps it.
+   */
+  databaseBlobBytesMax: 16 * mib,
+  /**
    * How long a grant opens the port of a worker.
    * @reached The reader asks the leader again.
    */

@@ -87,13 +87,19 @@ export class Seaweed implements AsyncDisposable {
     const cwd = this.#folder;
     const args = [
       "-logtostderr server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1",
-      "-master.telemetry=false -master.peers=none -master.volumeSizeLimitMB=1024",
+      "-master.telemetry=false -master.peers=none",
       "-volume.max=64 -volume.minFreeSpace=0 -filer.localSocket=filer.sock",
       "-s3 -s3.config=s3.json -s3.iam=false -s3.port.iceberg=0 -s3.localSocket=s3.sock",
       ...portNames.map((name, i) => `-${name}=${this.#ports[i]}`),
     ].flatMap((line) => line.split(" "));
     // The user's own settings, keys and proxies stay out. The mark of the test run stays in.
-    const env = { TEST_RUN: process.env["TEST_RUN"], HOME: cwd, TMPDIR: cwd };
+    // A second volume would make writes wait until the server is 15 s old.
+    const env = {
+      WEED_MASTER_VOLUME_GROWTH_COPY_1: "1",
+      TEST_RUN: process.env["TEST_RUN"],
+      HOME: cwd,
+      TMPDIR: cwd,
+    };
     const server = spawn(weed.path ?? "weed", args, {
       cwd,
       env,

@@ -20,6 +20,7 @@ import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.t
 import { spaceBytes, spaceOptions, type SpaceFlags } from "../daemon/space-flags.ts";
 import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
 import { defaultMasterId } from "../daemon/master-id.ts";
+import { storeOptions, storeSettings, type StoreFlags } from "../daemon/store-flags.ts";
 import { givenJournal, sharedToken, withListenVariables } from "../daemon/variables.ts";
 import {
   collected,
@@ -34,7 +35,7 @@ import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
 import { secretVariable } from "../../sdk/secret-variable.ts";
 import { givenKey } from "../connection/given-key.ts";
 
-export interface MasterOptions extends LogFlags, ListenFlags, ProxyFlag, SpaceFlags {
+export interface MasterOptions extends LogFlags, ListenFlags, ProxyFlag, SpaceFlags, StoreFlags {
   readonly data?: string;
   readonly host?: string;
   readonly port?: number;
@@ -97,6 +98,7 @@ export function defineMaster(master: Command, cli: Cli): void {
         .option("--strict-queues", "refuse queues that do not exist"),
     ),
   );
+  storeOptions(master);
   defineMasterList(master.command("list"), cli);
   defineStepDown(master.command("step-down"), cli);
   showOptions(master).action((options: MasterOptions) => runMaster(options, cli));
@@ -122,6 +124,7 @@ export async function runMaster(
   const settings = {
     ...settingsOf(options),
     proxyPort: proxyPortOf(options, cli.io.env),
+    ...(await storeSettings({ ...readJoinedMaster(dataDir)?.flags, ...options }, cli.io.env)),
     ...testSettings(cli.io.env),
   };
   await using _tracing = startExport("skein-master", log);

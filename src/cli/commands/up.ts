@@ -38,6 +38,7 @@ import {
 import { limitOptions, limitWords, type LimitFlags } from "../daemon/limit-flags.ts";
 import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.ts";
 import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandbox-flag.ts";
+import { storeOptions, storeWords, type StoreFlags } from "../daemon/store-flags.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
@@ -45,7 +46,8 @@ import { secretFiles, secretVariable } from "../../sdk/secret-variable.ts";
 import { defaultMasterId, isOnPostgres } from "../daemon/master-id.ts";
 import { givenJournal, withListenVariables } from "../daemon/variables.ts";
 
-interface UpOptions extends ListenFlags, ProxyFlag, SandboxFlags, LimitFlags, SpaceFlags, AppFlags {
+interface UpOptions
+  extends ListenFlags, ProxyFlag, SandboxFlags, LimitFlags, SpaceFlags, StoreFlags, AppFlags {
   readonly logLevel: string;
   readonly allowHost?: readonly string[];
   readonly data?: string;
@@ -110,6 +112,7 @@ export function defineUp(up: Command, cli: Cli): void {
         .hideHelp(),
     );
   limitOptions(sandboxOptions(spaceOptions(listenOptions(appOptions(up)))));
+  storeOptions(up);
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     runUp(options, cli),
   );
@@ -139,7 +142,7 @@ function envForMasters(
 
 function wordsForMasters(options: UpOptions): string[] {
   const hosts = (options.allowHost ?? []).flatMap((name) => ["--allow-host", name]);
-  return [...spaceWords(options), ...hosts];
+  return [...spaceWords(options), ...storeWords(options), ...hosts];
 }
 
 function wordsForWorkers(options: UpOptions): string[] {

@@ -59,8 +59,9 @@ function expiryOf({ until }: NameView, now: number): string {
   return until === null ? "never" : `in ${duration(Date.parse(until) - now)}`;
 }
 
-function copiesOf({ workers, masters, away }: Payload, { out }: Cli): string {
+function copiesOf({ workers, masters, away, store }: Payload, { out }: Cli): string {
   const places = [
+    ...(store ? [`the ${store}`] : []),
     ...workers,
     ...masters.map((id) => `master ${id}`),
     ...away.map((id) => `${id} ${out.yellow("(away)")}`),

@@ -65,6 +65,14 @@ it("full disks free the oldest results first, and none that are young or needed"
   expect([left(), cluster.state.kept.has(named.number)]).toEqual([[1, 2, 5], true]);
 });
 
+it("a result that the store has is not freed for room", () => {
+  const { cluster, ran, makeRoom, left } = setUp();
+  for (const blob of [1, 2]) ran(blob);
+  cluster.wait(limits.resultsKeptMs);
+  cluster.state.store.objects.set(hashOf(1), { place: "bucket", key: "j/1", size: blobBytes });
+  expect([makeRoom(9), left()]).toMatchObject([{ jobs: 1 }, [1]]);
+});
+
 it("old jobs that share a blob are freed together", () => {
   const { cluster, ran, makeRoom, left } = setUp();
   for (const blob of [1, 1, 2]) ran(blob);

@@ -140,7 +140,8 @@ export function freeOldResults(
     seen++;
     for (const [hash, count] of uses) {
       const use = state.payloads.get(hash);
-      if (use?.copies === undefined) continue;
+      // Workers may delete their copies of a stored blob anyway.
+      if (use?.copies === undefined || state.store.objects.has(hash)) continue;
       left.set(hash, (left.get(hash) ?? use.uses) - count);
       if (left.get(hash) !== 0) continue;
       bytes += blobs.size(hash) * [...blobs.holders(hash)].length;

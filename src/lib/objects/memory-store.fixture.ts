@@ -14,7 +14,8 @@ export class MemoryStore implements ObjectStore {
     this.address = address;
   }
 
-  async put(key: string, { size, chunks }: ObjectBody): Promise<void> {
+  async put(key: string, { size, chunks }: ObjectBody, signal?: AbortSignal): Promise<void> {
+    signal?.throwIfAborted();
     await this.before("put", key);
     const all: Uint8Array[] = [];
     for await (const chunk of chunks) all.push(chunk);

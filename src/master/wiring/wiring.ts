@@ -65,6 +65,7 @@ import { LogRelay } from "../workers/log-relay.ts";
 import { reachableHost } from "../workers/rounds.ts";
 import { WorkerSessions } from "../workers/sessions.ts";
 import { wireAbsences } from "./absence-wiring.ts";
+import { storeCopies } from "./blob-store.ts";
 import type { Master, Stores } from "./parts.ts";
 import { checkBucket, storedPayloads, wireStore } from "./store-wiring.ts";
 
@@ -466,6 +467,7 @@ function wireBlobs(wiring: Wiring): Blobs {
     log,
     loop,
     master: ownCopies(wiring),
+    store: storeCopies(wiring.stores, wiring.parts),
     probe: portProbe(wiring),
     grant({ id, incarnation }, to, what) {
       const until = systemClock.wall() + limits.grantMs;
@@ -521,7 +523,8 @@ function wirePayloads(
     stored,
     blobs: {
       exist: () => loop.peek(({ copiesWanted }) => copiesWanted > 0),
-      isUsed: (hash) => loop.peek((state) => isUsedBlob(state, hash)),
+      isUsed: (hash) =>
+        loop.peek((state) => isUsedBlob(state, hash) && !state.store.objects.has(hash)),
       hasRoom: (bytes): boolean => relay.hasRoom(bytes),
     },
   });
@@ -530,7 +533,14 @@ function wirePayloads(
     const address = known?.id === identity.id ? undefined : known?.addresses[0];
     return address === undefined ? undefined : nearest(address);
   };
-  const parts = { log, loop, payloads: stores.payloads, copies, blobs };
+  const parts = {
+    log,
+    loop,
+    payloads: stores.payloads,
+    copies,
+    blobs,
+    store: () => wiring.parts().store,
+  };
   const own = { dir, workersDir, retentionClock: stores.retentionClock };
   const relay: Relay = new Relay({ ...parts, ...own, token, dialer, leader });
   return { copies, relay };

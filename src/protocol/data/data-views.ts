@@ -25,6 +25,8 @@ export const copiesSchema = z.object({
   masters: z.array(z.string()),
   /** The workers that had a copy when they were last connected. */
   away: z.array(z.string()),
+  /** Where the store keeps it, if it does. All other copies are then caches. */
+  store: z.enum(["database", "bucket"]).optional(),
 });
 export type CopiesView = z.infer<typeof copiesSchema>;
 
@@ -48,6 +50,8 @@ export const blobsSchema = z.object({
   noCopy: z.int(),
   /** At most 100 of those blobs. */
   atRisk: z.array(copiesSchema),
+  /** With a store: the blobs, other than scratch data, that only machines hold. */
+  unstored: z.int().optional(),
   /** The sentences of `skein status` about blobs. */
   notes: z.array(z.string()),
   workers: z.array(

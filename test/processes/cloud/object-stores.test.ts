@@ -1,5 +1,8 @@
 import { createHash, randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { openJournal } from "../../../src/journal/engines.ts";
+import { databaseOf } from "../../../src/journal/postgres/database.ts";
+import { partsStore } from "../../../src/journal/postgres/parts.ts";
 import {
   bodyOf,
   listed,
@@ -7,10 +10,12 @@ import {
   objectStoreCases,
   read,
 } from "../../../src/lib/objects/conformance.fixture.ts";
+import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
 import type { BucketOptions } from "../../../src/lib/objects/s3-http.ts";
 import { parseBucketUrl } from "../../../src/lib/objects/s3-url.ts";
 import { awsChain, S3Store } from "../../../src/lib/objects/s3.ts";
 import { answers, away, bucketProxy, fails, only } from "../../tools/bucket-proxy.ts";
+import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { bucketKeys, Seaweed, weed } from "../../tools/seaweed.ts";
 
 const keys = {
@@ -19,6 +24,20 @@ const keys = {
 };
 const small = bodyOf(Buffer.from("abc"));
 const large = randomBytes(16 * mib + 1);
+
+describe("a store in memory", () => objectStoreCases(() => new MemoryStore()));
+
+describe.skipIf(!hasPostgres())("a store in the database (needs PostgreSQL)", () => {
+  let postgres: Postgres;
+  beforeAll(async () => void (postgres = await Postgres.start()));
+  afterAll(() => postgres[Symbol.asyncDispose]());
+
+  objectStoreCases(async () => {
+    const journal = await openJournal(postgres.journalUrl());
+    onTestFinished(async () => journal[Symbol.asyncDispose]());
+    return partsStore(databaseOf(journal) ?? expect.unreachable());
+  });
+});
 
 describe.skipIf(!weed.path)(`a bucket${weed.whySkipped}`, () => {
   let seaweed: Seaweed;

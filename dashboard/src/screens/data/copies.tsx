@@ -9,17 +9,15 @@ type Payload = CopiesView & { readonly name?: string | null };
 export function Copies({ payloads }: { readonly payloads: readonly Payload[] }) {
   return (
     <ul className="copies">
-      {payloads.map(({ hash, name, size, workers, masters, away }) => {
+      {payloads.map(({ hash, name, size, workers, masters, away, store }) => {
         const places = [...workers, ...masters.map((id) => `master ${id}`)];
         return (
           <li key={hash}>
             {name ? <Name text={name} /> : <code title={hash}>{hash.slice(0, 12)}</code>}
             {size === null ? null : <span className="dim num">{sizeText(size)}</span>}
-            {places.length > 0 ? (
-              <span>on {places.join(", ")}</span>
-            ) : (
-              <b className="tone-bad">no copy</b>
-            )}
+            {store ? <span>in the {store}</span> : null}
+            {places.length > 0 ? <span>on {places.join(", ")}</span> : null}
+            {store || places.length > 0 ? null : <b className="tone-bad">no copy</b>}
             {away.length > 0 ? <span className="dim">away: {away.join(", ")}</span> : null}
           </li>
         );

@@ -15,13 +15,14 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { hashOfToken } from "../../connection/invitation.ts";
 import { spaceOptions, type SpaceFlags } from "../../daemon/space-flags.ts";
 import { listenOptions, type ListenFlags } from "../../daemon/listen-flags.ts";
+import { storeOptions, type StoreFlags } from "../../daemon/store-flags.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { wholeNumber } from "../../invocation/options.ts";
 import type { Offer } from "../../joining/redeem.ts";
 import { chooseWords, processFlags, wordsExcept } from "../../joining/worker-words.ts";
 import { usageError } from "../../text/errors.ts";
 
-interface MasterFlags extends ListenFlags, SpaceFlags {
+interface MasterFlags extends ListenFlags, SpaceFlags, StoreFlags {
   readonly port?: number;
   readonly workers?: number;
 }
@@ -43,6 +44,8 @@ const masterFlags = [
   "key",
   "history",
   "archive",
+  "store",
+  "storeGrace",
 ] as const;
 
 export function masterOptions(join: Command): Command {
@@ -52,14 +55,15 @@ export function masterOptions(join: Command): Command {
       .option("--workers <n>", "worker processes beside it (default: 1)", wholeNumber(0, 64))
       .option("--port <port>", "port (default: 7420; a worker: 7421)", wholeNumber(0, 65_535)),
   );
-  return spaceOptions(listening);
+  return storeOptions(spaceOptions(listening));
 }
 
 /** A worker would otherwise ignore these options without a word. */
 export function refuseMasterOptions(command: Command): void {
   const given = masterFlags
     .filter((name) => name !== "port" && name !== "advertise")
-    .find((name) => command.getOptionValue(name) !== undefined);
+    .find((name) => command.getOptionValue(name) !== undefined)
+    ?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   if (given === undefined) return;
   throw usageError(
     `--${given} is for masters, and this machine has joined as a worker.`,

@@ -18,7 +18,8 @@ export async function handlePayloadCopies(
   await requireLists(master);
   const view = copiesView(master, hash);
   const isKnown = view.workers.length + view.masters.length + view.away.length > 0;
-  if (isKnown || (await readState(master, ({ payloads }) => payloads.has(hash)))) return view;
+  if (isKnown || view.store || (await readState(master, ({ payloads }) => payloads.has(hash))))
+    return view;
   const unknown = new SkeinError("not_found", `Payload ${hash} is not stored.`);
   throw master.relay.finder.mayReturn(hash) ?? unknown;
 }
@@ -35,13 +36,15 @@ export function copiesView(master: Master, hash: string): CopiesView {
   const ids = (serve: boolean) =>
     holders.flatMap(({ id, serves }) => (serves === serve ? id : [])).toSorted();
   const isHere = payloads.has(hash) || (ids(true).length === 0 && relay.leftovers.has(hash));
-  const isReadable = isHere || ids(true).length > 0;
+  const store = master.store?.find(hash)?.place;
+  const isReadable = isHere || store !== undefined || ids(true).length > 0;
   return {
     hash,
     size: blobs.sizeOf(hash) ?? null,
     workers: ids(true),
     masters: [...(isHere ? [identity.id] : []), ...copies.standbysWith(hash)],
     away: isReadable ? ids(false) : [...blobs.whereabouts(hash).workers],
+    ...(store && { store }),
   };
 }
 
@@ -57,6 +60,7 @@ export async function handleBlobs({ master }: ApiContext): Promise<BlobsView> {
       bytes: summary.bytes,
       oneCopy: summary.single,
       noCopy: summary.missing,
+      ...(master.store && { unstored: summary.unstored }),
       atRisk: atRisk.map((hash) => copiesView(master, hash)),
       notes: [...unreadableBlobs(master), ...blobProblems(master, state)].map(({ text }) => text),
       workers: summary.workers

@@ -95,6 +95,9 @@ async function sizeFor(
     size = await relay.finder.size(hash, { patienceMs: 0 });
     if (size !== undefined && blobs.has(hash)) blobs.touch(hash);
     else size = loop.leads ? payloads.size(hash) : size;
+    // An upload that the store has refused must come again, or its outcome would not wait (O15).
+    if (blobs.isDueInStore(hash) && !loop.peek((state) => state.payloads.has(hash)))
+      size = undefined;
   } else {
     size = await relay.finder.size(hash);
     const away = size === undefined && loop.leads && relay.finder.mayReturn(hash);

@@ -1,6 +1,7 @@
 // Makes sure that the payloads which a request names are stored, before the request is decided: on enough
 // masters (A1), or on workers. A new leader holds a request for an unknown blob until it has all lists (B5).
 
+import type { PartInput } from "../../../core/jobs/create.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
@@ -17,6 +18,8 @@ export interface Naming {
   readonly code?: Code;
   /** The id of the job whose inputs are used again. */
   readonly retryOf?: string;
+  /** A scratch job leaves the scratch data that it reads as it is. */
+  readonly scratch?: boolean | undefined;
 }
 
 /** @throws SkeinError `payload_missing` */
@@ -47,13 +50,24 @@ export async function securePayloads(
   }
   const missing = hashes.filter(lacks);
   if (missing.length > 0) throw missingError(master, missing, naming);
+  if (!master.store || naming.scratch) return;
+  // Scratch data becomes lasting with this request, so the store must have it first (O15).
+  const due = hashes.filter(
+    (hash) => hash !== bundle && blobs.isDueInStore(hash) && blobs.readers(hash).length > 0,
+  );
+  await Promise.all(due.map((hash) => relay.uploads.secure(hash)));
+}
+
+export function securePart(master: Master, job: number, input: PartInput): Promise<void> {
+  const scratch = master.loop.peek(({ jobs }) => jobs.get(job)?.spec.scratch);
+  return securePayloads(master, input.payloads, { lines: input.bytes, scratch });
 }
 
 /** An older SDK does not mark the upload of a bundle, so a large one has gone to the workers. */
 async function takeBundle({ payloads, blobs, relay }: Master, hash: string): Promise<void> {
   const size = blobs.sizeOf(hash);
   if (payloads.has(hash) || size === undefined || size > limits.payloadBytesMax) return;
-  if (blobs.readers(hash).length > 0) await relay.take({ hash, size });
+  if (blobs.readers(hash).length > 0 || blobs.isStored(hash)) await relay.take({ hash, size });
 }
 
 function missingError(

@@ -8,7 +8,7 @@ import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
 import { checkArchived, retiredView, seeJob } from "./lookup.ts";
-import { securePayloads } from "./named-payloads.ts";
+import { securePart } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
 import { checkCapacity } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
@@ -29,8 +29,8 @@ export async function handlePart(
     );
   }
   const input = toPart(bytes, payloads);
-  await securePayloads(master, input.payloads, { lines: bytes });
   const job = await findOwnJob(context, call);
+  await securePart(master, job, input);
   try {
     const request = { kind: "part", job, part: params.part, input, ...sender(call) } as const;
     const { tasks } = await propose(master, request, bytes.length + 256);

@@ -24,7 +24,7 @@ import { requestSubmit, resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { withFiles } from "./input-lines.ts";
 import { checkArchived, jobIsGone, seeJob } from "./lookup.ts";
-import { securePayloads } from "./named-payloads.ts";
+import { securePart, securePayloads } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
 import { piecesOf } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
@@ -184,7 +184,11 @@ async function decisionFor(
   // A dependency that was pruned from the archive has ended too.
   const { after, archived } = await resolveAfter(context, whole, "leave out");
   for (const { payloads, bytes } of first.items) {
-    await securePayloads(context.master, payloads, { lines: bytes, retryOf: id });
+    await securePayloads(context.master, payloads, {
+      lines: bytes,
+      retryOf: id,
+      scratch: spec.scratch,
+    });
   }
   const own = newJobId();
   const { spec: traced, span } = traceSubmit(trace, specOfRetry(spec), own);
@@ -217,7 +221,7 @@ async function addRest(
   let part = partsAtOnce;
   context.watch.opened(job);
   for await (const input of rest) {
-    await securePayloads(master, input.payloads, { lines: input.bytes });
+    await securePart(master, job, input);
     await propose(master, { kind: "part", job, part: part++, input }, input.bytes.length + 256);
     context.watch.touch(job);
   }

@@ -70,7 +70,8 @@ export async function submit<Answer>(
   const listed = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
   const named = withFiles(listed, lines);
   // The usual submit awaits nothing, so the members of a group are decided in their order.
-  if (!master.copies.areSecure(named)) await securePayloads(master, named, { lines, code });
+  if (!master.copies.areSecure(named))
+    await securePayloads(master, named, { lines, code, scratch: spec.scratch });
   const resolving = spec.after.length === 0 ? nothingAfter : resolveAfter(context, spec.after);
   const { after, archived } = resolving instanceof Promise ? await resolving : resolving;
   const id = newJobId();

@@ -21,7 +21,7 @@ export interface TaskInState {
 
 const fetchesMax = 5;
 
-/** The transfers of an assigned task's inputs to its worker. */
+/** The transfers of an assigned task's inputs to its worker, and of results to the store. */
 export function fetchReasons(master: Master, found: TaskInState): Reason[] {
   const { job, task } = found;
   if (stateOf(job.tasks, task) !== taskState.assigned) return [];
@@ -34,7 +34,10 @@ export function fetchReasons(master: Master, found: TaskInState): Reason[] {
       : absentText(master, found, progress.hash);
     if (reasons.push({ rule: "input", text, workers: [] }) === fetchesMax) break;
   }
-  return reasons;
+  // A worker does not say to which of its tasks a blob belongs.
+  const error = master.blobs.term?.replication.errorFor(workerOf(job.tasks, task));
+  const text = `Large results of its worker wait for the store. ${error?.message}`;
+  return error ? [...reasons, { rule: "store", text, workers: [] }] : reasons;
 }
 
 export function fetchText(
@@ -53,6 +56,8 @@ export function absentText(master: Master, found: TaskInState, hash: string): st
   const keptAs = () => [...found.state.names.values()].find((one) => one.payloads.includes(hash));
   const name = inputName(found, hash) ?? keptAs()?.name ?? `the file ${hash.slice(0, 8)}`;
   const waits = `It waits for ${name}.`;
+  const fault = master.relay.finder.storeFault(hash);
+  if (fault !== undefined && !isReadable(master, hash)) return `${waits} ${fault}`;
   if (!blobs.isReady) return waits;
   if (!isReadable(master, hash)) return `${waits} ${whereText(blobs.whereabouts(hash))}`;
   const size = blobs.facts.size(hash);
@@ -84,9 +89,10 @@ export function roomText(
   return `${has}, which fits on no worker that may run the task. ${most} ${todo}`;
 }
 
-function isReadable({ blobs, copies, relay }: Master, hash: string): boolean {
+function isReadable({ blobs, payloads, relay, store }: Master, hash: string): boolean {
   const isServed = blobs.copiesOf(hash).some(({ serves }) => serves);
-  return isServed || copies.has(hash) || relay.leftovers.has(hash);
+  const isStored = store?.has(hash) === true && relay.finder.storeFault(hash) === undefined;
+  return isServed || isStored || payloads.has(hash) || relay.leftovers.has(hash);
 }
 
 /** What the user calls this payload. Undefined if the task is not known to need it. */

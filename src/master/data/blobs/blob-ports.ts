@@ -10,6 +10,7 @@ export interface BlobPorts {
   readonly log: Log;
   readonly loop: Pick<Loop, "peek" | "read" | "request" | "time" | "poke">;
   readonly master: OwnCopies;
+  readonly store?: StoreCopies | undefined;
   /** Checks that a worker's port answers as that worker. An error says why it does not. */
   probe(port: OfferedPort, done: (found: Endpoint | Error) => void): void;
   /** Lets `to` read from a worker's port, or upload to it. */
@@ -32,6 +33,16 @@ export interface OwnCopies {
   hasRoom(bytes: number): boolean;
   /** Stores a blob that workers have, unless it is here already. Then it has the standbys copy it. */
   take(hash: string, size: number, done: (isStored: boolean) => void): void;
+}
+
+/** The store as a place for copies. The state lists what it has. */
+export interface StoreCopies {
+  /** Whether a blob of this size belongs there, unless it is scratch data. */
+  takes(size: number): boolean;
+  /** Stores a blob from any copy. Without an error, the durable state lists it. */
+  take(hash: string, size: number, done: (error: Error | undefined) => void): void;
+  /** Reads the whole object. The store strikes it out if it is damaged. */
+  verify(hash: string, done: (isIntact: boolean) => void): void;
 }
 
 export interface Life {

@@ -15,6 +15,7 @@ import { LocationIndex } from "./location-index.ts";
 import { Repair } from "./repair.ts";
 import { Replication } from "./replication.ts";
 import { Seeking } from "./seeking.ts";
+import { Storing } from "./storing.ts";
 
 const tickMs = 250;
 /** A blob that appears by itself stays this long, because a master may be about to call it an upload. */
@@ -30,6 +31,7 @@ export class BlobTerm {
   readonly scan: Scan;
   readonly lastCopies: LastCopies;
   readonly repair: Repair;
+  readonly storing: Storing;
   readonly #onReady: () => void;
   #isReviewDue = false;
   #standbys = "";
@@ -43,13 +45,18 @@ export class BlobTerm {
       if (bound) this.lastCopies.noteIfHolding(bound);
       this.#refresh();
     });
-    this.replication = new Replication(locations, orders);
+    const storing = new Storing(locations, (hash) => {
+      this.replication.check(hash);
+      this.scan.blobsChanged();
+    });
+    this.storing = storing;
+    this.replication = new Replication(locations, orders, storing);
     this.seeking = new Seeking(locations);
     this.freeing = new Freeing(locations);
     this.repair = new Repair(locations, orders);
     this.lastCopies = new LastCopies(locations);
     const { repair, freeing, lastCopies } = this;
-    this.scan = new Scan({ locations, orders, repair, freeing, lastCopies });
+    this.scan = new Scan({ locations, orders, repair, freeing, lastCopies, storing });
     this.#onReady = onReady;
     locations.after(tickMs, () => this.#tick());
   }
@@ -66,6 +73,8 @@ export class BlobTerm {
     this.orders.check();
     this.replication.checkIdle();
     this.seeking.forgetOld();
+    this.storing.forgetOld();
+    this.locations.forgetOldUploads();
     this.scan.beginIfDue();
     this.repair.soon();
     this.freeing.checkRoom();
@@ -117,6 +126,7 @@ export class BlobTerm {
   /** The blob has lost a copy, or needs more than before. */
   recheck(hash: string): void {
     this.scan.recheck(hash);
+    this.storing.offer(hash);
     this.repair.add(this.repair.wishFor(hash));
   }
 

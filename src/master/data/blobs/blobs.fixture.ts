@@ -35,10 +35,11 @@ export class World {
   readonly requests: Request[] = [];
   /** Set this to hold reads back, as a batch in flight does. */
   heldReads: (() => void)[] | undefined;
-  readonly blobs = new Blobs(this.#ports());
+  readonly blobs: Blobs;
   term = 0;
 
-  constructor(level: number = dataLevel) {
+  constructor(level: number = dataLevel, store?: BlobPorts["store"]) {
+    this.blobs = new Blobs({ ...this.#ports(), store });
     this.core.state.featureLevel = level;
     this.elect();
   }

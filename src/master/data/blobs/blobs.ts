@@ -13,6 +13,7 @@ import { noCounts, type BlobCounts } from "./scan.ts";
 import { lot } from "./copy-plan.ts";
 import type { Holder, Standing } from "./holder.ts";
 import { onePerWorker } from "./location-index.ts";
+import type { UploadDone } from "./replication.ts";
 
 export interface HolderFacts {
   readonly id: string;
@@ -65,8 +66,13 @@ export class Blobs {
   readonly facts: BlobFacts = {
     holders: (hash) => this.#term?.locations.sources(hash).map(({ number }) => number) ?? [],
     size: (hash) => this.sizeOf(hash) ?? 0,
-    isNeeded: (hash) => this.isNeeded(hash),
-    awayMs: (hash) => this.#term?.seeking.awayMs(hash) ?? 0,
+    // A worker that has not registered yet may have an unrecorded result with these bytes.
+    isNeeded: (hash) => this.isNeeded(hash) || (!this.isReady && this.isStored(hash)),
+    // A decision asks this when an attempt has lacked the blob.
+    awayMs: (hash) => {
+      this.#term?.storing.doubt(hash);
+      return this.#term?.seeking.awayMs(hash) ?? 0;
+    },
     handsOver: (worker) => this.#term?.locations.membership.handsOver(worker) ?? true,
     holdsLast: (worker) => this.lastCopiesOn(worker) !== 0,
     holdingsToNote: () => this.#term?.lastCopies.toNote() ?? [],
@@ -127,6 +133,7 @@ export class Blobs {
   has(hash: string): boolean {
     if (!this.#term?.enrolment.hasLevel) return false;
     const { locations } = this.#term;
+    if (this.isStored(hash)) return true;
     const isUsed = locations.usedCopies(hash) > 0;
     if (isUsed && (!locations.membership.knowsAll || this.#ports.master.finds(hash))) return true;
     const holders = locations.holders.of(hash);
@@ -134,6 +141,21 @@ export class Blobs {
       ({ standing }) => standing !== "off" && (isUsed || standing !== "lost"),
     );
     return isHeld || (isUsed && this.#term.lastCopies.unlisted().length > 0);
+  }
+
+  /** Whether the store has this payload as a blob. */
+  isStored(hash: string): boolean {
+    return this.#term?.locations.isStored(hash) === true && this.#mayBeBlob(hash);
+  }
+
+  /** Whether an upload of these bytes must still wait for the store. */
+  isDueInStore(hash: string): boolean {
+    return this.#term?.locations.isDueInStore(hash) === true && this.#mayBeBlob(hash);
+  }
+
+  #mayBeBlob(hash: string): boolean {
+    const use = this.#term?.locations.useOf(hash);
+    return use ? use.copies !== undefined : (this.sizeOf(hash) ?? 0) > limits.blobBytesAbove;
   }
 
   /** Whether a job, a name, an unrecorded result or a recent upload needs the blob. */
@@ -210,11 +232,11 @@ export class Blobs {
 
   /** Keeps an upload for another hour. */
   touch(hash: string): void {
-    this.#term?.locations.holders.keepUntil(hash, this.#ports.clock.now() + limits.uploadKeptMs);
+    this.#term?.locations.keep(hash);
   }
 
   /** Keeps an upload for an hour, and waits for its copies. It fails if the term ends or no worker has it. */
-  secure({ hash }: { readonly hash: string }, done: (isSecured: boolean) => void): void {
+  secure({ hash }: { readonly hash: string }, done: UploadDone): void {
     if (this.#term) this.#term.replication.uploaded(hash, done);
     else done(false);
   }
@@ -243,7 +265,7 @@ export class Blobs {
       ...(term?.scan.counts ?? noCounts()),
       isReady: this.isReady,
       isCurrent: term?.scan.isCurrent ?? false,
-      copying: term?.orders.count ?? 0,
+      copying: term ? term.orders.count + term.locations.uploading.size : 0,
       isFull: term?.freeing.areDisksFull ?? false,
       workers: numbers.flatMap((number) => this.worker(number) ?? []),
     };

@@ -8,6 +8,12 @@ export interface Place {
 /** How well a set of copies is spread. A higher level survives more. */
 export const spread = { none: 0, single: 1, oneMachine: 2, machines: 3, zones: 4 } as const;
 
+/** The store counts as copies in two zones. So no further copy helps, and every other one is a cache (O16). */
+export const storePlaces: readonly Place[] = ["the store", "the store's replica"].map((host) => ({
+  host,
+  zone: host,
+}));
+
 export function spreadOf(places: readonly Place[]): number {
   if (places.length < 2) return places.length;
   if (places.every(({ host }) => host === places[0]?.host)) return spread.oneMachine;

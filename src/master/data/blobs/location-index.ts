@@ -2,8 +2,9 @@
 
 import type { PayloadUse } from "../../../core/state.ts";
 import type { Peer } from "../../../protocol/data/blob-messages.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { BlobPorts, Reader } from "./blob-ports.ts";
-import type { Place, Wanted } from "./copy-plan.ts";
+import { storePlaces, type Place, type Wanted } from "./copy-plan.ts";
 import { Holders } from "./holders.ts";
 import type { Holder } from "./holder.ts";
 import { Membership } from "./membership.ts";
@@ -18,6 +19,10 @@ export class LocationIndex {
   readonly holders = new Holders();
   /** Blobs that running tasks and unrecorded results need, and how many copies each worker asked for. */
   readonly #claims = new Map<string, Map<Holder, Wanted>>();
+  /** The blobs on their way into the store. The state may list one already, in a batch that is not durable. */
+  readonly uploading = new Set<string>();
+  /** Until when each upload stays, oldest first. With a store, it may have no holder that remembers this. */
+  readonly #uploads = new Map<string, number>();
   #isOver = false;
 
   constructor(ports: BlobPorts, term: number) {
@@ -62,6 +67,21 @@ export class LocationIndex {
     }
   }
 
+  /** Keeps an upload for another hour. */
+  keep(hash: string): void {
+    const until = this.ports.clock.now() + limits.uploadKeptMs;
+    this.holders.keepUntil(hash, until);
+    this.#uploads.delete(hash);
+    if (this.ports.store) this.#uploads.set(hash, until);
+  }
+
+  forgetOldUploads(): void {
+    for (const [hash, until] of this.#uploads) {
+      if (until > this.ports.clock.now()) return;
+      this.#uploads.delete(hash);
+    }
+  }
+
   useOf(hash: string): Readonly<PayloadUse> | undefined {
     return this.ports.loop.peek((state) => state.payloads.get(hash));
   }
@@ -75,6 +95,7 @@ export class LocationIndex {
   /** The copies that no deletion may touch (B6). */
   wanted(hash: string): Wanted {
     if (this.holders.isKept(hash, this.ports.clock.now())) return 2;
+    if (this.#uploads.has(hash)) return 2;
     let wanted = this.usedCopies(hash);
     for (const claimed of this.#claims.get(hash)?.values() ?? []) wanted = most(wanted, claimed);
     return wanted;
@@ -83,19 +104,39 @@ export class LocationIndex {
   // ── where it is ────────────────────────────────────────────────────────────────────────
 
   sizeOf(hash: string): number | undefined {
-    return this.ports.master.size(hash) ?? this.holders.sizeOf(hash);
+    return this.ports.master.size(hash) ?? this.holders.sizeOf(hash) ?? this.#storedSize(hash);
+  }
+
+  #storedSize(hash: string): number | undefined {
+    const { store, loop } = this.ports;
+    return store && loop.peek((state) => state.store.objects.get(hash)?.size);
+  }
+
+  isStored(hash: string): boolean {
+    return this.#storedSize(hash) !== undefined && !this.uploading.has(hash);
+  }
+
+  /** Whether the store lacks the blob, and takes one of its size. */
+  isDueInStore(hash: string): boolean {
+    const { store } = this.ports;
+    const size = store && this.sizeOf(hash);
+    return size !== undefined && store?.takes(size) === true && !this.isStored(hash);
   }
 
   /** The copies that an outcome, a deletion or the end of a drain may rely on. */
   firmCopies(hash: string): Place[] {
     const counting = this.holders.of(hash).filter(({ counts }) => counts);
-    return this.#withMaster(hash, counting);
+    return this.#withStore(hash, counting);
   }
 
   /** The copies that need no replacement. They include those of workers that may be restarting. */
   likelyCopies(hash: string): Place[] {
     const all = this.holders.of(hash).filter((one) => one.counts || one.standing === "away");
-    return this.#withMaster(hash, all.every(({ counts }) => counts) ? all : onePerWorker(all));
+    return this.#withStore(hash, all.every(({ counts }) => counts) ? all : onePerWorker(all));
+  }
+
+  #withStore(hash: string, copies: Place[]): Place[] {
+    return this.#withMaster(hash, this.isStored(hash) ? [...copies, ...storePlaces] : copies);
   }
 
   #withMaster(hash: string, copies: Place[]): Place[] {
@@ -122,6 +163,7 @@ export class LocationIndex {
 
   isReachable(hash: string): boolean {
     const { master } = this.ports;
+    if (this.isStored(hash)) return true;
     return this.sources(hash).length > 0 || master.size(hash) !== undefined || master.finds(hash);
   }
 

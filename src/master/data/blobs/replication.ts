@@ -1,4 +1,4 @@
-// Gets new results and uploads their second copy, and says when they have it (B2, B3).
+// Gets new results and uploads their second copy or their object in the store, and says when they have it (B2, B3).
 
 import { packHashes } from "../../../protocol/data/hash-block.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -6,12 +6,16 @@ import type { CopyOrders } from "./copy-orders.ts";
 import { aimOf, spread, spreadOf, type Wanted } from "./copy-plan.ts";
 import type { Holder } from "./holder.ts";
 import { most, type LocationIndex } from "./location-index.ts";
+import type { Storing } from "./storing.ts";
+
+/** The error says why the store has not taken the upload. */
+export type UploadDone = (isSecured: boolean, error?: Error) => void;
 
 interface Wait {
   wanted: Wanted;
   /** The workers that wait, each with the number of its newest `made`. */
   readonly makers: Map<Holder, number>;
-  readonly uploads: ((isSecured: boolean) => void)[];
+  readonly uploads: UploadDone[];
   /** When somebody could last send the blob. */
   seenAt: number;
   /** When all places that could help had failed for the first time. */
@@ -25,16 +29,20 @@ interface Wait {
  * itself. A worker may need 2 s to dial again, but a dead one must not hold up results until it is lost.
  */
 const listsMs = 5_000;
+/** After this many failures of the store, an uploader is told why. A result goes on waiting. */
+const uploadTries = 3;
 
 export class Replication {
   readonly #locations: LocationIndex;
   readonly #orders: CopyOrders;
+  readonly #storing: Storing;
   readonly #waits = new Map<string, Wait>();
   readonly #ordersFrom: number;
 
-  constructor(locations: LocationIndex, orders: CopyOrders) {
+  constructor(locations: LocationIndex, orders: CopyOrders, storing: Storing) {
     this.#locations = locations;
     this.#orders = orders;
+    this.#storing = storing;
     this.#ordersFrom = locations.ports.clock.now() + listsMs;
   }
 
@@ -50,7 +58,7 @@ export class Replication {
     this.check(hash);
   }
 
-  uploaded(hash: string, done: (isSecured: boolean) => void): void {
+  uploaded(hash: string, done: UploadDone): void {
     this.#waitFor(hash, 2).uploads.push(done);
     this.check(hash);
   }
@@ -63,6 +71,15 @@ export class Replication {
     return wait;
   }
 
+  /** Why the store has not taken a blob that this worker waits for. */
+  errorFor(worker: number): Error | undefined {
+    for (const [hash, { makers }] of this.#waits) {
+      const error = this.#storing.errorOf(hash);
+      if (error && [...makers.keys()].some(({ number }) => number === worker)) return error;
+    }
+    return undefined;
+  }
+
   /** Looks at the blobs for which no copy is under way. */
   checkIdle(): void {
     for (const hash of this.#waits.keys()) if (!this.#orders.has(hash)) this.check(hash);
@@ -72,12 +89,12 @@ export class Replication {
     const wait = this.#waits.get(hash);
     if (!wait) return;
     const { makers, uploads } = wait;
-    const { holders, ports, term } = this.#locations;
+    const { ports, term } = this.#locations;
     const now = ports.clock.now();
     for (const maker of makers.keys()) if (!maker.link) makers.delete(maker);
-    if (uploads.length > 0) holders.keepUntil(hash, now + limits.uploadKeptMs);
+    if (uploads.length > 0) this.#locations.keep(hash);
     if (makers.size + uploads.length === 0) return void this.#waits.delete(hash);
-    if (this.#orders.sourcesOf(hash).length === 0) {
+    if (this.#orders.sourcesOf(hash).length === 0 && !this.#locations.isStored(hash)) {
       if (now - wait.seenAt >= limits.copyStuckMs)
         for (const done of uploads.splice(0)) done(false);
       return;
@@ -97,6 +114,11 @@ export class Replication {
   #advance(hash: string, wait: Wait, now: number): boolean {
     const { membership, ports } = this.#locations;
     const { wanted } = wait;
+    if (wanted === 2 && this.#locations.isDueInStore(hash)) {
+      const { times = 0, error } = this.#storing.demand(hash) ?? {};
+      if (times >= uploadTries) for (const done of wait.uploads.splice(0)) done(false, error);
+      return false;
+    }
     // The leader has the file before its standbys do, and they may be the second machine.
     if (this.#orders.isToMaster(hash)) return false;
     const copies = this.#locations.firmCopies(hash);

@@ -8,6 +8,7 @@ import type { Holder } from "./holder.ts";
 import { Lacks, type LastCopies } from "./last-copies.ts";
 import type { LocationIndex } from "./location-index.ts";
 import type { Repair } from "./repair.ts";
+import type { Storing } from "./storing.ts";
 
 /** The blobs that jobs and names use. Copies on a worker that may be restarting still count. */
 export interface BlobCounts {
@@ -19,6 +20,10 @@ export interface BlobCounts {
   missing: number;
   /** Blobs that need two copies, and that the loss of one more machine would take. */
   exposed: number;
+  /** Blobs that only machines hold, without scratch data. It is 0 without a store. */
+  unstored: number;
+  /** Those of them that the store is going to take. The others are too large for it, or have no known copy. */
+  storing: number;
   /** The first few hashes of the single and the missing blobs. */
   readonly singleHashes: string[];
   readonly missingHashes: string[];
@@ -31,6 +36,8 @@ export function noCounts(): BlobCounts {
     single: 0,
     missing: 0,
     exposed: 0,
+    unstored: 0,
+    storing: 0,
     singleHashes: [],
     missingHashes: [],
   };
@@ -53,6 +60,7 @@ export interface ScanParts {
   readonly repair: Repair;
   readonly freeing: Freeing;
   readonly lastCopies: LastCopies;
+  readonly storing: Storing;
 }
 
 /** A slice takes a few milliseconds. */
@@ -161,6 +169,7 @@ export class Scan {
     const wish = repair.wishFor(hash);
     if (wish.wanted === 0) return void (freeing.isUnused(hash) && walk.unused.push(hash));
     this.#count(walk, wish);
+    this.#parts.storing.offer(hash);
     const { ceiling } = walk;
     if (wish.copies.length > 0 && spreadOf(wish.copies) >= Math.min(aimOf(wish.wanted), ceiling)) {
       return;
@@ -187,6 +196,10 @@ export class Scan {
     if (used === 0) return;
     counts.blobs++;
     counts.bytes += locations.sizeOf(hash) ?? 0;
+    if (used === 2 && locations.ports.store && !locations.isStored(hash)) {
+      counts.unstored++;
+      if (locations.isDueInStore(hash)) counts.storing++;
+    }
     if (!locations.membership.isReady) return;
     const enough = ceiling >= spread.machines ? spread.machines : spread.oneMachine;
     if (!locations.isReachable(hash)) {

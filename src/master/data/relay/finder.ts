@@ -1,5 +1,5 @@
-// Finds a payload wherever it is: on this master, on workers, in the folder of a stopped worker, or on another
-// master. Only the leader knows the workers' copies, so a standby reads those through the leader.
+// Finds a payload wherever it is: on this master, on workers, in the store, in the folder of a stopped worker, or on
+// another master. Only the leader knows the workers' copies, so a standby reads those through the leader.
 
 import { createReadStream } from "node:fs";
 import { addAbortSignal, type Readable } from "node:stream";
@@ -34,7 +34,8 @@ export class Finder {
       const size = await copies.size(hash, options);
       if (size !== undefined) return size;
     }
-    const near = onWorkers() ?? (await this.#leftovers.find(hash))?.size;
+    const stored = this.#parts.store()?.find(hash)?.size;
+    const near = stored ?? onWorkers() ?? (await this.#leftovers.find(hash))?.size;
     if (near !== undefined) return near;
     if (!loop.leads) return this.#sizeAtLeader(hash);
     if (options?.patienceMs !== 0) await listsKnown(this.#parts);
@@ -70,8 +71,16 @@ export class Finder {
   #away(hash: string): SkeinError {
     const { blobs, loop } = this.#parts;
     if (!loop.leads) return new SkeinError("not_leading", "This master does not lead.");
-    const where = whereText(blobs.whereabouts(hash));
+    const where = this.storeFault(hash) ?? whereText(blobs.whereabouts(hash));
     return new SkeinError("worker_away", `Payload ${hash} cannot be read now. ${where}`);
+  }
+
+  /** Says why the store does not send a payload that it has, and what to do. */
+  storeFault(hash: string): string | undefined {
+    const store = this.#parts.store();
+    const place = store?.find(hash)?.place;
+    const failure = store?.facts().places.find((one) => one.place === place)?.failure;
+    return failure && `${failure.message} ${failure.todo}`;
   }
 
   /** Opens a payload that `size` has found. */
@@ -121,15 +130,20 @@ export class Finder {
           : openFromPeer(address, `/v1/payloads/${hash}`, get);
       },
     };
+    // A standby asks the leader first, because only the leader can strike out a damaged object.
+    const stored: Source = {
+      id: "the store",
+      open: async (range, signal) => this.#parts.store()?.read(hash, { range, signal }),
+    };
     const leftover = this.#leftover(hash);
-    if (isWhole) return [own, ...workers, viaLeader, leftover];
+    if (isWhole) return [own, ...workers, viaLeader, stored, leftover];
     // A file here may be a link to the very copy that a worker has just refused to send.
     const checked: Source = {
       id: own.id,
       open: async (range, signal) =>
         (await payloads.verify(hash)) === "intact" ? own.open(range, signal) : undefined,
     };
-    return workers.length > 0 ? [...workers, checked] : [viaLeader, own, leftover];
+    return workers.length > 0 ? [...workers, checked, stored] : [viaLeader, own, stored, leftover];
   }
 
   #leftover(hash: string): Source {

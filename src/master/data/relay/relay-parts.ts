@@ -7,6 +7,7 @@ import type { Blobs } from "../blobs/blobs.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { PayloadCopies } from "../../masters/payloads/payload-copies.ts";
 import type { PeerAccess } from "../../masters/peers/peer-http.ts";
+import type { Store } from "../../storage/store/store.ts";
 
 export interface RelayParts extends PeerAccess {
   readonly log: Log;
@@ -14,6 +15,7 @@ export interface RelayParts extends PeerAccess {
   readonly payloads: PayloadStore;
   readonly copies: Pick<PayloadCopies, "size" | "read" | "secure">;
   readonly blobs: Blobs;
+  readonly store: () => Pick<Store, "find" | "read" | "facts"> | undefined;
   /** The leader's address, if another master leads. */
   readonly leader: () => string | undefined;
   /** The connections to the workers' ports. */

@@ -1,9 +1,10 @@
 // Stores what a client uploads. A blob is passed on to a worker and never touches this master's disk. Small
 // payloads and bundles stay with the masters (B1), and so does everything while no worker keeps blobs.
 //
-// An upload is answered only when it has its copies.
+// An upload is answered only when it has its copies, or when the store has it (O15).
 
 import { asError } from "../../../lib/as-error.ts";
+import { StoreUnavailable } from "../../../lib/objects/object-store.ts";
 import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -34,18 +35,18 @@ export class Uploads {
   }
 
   async #renewed(hash: string): Promise<BlobId | undefined> {
-    const { blobs, payloads, copies } = this.#parts;
+    const { blobs, payloads } = this.#parts;
     const size = payloads.size(hash) ?? blobs.sizeOf(hash);
     if (size === undefined) return undefined;
-    if (this.#isOnWorkers(hash)) await this.#secure(hash);
-    else if (payloads.has(hash)) await copies.secure([hash]);
+    if (this.#isKnownBlob(hash)) await this.secure(hash);
+    else if (payloads.has(hash)) await this.#secureOwn(hash);
     else return undefined;
     return { hash, size };
   }
 
-  #isOnWorkers(hash: string): boolean {
+  #isKnownBlob(hash: string): boolean {
     const { blobs } = this.#parts;
-    return blobs.isBlob(hash) && blobs.readers(hash).length > 0;
+    return blobs.isStored(hash) || (blobs.isBlob(hash) && blobs.readers(hash).length > 0);
   }
 
   async #haveWorkers(): Promise<boolean> {
@@ -58,15 +59,15 @@ export class Uploads {
     const { hash, isBundle } = expected;
     const body = new Body(source);
     const size = expected.size ?? (await body.sizeUpTo(limits.blobBytesAbove));
-    if (hash !== undefined && !isBundle && this.#isOnWorkers(hash)) return this.#again(hash, body);
+    if (hash !== undefined && !isBundle && this.#isKnownBlob(hash)) return this.#again(hash, body);
     const isSmall = size !== undefined && size <= limits.blobBytesAbove;
     const isHere = hash !== undefined && this.#parts.payloads.has(hash);
     if (isSmall || isBundle || isHere || !(await this.#haveWorkers())) {
-      return this.#keepHere(body, { hash, size });
+      return this.#keepHere(body, { ...expected, size });
     }
     const passed = await this.#passOn(body, { hash, size });
     if (!(passed instanceof SkeinError)) {
-      await this.#secure(passed.hash);
+      await this.secure(passed.hash);
       return passed;
     }
     // Older programs and workers send bundles and results by hash, and full workers must not stop them.
@@ -83,11 +84,11 @@ export class Uploads {
       const message = `The bytes sent are not payload ${hash}: it has ${size} bytes.`;
       throw new SkeinError("payload_differs", message);
     }
-    await this.#secure(hash);
+    await this.secure(hash);
     return { hash, size };
   }
 
-  async #keepHere(body: Body, { hash, size = 0 }: Expected): Promise<BlobId> {
+  async #keepHere(body: Body, { hash, size = 0, isBundle }: Expected): Promise<BlobId> {
     const { payloads, copies } = this.#parts;
     checkSize(size);
     const options = { maxBytes: limits.payloadBytesMax, bytes: size };
@@ -95,8 +96,16 @@ export class Uploads {
       hash === undefined
         ? await payloads.add(body, options)
         : { hash, size: await payloads.put(hash, body, options) };
-    await copies.secure([stored.hash]);
+    await (isBundle ? copies.secure([stored.hash]) : this.#secureOwn(stored.hash));
     return stored;
+  }
+
+  /** With a store, a large payload is a blob even if no worker has it. */
+  #secureOwn(hash: string): Promise<void> {
+    const { blobs, copies } = this.#parts;
+    return blobs.isDueInStore(hash) || blobs.isStored(hash)
+      ? this.secure(hash)
+      : copies.secure([hash]);
   }
 
   /** Tries one worker after the other, until one has begun to read. Returns why none has the blob. */
@@ -126,10 +135,19 @@ export class Uploads {
     return new SkeinError("no_room", `No worker has room for ${what}.${room}`);
   }
 
-  async #secure(hash: string): Promise<void> {
+  /** Waits until a blob that the cluster has is as safe as it must be. */
+  async secure(hash: string): Promise<void> {
     const { blobs, loop } = this.#parts;
-    if (await new Promise((resolve) => blobs.secure({ hash }, resolve))) return;
+    const end = await new Promise((resolve) =>
+      blobs.secure({ hash }, (is, error) => resolve(error ?? is)),
+    );
+    if (end === true) return;
     if (!loop.leads) throw new SkeinError("not_leading", "This master no longer leads.");
+    if (end instanceof Error) {
+      // Workers of every version repeat an upload after this code for as long as it takes.
+      const hint = end instanceof StoreUnavailable ? end.todo : again;
+      throw new SkeinError("worker_away", `The data is not stored yet. ${end.message}`, { hint });
+    }
     const message = "The worker that had the upload was lost before there was a second copy.";
     throw new SkeinError("worker_away", message, { hint: again });
   }

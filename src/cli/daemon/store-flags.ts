@@ -1,0 +1,93 @@
+// Reads --store, --store-grace and the variables that open the bucket. A URL with keys is refused, so the options
+// may stand in a child's arguments, in a unit and in the record of a join.
+
+import type { Command } from "commander";
+import { keyVariables, parseBucketUrl } from "../../lib/objects/s3-url.ts";
+import { withSkeinCode } from "../../protocol/errors.ts";
+import { parseDuration } from "../../protocol/policy/units.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
+import { usageError } from "../text/errors.ts";
+
+export interface StoreFlags {
+  readonly store?: string | undefined;
+  readonly storeGrace?: string | undefined;
+}
+
+type Env = Parameters<typeof secretVariable>[0];
+
+const graceMsMin = 3_600_000;
+const keyNames = [
+  ["SKEIN_STORE_ACCESS_KEY", "SKEIN_STORE_SECRET_KEY"],
+  ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"],
+];
+
+/** A wrong value is refused while the line is parsed, before it is passed on. */
+export function storeOptions(command: Command): Command {
+  const checkedBy = (check: (text: string) => unknown) => (text: string) => {
+    check(text);
+    return text;
+  };
+  return command
+    .option(
+      "--store <url>",
+      "bucket for large data, as s3://BUCKET/PREFIX (SKEIN_STORE)",
+      checkedBy(urlOf),
+    )
+    .option(
+      "--store-grace <time>",
+      "how long freed data stays in the bucket (default: 7d)",
+      checkedBy(graceOf),
+    );
+}
+
+/** The options as words for the command line of `skein master`. */
+export function storeWords({ store, storeGrace }: StoreFlags): string[] {
+  return [
+    ...(store ? ["--store", store] : []),
+    ...(storeGrace ? ["--store-grace", storeGrace] : []),
+  ];
+}
+
+/** Sends no request. @throws SkeinError `usage` */
+export async function storeSettings({ store, storeGrace }: StoreFlags, env: Env) {
+  const text = store ?? secretVariable(env, "SKEIN_STORE");
+  if (text === undefined) {
+    if (storeGrace === undefined) return {};
+    throw usageError("--store-grace needs a bucket.", "Add --store, or set SKEIN_STORE.");
+  }
+  const url = urlOf(text);
+  const { awsChain, S3Store } = await import("../../lib/objects/s3.ts");
+  const bucket = new S3Store({ url, keys: url.usesAwsChain ? coded(awsChain) : keysIn(env) });
+  return { objects: { bucket }, ...(storeGrace && { trashMs: { bucket: graceOf(storeGrace) } }) };
+}
+
+/** Half of one pair is never completed from the other. */
+function keysIn(env: Env) {
+  for (const names of keyNames) {
+    const values = names.map((name) => secretVariable(env, name));
+    const [accessKeyId, secretAccessKey, sessionToken] = values;
+    if (accessKeyId && secretAccessKey)
+      return async () => ({ accessKeyId, secretAccessKey, sessionToken });
+    if (accessKeyId || secretAccessKey)
+      throw usageError(`Only one of ${names[0]} and ${names[1]} is set.`, "Set both.");
+  }
+  const hint = `Set ${keyVariables}. For a role on AWS, put credentials=aws into the URL.`;
+  throw usageError("The keys of the bucket are missing.", hint);
+}
+
+function graceOf(text: string): number {
+  const ms = parseDuration(text, "--store-grace");
+  if (ms >= graceMsMin) return ms;
+  const message = `--store-grace: ${text} is too short, because a download may still need the data.`;
+  throw usageError(message, "Give at least 1h.");
+}
+
+const urlOf = (text: string) => coded(() => parseBucketUrl(text));
+
+function coded<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    return withSkeinCode(error);
+  }
+}

@@ -1,0 +1,213 @@
+// Blobs in the store, while machines vanish and the bucket fails.
+
+import { hash as digest, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import type { Skein } from "skein";
+import { afterAll, beforeAll, describe, expect, test, type TestContext } from "vitest";
+import { installRelease } from "../../released/releases.ts";
+import { away, bucketProxy, fails, only } from "../../tools/bucket-proxy.ts";
+import { EtcdCluster } from "../../tools/etcd.ts";
+import { findEtcd } from "../../tools/find-etcd.ts";
+import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { bucketKeys, readOnlyKeys, Seaweed, weed } from "../../tools/seaweed.ts";
+import { make, measure, textOf } from "../data/copy-tasks.ts";
+import { hashOf, linesOf, Machines, on } from "../data/machines.ts";
+import {
+  cli,
+  describeProcess,
+  endProcess,
+  processesIn,
+  type ProcessClusterOptions,
+} from "../process-cluster.ts";
+
+const mib = 2 ** 20;
+const hasTools = weed.path !== undefined && hasPostgres();
+
+async function fileOf({ client }: Skein, size: number, options = {}) {
+  const bytes = randomBytes(size);
+  return client.upload({ open: () => Readable.from([bytes]) }, options);
+}
+
+async function vanish({ cluster }: Machines, worker: string): Promise<void> {
+  await cluster.killWorker(worker);
+  rmSync(cluster.workerDir(worker), { recursive: true, maxRetries: 5 });
+}
+
+/** Acknowledges a result, a name and a waiting job, deletes the machines at once, and reads all three. */
+async function outlast(machines: Machines, size: number, masterToo: boolean): Promise<void> {
+  const { skein, cluster } = machines;
+  const bytes = randomBytes(size);
+  await skein.keep("genome", await skein.put(bytes));
+  const waiting = await skein.submit(measure, { text: textOf("in", 5 * mib) }, on("b"));
+  await machines.made("a", { word: "out" });
+  await Promise.all([vanish(machines, "a"), cluster.killMaster()]);
+  if (masterToo) rmSync(join(cluster.dir, "masters"), { recursive: true });
+  await cluster.startMaster();
+  expect(digest("sha256", await skein.client.payload(hashOf("out")))).toBe(hashOf("out"));
+  const kept = await skein.kept<{ bytes(): Promise<Uint8Array> }>("genome");
+  expect(bytes.equals(await kept.bytes())).toBe(true);
+  await machines.add("b");
+  expect(await waiting.result()).toBe(5 * mib);
+  expect(cluster.errors).toEqual([]);
+}
+
+describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipped}`, () => {
+  let seaweed: Seaweed;
+  let postgres: Postgres;
+  beforeAll(
+    async () => void ([seaweed, postgres] = await Promise.all([Seaweed.start(), Postgres.start()])),
+  );
+  afterAll(() => Promise.all([seaweed, postgres].map((one) => one[Symbol.asyncDispose]())));
+
+  function start(context: TestContext, more: Partial<ProcessClusterOptions> = {}, ids = ["a"]) {
+    const masterArgs = ["--store", seaweed.storeUrl()];
+    return Machines.start(context, ids, { masterArgs, env: () => bucketKeys, ...more });
+  }
+
+  test("on PostgreSQL with a bucket, they outlast every worker, master and disk", async (context) => {
+    await outlast(await start(context, { journal: postgres.journalUrl() }), 17 * mib, true);
+  });
+
+  test("on PostgreSQL alone, those up to 16 MiB do, and a larger one is counted", async (context) => {
+    const machines = await start(context, { journal: postgres.journalUrl(), masterArgs: [] });
+    await outlast(machines, 16 * mib, true);
+    const { skein } = machines;
+    await skein.keep("large", await skein.put(randomBytes(16 * mib + 1)));
+    await expect.poll(() => skein.client.blobs()).toMatchObject({ blobs: 4, unstored: 1 });
+  });
+
+  test.skipIf(!findEtcd())("on etcd, they outlast every worker (needs etcd)", async (context) => {
+    const etcd = await EtcdCluster.start({ members: 1 });
+    context.onTestFinished(() => etcd[Symbol.asyncDispose]());
+    await outlast(await start(context, { journal: etcd.url("/skein") }), mib, false);
+  });
+
+  test("on SQLite, workers of 0.6.0 make and read them", async (context) => {
+    const old = installRelease("0.6.0");
+    context.onTestFinished(() => old[Symbol.dispose]());
+    const clis = [cli, old.cli, cli, old.cli];
+    await outlast(await start(context, { cli: () => clis.shift() ?? cli }), mib, false);
+  });
+
+  test("while the bucket refuses or is away, small jobs run, and large data waits and says why", async (context) => {
+    using proxy = await bucketProxy(seaweed.port);
+    using old = installRelease("0.1.0");
+    const clis = [cli, cli, old.cli];
+    const masterArgs = ["--store", seaweed.storeUrl({ port: proxy.port })];
+    const machines = await start(context, {
+      masterArgs,
+      journal: postgres.journalUrl(),
+      cli: () => clis.shift() ?? cli,
+    });
+    const { skein, cluster } = machines;
+    cluster.startWorker("old", ["--label", "name=old"]);
+    proxy.fault = only(/^PUT/, fails(403, "AccessDenied"));
+    const runs = machines.file("runs");
+    const large = await Promise.all(
+      ["a", "old"].map((word) => skein.submit(make, { word, runs }, on(word))),
+    );
+    const refused = "refused a write (403 AccessDenied)";
+    await expect(fileOf(skein, mib, { retryMs: -1 })).rejects.toThrow(refused);
+    await expect.poll(async () => JSON.stringify(await skein.client.status())).toContain(refused);
+    await expect
+      .poll(async () => JSON.stringify(await skein.client.why(large[0]?.id ?? "", 0)))
+      .toContain(refused);
+    await expect.poll(() => linesOf(runs)).toHaveLength(2);
+
+    proxy.fault = away;
+    await cluster.killMaster();
+    await cluster.startMaster();
+    await machines.made("a", { word: "small", length: 30_000 });
+    const tries = () => proxy.seen.filter(({ url }) => url?.includes(hashOf("old"))).length;
+    await expect.poll(tries).toBeGreaterThan(tries() + 3);
+    for (const { id } of large) expect((await skein.client.job(id)).state).toBe("running");
+
+    proxy.fault = undefined;
+    expect(await Promise.all(large.map((one) => one.result()))).toEqual([
+      textOf("a"),
+      textOf("old"),
+    ]);
+    expect(await skein.client.payloadCopies(hashOf("old"))).toMatchObject({ store: "bucket" });
+    expect(linesOf(runs)).toHaveLength(2);
+    expect(cluster.stderr).not.toContain(bucketKeys.SKEIN_STORE_SECRET_KEY);
+  });
+
+  test("an upload needs no worker, and scratch data is stored only when something lasting names it", async (context) => {
+    const machines = await start(context, {}, []);
+    const { skein } = machines;
+    const placeOf = async (hash: string) => (await skein.client.payloadCopies(hash)).store;
+    expect(await placeOf((await fileOf(skein, mib)).hash)).toBe("bucket");
+    await machines.add("a");
+    await skein.run(make, { word: "s" }, { scratch: true });
+    const file = { $skein: "File", hash: hashOf("s"), size: 100_002, encoding: "bytes", name: "s" };
+    for (const scratch of [true, false]) {
+      const code = { kind: "command" as const, argv: ["cksum", "{}"] };
+      await skein.client.submit({ spec: { task: "sum", code, scratch }, inputs: [file] });
+      expect(await placeOf(file.hash)).toBe(scratch ? undefined : "bucket");
+    }
+  });
+
+  test("a cluster refuses a bucket that does not work, fills one that does, and then insists on it", async (context) => {
+    let env: Record<string, string> = {};
+    const machines = await start(context, { masterArgs: [], env: () => env });
+    const { skein, cluster } = machines;
+    await machines.made("a", { word: "early" });
+    await cluster.stopMaster();
+    const url = seaweed.storeUrl();
+    const secret = bucketKeys.SKEIN_STORE_SECRET_KEY;
+    const refusal = async (keys: typeof env, store = url) => {
+      env = { ...keys, SKEIN_STORE: store };
+      const child = cluster.spawn(["master", "--data", cluster.dir, "--port", "0"]);
+      const [said, [code]] = await Promise.all([
+        text(child.stderr ?? Readable.from([])),
+        once(child, "exit"),
+      ]);
+      expect([code, said.includes(secret)], said).toEqual([2, false]);
+      return said.replace(/\s+/g, " ");
+    };
+    expect(await refusal(readOnlyKeys)).toMatch(/refused a write.*Allow these keys/);
+    expect(await refusal({ ...bucketKeys, SKEIN_STORE_SECRET_KEY: `${secret}!` })).toContain(
+      "Correct SKEIN_STORE_ACCESS_KEY",
+    );
+    expect(await refusal(bucketKeys, url.replace("skein", "absent"))).toContain(
+      "Create the bucket",
+    );
+    expect(await refusal(bucketKeys, url.replace("//", `//id:${secret}@`))).toContain(
+      "must not hold keys",
+    );
+
+    writeFileSync(machines.file("secret"), `${secret}\n`);
+    env = {
+      ...bucketKeys,
+      SKEIN_STORE_SECRET_KEY: "",
+      SKEIN_STORE_SECRET_KEY_FILE: machines.file("secret"),
+    };
+    const where = ["--data", cluster.dir, "--port", new URL(cluster.url).port, "--workers", "0"];
+    const up = cluster.spawn([
+      "up",
+      ...where,
+      "--gateway-port",
+      "0",
+      "--store",
+      url,
+      "--store-grace",
+      "2d",
+    ]);
+    context.onTestFinished(() => endProcess(up, "SIGTERM"));
+    await expect.poll(() => skein.client.blobs()).toMatchObject({ blobs: 1, unstored: 0 });
+    expect(await skein.client.payloadCopies(hashOf("early"))).toMatchObject({ store: "bucket" });
+    const lines = processesIn(cluster.dir).map(describeProcess).join("\n");
+    expect([/ master .*--store-grace 2d/.test(lines), lines.includes(secret)], lines).toEqual([
+      true,
+      false,
+    ]);
+    await endProcess(up, "SIGTERM");
+
+    expect(await refusal({}, "")).toContain("has no --store");
+    expect(await refusal(bucketKeys, seaweed.storeUrl())).toContain(`keeps data in ${url}`);
+  });
+});
