@@ -72,7 +72,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "journal",
-      summary: "move the journal to etcd, for masters on several machines",
+      summary: "move the journal to PostgreSQL or etcd",
       load: async () => (await import("./commands/fleet/journal.ts")).defineJournal,
     },
     {

@@ -403,12 +403,13 @@ export interface Asked {
   /** The public name of the job, task, queue, worker or master. */
   readonly on: string;
 }
-/** The journal continues in etcd. */
+/** The journal continues in etcd or PostgreSQL. */
 export interface Moved {
   readonly kind: "moved";
   readonly v: 1;
-  /** The id of the etcd cluster. Its URL is not recorded, because a URL may contain a password. */
+  /** The id of the etcd cluster, or the address of the database. A whole URL may contain a password. */
   readonly cluster: string;
+  /** In PostgreSQL, this is the schema. */
   readonly prefix: string;
 }
 

@@ -83,6 +83,8 @@ class PostgresJournal implements Journal {
   #seen = 0;
   /** The index of the last append whose fate is unknown, until the batch there is known to be durable. */
   #doubted: number | undefined;
+  /** The latest append. A candidate's poll may see its row before its response has come. */
+  #sent: { readonly hash: string; readonly result: Promise<AppendResult> } | undefined;
 
   constructor(database: Database, journalId: string, notes: string[], bytesMax: number) {
     this.database = database;
@@ -93,12 +95,18 @@ class PostgresJournal implements Journal {
 
   async append(expected: number, batch: EncodedBatch): Promise<AppendResult> {
     checkExpected(expected, batch);
-    const { bytes, journalId, index } = batch;
+    const { bytes, journalId, hash } = batch;
     if (journalId !== this.journalId) throw foreignJournal(this.journalId, journalId);
     if (bytes.length > this.batchBytesMax) {
       const why = `a batch of ${bytes.length} bytes is larger than ${this.batchBytesMax}`;
       return { kind: "refused", code: "too_large", why };
     }
+    this.#sent = { hash, result: this.#insert(batch) };
+    return await this.#sent.result;
+  }
+
+  async #insert(batch: EncodedBatch): Promise<AppendResult> {
+    const { journalId, index } = batch;
     try {
       if (await insertBatch(this.database, batch)) {
         this.#seen = Math.max(this.#seen, index);
@@ -179,6 +187,7 @@ class PostgresJournal implements Journal {
       const batch = decodeBatch(Buffer.from(base64, "base64"), index);
       const trimmedRow = { ...batch, index: after, hash: batch.previousHash };
       checkNext(this.journalId, batches.at(-1) ?? rows[at - 1] ?? trimmedRow, batch);
+      if (batch.hash === this.#sent?.hash) await this.#sent.result;
       if (index === this.#doubted) await this.#confirm(batch);
       batches.push(batch);
     }

@@ -29,6 +29,11 @@ export function isPostgresUrl(url: string): boolean {
   return /^[\s"']*postgres(ql)?:\/\//.test(url);
 }
 
+/** Names the engine of a journal that is not in the directory. */
+export function engineName(url: string): "PostgreSQL" | "etcd" {
+  return isPostgresUrl(url) ? "PostgreSQL" : "etcd";
+}
+
 /** Removes the spaces and quotes around a URL of PostgreSQL, which some readers of .env files leave. */
 export function bareUrl(url: string): string {
   return isPostgresUrl(url) ? url.trim().replace(/^(["'])\s*(.*?)\s*\1$/s, "$2") : url;

@@ -3,10 +3,13 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { isForProxy } from "../../client/calls.ts";
+import { isPostgresUrl, shownUrl } from "../../lib/journal-file.ts";
 import type { BackedUp } from "../../master/storage/backup/backup.ts";
 import type { Gap } from "../../master/storage/backup/blobs.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseSize } from "../../protocol/policy/units.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
+import { explained, keepFolder, moveOutOfSqlite } from "../daemon/moving.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { gapsText } from "../doctor/backups.ts";
@@ -79,6 +82,7 @@ function sayIncomplete(cli: Cli, file: string, gaps: readonly Gap[]): void {
 
 interface RestoreOptions {
   readonly data?: string;
+  readonly journal?: string;
   readonly id: string;
   readonly json?: boolean;
 }
@@ -86,22 +90,26 @@ interface RestoreOptions {
 export function defineRestore(restore: Command, cli: Cli): void {
   described(restore, "Create a data directory from a backup, with a new journal id.", [
     "skein restore skein-2026-11-21.backup --data /var/lib/skein-new",
+    "skein restore my.backup --data new --journal postgres://skein@db/app",
   ]);
   jsonOption(restore.argument("<file>", "a file written by `skein backup`"))
     .option("--data <dir>", "the new data directory; must be empty or not exist")
+    .option("--journal <url>", "restore to this PostgreSQL database (SKEIN_JOURNAL)")
     .option("--id <name>", "id of the first master to start there", "m1");
-  showOptions(restore).action(async (path: string, { data, id, json }: RestoreOptions) => {
+  showOptions(restore).action(async (path: string, { data, id, json, journal }: RestoreOptions) => {
     if (data === undefined) {
       throw new SkeinError("usage", "The target directory is missing.", {
         hint: "Name it with --data DIR.",
       });
     }
+    const url = await databaseFor(journal, cli);
     const { restore: run } = await import("../../master/storage/backup/restore.ts");
     const dataDir = resolve(data);
     const onStep = (what: string) => cli.progress(`restore: ${what}`);
     const made = await run({ file: resolve(path), dataDir, id, onStep });
+    if (url !== undefined) await moveRestored(dataDir, url, cli);
     cli.progress("");
-    if (json) return cli.json({ data: dataDir, ...made });
+    if (json) return cli.json({ data: dataDir, ...(url && { url: shownUrl(url) }), ...made });
     const { symbols } = cli.err;
     const { from, journalId, jobs } = made;
     const what = `batch ${count(from.index)} of journal ${from.journalId}, ${plural(jobs, "job")}`;
@@ -136,7 +144,32 @@ export function defineRestore(restore: Command, cli: Cli): void {
       cli.say(`  The restore paused ${plural(made.pausedHooks, "hook")}.`);
       cli.say("  Set each webhook again, and run `skein hook resume --restored`.");
     }
+    if (url) cli.say(`  The journal is in ${shownUrl(url)}. ${keepFolder}`);
     const start = id === "m1" ? "" : ` --id ${id}`;
     cli.raw(`  start: skein master --data ${data}${start}\n`);
+  });
+}
+
+/** Returns the URL of PostgreSQL, if the restore is to go there. The variable may still name the old etcd. */
+async function databaseFor(given: string | undefined, cli: Cli): Promise<string | undefined> {
+  const url = given ?? secretVariable(cli.io.env, "SKEIN_JOURNAL");
+  if (url === undefined || (given === undefined && /^(etcds?|sqlite):/.test(url))) return undefined;
+  if (!isPostgresUrl(url)) {
+    throw new SkeinError("usage", "The journal of a restore must begin with postgres://.", {
+      hint: "For etcd, restore without a journal's URL, and then run `skein journal move`.",
+    });
+  }
+  const { checkSchemaUnused } = await import("../../master/storage/moving/destination.ts");
+  await checkSchemaUnused(url).catch((error: unknown) => {
+    throw explained(error, url);
+  });
+  return url;
+}
+
+async function moveRestored(dataDir: string, url: string, cli: Cli): Promise<void> {
+  await moveOutOfSqlite(dataDir, url, cli).catch((cause: unknown) => {
+    if (!(cause instanceof SkeinError)) throw cause;
+    const hint = `The backup is restored, but not yet in PostgreSQL. Correct this, then run \`skein journal move URL --data ${dataDir}\`.`;
+    throw new SkeinError(cause.code, cause.message, { hint, cause });
   });
 }

@@ -43,7 +43,7 @@ describe("what is offered", () => {
     await using fake = await cluster();
     expect(await offered(fake, "jo")).toEqual([
       "join\tjoin a cluster with such a line",
-      "journal\tmove the journal to etcd, for masters on several machines",
+      "journal\tmove the journal to PostgreSQL or etcd",
       "job\tlist, get, cancel, retry, report jobs; group errors",
     ]);
     expect(valuesOf(await offered(fake, "job ''"))).toEqual(

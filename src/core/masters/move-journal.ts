@@ -1,4 +1,4 @@
-// Records that the journal has moved to etcd. The same batch is the last in SQLite and the first in etcd, so
+// Records that the journal has left SQLite. The same batch is the last there and the first in the new engine, so
 // the state says "moved" on both sides. The SQLite engine itself refuses to open a journal that has moved.
 
 import type { Effect } from "../effect.ts";

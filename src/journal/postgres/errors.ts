@@ -17,10 +17,14 @@ export class DatabaseFailure extends EngineUnavailable {
   readonly todo: string;
 
   constructor(address: string, error: unknown) {
-    const found: Error & { code?: unknown; severity?: unknown } = asError(error);
+    const found: Error & { code?: unknown; severity?: unknown; routine?: unknown } = asError(error);
     const code = typeof found.code === "string" ? found.code : "";
     // The messages about bad values and bad syntax quote them.
-    const why = /^(22...|42601)$/.test(code) ? `error ${code}` : found.message || code;
+    const said = /^(22...|42601)$/.test(code) ? `error ${code}` : found.message || code;
+    const isReplica = code === "25006" || found.routine === "call_bool_check_hook";
+    const why = isReplica
+      ? "it is a replica or read-only, and the URL must name the primary"
+      : said;
     super(`PostgreSQL at ${address} cannot be used: ${why}`);
     const [, kind, todo] = remedies.find(([sign]) => sign.test(`${code} ${why}`)) ?? otherwise;
     // A server that panics over its full disk may have written the commit.
@@ -41,7 +45,11 @@ const remedies: readonly Remedy[] = [
     "refused",
     "Use the role that owns Skein's schema. For a new cluster, run `GRANT CREATE ON DATABASE … TO …`, or `CREATE SCHEMA … AUTHORIZATION …`.",
   ],
-  [/^3D000|^08P01 no such database/, "refused", "Create the database, or correct its name."],
+  [
+    /^3D000|^08P01 (no such database|database .* does not exist)/,
+    "refused",
+    "Create the database, or correct its name.",
+  ],
   [
     /^28P01|^08P01 .*authentication failed|^ SASL/,
     "refused",
@@ -62,7 +70,6 @@ const remedies: readonly Remedy[] = [
     "refused",
     "Turn that on in the server, or change `sslmode` or `channel_binding` in the URL.",
   ],
-  [/^25006/, "away", "Use the address of the primary, which accepts writes."],
 ];
 
 const otherwise: Remedy = [

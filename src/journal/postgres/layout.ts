@@ -1,8 +1,8 @@
 // Finds or creates Skein's schema. The table `cluster` has one row, which says whose journal this is.
 
 import { JournalHalt } from "../halt.ts";
-import { batchesLayout } from "./batches.ts";
 import { checkpointsLayout } from "./checkpoints.ts";
+import { batchesLayout, selectEnds } from "./batches.ts";
 import type { Database } from "./database.ts";
 import { unusable } from "./errors.ts";
 import { memosLayout } from "./memos.ts";
@@ -25,6 +25,14 @@ const tables: readonly ((schema: Sql) => Sql)[] = [
 
 /** Returns the id of the journal in the schema, or undefined if the schema is missing or empty. */
 export async function findJournal(database: Database): Promise<string | undefined> {
+  const journalId = await findOwner(database);
+  if (journalId === undefined || (await selectEnds(database))) return journalId;
+  const why = `a move to the schema ${database.schemaName} has not finished`;
+  throw unusable(database.address, why, "Run `skein journal move` again, where the move began");
+}
+
+/** Like `findJournal`, but also finds a journal for which a move has only reserved the schema. */
+export async function findOwner(database: Database): Promise<string | undefined> {
   const { schema, schemaName, address } = database;
   const found = await database.read<{ name: string; isOurs: boolean }>(sql`
     select relname as name, relname = 'cluster' and exists
@@ -70,7 +78,7 @@ export async function createJournal(
       end if;
       create table ${schema}.cluster (
         one bool primary key default true check (one), journal_id text not null, layout int not null,
-        trimmed bigint not null default 0, barrier bigint not null default 0);
+        trimmed bigint not null default 0, barrier bigint not null default 0, begun text);
       insert into ${schema}.cluster (journal_id, layout) values (${journalId}, ${layoutVersion});
       ${tables.reduce((all, table) => sql`${all} ${table(schema)};`, sql``)}
       if (select pg_has_role(nspowner, 'usage') from pg_namespace where nspname = ${schemaName}) then

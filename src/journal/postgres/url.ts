@@ -11,7 +11,7 @@ import { isSchemaName } from "./sql.ts";
 const sslModes = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
 
 export interface PostgresPlace {
-  /** For messages. */
+  /** For messages, and for the record of a move. */
   readonly address: string;
   /** A name, an IP address, or the folder of a socket. */
   readonly host: string;
@@ -61,13 +61,14 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
     throw unusable(address, "`skein_schema` cannot name a schema of Skein's own", todo);
   }
   const [user = "", ...password] = parts.login.split(":");
+  const database = query.get("dbname") ?? (unescaped(parts.database) || undefined);
   return {
-    address,
+    address: `postgres://${host.includes(":") ? `[${host}]` : host}:${port}/${database ?? ""}`,
     host,
     port,
     user: query.get("user") ?? (unescaped(user) || undefined),
     password: query.get("password") ?? unescaped(password.join(":")),
-    database: query.get("dbname") ?? (unescaped(parts.database) || undefined),
+    database,
     options: query.get("options"),
     applicationName: query.get("application_name") ?? "skein",
     schema,
@@ -96,6 +97,9 @@ function protection(given: Given, env: Environment) {
       throw unusable(address, `the file in ${name} cannot be read`, "Check its path and its mode");
     }
   };
+  if (env["SKEIN_JOURNAL_CA"] && env["SKEIN_JOURNAL_CA_FILE"]) {
+    throw unusable(address, "both SKEIN_JOURNAL_CA and its _FILE are set", "Unset one of them");
+  }
   const hasSystemRoots = query.get("sslrootcert") === "system";
   const key = read("sslkey");
   const ca =

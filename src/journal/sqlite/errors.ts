@@ -108,7 +108,7 @@ export function describe(error: unknown): string {
 export function movedAway(path: string): JournalHalt {
   return new JournalHalt("preflight", {
     what: `the journal at ${path} is closed`,
-    why: "it is being moved to etcd, or has been",
+    why: "it is being moved to etcd or PostgreSQL, or has been",
     todo: "Run `skein journal move URL` again with the same URL, then start the master without --journal",
   });
 }

@@ -179,12 +179,20 @@ function checkSharedTokens({ sharedTokens = [] }: Options, pin: string | undefin
 export async function storeSecretsOf(
   database: Database,
   root: string,
-  { replaces = false } = {},
+  { replaces = false, ...given }: Pick<Options, "token" | "key"> & { replaces?: boolean } = {},
 ): Promise<void> {
-  if (!existsSync(join(root, "token"))) setSharedFile(join(root, "token"), `${newOwnToken()}\n`);
+  if (given.token !== undefined) checkToken(given.token, "SKEIN_TOKEN", "Set a longer one.");
+  if (!existsSync(join(root, "token")))
+    setSharedFile(join(root, "token"), `${given.token ?? newOwnToken()}\n`);
+  if (given.key !== undefined && !readKeyFiles(root)) setSharedFile(keyFile(root), given.key);
   const token = tokenIn(root) ?? "";
   checkToken(token, join(root, "token"), "Delete the file, and a new token is made.");
-  const next = rowOf({ token, key: (readKeyFiles(root) ?? makeKeyFiles(root)).key }, {});
+  const next = rowOf({ token, key: (readKeyFiles(root) ?? makeKeyFiles(root)).key }, given);
+  if ((given.token ?? token) !== token || (given.key && pinOf(given.key) !== next.pin)) {
+    throw new SkeinError("usage", `SKEIN_TOKEN or SKEIN_KEY differs from its file in ${root}.`, {
+      hint: "Unset them, and run this again. The cluster keeps its secrets when it moves.",
+    });
+  }
   const before = replaces ? await selectSecrets(database) : undefined;
   const stored = await swapSecrets(database, before, next);
   if (stored?.tokenHash === next.tokenHash && stored.pin === next.pin) return;

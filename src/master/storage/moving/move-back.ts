@@ -20,7 +20,7 @@ import { beginSqliteJournal } from "../../../journal/sqlite/begin.ts";
 import { endOfSqliteJournal } from "../../../journal/sqlite/end.ts";
 import { Closer } from "../../../lib/closer.ts";
 import { renameDurably, syncFileSync, syncFolderSync } from "../../../lib/files/whole-file.ts";
-import { journalFile, readJournalUrl, shownUrl } from "../../../lib/journal-file.ts";
+import { isPostgresUrl, journalFile, readJournalUrl, shownUrl } from "../../../lib/journal-file.ts";
 import type { Log } from "../../../lib/log.ts";
 import { mastersDir } from "../../../lib/master-addresses.ts";
 import { Dialer } from "../../../lib/tls/dialer.ts";
@@ -29,7 +29,7 @@ import { certificateFile } from "../disk/key-files.ts";
 import { knownMasters, writeKnownMasters } from "../disk/known-masters.ts";
 import { whoAnswers } from "../../masters/peers/who-answers.ts";
 import { checkAppended, prepareLastBatch } from "./last-batch.ts";
-import { lockMasters } from "./move-journal.ts";
+import { lockMasters, movedAlready } from "./move-journal.ts";
 import { checkStored } from "./stored-elsewhere.ts";
 
 export type MoveBackStep = "prepared" | "closed" | "begun" | "noted";
@@ -59,6 +59,7 @@ export async function moveBack(options: MoveBackOptions): Promise<MovedBack> {
   const ids = existsSync(journalFile(dataDir)) ? await lockMasters(dataDir, locks) : [];
   const url = readJournalUrl(dataDir);
   if (url === undefined) return inSqliteAlready(dataDir, path);
+  if (isPostgresUrl(url)) throw movedAlready(dataDir, url);
   const end = await withEtcd(url, async (etcd, { members }): Promise<Closed> => {
     const found = await endOfEtcdJournal(etcd);
     if (found === undefined) throw noJournal(dataDir, url);

@@ -1,5 +1,6 @@
 // The texts of timeline rows. The functions are pure, so every master writes the same text.
 
+import { engineName } from "../../../../lib/journal-file.ts";
 import { rateWords } from "../../../../core/explain/rates.ts";
 import type { Note, QueueFacts } from "../../../../core/note.ts";
 import { silenceText } from "../../../../core/explain/silence.ts";
@@ -117,7 +118,7 @@ function fleetWords(
     }
     case "journal.moved":
       return {
-        text: `The journal has moved to ${note.prefix} in the etcd cluster ${note.cluster}`,
+        text: `The journal has moved to ${note.prefix} in the ${engineName(note.cluster)} cluster ${note.cluster}`,
       };
     default:
       return note satisfies never;

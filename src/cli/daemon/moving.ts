@@ -1,0 +1,52 @@
+// What `skein journal move` and `skein restore` share: the move of a journal out of SQLite, and its messages.
+
+import { engineName, isPostgresUrl } from "../../lib/journal-file.ts";
+import type { MoveStep } from "../../master/storage/moving/move-journal.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
+import { givenKey } from "../connection/given-key.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { makeLog } from "./daemon.ts";
+
+export const keepFolder =
+  "Start on this folder, and keep all disks until `skein status` says that they may vanish.";
+
+const progressAfter: Readonly<Record<MoveStep, string>> = {
+  checked: "taking a snapshot",
+  prepared: "closing the journal in SQLite",
+  closed: "beginning the new journal",
+  begun: "saving the URL",
+  noted: "",
+};
+
+export async function moveOutOfSqlite(dataDir: string, url: string, cli: Cli) {
+  // Snapshots and archives may contain inputs or secrets.
+  process.umask(0o077);
+  const { moveJournal } = await import("../../master/storage/moving/move-journal.ts");
+  const log = makeLog({ logLevel: "warn", logFormat: "text" }, cli);
+  const onStep = (step: MoveStep) => cli.progress(progressAfter[step]);
+  const { env } = cli.io;
+  const given = isPostgresUrl(url)
+    ? { token: secretVariable(env, "SKEIN_TOKEN"), key: givenKey(env) }
+    : {};
+  return await moveJournal({ dataDir, url, given, log, onStep }).catch((error: unknown) => {
+    throw explained(error, url);
+  });
+}
+
+/** The errors of engines and stores already say what to do. They only lack an exit code. */
+export function explained(cause: unknown, url: string, more = ""): unknown {
+  if (!(cause instanceof Error)) return cause;
+  if (cause.name === "EngineUnavailable") {
+    return new SkeinError("unreachable", `The move cannot continue: ${cause.message}.`, {
+      hint: `Check that ${engineName(url)} runs and that its port is open. Then run this command again: it continues where it stopped.${more}`,
+      cause,
+    });
+  }
+  if ("kind" in cause && cause.kind === "preflight") {
+    const hint = `Correct this, then run the command again. See docs/${isPostgresUrl(url) ? "production" : "etcd"}.md.`;
+    return new SkeinError("usage", cause.message.replace(/^no /, "No "), { hint, cause });
+  }
+  const isOfData = cause.name === "JournalHalt" || cause.name === "StoreError";
+  return isOfData ? new SkeinError("data_unusable", cause.message, { cause }) : cause;
+}

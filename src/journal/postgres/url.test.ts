@@ -1,0 +1,113 @@
+import { createHash } from "node:crypto";
+import { resolve } from "node:path";
+import { expect, test } from "vitest";
+import { shownUrl, unreadableFiles, withAbsolutePaths } from "../../lib/journal-file.ts";
+import { JournalHalt } from "../halt.ts";
+import { parsePostgresUrl } from "./url.ts";
+
+const base = "postgres://ana:hunter2@db.invalid/app";
+
+test.for<[string, object]>([
+  [base, { user: "ana", password: "hunter2", port: 5432, schema: "skein", sslMode: "prefer" }],
+  [` "${base}"\n`, { database: "app", address: "postgres://db.invalid:5432/app" }],
+  [`'${base}?skein_schema=jobs'`, { schema: "jobs" }],
+  [`${base}?schema=public&connection_limit=5&pool_timeout=2&pgbouncer=true`, { schema: "skein" }],
+  [`${base}?sslaccept=strict`, { sslMode: "verify-full" }],
+  [`${base}?ssl=true`, { sslMode: "require" }],
+  [`${base}?sslmode=no-verify`, { sslMode: "require" }],
+  [`${base}?sslrootcert=system`, { sslMode: "verify-full" }],
+  [
+    `${base}?sslmode=require&channel_binding=require&options=endpoint%3Dep-1`,
+    { sslMode: "require", bindsChannel: true, options: "endpoint=ep-1" },
+  ],
+  [
+    "postgresql://postgres.ref:p@pooler.invalid:6543/postgres?supa=base-pooler.x",
+    { user: "postgres.ref", port: 6543 },
+  ],
+  [
+    "postgres://ana:a#b?c/d:e@f[%z]+@db.invalid/app",
+    { password: "a#b?c/d:e@f[%z]+", host: "db.invalid" },
+  ],
+  [
+    "postgres://ana%40server:a%2Fb@[::1]:5433/my%20app",
+    { user: "ana@server", password: "a/b", host: "::1", database: "my app" },
+  ],
+  ["postgres://%2Frun%2Fpostgresql/app", { host: "/run/postgresql" }],
+  [
+    "postgres://ana@/app?host=/cloudsql/a:b:c&password=a+b",
+    { host: "/cloudsql/a:b:c", password: "a+b" },
+  ],
+])("%j is understood", ([url, place]) => {
+  expect(parsePostgresUrl(url, {})).toMatchObject(place);
+});
+
+test.for<[string, RegExp]>([
+  ["postgres://ana:hunter2/app", /malformed.*Write it like/],
+  ["postgres://db.invalid/app?user=ana@server&password=hunter2", /write @ as %40/],
+  ["postgres://db.invalid/app?password=a&hunter2", /unknown parameter/],
+  ["postgres://ana:hunter2@a.invalid,b.invalid/app", /with one host/],
+  ["postgres://ana:hunter2@/app", /names no host/],
+  ["postgres://ana:hunter2@db.invalid:99999/app", /1 to 65535/],
+  [`${base}?ssl_mode=require`, /unknown parameter "ssl_mode"/],
+  [`${base}?sslmode=yes`, /Use disable, allow/],
+  [`${base}?durability=off`, /Use trust/],
+  [`${base}?skein_schema=a"b`, /lowercase letters/],
+  [`${base}?skein_schema=public`, /not `public`/],
+  [`${base}?sslrootcert=/absent`, /sslrootcert cannot be read/],
+  [`${base}?sslrootcert=package.json`, /not in PEM form/],
+])("%s is refused with the remedy, and without its password", ([url, remedy]) => {
+  expect(outcomeOf(url)).toMatch(remedy);
+  expect(outcomeOf(url)).not.toContain("hunter2");
+});
+
+test("the connection strings of other drivers are not shown", () => {
+  expect(shownUrl("host=db password=hunter2")).toBe("…");
+});
+
+test("only the parameters that name files are treated as paths", () => {
+  const url = "postgres://ana:a?b@db/app?sslmode=require&sslrootcert=system&sslkey=";
+  expect(withAbsolutePaths(`"${url}c.key"`)).toBe(url + resolve("c.key"));
+  expect(unreadableFiles(`${url}c.key`)).toEqual(["c.key"]);
+});
+
+test("any escaped password is read exactly, and no damaged URL shows its password", () => {
+  const pieces = [
+    ...`@:/?#&=%+[]'" \\\nä1`.split(""),
+    "%40",
+    "?host=",
+    "password=",
+    "?user=",
+    "://",
+  ];
+  for (let seed = 0; seed < 5_000; seed++) {
+    const [at = 0, cut = 0, ...bytes] = createHash("sha256").update(String(seed)).digest();
+    const noise = () =>
+      bytes
+        .splice(0, seed % 4)
+        .map((n) => pieces[n % pieces.length])
+        .join("");
+    const password = `${noise()}hunter2${noise()}hunter2${noise()}`;
+    const rest = "db.invalid:5432/app?sslmode=require";
+    const escaped = `postgres://ana:${encodeURIComponent(password)}@${rest}`;
+    expect(parsePostgresUrl(escaped, {})).toMatchObject({ password, host: "db.invalid" });
+    const damaged = rest
+      .split("")
+      .toSpliced(at % rest.length, cut % 4, noise())
+      .join("");
+    for (const url of [
+      `postgres://ana:${password}@${damaged}`,
+      `postgres://${rest}&password=${password}`,
+    ]) {
+      expect(outcomeOf(url) + shownUrl(url), url).not.toContain("hunter2");
+    }
+  }
+});
+
+function outcomeOf(url: string): string {
+  try {
+    return parsePostgresUrl(url, {}).address;
+  } catch (error) {
+    if (error instanceof JournalHalt) return error.message;
+    throw error;
+  }
+}

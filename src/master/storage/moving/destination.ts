@@ -1,0 +1,105 @@
+// The places to which a journal can move from SQLite: a prefix in etcd, or a schema in PostgreSQL.
+
+import { withEtcd } from "../../../journal/etcd.ts";
+import { beginEtcdJournal, isPrefixEmpty } from "../../../journal/etcd/begin.ts";
+import type { EtcdClient } from "../../../journal/etcd/client.ts";
+import type { StoredBatch } from "../../../journal/journal.ts";
+import { withPostgres } from "../../../journal/postgres.ts";
+import { beginPostgresJournal, reserveSchema } from "../../../journal/postgres/begin.ts";
+import type { Database } from "../../../journal/postgres/database.ts";
+import { findJournal } from "../../../journal/postgres/layout.ts";
+import { isPostgresUrl } from "../../../lib/journal-file.ts";
+import type { Log } from "../../../lib/log.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { storeSecretsOf } from "../disk/cluster-secrets.ts";
+
+export interface DestinationOptions {
+  readonly dataDir: string;
+  readonly url: string;
+  readonly log: Log;
+  /** The secrets that masters get from their variables. PostgreSQL stores only the others. */
+  readonly given?: { readonly token?: string | undefined; readonly key?: string | undefined };
+}
+
+/** Both calls may be repeated, and throw if something else has the place. */
+export interface Destination {
+  /** How the entry `moved` names the place. */
+  readonly to: { readonly cluster: string; readonly prefix: string };
+  /** Runs while SQLite is still open. */
+  claim(journalId: () => Promise<string>): Promise<void>;
+  begin(first: StoredBatch): Promise<void>;
+}
+
+export function withDestination<T>(
+  options: DestinationOptions,
+  work: (destination: Destination) => Promise<T>,
+): Promise<T> {
+  const { url, log } = options;
+  if (isPostgresUrl(url))
+    return withPostgres(url, (database) => work(inPostgres(database, options)));
+  return withEtcd(url, (etcd, { notes }) => {
+    for (const note of notes) log.warn("about etcd", { note });
+    return work(inEtcd(etcd));
+  });
+}
+
+function inPostgres(database: Database, { dataDir, given }: DestinationOptions): Destination {
+  const { address, schemaName } = database;
+  const reserve = async (journalId: string): Promise<boolean> => {
+    const isReserved = await reserveSchema(database, journalId);
+    if (isReserved) await storeSecretsOf(database, dataDir, given);
+    return isReserved;
+  };
+  return {
+    to: { cluster: address, prefix: schemaName },
+    async claim(journalId) {
+      if (!(await reserve(await journalId()))) throw schemaTaken(database);
+    },
+    async begin(first) {
+      // The operator may have dropped the schema of an interrupted move.
+      await reserve(first.journalId);
+      if (await beginPostgresJournal(database, first)) return;
+      const message = `Another journal has taken the schema ${schemaName} since this move began.`;
+      throw new SkeinError("conflict", message, {
+        hint: `Stop what uses the schema. If its data is not needed, run \`DROP SCHEMA ${schemaName} CASCADE\`, then this command again.`,
+      });
+    },
+  };
+}
+
+/** Lets a restore fail before its long work. */
+export function checkSchemaUnused(url: string): Promise<void> {
+  return withPostgres(url, async (database) => {
+    if ((await findJournal(database)) !== undefined) throw schemaTaken(database);
+  });
+}
+
+function schemaTaken({ address, schemaName }: Database): SkeinError {
+  return new SkeinError(
+    "conflict",
+    `The schema ${schemaName} at ${address} already has a cluster.`,
+    {
+      hint: "Name another database, or an unused schema with the URL's parameter `skein_schema`.",
+    },
+  );
+}
+
+function inEtcd(etcd: EtcdClient): Destination {
+  const { prefix } = etcd.place;
+  return {
+    to: { cluster: etcd.clusterId, prefix },
+    async claim() {
+      if (await isPrefixEmpty(etcd)) return;
+      throw new SkeinError("conflict", `etcd already has keys under ${prefix}.`, {
+        hint: "End the URL with a prefix that nothing else uses. The journal is still in SQLite.",
+      });
+    },
+    async begin(first) {
+      if (await beginEtcdJournal(etcd, first)) return;
+      const message = `Something else has written under ${prefix} in etcd since this move began.`;
+      throw new SkeinError("conflict", message, {
+        hint: `Stop what uses the prefix. If its data is not needed, run \`etcdctl del --prefix ${prefix}\`, then this command again.`,
+      });
+    },
+  };
+}

@@ -1,0 +1,373 @@
+import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { buffer } from "node:stream/consumers";
+import { rootCertificates } from "node:tls";
+import { inspect } from "node:util";
+import { Client } from "pg";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { fill, nextBatch, patiently } from "../../../src/journal/batches.fixture.ts";
+import { emptyHead, EngineUnavailable, openJournal } from "../../../src/journal/index.ts";
+import { withPostgres } from "../../../src/journal/postgres.ts";
+import { databaseOf } from "../../../src/journal/postgres/database.ts";
+import { partsStore } from "../../../src/journal/postgres/parts.ts";
+import { sql } from "../../../src/journal/postgres/sql.ts";
+import { HandClock } from "../../../src/lib/hand-clock.fixture.ts";
+import { objectStoreCases } from "../../../src/lib/objects/conformance.fixture.ts";
+import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
+import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
+import { until } from "../tools.ts";
+import { appendRelay } from "./append-relay.ts";
+
+const mib = 1024 * 1024;
+let postgres: Postgres;
+let pooler: PgBouncer;
+let schemas = 0;
+
+/** Its calls time out only when the test moves the clock. */
+async function opened({ port = postgres.port, schema = `own_${++schemas}` } = {}) {
+  const [url, clock] = [postgres.journalUrl({ schema, port }), new HandClock()];
+  const journal = await openJournal(`${url}&sslmode=disable`, { clock });
+  onTestFinished(async () => await journal[Symbol.asyncDispose]());
+  const database = databaseOf(journal) ?? expect.unreachable();
+  return { journal, database, store: partsStore(database), clock, schema, url };
+}
+
+/** Starts an append, which the relay holds back. */
+async function heldAppend(port: number) {
+  const relay = await appendRelay(port);
+  onTestFinished(() => relay[Symbol.dispose]());
+  const { journal, clock, schema } = await opened({ port: relay.port });
+  const { journal: other } = await opened({ port, schema });
+  const [batch, next] = [nextBatch(journal, emptyHead), relay.holdNext()];
+  const result = journal.append(0, batch);
+  const timeOut = async () => {
+    clock.pass(5_000);
+    expect(await result).toMatchObject({ kind: "unknown" });
+  };
+  return { journal, other, batch, schema, timeOut, held: await next };
+}
+
+async function session(statement: string): Promise<Client> {
+  const client = new Client(postgres.tcpUrl());
+  await client.connect();
+  onTestFinished(() => client.end());
+  await client.query(statement);
+  return client;
+}
+
+function untilWaiting(event: string, action = "pid"): Promise<void> {
+  const select = `select ${action} from pg_stat_activity where wait_event = '${event}'`;
+  return until(async () => (await postgres.query(select)).length > 0);
+}
+
+async function refusalOf(url: string): Promise<string> {
+  const error: unknown = await openJournal(url).then(
+    () => "opened",
+    (thrown: unknown) => thrown,
+  );
+  expect(inspect(error)).not.toContain(postgresPassword);
+  return String(error);
+}
+
+function protectionOf(query: string, host = "localhost", port = postgres.port): Promise<string> {
+  return withPostgres(
+    `${postgres.tcpUrl(port).replace("127.0.0.1", host)}?${query}`,
+    async (database) => {
+      const select = sql`select ssl from pg_stat_ssl where pid = pg_backend_pid()`;
+      const [row] = await database.read<{ ssl: boolean }>(select);
+      return `${row?.ssl ? "TLS" : "no TLS"}, ${database.security}`;
+    },
+  ).catch(String);
+}
+
+describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBouncer", () => {
+  beforeAll(async () => {
+    // An application may have chosen these defaults. The first hides the warning of a cancelled commit.
+    const settings = {
+      client_min_messages: "error",
+      default_transaction_isolation: "repeatable read",
+    };
+    postgres = await Postgres.start({ tls: true, settings });
+    pooler = await startPgBouncer(postgres);
+  });
+  afterEach(() => void vi.unstubAllEnvs());
+  afterAll(async () => {
+    await pooler[Symbol.asyncDispose]();
+    await postgres[Symbol.asyncDispose]();
+  });
+
+  describe.each(["directly", "through PgBouncer"])("an append %s", (way) => {
+    const port = () => (way === "directly" ? postgres.port : pooler.port);
+
+    test("that comes late, and twice, after its resend is stored once", async () => {
+      const { journal, batch, held, timeOut } = await heldAppend(port());
+      await timeOut();
+      expect(await journal.read(1)).toBeUndefined();
+      expect(await journal.append(0, batch)).toEqual({ kind: "appended" });
+      await held.deliver();
+      await held.deliver();
+      expect(await journal.readAfter(0)).toMatchObject([{ hash: batch.hash }]);
+    });
+
+    test("whose response is lost is found behind a barrier, also by a read that began earlier", async () => {
+      const { journal, batch, held, timeOut, schema } = await heldAppend(port());
+      await held.deliver();
+      const read = journal.readAfter(0);
+      await journal.head();
+      await timeOut();
+      expect(await read).toMatchObject([{ hash: batch.hash }]);
+      expect(await postgres.query(`select barrier from ${schema}.cluster`)).toEqual(["1"]);
+      expect(await journal.append(0, batch)).toEqual({ kind: "conflict" });
+    });
+
+    test("that is cut short blocks neither another writer nor a trim", async () => {
+      const { other, held, timeOut } = await heldAppend(port());
+      held.cutShort();
+      await timeOut();
+      expect((await fill(other, { count: 2 })).head.index).toBe(2);
+      await other.trim(2);
+    });
+
+    test("that comes during or after a trim does not land in the empty slot", async () => {
+      const { other, held, timeOut, schema } = await heldAppend(port());
+      await timeOut();
+      await fill(other, { count: 3 });
+      const trim = await session(
+        `begin isolation level read committed; delete from ${schema}.batches where index < 3`,
+      );
+      const delivered = held.deliver();
+      await Promise.race([untilWaiting("transactionid"), delivered]);
+      await trim.query("commit");
+      await delivered;
+      await held.deliver();
+      expect(await postgres.query(`select index from ${schema}.batches`)).toEqual(["3"]);
+    });
+  });
+
+  test("appends beside a long transaction leave no dead rows, and read as few pages as before", async () => {
+    const { journal, database, schema } = await opened();
+    await postgres.query(`analyze ${schema}.batches`);
+    await session(`begin; select txid_current() from ${schema}.batches`);
+    const pagesAfter = async (count: number) => {
+      const { index, hash } = (await fill(journal, { count, size: 1_000 })).head;
+      const plan = await database.append(sql`explain (analyze, buffers)
+        select ${database.schema}.append(${index}, ${hash}, 1, ${hash}, '', '')`);
+      return Number(/hit=(\d+)/.exec(JSON.stringify(plan))?.[1]);
+    };
+    const before = await pagesAfter(10);
+    expect(await pagesAfter(400)).toBeLessThan(before + 15);
+    expect(await postgres.query(`select ctid from ${schema}.cluster`)).toEqual(["(0,1)"]);
+  });
+
+  test("a trim goes in slices, and stops at its bound", async () => {
+    const { journal, database, schema } = await opened();
+    await postgres.query(
+      `insert into ${schema}.batches select n, 1, n, '', '', 'x' from generate_series(1, 3000) n`,
+    );
+    for (const bound of [null, 2_500]) {
+      database.trimBound = sql`${bound}::bigint`;
+      await journal.trim(2_900);
+      expect(await journal.trimmed()).toBe(bound ?? 0);
+      expect(await journal.usage()).toMatchObject({ bytes: 3_000 - (bound ?? 0) });
+    }
+    expect(await postgres.query(`select count(*) from ${schema}.batches`)).toEqual(["500"]);
+  });
+
+  test("masters that start together on an empty database share one journal", async () => {
+    const all = await Promise.all([1, 2, 3, 4].map(() => opened({ schema: "together" })));
+    expect(new Set(all.map(({ journal }) => journal.journalId)).size).toBe(1);
+  });
+
+  test("any text comes back as it was sent, and no error quotes it", async () => {
+    const { database } = await opened();
+    const text = `it's $$ $1 \\ "ä" --`;
+    expect(await database.read(sql`select ${text} as text, 1-${-1} as n`)).toEqual([
+      { text, n: 2 },
+    ]);
+    await expect(database.read(sql`select ${text}::int`)).rejects.toThrow(/error 22P02$/);
+  });
+
+  test("a timeout also ends the calls that wait behind it, and the next call connects again", async () => {
+    const { journal, database, clock } = await opened();
+    const calls = Promise.allSettled([database.read(sql`select pg_sleep(60)`), journal.head()]);
+    await untilWaiting("PgSleep");
+    clock.pass(5_000);
+    expect(await calls).toMatchObject([{ status: "rejected" }, { status: "rejected" }]);
+    expect(await journal.head()).toEqual(emptyHead);
+  });
+
+  describe("the table of objects", () => {
+    const bytes = randomBytes(3 * mib);
+    const body = { size: bytes.length, chunks: [bytes] };
+
+    objectStoreCases(async () => (await opened()).store);
+
+    test("lets a small object pass a large one, which cannot be read until it is whole", async () => {
+      const { store } = await opened();
+      const large = store.put("large", body);
+      await store.put("small", { size: 1, chunks: [Buffer.of(1)] });
+      expect(await store.get("large")).toBeUndefined();
+      await large;
+      expect(await store.get("large")).toBeDefined();
+    });
+
+    test("fails a read or a write whose parts vanish under it", async () => {
+      const { store } = await opened();
+      await store.put("a", body);
+      const read = (await store.get("a")) ?? expect.unreachable();
+      async function* chunks() {
+        yield bytes;
+        await store.delete(["a", "b"]);
+      }
+      await expect(store.put("b", { ...body, chunks: chunks() })).rejects.toThrow("vanished");
+      await expect(buffer(read)).rejects.toThrow("vanished");
+    });
+
+    test("lists and deletes more than one call can hold", async () => {
+      const { store, schema } = await opened();
+      await postgres.query(
+        `insert into ${schema}.parts select 'k' || n / 2, n % 2, 2, 'x' from generate_series(0, 2199) n`,
+      );
+      const keys = [];
+      for await (const { key } of store.list("k")) keys.push(key);
+      expect(keys).toHaveLength(1_100);
+      await store.delete(keys);
+      expect(await postgres.query(`select count(*) from ${schema}.parts`)).toEqual(["0"]);
+    });
+  });
+
+  test("sslmode means what it means to libpq", async () => {
+    const root = `sslrootcert=${postgres.certificate}`;
+    expect(await protectionOf("sslmode=disable")).toBe("no TLS, local");
+    expect(await protectionOf("sslmode=allow")).toBe("no TLS, local");
+    expect(await protectionOf("")).toBe("TLS, local");
+    expect(await protectionOf("sslmode=require", "[::ffff:127.0.0.1]")).toBe("TLS, unverified");
+    expect(await protectionOf("sslmode=disable", "[::ffff:127.0.0.1]")).toBe("no TLS, plain");
+    expect(await protectionOf(`sslmode=require&host=${postgres.folder}`)).toBe("no TLS, local");
+    expect(await protectionOf(`sslmode=verify-ca&${root}`, "127.0.0.1")).toBe("TLS, verified");
+    expect(await protectionOf(`sslmode=verify-full&${root}`)).toBe("TLS, verified");
+    expect(await protectionOf(`sslmode=verify-full&${root}`, "127.0.0.1")).toMatch(
+      /Halt.*host name/s,
+    );
+    expect(await protectionOf("sslmode=verify-full")).toMatch(/Halt.*SKEIN_JOURNAL_CA/);
+    expect(await protectionOf("sslmode=require", "localhost", pooler.port)).toMatch(
+      /Halt.*`sslmode`/,
+    );
+    expect(await protectionOf("channel_binding=require")).toBe("TLS, verified");
+    expect(await protectionOf("channel_binding=require&sslmode=disable")).toMatch(
+      /Halt.*channel binding/,
+    );
+  });
+
+  test("a root certificate from the environment is checked", async () => {
+    vi.stubEnv(
+      "SKEIN_JOURNAL_CA",
+      readFileSync(postgres.certificate, "utf8").replaceAll("\n", "\\n"),
+    );
+    expect(await protectionOf("sslmode=require")).toBe("TLS, verified");
+    vi.stubEnv("SKEIN_JOURNAL_CA", rootCertificates[0]);
+    expect(await protectionOf("")).toMatch(/Halt.*SKEIN_JOURNAL_CA/);
+    vi.stubEnv("SKEIN_JOURNAL_CA_FILE", postgres.certificate);
+    expect(await protectionOf("")).toMatch(/Halt.*Unset one/);
+    vi.stubEnv("SKEIN_JOURNAL_CA", "");
+    expect(await protectionOf("sslmode=verify-full")).toBe("TLS, verified");
+  });
+
+  test("a wrong or missing password, and a missing database, are refused with the remedy", async () => {
+    for (const url of [postgres.tcpUrl(), postgres.tcpUrl(pooler.port)]) {
+      expect(await refusalOf(url.replace("@", "x@"))).toMatch(
+        /Halt.*Check the user and the password/,
+      );
+      expect(await refusalOf(url.replace(postgresPassword, ""))).toMatch(
+        /Halt.*Check the user and the password/,
+      );
+      expect(await refusalOf(`${url}_absent`)).toMatch(/Halt.*Create the database/);
+    }
+  });
+
+  test.for<[string, RegExp]>([
+    [
+      "drop schema S cascade; create schema S; create table S.cluster (n int)",
+      /Halt.*something else.*skein_schema/,
+    ],
+    ["update S.cluster set layout = 99", /Halt.*layout 99.*Upgrade Skein/],
+    ["alter table S.parts set unlogged", /Halt.*parts SET LOGGED/],
+  ])("after `%s`, the schema is refused with the remedy", async ([change, remedy]) => {
+    const { url, schema } = await opened();
+    await postgres.query(change.replaceAll("S", schema));
+    expect(await refusalOf(url)).toMatch(remedy);
+  });
+
+  test("a role needs no more than a schema of its own, and is told when it lacks a right", async () => {
+    await postgres.query(`create role ana login password '${postgresPassword}'`);
+    const url = postgres.journalUrl({ schema: "anas" }).replace("test:", "ana:");
+    expect(await refusalOf(url)).toMatch(/Halt.*GRANT CREATE/);
+    expect(await refusalOf((await opened()).url.replace("test:", "ana:"))).toMatch(
+      /Halt.*role that owns/,
+    );
+    await postgres.query("create schema anas authorization ana");
+    await using journal = await openJournal(url);
+    expect((await fill(journal, { count: 1 })).head.index).toBe(1);
+    await postgres.query("revoke insert on anas.batches from ana");
+    expect((await fill(journal)).result).toMatchObject({ kind: "refused", code: "forbidden" });
+  });
+
+  test("the error of a full disk refuses an append", async () => {
+    const { journal, schema } = await opened();
+    await postgres.query(`create function no_room() returns trigger language plpgsql as 'begin raise disk_full; end';
+      create trigger no_room before insert on ${schema}.batches execute function no_room()`);
+    expect((await fill(journal)).result).toMatchObject({ kind: "refused", code: "no_space" });
+  });
+
+  test("fsync=off is refused, unless the URL trusts it or the server is Neon", async () => {
+    await postgres.set("fsync", "off");
+    onTestFinished(() => postgres.set("fsync", "on"));
+    const url = postgres.journalUrl();
+    expect(await refusalOf(url)).toMatch(/Halt.*fsync=off.*durability=trust/);
+    await using trusted = await openJournal(`${url}&durability=trust`);
+    expect(trusted.notes).toHaveLength(1);
+    await using neon = await openJournal(`${url}&options=-cneon.timeline_id=7`);
+    expect(neon.notes).toEqual([]);
+  });
+
+  test("a journal is unavailable while the server is down, and whole after its crash", async () => {
+    const { journal, url } = await opened();
+    const { head } = await fill(journal, { count: 20 });
+    await postgres.crash();
+    expect(await journal.append(20, nextBatch(journal, head))).toMatchObject({ kind: "unknown" });
+    expect(await refusalOf(url)).toMatch(/^EngineUnavailable/);
+    await postgres.restart();
+    expect(await patiently(() => journal.head())).toEqual(head);
+    expect((await fill(journal, { count: 1 })).head.index).toBe(21);
+  });
+
+  test("a replica is not used, and nothing counts as stored until the synchronous standby has it", async () => {
+    const { journal, store, schema } = await opened();
+    const { journal: candidate } = await opened({ schema });
+    const standby = await postgres.synchronousStandby();
+    onTestFinished(() => standby[Symbol.asyncDispose]());
+    onTestFinished(() => postgres.set("synchronous_standby_names", ""));
+    expect(await refusalOf(standby.journalUrl({ schema }))).toMatch(
+      /^EngineUnavailable.*name the primary/,
+    );
+    await standby.stop();
+    const cancelled = async (call: Promise<unknown>) => {
+      const outcome = call.catch((error: unknown) => error);
+      await untilWaiting("SyncRep", "pg_cancel_backend(pid)");
+      return await outcome;
+    };
+    const batch = nextBatch(journal, emptyHead);
+    expect(await cancelled(journal.append(0, batch))).toMatchObject({ kind: "unknown" });
+    expect(await cancelled(journal.read(1))).toBeInstanceOf(EngineUnavailable);
+    expect(await cancelled(journal.readAfter(0))).toBeInstanceOf(EngineUnavailable);
+    expect(await cancelled(fill(candidate))).toMatchObject({ result: { kind: "unknown" } });
+    expect(await cancelled(store.put("a", { size: 0, chunks: [] }))).toMatchObject({
+      kind: "away",
+    });
+    await standby.restart();
+    expect(await journal.read(1)).toMatchObject({ hash: batch.hash });
+    await standby.promote();
+    await using promoted = await openJournal(standby.journalUrl({ schema }));
+    expect(await promoted.read(1)).toMatchObject({ hash: batch.hash });
+  });
+});
