@@ -1,6 +1,7 @@
 /** Faults in etcd and in the connections to it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Nemesis } from "./nemesis.ts";
+import type { World } from "./world.ts";
 
 export const engineNemeses = {
   "kill-member": {
@@ -84,18 +85,7 @@ export const engineNemeses = {
     text: "the leader does not reach etcd, or does not hear it",
     etcd: true,
     gates: true,
-    strike: async (world, random, hold) => {
-      const { id } = await world.cluster.leader();
-      const flows = random.pick([
-        { there: "hold", back: "hold" },
-        { there: "hold", back: "pass" },
-        { there: "pass", back: "hold" },
-        { there: "cut", back: "cut" },
-      ] as const);
-      world.partition("master", [`${id}|etcd`], { from: [id], to: world.members, ...flows });
-      await hold(random.between(1_000, 4_000));
-      world.healLinks();
-    },
+    strike: cutLeaderFrom("etcd", (world) => world.members),
   },
   "cut-masters-etcd": {
     text: "no master reaches etcd",
@@ -110,3 +100,21 @@ export const engineNemeses = {
     },
   },
 } as const satisfies Readonly<Record<string, Nemesis>>;
+
+export function cutLeaderFrom(
+  engine: string,
+  servers: (world: World) => readonly string[],
+): Nemesis["strike"] {
+  return async (world, random, hold) => {
+    const { id } = await world.cluster.leader();
+    const flows = random.pick([
+      { there: "hold", back: "hold" },
+      { there: "hold", back: "pass" },
+      { there: "pass", back: "hold" },
+      { there: "cut", back: "cut" },
+    ] as const);
+    world.partition("master", [`${id}|${engine}`], { from: [id], to: servers(world), ...flows });
+    await hold(random.between(1_000, 4_000));
+    world.healLinks();
+  };
+}

@@ -1,4 +1,4 @@
-// npm run chaos -- [--minutes N] [--seed S] [--engine sqlite|etcd] [--nemesis name,name] [--masters N]
+// npm run chaos -- [--minutes N] [--seed S] [--engine sqlite|etcd|postgres] [--nemesis name,name] [--masters N]
 //   [--round-seconds N] [--trace]
 //
 // Rounds of seeds S, S + 1 … until the time is over. Without --nemesis each round draws its own.
@@ -9,7 +9,7 @@ import { nemeses, type NemesisName } from "./nemeses.ts";
 import type { Nemesis } from "./nemesis.ts";
 import { runRound } from "./round.ts";
 import { whimsLibrary } from "./whims.ts";
-import type { Engine } from "./world.ts";
+import { engines, type Engine } from "./world.ts";
 
 const { values } = parseArgs({
   options: {
@@ -78,15 +78,19 @@ function clock(): string {
 /** Returns the requested engine, or alternates by seed. */
 function engineOf(seed: number): Engine {
   const { engine } = values;
-  if (engine === undefined) return seed % 2 === 0 ? "etcd" : "sqlite";
-  if (engine === "sqlite" || engine === "etcd") return engine;
-  throw new Error(`no engine "${engine}" here: there are sqlite and etcd`);
+  const found =
+    engine === undefined
+      ? engines.at((seed - 1) % engines.length)
+      : engines.find((one) => one === engine);
+  if (found) return found;
+  throw new Error(`no engine "${engine}" here: there are ${engines.join(", ")}`);
 }
 
 /** Returns the requested nemeses, or three chosen by the seed. */
 function namesOf(seed: number, engine: Engine): readonly NemesisName[] {
   const fitting = Object.entries<Nemesis>(nemeses)
     .filter(([, one]) => (one.masters ?? 1) <= masters && (engine === "etcd" || !one.etcd))
+    .filter(([, one]) => engine === "postgres" || !one.postgres)
     .filter(([, { whims }]) => !whims || whimsLibrary() !== undefined)
     .map(([name]) => name as NemesisName);
   const asked = values.nemesis?.split(",");

@@ -4,6 +4,7 @@ import { engineNemeses } from "./engine-nemeses.ts";
 import { gentleNemeses } from "./gentle-nemeses.ts";
 import { linkNemeses } from "./link-nemeses.ts";
 import type { Nemesis } from "./nemesis.ts";
+import { postgresNemeses } from "./postgres-nemeses.ts";
 
 const processNemeses = {
   "kill-leader": {
@@ -134,6 +135,12 @@ const processNemeses = {
   },
 } as const satisfies Readonly<Record<string, Nemesis>>;
 
-export const nemeses = { ...processNemeses, ...gentleNemeses, ...linkNemeses, ...engineNemeses };
+export const nemeses = {
+  ...processNemeses,
+  ...gentleNemeses,
+  ...linkNemeses,
+  ...engineNemeses,
+  ...postgresNemeses,
+};
 
 export type NemesisName = keyof typeof nemeses;

@@ -14,6 +14,7 @@ export interface Nemesis {
   /** The minimum number of masters. The default is 1. */
   readonly masters?: number;
   readonly etcd?: boolean;
+  readonly postgres?: boolean;
   readonly gates?: boolean;
   readonly whims?: boolean;
   /** Declares silent workers lost sooner than usual, to keep the round short. */

@@ -1,9 +1,11 @@
 // A short round of every nemesis (docs/internals/fault-tests.md). Long ones: npm run chaos -- --minutes 10
 import { expect, test } from "vitest";
 import { findEtcd } from "../tools/find-etcd.ts";
+import { hasPostgres } from "../tools/postgres.ts";
 import { engineNemeses } from "./engine-nemeses.ts";
 import { linkNemeses } from "./link-nemeses.ts";
 import type { NemesisName } from "./nemeses.ts";
+import { postgresNemeses } from "./postgres-nemeses.ts";
 import { runRound, type RoundOptions } from "./round.ts";
 import { whimsLibrary } from "./whims.ts";
 
@@ -38,6 +40,14 @@ test.skipIf(findEtcd() === undefined)(
   "etcd members and leaders killed, stopped, moved and cut off: every promise holds (P1 to P5; skipped without etcd)",
   async () => {
     await keeps({ seed: 5, engine: "etcd", nemeses: names(engineNemeses) });
+  },
+);
+
+test.skipIf(!hasPostgres())(
+  "all disks deleted, and PostgreSQL crashed, cut off and replaced by its standby: every promise holds (P1 to P5; skipped without PostgreSQL)",
+  async () => {
+    const nemeses: NemesisName[] = [...names(postgresNemeses), "pause-leader", "delete-all"];
+    await keeps({ seed: 6, engine: "postgres", masters: 2, nemeses });
   },
 );
 

@@ -1,4 +1,4 @@
-/** The real masters, workers and etcd members of a round, with methods that inject and record faults. */
+/** The real masters, workers and engine of a round, with methods that inject and record faults. */
 import type { ChildProcess } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -15,12 +15,14 @@ import {
   type ProcessClusterOptions,
 } from "../processes/process-cluster.ts";
 import { EtcdCluster } from "../tools/etcd.ts";
+import { databaseName, RoundDatabase } from "./database.ts";
 import { JournalWatch } from "./facts.ts";
 import { now, type Harm } from "./history.ts";
 import { Links, type Gate, type Rule } from "./links.ts";
 import { setWhims, whimsEnv, type Whims } from "./whims.ts";
 
-export type Engine = "sqlite" | "etcd";
+export const engines = ["sqlite", "etcd", "postgres"] as const;
+export type Engine = (typeof engines)[number];
 
 export interface WorldOptions {
   readonly engine: Engine;
@@ -57,6 +59,9 @@ export class World implements AsyncDisposable {
   #cluster: ProcessCluster | undefined;
   #journal: JournalWatch | undefined;
   #etcd: EtcdCluster | undefined;
+  #database: RoundDatabase | undefined;
+  /** Clients keep the token while the folder with its file is gone. */
+  #token = "";
 
   private constructor(options: WorldOptions) {
     this.#options = options;
@@ -78,6 +83,9 @@ export class World implements AsyncDisposable {
   async #start(): Promise<void> {
     const { engine, masters, workers, gated, whims, env } = this.#options;
     if (engine === "etcd") this.#etcd = await EtcdCluster.start();
+    if (engine === "postgres") {
+      this.#database = await RoundDatabase.start(await this.#openGate(databaseName));
+    }
     if (gated) await this.#openGates();
     const endpoints = this.#etcd?.endpoints.map((endpoint, at) => {
       const gate = this.#gates.get(memberName(at));
@@ -88,6 +96,7 @@ export class World implements AsyncDisposable {
       workers,
       cpus: 2,
       ...(endpoints ? { journal: `etcd://${endpoints.join(",")}${prefix}` } : {}),
+      ...(this.#database && { journal: this.#database.url }),
       ...(gated ? { advertise: (master) => this.#advertise(master) } : {}),
       spawned: (name, child) => this.#spawned(name, child),
       env: (dir) => {
@@ -97,9 +106,11 @@ export class World implements AsyncDisposable {
       },
       ...this.#options.cluster,
     });
+    this.#token = this.cluster.token;
     if (this.#options.unwatched) return;
     const file = join(this.cluster.dir, "journal.db");
-    this.#journal = await JournalWatch.open(this.#etcd?.url(prefix) ?? `sqlite:${file}`);
+    const url = this.#database?.url ?? this.#etcd?.url(prefix) ?? `sqlite:${file}`;
+    this.#journal = await JournalWatch.open(url);
   }
 
   #spawned(name: string, child: ChildProcess): void {
@@ -144,6 +155,11 @@ export class World implements AsyncDisposable {
     return this.#etcd;
   }
 
+  get database(): RoundDatabase {
+    if (!this.#database) throw new Error("this round has no PostgreSQL");
+    return this.#database;
+  }
+
   get masters(): readonly MasterProcess[] {
     return this.cluster.masters;
   }
@@ -157,7 +173,7 @@ export class World implements AsyncDisposable {
   }
 
   connect(retryMs: number): Promise<Skein> {
-    return connect({ url: this.cluster.urls.join(","), token: this.cluster.token, retryMs });
+    return connect({ url: this.cluster.urls.join(","), token: this.#token, retryMs });
   }
 
   note(harm: Omit<Harm, "at">): void {
@@ -318,6 +334,7 @@ export class World implements AsyncDisposable {
   /** Heals all faults, resuming stopped processes and restarting dead ones. */
   async heal(): Promise<void> {
     this.healLinks();
+    await this.#database?.heal();
     for (const [at] of this.members.entries()) {
       if (this.etcd.pids[at] === undefined) await this.startMember(at);
       else this.etcd.resume(at);
@@ -335,6 +352,7 @@ export class World implements AsyncDisposable {
     await this.#cluster?.[Symbol.asyncDispose]();
     this.#links[Symbol.dispose]();
     await this.#etcd?.[Symbol.asyncDispose]();
+    await this.#database?.[Symbol.asyncDispose]();
   }
 }
 
