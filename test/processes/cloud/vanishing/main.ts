@@ -1,6 +1,7 @@
 // npm run soak:vanish -- [--rounds 200] [--seed 1] [--bucket]
 import { parseArgs } from "node:util";
 import { Postgres } from "../../../tools/postgres.ts";
+import { bucketKeys, Seaweed } from "../../../tools/seaweed.ts";
 import { runVanishing } from "./rounds.ts";
 
 const { values } = parseArgs({
@@ -12,10 +13,12 @@ const { values } = parseArgs({
 });
 
 await using postgres = await Postgres.start();
+await using seaweed = values.bucket ? await Seaweed.start() : undefined;
+const ofBucket = seaweed && { SKEIN_STORE: seaweed.storeUrl(), ...bucketKeys };
 const { problems, counts, trimmed, said } = await runVanishing({
   rounds: Number(values.rounds),
   seed: Number(values.seed),
-  env: { SKEIN_JOURNAL: postgres.journalUrl() },
+  env: { SKEIN_JOURNAL: postgres.journalUrl(), ...ofBucket },
   tell: console.log,
 });
 console.error(said);
