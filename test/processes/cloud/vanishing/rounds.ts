@@ -31,6 +31,8 @@ export async function runVanishing({ rounds, seed, env, tell }: VanishingOptions
   await using load = new Load(skein, random.fork("load"));
   for (let round = 1, checked = 0; round <= rounds; round++) {
     await load.grown(callers);
+    // The first lives replay the whole journal, and all later ones need a cluster checkpoint.
+    if (round === 3) await until(async () => (await skein.client.status()).journal.trimmed > 0);
     await sleep(random.between(0, 800));
     await machine.vanish();
     const before = load.kept.length;
