@@ -1,6 +1,7 @@
 // Searches the bytes of the archive's files for what was deleted.
 
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -141,4 +142,65 @@ test("the index finds the retries of a job, and their children", async () => {
   archive.add(4, 2, [jobEvent(50, retry), jobEvent(51, child), jobEvent(52)]);
   const kin = await Promise.all((await archive.job(21)).map((row) => kinOf(archive, row)));
   expect(kin.flat().map(({ number }) => number)).toEqual([21, 50, 51]);
+});
+
+test("a checked copy is whole although writes go on, has no deleted job, and leaves the archive locked", async () => {
+  await using archive = await openArchive(optionsOf(dir));
+  const add = (events: ArchiveEvent[]) => archive.add(archive.added + 1, 1, events);
+  const large = (job: number, bytes: number) =>
+    add([
+      jobEvent(job),
+      { kind: "inputs", job, first: 0, count: 1, bytes: Buffer.alloc(bytes, "1") },
+    ]);
+  for (const job of [1, 7, 49]) add([...start(job), ...failure(job)]);
+  large(50, 6 << 20);
+  add([deleted(7), deleted(49)]);
+  const [folder, { added }] = [join(dir, "copy"), archive];
+  mkdirSync(folder);
+  const copying = archive.checkedCopy(optionsOf(folder).path);
+  // This is more than SQLite would leave in the WAL.
+  large(51, 20 << 20);
+  await copying;
+  expect(traces(folder)).toEqual([1]);
+  if (process.platform === "linux") {
+    expect(readFileSync("/proc/locks", "utf8")).toContain(`:${statSync(optionsOf(dir).path).ino} `);
+  }
+  await using copy = await openArchive(optionsOf(folder));
+  expect(copy.added).toBe(added);
+  expect(await archive.job(51)).toHaveLength(1);
+});
+
+test("the copy of an archive with a damaged page is refused", async () => {
+  const { path } = optionsOf(dir);
+  {
+    await using archive = await openArchive(optionsOf(dir));
+    archive.add(1, 1, start(49));
+  }
+  const bytes = readFileSync(path);
+  // The last page continues a long input, and begins with the number of the next such page.
+  bytes.writeUInt32BE(3, bytes.length - 16_384);
+  writeFileSync(path, bytes);
+  await using archive = await openArchive(optionsOf(dir));
+  await expect(archive.checkedCopy(join(dir, "copy"))).rejects.toThrow(
+    "copy of the archive is damaged",
+  );
+});
+
+test("an archive that is replaced answers from the new file, also about callers' ids", async () => {
+  const path = join(dir, "other");
+  {
+    await using other = await openArchive({ path, journalId: "j1" });
+    other.add(1, 1, [jobEvent(1)]);
+    other.add(2, 1, [jobEvent(2, { own: { callerId: "7" } })]);
+  }
+  await using archive = await openArchive(optionsOf(dir));
+  const mayHave = () => archive.mayHave({ task: "cut", id: "7" });
+  archive.add(1, 1, [jobEvent(1)]);
+  await expect.poll(mayHave).toBe(false);
+  const [, meanwhile] = await Promise.all([archive.replaceWith(path), archive.job(2)]);
+  archive.add(3, 1, [jobEvent(3)]);
+  await archive.flush();
+  expect(meanwhile).toHaveLength(1);
+  expect(mayHave()).toBe(true);
+  expect(archive).toMatchObject({ watermark: 3, queuedBytes: 0, trouble: undefined });
 });

@@ -1,0 +1,408 @@
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { createClient } from "../../../src/client/client.ts";
+import { openJournal } from "../../../src/journal/engines.ts";
+import { insertCheckpoint } from "../../../src/journal/postgres/checkpoints.ts";
+import { databaseOf } from "../../../src/journal/postgres/database.ts";
+import { present } from "../../../src/core/invariants.ts";
+import { silentLog as log } from "../../../src/lib/log.ts";
+import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
+import { StoreUnavailable } from "../../../src/lib/objects/object-store.ts";
+import { version } from "../../../src/lib/version.ts";
+import { stranger } from "../../../src/master/api/tokens/holders.fixture.ts";
+import { openArchive } from "../../../src/master/storage/archive/sqlite/sqlite-archive.ts";
+import { filesOf } from "../../../src/master/storage/checkpoints/manifest.ts";
+import { moveJournal } from "../../../src/master/storage/moving/move-journal.ts";
+import { attachFolder } from "../../../src/master/wiring/checkpoint-wiring.ts";
+import { defer } from "../../../src/sdk/deferred.ts";
+import { startWorker } from "../../../src/worker/worker.ts";
+import { LoopDisk, mayPlugIn } from "../../tools/loop-disk.ts";
+import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { CheckpointCluster, dayMs, hourMs, outcomesOf, spec } from "./checkpoint-cluster.ts";
+import type { Started } from "./checkpoint-cluster.ts";
+
+const mib = 1024 * 1024;
+let postgres: Postgres;
+
+const problemsOf = async ({ client }: Started) => JSON.stringify((await client.status()).problems);
+
+function away(): never {
+  throw new StoreUnavailable("away", "The bucket is away.", "Bring it back.");
+}
+
+/** Waits until the master can rebuild every moment from batch 1 on. */
+async function untilWholeHistory({ client }: Pick<Started, "client">, batch: number) {
+  await expect.poll(async () => (await client.status()).history?.batch).toBe(1);
+  await expect.poll(() => client.status({ at: String(batch) })).toBeDefined();
+}
+
+/** The tables that hold a text, in any column and also compressed. */
+async function tablesWith(cluster: CheckpointCluster, text: string): Promise<string[]> {
+  const found = new Set<string>();
+  const names = await cluster.query(
+    "select tablename from pg_tables where schemaname = current_schema",
+  );
+  const pattern = `${text}|${Buffer.from(text).toString("hex")}`;
+  const searches = names.map(
+    (name) => `select '${name}' from ${name} t where t::text ~ '${pattern}'`,
+  );
+  for (const name of await cluster.query(searches.join(" union "))) found.add(name);
+  const objects =
+    "select encode(string_agg(bytes, '' order by part), 'hex') from parts group by key";
+  for (const hex of await cluster.query(objects)) {
+    if (!hex.startsWith("1f8b")) continue;
+    const bytes = gunzipSync(Buffer.from(hex, "hex"));
+    if (bytes.includes(text)) found.add(bytes.indexOf("SQLite") === 0 ? "archive" : "history");
+  }
+  return [...found].sort();
+}
+
+describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
+  beforeAll(async () => void (postgres = await Postgres.start()));
+  afterAll(() => postgres[Symbol.asyncDispose]());
+
+  test("after trims, an empty master has jobs, results, names, schedules, services, tokens, sizes and the past", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    const sizes = { archiveBytes: 50_000 * mib, historyBytes: 9_000 * mib };
+    const old = await cluster.start({ ...sizes, snapshotEvery: { batches: 5 } });
+    const own = { id: "w1", dataDir: cluster.newFolder(), version, log };
+    const worker = await startWorker({ ...own, masters: [old.url], token: old.token });
+    const { id } = await old.client.submit({ spec, inputs: [1, 2, 3] }, { waitMs: 30_000 });
+    await worker[Symbol.asyncDispose]();
+    const results = await outcomesOf(old.client, id);
+    expect(JSON.stringify(results)).toContain("hello");
+    const { hash, text: token } = stranger();
+    await old.client.makeToken({ hash, name: "ci", role: "submitter" });
+    await old.client.keep("genome", '"ACGT"');
+    await old.client.setSchedule("nightly", { everyMs: dayMs, spec });
+    await old.client.setService("web", { code: spec.code, routes: ["/"] });
+    const then = await old.client.status();
+    await expect
+      .poll(() => cluster.work(old).then(() => cluster.trimmed()))
+      .toBeGreaterThan(then.journal.index);
+    await old.stop();
+
+    const empty = await cluster.start();
+    const client = createClient({ masters: [empty.url], token });
+    await cluster.expectAllWork(empty);
+    expect(await outcomesOf(client, id)).toEqual(results);
+    expect(JSON.stringify(await client.kept("genome"))).toContain("ACGT");
+    expect(await client.schedule("nightly")).toMatchObject({ name: "nightly" });
+    expect(await client.service("web")).toMatchObject({ name: "web" });
+    await untilWholeHistory(empty, then.journal.index);
+    expect((await client.status({ at: String(then.journal.index) })).jobs).toEqual(then.jobs);
+    expect(await client.status()).toMatchObject({
+      archive: { bytesMax: sizes.archiveBytes },
+      history: { bytesMax: sizes.historyBytes },
+    });
+    expect(await cluster.rows()).toHaveLength(2);
+  });
+
+  test("the database itself refuses a trim past the older checkpoint, and a row that is late or lacks its objects", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    for (const _ of ["term 1", "term 2"]) {
+      const master = await cluster.start();
+      await cluster.work(master);
+      await master.stop();
+    }
+    await using journal = await openJournal(cluster.journalUrl);
+    const database = present(databaseOf(journal), "the database");
+    await attachFolder(database, cluster.newFolder(), { log });
+    const head = await journal.head();
+    const row = (index: number, after: number) => ({ index, after, text: `${index}`, parts: [] });
+    const trim = () => journal.trim(head.index).then(() => journal.trimmed());
+    expect(await trim()).toBe(0);
+    expect(await insertCheckpoint(database, row(2, 0), head)).toBe(true);
+    expect(await trim()).toBe(0);
+    for (const [late, own] of [
+      [row(4, 2), present(await journal.read(1), "a batch of the first term")],
+      [row(4, 2), { ...head, hash: "ab" }],
+      [row(4, 0), head],
+      [row(1, 2), head],
+      [{ ...row(4, 2), parts: [{ key: "lost", bytes: 1 }] }, head],
+    ] as const) {
+      expect(await insertCheckpoint(database, late, own)).toBe(false);
+    }
+    expect(await insertCheckpoint(database, row(4, 2), head)).toBe(true);
+    expect(await trim()).toBe(2);
+  });
+
+  test("a master that is killed after each step of a checkpoint or a download loses nothing, and its leftovers go", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    await (await cluster.startAndTrim()).stop();
+    cluster.skippedMs += dayMs;
+    const dataDir = cluster.newFolder();
+    for (const step of [
+      "select encode.substr",
+      "^rm .*m1/archive.db$",
+      "^rename .*incoming/archive.db",
+      "^rename .*incoming/snapshot.*skein",
+      "^rename .*history/0",
+      "^rm .*outgoing/archive.db",
+      "insert into \\S+parts",
+      "insert into \\S+checkpoints",
+      "set trimmed",
+    ]) {
+      const end = await once(cluster.spawn({ dataDir }, step), "exit");
+      expect(end, step).toEqual([null, "SIGKILL"]);
+    }
+    for (const folder of [cluster.newFolder(), dataDir]) {
+      const master = await cluster.start({ dataDir: folder });
+      await cluster.expectAllWork(master);
+      await untilWholeHistory(master, 2);
+      await cluster.untilCheckpoint();
+      await cluster.untilNoLeftovers();
+      await master.stop();
+      expect(readdirSync(join(folder, "masters", "m1")).join()).not.toMatch(/incoming|outgoing/);
+    }
+  });
+
+  test("a running standby that a trim overtakes gets the archive and the history, and leads with them", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    const leader = await cluster.start({ snapshotEvery: { batches: 5 } });
+    await cluster.work(leader);
+    const standby = cluster.spawn({ id: "m2" });
+    const url = String(await once(standby.stdout, "data"));
+    standby.kill("SIGSTOP");
+    await cluster.work(leader);
+    const missed = (await leader.client.status()).journal.index;
+    await expect
+      .poll(() => cluster.work(leader).then(() => cluster.trimmed()))
+      .toBeGreaterThan(missed + 5);
+    standby.kill("SIGCONT");
+    await leader.stop();
+    const client = createClient({ masters: [url], token: leader.token });
+    await cluster.work({ client });
+    await cluster.expectAllWork({ client });
+    await untilWholeHistory({ client }, missed);
+  });
+
+  test("a leader that is deposed during its upload leaves only garbage", async () => {
+    const bucket = new MemoryStore();
+    const cluster = new CheckpointCluster(postgres, { objects: { bucket } });
+    const old = await cluster.startAndTrim();
+    const [held, released] = [defer<string>(), defer<undefined>()];
+    onTestFinished(() => released.resolve(undefined));
+    bucket.before = (verb, key) => {
+      if (verb !== "put" || key.includes("markers")) return undefined;
+      bucket.before = () => {};
+      held.resolve(key);
+      return released.promise;
+    };
+    cluster.skippedMs += dayMs;
+    const late = await held.promise;
+    const next = await cluster.start({ id: "m2" });
+    await expect.poll(() => old.client.stepDown({ to: "m2" })).toBeDefined();
+    await cluster.untilCheckpoint();
+    const rows = await cluster.rows();
+    released.resolve(undefined);
+    await expect.poll(() => existsSync(join(old.dataDir, "masters/m1/outgoing"))).toBe(false);
+    expect(bucket.objects.has(late)).toBe(true);
+    expect(await cluster.rows()).toEqual(rows);
+    await old.stop();
+    await next.stop();
+    await cluster.expectAllWork(await cluster.start({ id: "m2" }));
+    const keys = () =>
+      new Set([...bucket.objects.keys()].filter((key) => !key.includes("markers")));
+    await expect.poll(keys).toEqual(new Set(rows.flatMap(filesOf).map(({ key }) => key)));
+  });
+
+  test("while the bucket is away, trims and new masters wait and say why, and history is carried over", async () => {
+    const bucket = new MemoryStore();
+    const cluster = new CheckpointCluster(postgres, { objects: { bucket } });
+    const old = await cluster.startAndTrim();
+    const [{ segments = [] } = {}, older] = await cluster.rows();
+    bucket.before = away;
+    cluster.skippedMs += dayMs;
+    await expect
+      .poll(() => ((cluster.skippedMs += 200), problemsOf(old)))
+      .toContain("the journal is not trimmed: The bucket is away. Bring it back.");
+    await cluster.work(old);
+    await old.stop();
+    expect(await cluster.trimmed()).toBe(older?.index);
+    await expect(cluster.start({ objects: {} })).rejects.toMatchObject({
+      hint: expect.stringContaining("--store"),
+    });
+
+    const starting = cluster.start();
+    await expect.poll(() => cluster.log).toContain("waits for a cluster checkpoint");
+    bucket.before = (_, key) => segments.some((each) => each.key === key) && away();
+    const empty = await starting;
+    await cluster.untilCheckpoint();
+    await cluster.expectAllWork(empty);
+    const [{ segments: now = [], index = 0 } = {}] = await cluster.rows();
+    expect(now.slice(0, segments.length)).toEqual(segments);
+    expect([...now.map(({ first }) => first - 1), index]).toEqual([
+      0,
+      ...now.map(({ last }) => last),
+    ]);
+    bucket.before = () => {};
+    await untilWholeHistory(empty, 2);
+    expect(await cluster.query("select key from parts")).toEqual([]);
+  });
+
+  test("after damage an empty master takes the older checkpoint and stores a new one, and without any it refuses to start", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    await (await cluster.startAndTrim()).stop();
+    const [newest, older] = await cluster.rows();
+    // Byte 4 of a gzip file is part of a time, so only the hash notices this.
+    const damage = "update parts set bytes = set_byte(bytes, 4, 7) where key = ";
+    await cluster.query(`${damage}'${newest?.archive.key}'`);
+    await cluster.query(`update parts set key = 'aside' where key = '${older?.snapshot.key}'`);
+    await expect(cluster.start()).rejects.toMatchObject({
+      message: expect.stringMatching(
+        /No cluster checkpoint can be used: .*wrong bytes.*is missing/,
+      ),
+      hint: expect.stringContaining("restore a backup"),
+    });
+    await cluster.query(`update parts set key = '${older?.snapshot.key}' where key = 'aside'`);
+    await cluster.expectAllWork(await cluster.start());
+    await expect.poll(() => cluster.trimmed()).toBeGreaterThan(newest?.index ?? Infinity);
+  });
+
+  test("an archive with a new gap is never stored, and a lost archive is downloaded", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    const { stop, client, dataDir } = await cluster.startAndTrim();
+    const { journal } = await client.status();
+    await stop();
+    const rows = await cluster.rows();
+    const path = join(dataDir, "masters/m1/archive.db");
+    rmSync(path);
+    const archive = await openArchive({ path, journalId: journal.id });
+    archive.skipTo(journal.index);
+    await archive[Symbol.asyncDispose]();
+    cluster.skippedMs += dayMs;
+    const gapped = await cluster.start({ dataDir });
+    await expect.poll(() => cluster.log).toContain("archive is incomplete");
+    await gapped.stop();
+    expect(await cluster.rows()).toEqual(rows);
+    rmSync(path);
+    await cluster.expectAllWork(await cluster.start({ dataDir }));
+  });
+
+  test("after a move, an empty master waits for the checkpoint that the old disk stores at once", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    const old = await cluster.start({ journalUrl: undefined, archiveBytes: 50_000 * mib });
+    await cluster.work(old);
+    await old.stop();
+    await moveJournal({ dataDir: old.dataDir, url: cluster.journalUrl, log });
+    const starting = cluster.start({ id: "m2" });
+    await expect.poll(() => cluster.log).toContain("has no cluster checkpoint yet");
+    const moved = await cluster.start({ dataDir: old.dataDir });
+    const empty = await starting;
+    await moved.stop();
+    await cluster.work(empty);
+    await cluster.expectAllWork(empty);
+    await untilWholeHistory(empty, 2);
+    expect((await empty.client.status()).archive.bytesMax).toBe(50_000 * mib);
+  });
+
+  test("when the database goes back, a surviving disk brings all back, and without one callers get older_copy", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    const old = await cluster.startAndTrim();
+    const kept = await cluster.work(old);
+    const copies = [await postgres.copy(), await postgres.copy()] as const;
+    for (const copy of copies) onTestFinished(() => copy[Symbol.asyncDispose]());
+    const lost = await cluster.work(old);
+    await cluster.workForDays(old, 2);
+    await old.stop();
+
+    cluster.postgres = copies[0];
+    const survivor = await cluster.start({ dataDir: old.dataDir });
+    await cluster.untilCheckpoint();
+    await survivor.stop();
+    const heir = await cluster.start();
+    await cluster.expectAllWork(heir);
+    await heir.stop();
+
+    cluster.postgres = copies[1];
+    const alone = await cluster.start({ port: Number(new URL(old.url).port) });
+    await cluster.work(alone);
+    expect(await outcomesOf(alone.client, kept)).toHaveLength(1);
+    await expect(old.client.job(lost)).rejects.toMatchObject({ code: "older_copy" });
+  });
+
+  test.each(["stays", "is replaced by an empty one each day"])(
+    "a deleted job leaves journal and archives in 3 quiet days, and the history in 12, if the master %s",
+    async (fate) => {
+      const cluster = new CheckpointCluster(postgres);
+      let master = await cluster.start();
+      const text = `SECRET${randomBytes(8).toString("hex")}`;
+      const id = await cluster.work(master, text);
+      await cluster.nextDay();
+      expect(await tablesWith(cluster, text)).toEqual(["archive", "batches", "history"]);
+      await master.client.deleteJob(id);
+      // The twelfth day is left for the trash, and for a deletion just before a checkpoint.
+      for (let day = 1; day <= 11; day++) {
+        if (fate !== "stays") {
+          const clock = () => cluster.query("select text from memos where name = 'clock'");
+          const before = await clock();
+          cluster.skippedMs += 23 * hourMs;
+          await expect.poll(clock).not.toEqual(before);
+          await master.stop();
+          master = await cluster.start();
+          await master.client.keep("leads", "1");
+        }
+        cluster.skippedMs += fate === "stays" ? dayMs : hourMs;
+        await cluster.untilCheckpoint();
+        if (day !== 2 && day !== 6) continue;
+        await cluster.untilNoLeftovers();
+        expect(await tablesWith(cluster, text)).toEqual(["history"]);
+      }
+      await cluster.untilNoLeftovers();
+      expect(await tablesWith(cluster, text)).toEqual([]);
+    },
+  );
+
+  test("a name and the history outlast empty masters whose clocks are a year ahead", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    const old = await cluster.startAndTrim();
+    await old.client.keep("model", "1", { for: "90d" });
+    await old.stop();
+    for (const days of [365, 367]) {
+      cluster.wrongMs = days * dayMs;
+      const wrong = await cluster.start();
+      await cluster.untilCheckpoint();
+      await wrong.stop();
+    }
+    cluster.wrongMs = 0;
+    const right = await cluster.start();
+    await right.client.kept("model");
+    await untilWholeHistory(right, 2);
+  });
+
+  test.skipIf(!mayPlugIn)(
+    "a disk that is too small to download or make a checkpoint is named, and works once it has room (needs loop devices)",
+    async () => {
+      const disk = LoopDisk.make(100);
+      onTestFinished(() => disk[Symbol.asyncDispose]());
+      const cluster = new CheckpointCluster(postgres);
+      await (await cluster.startAndTrim()).stop();
+      const [dataDir, filler] = [join(disk.path, "data"), join(disk.path, "filler")];
+      const fill = () => {
+        const { bavail, bsize } = statfsSync(disk.path);
+        writeFileSync(filler, Buffer.alloc(bavail * bsize - 64 * mib));
+      };
+      fill();
+      await expect(cluster.start({ dataDir })).rejects.toMatchObject({
+        message: expect.stringMatching(
+          /too small for the cluster checkpoint: it needs .* are free/,
+        ),
+        hint: expect.stringContaining("a larger disk"),
+      });
+      rmSync(filler);
+      const master = await cluster.start({ dataDir });
+      await untilWholeHistory(master, 2);
+      fill();
+      cluster.skippedMs += dayMs;
+      await expect.poll(() => cluster.log).toMatch(/checkpoints have to wait.*too small/);
+      rmSync(filler);
+      await cluster.untilCheckpoint();
+      await cluster.expectAllWork(master);
+    },
+  );
+});
