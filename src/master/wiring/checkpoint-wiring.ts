@@ -16,7 +16,7 @@ import {
   SnapshotKeeper,
   type SnapshotKeeperOptions,
 } from "../storage/snapshots/snapshot-keeper.ts";
-import type { Stores } from "./parts.ts";
+import type { Master, Stores } from "./parts.ts";
 
 export interface Sizes {
   readonly historyBytes?: number | undefined;
@@ -50,7 +50,7 @@ export async function attachFolder(
 
 interface OpenFolder extends Omit<
   CheckpointsOptions,
-  "database" | "place" | "snapshots" | "isEager"
+  "database" | "bucket" | "snapshots" | "isEager"
 > {
   readonly objects: Stores["objects"];
   /** Copies another master's snapshot. */
@@ -73,9 +73,15 @@ export async function openKeepers(
   const snapshots = opening.use(new SnapshotKeeper({ ...folder, ...every, copy }));
   if (!downloads) return { snapshots, downloads, checkpoints: undefined };
   opening.use(downloads);
-  const place = folder.objects.bucket ? "bucket" : "database";
+  const bucket = folder.objects.bucket?.address;
   const isEager = snapshotEvery !== undefined;
-  const checkpoints = new Checkpoints({ ...folder, database, place, snapshots, isEager });
+  const checkpoints = new Checkpoints({ ...folder, database, bucket, snapshots, isEager });
   await onceEngineAnswers(() => checkpoints.read(), options);
   return { snapshots, downloads, checkpoints };
+}
+
+export function startCheckpoints(master: Master): void {
+  const { loop, store, checkpoints } = master;
+  const resizeArchive = (bytes: number) => void (master.archiveBytesMax = bytes);
+  if (store) checkpoints?.serve({ loop, store, resizeArchive });
 }

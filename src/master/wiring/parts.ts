@@ -62,7 +62,8 @@ export interface Master {
   // Storage
   readonly journal: Journal;
   readonly archive: Archive;
-  readonly archiveBytesMax: number;
+  /** On PostgreSQL it follows the size that any master was given last. */
+  archiveBytesMax: number;
   readonly history: History;
   readonly payloads: PayloadStore;
   /** The places of the store. Once the state is loaded, use them through `store`. */

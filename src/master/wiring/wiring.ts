@@ -60,14 +60,16 @@ import type { Neighbors } from "../storage/disk/neighbors.ts";
 import { lastKnownWall, MasterRetention } from "../storage/disk/retention.ts";
 import type { UsageWatch } from "../storage/disk/usage-watch.ts";
 import { KeptLogs } from "../storage/logs/kept-logs.ts";
+import { checkBucket } from "../storage/store/store.ts";
 import { exitDial } from "../workers/exit-probe.ts";
 import { LogRelay } from "../workers/log-relay.ts";
 import { reachableHost } from "../workers/rounds.ts";
 import { WorkerSessions } from "../workers/sessions.ts";
 import { wireAbsences } from "./absence-wiring.ts";
 import { storeCopies } from "./blob-store.ts";
+import { startCheckpoints } from "./checkpoint-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
-import { checkBucket, storedPayloads, wireStore } from "./store-wiring.ts";
+import { storedPayloads, wireStore } from "./store-wiring.ts";
 
 export interface WiringOptions extends Pick<
   Master,
@@ -102,7 +104,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
   const parts = () => master;
   const metrics = new Metrics();
   const loop = new Loop(await options.loadState(), identity, loopPorts(options, parts, metrics));
-  const wrongBucket = loop.peek((state) => checkBucket(state, stores));
+  const wrongBucket = loop.peek(({ store }) => checkBucket(store.bucket, stores.objects));
   if (wrongBucket) throw wrongBucket;
   const nearest = (address: string) =>
     loop.peek((state) => options.neighbors?.nearest(address, state, identity) ?? address);
@@ -187,7 +189,7 @@ export function superviseParts(master: Master, closer: Closer): void {
 
 /** Passes the loaded state to all parts, and allows this master to campaign. */
 export function startParts(master: Master): void {
-  if (master.store) master.checkpoints?.serve({ loop: master.loop, store: master.store });
+  startCheckpoints(master);
   master.leadership.start();
   master.loop.peek((state) => adopted(master, state));
 }
@@ -196,7 +198,14 @@ export function startParts(master: Master): void {
 
 function startRetention(master: Master): MasterRetention {
   master.retentionClock.beginAt(master.loop.peek(lastKnownWall) ?? systemClock.wall());
-  return new MasterRetention({ ...master, logs: master.logStore, clock: systemClock });
+  return new MasterRetention({
+    ...master,
+    get archiveBytesMax() {
+      return master.archiveBytesMax;
+    },
+    logs: master.logStore,
+    clock: systemClock,
+  });
 }
 
 // ── deciding ─────────────────────────────────────────────────────────────────────────────
@@ -223,7 +232,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     look: (done) => parts().tail.look(done),
     perform(durable) {
       const { loop } = parts();
-      const wrongBucket = loop.peek((state) => checkBucket(state, stores));
+      const wrongBucket = loop.peek(({ store }) => checkBucket(store.bucket, stores.objects));
       if (wrongBucket) return halt(wrongBucket);
       perform(parts(), durable, halt);
       parts().keyWatch?.look();

@@ -103,7 +103,7 @@ export class CheckpointCluster {
   async expectAllWork({ client }: { readonly client: Client }): Promise<void> {
     for (const [id, outcomes] of this.#ended)
       expect(await outcomesOf(client, id)).toEqual(outcomes);
-    expect(JSON.stringify((await client.status()).problems)).not.toContain("archive lacks");
+    expect(JSON.stringify(await client.status())).not.toContain("archive lacks");
   }
 
   async nextDay(): Promise<void> {

@@ -28,7 +28,7 @@ import type { Started } from "./checkpoint-cluster.ts";
 const mib = 1024 * 1024;
 let postgres: Postgres;
 
-const problemsOf = async ({ client }: Started) => JSON.stringify((await client.status()).problems);
+const problemsOf = async ({ client }: Started) => JSON.stringify(await client.status());
 
 function away(): never {
   throw new StoreUnavailable("away", "The bucket is away.", "Bring it back.");
@@ -361,7 +361,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
   test("a name and the history outlast empty masters whose clocks are a year ahead", async () => {
     const cluster = new CheckpointCluster(postgres);
     const old = await cluster.startAndTrim();
-    await old.client.keep("model", "1", { for: "90d" });
+    await old.client.keep("model", "1", { forMs: 90 * dayMs });
     await old.stop();
     for (const days of [365, 367]) {
       cluster.wrongMs = days * dayMs;

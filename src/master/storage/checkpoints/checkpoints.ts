@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { places } from "../../../core/store/list.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import { bytesSince } from "../../../journal/postgres/checkpoints.ts";
-import { writeMemo } from "../../../journal/postgres/memos.ts";
+import { readMemos, writeMemo } from "../../../journal/postgres/memos.ts";
 import { delay, unlessAborted } from "../../../lib/abort.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { systemClock } from "../../../lib/clock.ts";
@@ -23,9 +23,8 @@ import { filesOf, readCheckpoints, type Checkpoint, type StoredFile } from "./ma
 
 export interface CheckpointsOptions extends Pick<
   Making,
-  "dir" | "database" | "journal" | "archive" | "history" | "retain" | "log"
+  "dir" | "database" | "journal" | "archive" | "history" | "retain" | "bucket" | "log"
 > {
-  readonly place: StorePlace;
   readonly snapshots: Pick<SnapshotKeeper, "take" | "newest" | "lastBatch">;
   readonly retentionClock: Pick<SavedClock, "wall" | "saved">;
   /** Makes a checkpoint after each snapshot, however little the journal has grown. */
@@ -51,11 +50,12 @@ export interface CheckpointFacts {
 interface Leader {
   readonly loop: Loop;
   readonly store: Pick<Store, "upload" | "release" | "discard">;
+  readonly resizeArchive: (bytes: number) => void;
 }
 
 const lookMs = 250;
 const retryMs = { first: 1_000, max: 300_000 };
-const clockMs = 60_000;
+const memosMs = 60_000;
 /** A checkpoint is worth its cost when the journal has grown by this share of the last one's files. */
 export const growthShare = 1 / 8;
 
@@ -75,7 +75,9 @@ export class Checkpoints {
   #since: number | undefined;
   #judgedSnapshot = 0;
   #failure: Error | undefined;
-  #clockAt = -Infinity;
+  /** The index of the newest checkpoint in which a master has found damage. */
+  #damaged = 0;
+  #memosAt = -Infinity;
 
   constructor(options: CheckpointsOptions) {
     this.#options = options;
@@ -137,15 +139,17 @@ export class Checkpoints {
     return done;
   }
 
-  async #watch({ loop }: Leader): Promise<void> {
+  async #watch(leader: Leader): Promise<void> {
+    const { loop } = leader;
     const { signal } = this.#ending;
     let [pauseMs, dueAt] = [retryMs.first, 0];
     for (;;) {
       await delay(lookMs, signal);
       if (!loop.leads) [pauseMs, dueAt, this.#failure] = [retryMs.first, 0, undefined];
-      if (!loop.leads || systemClock.now() < dueAt) continue;
+      if (systemClock.now() < dueAt) continue;
       try {
-        await this.#inTurn((leader) => this.#look(leader));
+        await this.#shareMemos(leader);
+        if (loop.leads) await this.#inTurn(() => this.#look(leader));
         pauseMs = retryMs.first;
       } catch (error) {
         signal.throwIfAborted();
@@ -157,18 +161,30 @@ export class Checkpoints {
     }
   }
 
+  /** Any master's files may become the next checkpoint, so all go by the sizes that one was given last (O13). */
+  async #shareMemos({ loop, resizeArchive }: Leader): Promise<void> {
+    const { database, retain, retentionClock } = this.#options;
+    const isElected = loop.leads && loop.peek(({ term }) => term !== this.#term);
+    if (!isElected && systemClock.now() - this.#memosAt < memosMs) return;
+    const memos = await readMemos(database);
+    this.#memosAt = systemClock.now();
+    const [archive, history] = [memos.get("archive-size"), memos.get("history-size")];
+    if (archive) resizeArchive(Number(archive));
+    // The live history has the same object.
+    if (history) Object.assign(retain, { ms: Infinity, bytes: Number(history) });
+    this.#damaged = Number(memos.get("damaged-checkpoint") ?? 0);
+    if (loop.leads) await writeMemo(database, "clock", JSON.stringify(retentionClock.saved()));
+  }
+
   async #look(leader: Leader): Promise<void> {
-    const { database, snapshots, retentionClock } = this.#options;
+    const { snapshots } = this.#options;
     const [term, noted] = leader.loop.peek((state) => [state.term, state.snapshotIndex] as const);
     if (term !== this.#term) await this.#settle(leader, []);
     this.#term = term;
-    if (systemClock.now() - this.#clockAt >= clockMs) {
-      await writeMemo(database, "clock", JSON.stringify(retentionClock.saved()));
-      this.#clockAt = systemClock.now();
-    }
     // A clock that was ahead must not put off the next checkpoint.
     const ageMs = Math.abs(systemClock.wall() - (this.#since ?? 0));
-    if (ageMs >= limits.clusterCheckpointMs || this.#failure) return this.#make(leader, false);
+    const isUrgent = this.#failure ?? this.#rows.some(({ index }) => index === this.#damaged);
+    if (ageMs >= limits.clusterCheckpointMs || isUrgent) return this.#make(leader, false);
     if (noted === this.#judgedSnapshot) return undefined;
     if (await this.#hasGrown(noted)) await this.#make(leader, snapshots.newest >= noted);
     this.#judgedSnapshot = noted;
@@ -186,7 +202,8 @@ export class Checkpoints {
 
   async #make(leader: Leader, hasSnapshot: boolean): Promise<void> {
     const { loop, store } = leader;
-    const { dir, place, snapshots, retain } = this.#options;
+    const { dir, bucket, snapshots, retain } = this.#options;
+    const place: StorePlace = bucket === undefined ? "database" : "bucket";
     const { signal } = this.#ending;
     const term = loop.peek((state) => state.term);
     const uploaded: Pick<StoredFile, "place" | "key">[] = [];

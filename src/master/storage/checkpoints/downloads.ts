@@ -10,18 +10,20 @@ import { basename, join } from "node:path";
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
+import { present } from "../../../core/invariants.ts";
 import type { Database } from "../../../journal/postgres/database.ts";
+import { writeMemo } from "../../../journal/postgres/memos.ts";
 import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import { delay, linkAbortController } from "../../../lib/abort.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { renameDurably } from "../../../lib/files/whole-file.ts";
 import type { Log } from "../../../lib/log.ts";
 import { StoreUnavailable, type ObjectStores } from "../../../lib/objects/object-store.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
 import type { ArchiveFile } from "../archive/sqlite/sqlite-archive.ts";
 import type { History } from "../history/history.ts";
 import { snapshotName } from "../snapshots/snapshots.ts";
 import { diskError, StoreError } from "../store-error.ts";
+import { checkBucket } from "../store/store.ts";
 import { checked, isDamage } from "../store/watched-place.ts";
 import { checkRoom, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
 
@@ -94,19 +96,23 @@ export class Downloads implements AsyncDisposable {
   }
 
   async #takeAny(withArchive: boolean): Promise<void> {
-    const { database, log } = this.#options;
+    const { database, objects, log } = this.#options;
     const all = await readCheckpoints(database);
     if (all.length === 0) {
       const why = "The journal was moved or restored here, and has no cluster checkpoint yet.";
       const todo = "Start a master on the data directory of the move or restore. It stores one.";
       throw new StoreUnavailable("away", why, todo);
     }
+    const wrongBucket = checkBucket(all[0]?.bucket ?? null, objects);
+    if (wrongBucket) throw wrongBucket;
     const damage: string[] = [];
     for (const checkpoint of all) {
       const why = await this.#inTurn(() => this.#take(checkpoint, withArchive));
       if (why === undefined) return;
       log.error("a cluster checkpoint is damaged", { index: checkpoint.index, why });
-      damage.push(why);
+      // The leader then replaces it, and the older one with it.
+      if (damage.push(why) === 1)
+        await writeMemo(database, "damaged-checkpoint", `${checkpoint.index}`);
     }
     // The leader may have dropped both during a long download.
     const [newest] = await readCheckpoints(database);
@@ -114,7 +120,7 @@ export class Downloads implements AsyncDisposable {
     throw new StoreError("corrupt", {
       what: "No cluster checkpoint can be used",
       why: damage.join(", and "),
-      todo: "Check --store. Put these objects back, start a master that still has its disk, or restore a backup",
+      todo: "A leader that still has its disk stores new ones within minutes. Without one, put these objects back or restore a backup",
     });
   }
 
@@ -169,12 +175,7 @@ export class Downloads implements AsyncDisposable {
   /** Downloads an object into a durable file. It stays compressed only if the name says so. */
   async #get({ place, key, hash, bytes: size }: StoredFile, name: string): Promise<string> {
     const { signal } = this.#ending;
-    const store = this.#options.objects[place];
-    if (!store) {
-      const hint = "Start it with the --store or SKEIN_STORE of the other masters.";
-      const message = "The cluster checkpoint is in a bucket, and this master was given none.";
-      throw new SkeinError("usage", message, { hint });
-    }
+    const store = present(this.#options.objects[place], `the ${place}`);
     const what = `the object ${key} in ${store.address}`;
     const chunks = await store.get(key, { signal });
     if (!chunks) throw new Damaged(`${what} is missing`);

@@ -20,6 +20,8 @@ import { historyUpTo, type HistorySources } from "./stored-history.ts";
 export interface Making extends HistorySources {
   readonly database: Database;
   readonly archive: ArchiveFile;
+  /** The address of the bucket, if the cluster has one. */
+  readonly bucket: string | undefined;
   readonly upload: (hash: string, body: ObjectBody) => Promise<Pick<StoredFile, "place" | "key">>;
   /** The last durable batch of this leader. Throws if its term is over. */
   readonly fence: () => Head;
@@ -88,6 +90,7 @@ async function storeAll(making: Making): Promise<Checkpoint> {
     snapshot: { ...(await store(making, snapshot.file)), size: snapshot.size },
     archive: { ...(await store(making, packed.file)), size: packed.size },
     lacks: archive.lacks,
+    bucket: making.bucket,
   };
 }
 

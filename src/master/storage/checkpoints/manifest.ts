@@ -27,6 +27,8 @@ export interface Checkpoint {
   /** `size` is that of the file before it was compressed. */
   readonly snapshot: StoredFile & { readonly size: number };
   readonly archive: StoredFile & { readonly size: number };
+  /** The address of the bucket that has these two, if they are not in the database. */
+  readonly bucket: string | undefined;
   /** The gaps that the archive had when the cluster came to PostgreSQL. */
   readonly lacks: readonly IndexRange[];
   /** The files of the history, oldest first. Here `file` is a name without a folder. */

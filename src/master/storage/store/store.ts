@@ -211,3 +211,16 @@ export class Store {
     return present(this.#places[place], `the ${place}`);
   }
 }
+
+/** A master without the cluster's bucket would take its objects for lost. So it does not start, or halts (O8). */
+export function checkBucket(
+  recorded: string | null,
+  objects: ObjectStores,
+): SkeinError | undefined {
+  if (recorded === null || recorded === objects.bucket?.address) return undefined;
+  const own = objects.bucket ? `was given ${objects.bucket.address}` : "has no --store";
+  const message = `The cluster keeps data in ${recorded}, but this master ${own}.`;
+  return new SkeinError("usage", message, {
+    hint: "Give every master that bucket, with --store or SKEIN_STORE.",
+  });
+}
