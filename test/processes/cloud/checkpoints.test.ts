@@ -15,7 +15,7 @@ import { StoreUnavailable } from "../../../src/lib/objects/object-store.ts";
 import { version } from "../../../src/lib/version.ts";
 import { stranger } from "../../../src/master/api/tokens/holders.fixture.ts";
 import { openArchive } from "../../../src/master/storage/archive/sqlite/sqlite-archive.ts";
-import { filesOf } from "../../../src/master/storage/checkpoints/manifest.ts";
+import { filesOf, isOutgrown } from "../../../src/master/storage/checkpoints/manifest.ts";
 import { moveJournal } from "../../../src/master/storage/moving/move-journal.ts";
 import { attachFolder } from "../../../src/master/wiring/checkpoint-wiring.ts";
 import { defer } from "../../../src/sdk/deferred.ts";
@@ -90,7 +90,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     const client = createClient({ masters: [empty.url], token });
     await cluster.expectAllWork(empty);
     expect(await outcomesOf(client, id)).toEqual(results);
-    expect(JSON.stringify(await client.kept("genome"))).toContain("ACGT");
+    expect(await client.kept("genome")).toBe('"ACGT"');
     expect(await client.schedule("nightly")).toMatchObject({ name: "nightly" });
     expect(await client.service("web")).toMatchObject({ name: "web" });
     await untilWholeHistory(empty, then.journal.index);
@@ -100,6 +100,19 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       history: { bytesMax: sizes.historyBytes },
     });
     expect(await cluster.rows()).toHaveLength(2);
+  });
+
+  test("the journal outgrows a checkpoint at an eighth of its snapshot and archive", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    const master = await cluster.startAndTrim();
+    const [{ index, snapshot, archive } = expect.unreachable()] = await cluster.rows();
+    await using journal = await openJournal(cluster.journalUrl);
+    const database = present(databaseOf(journal), "the database");
+    const isDue = () => isOutgrown(database, { index, snapshot, archive });
+    const jobsPerEighth = (snapshot.size + archive.size) / 8 / 10_000;
+    let jobs = 0;
+    for (; !(await isDue()) && jobs < 100; jobs++) await cluster.work(master, "x".repeat(10_000));
+    expect(Math.abs(jobs - jobsPerEighth)).toBeLessThan(2);
   });
 
   test("the database itself refuses a trim past the older checkpoint, and a row that is late or lacks its objects", async () => {
@@ -298,7 +311,9 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await cluster.work(empty);
     await cluster.expectAllWork(empty);
     await untilWholeHistory(empty, 2);
-    expect((await empty.client.status()).archive.bytesMax).toBe(50_000 * mib);
+    await expect
+      .poll(async () => (await empty.client.status()).archive.bytesMax)
+      .toBe(50_000 * mib);
   });
 
   test("when the database goes back, a surviving disk brings all back, and without one callers get older_copy", async () => {
@@ -371,7 +386,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     }
     cluster.wrongMs = 0;
     const right = await cluster.start();
-    await right.client.kept("model");
+    expect(await right.client.kept("model")).toBe("1");
     await untilWholeHistory(right, 2);
   });
 

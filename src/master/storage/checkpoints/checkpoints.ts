@@ -253,7 +253,12 @@ export class Checkpoints {
         await unlessAborted(store.discard(place, keys.splice(0, 1_000)), signal);
     }
     const upTo = loop.peek(({ snapshotIndex }) => Math.min(snapshotIndex, older?.index ?? 0));
-    if (upTo > 0) await unlessAborted(propose({ loop }, { kind: "trim", below: upTo + 1 }), signal);
+    if (upTo === 0) return;
+    // An earlier entry may have had no effect, because the database was away or had lost its checkpoint.
+    const trimming = loop.peek(({ trimIndex }) => trimIndex > upTo)
+      ? this.#options.journal.trim(upTo + 1)
+      : propose({ loop }, { kind: "trim", below: upTo + 1 });
+    await unlessAborted<unknown>(trimming, signal);
   }
 }
 
