@@ -102,3 +102,26 @@ describe("a client of several masters", () => {
     expect(() => new MasterList(["nonsense"])).toThrow(/not a valid master address/);
   });
 });
+
+describe("masters that come and go", () => {
+  const service = "https://skein.test";
+
+  it("are dropped once they are not listed, but the given address stays", () => {
+    const list = new MasterList([service]);
+    list.learn(["https://a.test", "https://b.test"]);
+    list.follow(service, "https://a.test");
+    list.keepOnly(["https://b.test"]);
+    expect([list.size, list.current]).toEqual([2, "https://b.test"]);
+    list.keepOnly([]);
+    expect([list.size, list.current]).toEqual([1, service]);
+  });
+
+  it.each([true, false])("never crowd out the next leader (the old ones fail: %s)", (fail) => {
+    const list = new MasterList([service]);
+    for (let deploy = 0; deploy < 3 * limits.mastersKnownMax; deploy++) {
+      if (fail) list.failed(list.current);
+      expect(list.follow(service, `https://m${deploy}.test`)).toBe(true);
+    }
+    expect(list.size).toBe(fail ? 2 : limits.mastersKnownMax);
+  });
+});

@@ -66,6 +66,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
   add(term, { kind: "masterLeft", v: 1, id: "m3" });
   add(term, { kind: "renewed", v: 1 });
+  add(term, sharedToken());
   for (const key of ["stripe", "mail"])
     add(term, { kind: "keyPaused", v: 1, key, until: state.time + 60_000, by: "4f2a" });
   add(term, { kind: "keyResumed", v: 1, key: "mail" });
@@ -138,4 +139,10 @@ function encodeTurn(
     wall: turn.wall,
     bytes: encodeEntries(turn.entries),
   });
+}
+
+function sharedToken(): Entry {
+  const token = { hash: "5".repeat(64), name: "workers", role: "worker", shared: true } as const;
+  const origin = { invitation: null, untilWall: 0, on: "", by: "token", from: null };
+  return { kind: "tokenMade", v: 2, ...token, ...origin, forgets: null };
 }

@@ -161,6 +161,54 @@ test("a full table keeps places for people, and forgets only what no retry can b
   expect(digest(cluster.state, memory)).toBe(digestOf(cluster.state));
 });
 
+describe("a shared token", () => {
+  const share = (hash: string, name: string) => make(hash, name, { role: "worker", shared: true });
+  function withShared(request: Request = share("s", "fleet")): Cluster {
+    const cluster = after(invite("i"));
+    cluster.state.featureLevel = 7;
+    expect(result(cluster, request)).toBe("ok tokenMade");
+    return cluster;
+  }
+
+  test("needs level 7, also in a snapshot, and is only for workers and gateways", () => {
+    expect(result(after(), share("s", "fleet"))).toBe("not_yet");
+    const [shared, plain] = [withShared(), withShared(make("s", "fleet", { role: "worker" }))];
+    expect(digestOf(shared.state)).not.toBe(digestOf(plain.state));
+    expect(encodeState(shared.state)).toMatchObject({ version: 7 });
+    expect(digestOf(decodeState(encodeState(shared.state)))).toBe(digestOf(shared.state));
+    for (const request of [make("a", "ana", { shared: true }), invite("j", { shared: true })])
+      expect(result(shared, request)).toBe("bad_request");
+  });
+
+  test("is ended neither by its successor nor by a worker that joins under its name", () => {
+    const cluster = withShared();
+    const requests = [
+      share("s", "fleet"),
+      share("t", "fleet"),
+      join("i", "w", "fleet"),
+      share("t", "next"),
+    ];
+    expect(requests.map((one) => result(cluster, one))).toEqual([
+      "ok",
+      "conflict",
+      "conflict",
+      "ok tokenMade",
+    ]);
+    expect(valid(cluster)).toEqual(["i", "s", "t"]);
+  });
+
+  test("never returns once it has ended, even when the table is full", () => {
+    const cluster = withShared();
+    const { tokens } = cluster.state;
+    const filler = { ...present(tokens.get("s"), "a token"), name: "filler" };
+    cluster.ask(end("fleet"));
+    while (tokens.size < limits.tokensMax) tokens.set(`${tokens.size}`, filler);
+    cluster.time += limits.endedTokenMs;
+    cluster.ask(make("c", "ci"));
+    expect([tokens.has("s"), result(cluster, share("s", "fleet"))]).toEqual([true, "conflict"]);
+  });
+});
+
 test("a first key keeps the tokens, and a new key ends them once", () => {
   const cluster = after(make("a", "ana"), key("k1"));
   expect([result(cluster, key("k2")), valid(cluster)]).toEqual(["conflict", ["a"]]);

@@ -319,6 +319,35 @@ test("a master known by two addresses has one session", async () => {
   expect(side.sessions.urls(side.last)).toEqual([master.url]);
 });
 
+test.each([true, false])(
+  "an address that is no longer announced is dropped if masters are disposable: %s",
+  async (disposable) => {
+    await using master = await FakeMaster.start();
+    await using given = await FakeMaster.start();
+    await using learned = await FakeMaster.start();
+    given.greet = learned.greet = undefined;
+    master.greet = () => [
+      master.welcome({ masters: [master.url, learned.url], disposable }),
+      { kind: "masters", masters: [master.url] },
+    ];
+    using side = new Side([master.url, given.url], null, new HandClock());
+    await master.until(() => side.messages.length > 0);
+    expect(side.sessions.urls(side.last)).toEqual([
+      master.url,
+      given.url,
+      ...(disposable ? [] : [learned.url]),
+    ]);
+  },
+);
+
+test("requests go to a master's own address, and not to the service name that led to it", async () => {
+  await using master = await FakeMaster.start();
+  master.greet = () => [master.welcome({ disposable: true }), { kind: "lead", term: 1 }];
+  using side = new Side([`http://localhost:${master.port}`], null, new HandClock());
+  await expect.poll(() => side.sessions.urlOf(side.last)).toBe(master.url);
+  expect([side.sessions.urls(side.last), side.closed]).toEqual([[master.url], []]);
+});
+
 test("an unreachable address of a connected master disturbs neither its session nor its requests", async () => {
   await using master = await FakeMaster.start();
   await using advertised = await FakeMaster.start();

@@ -69,6 +69,8 @@ const dialBackoff = { firstMs: 100, maxMs: 2_000 };
 const refusedMs = 30_000;
 /** A master that was started with the wrong directory or without --listen is often put right at once. */
 const strangerMs = 5_000;
+/** This many dials take longer than the leader needs to forget a master that has vanished. */
+const quietTries = 64;
 /** A connection that lasts this long resets the backoff. */
 const steadyMs = 1_000;
 /** The maximum number of addresses. A longer list must be the sender's mistake. */
@@ -303,7 +305,10 @@ export class MasterConnections {
   /** Also logs failed dials, less and less often, so an operator can see why the worker is idle. */
   #tellLost({ url, tries }: Master, reason: string, wasOpen: boolean): void {
     const { log } = this.#o;
-    const tell = tries > 1 && isToldAgain(tries) && !this.#isReachedOtherwise(url);
+    // A master that has vanished is still listed for a minute, which is no news while another one answers.
+    const mayBeGone = [...this.#open.values()].some(({ welcome }) => welcome?.disposable);
+    const tell =
+      tries > (mayBeGone ? quietTries : 1) && isToldAgain(tries) && !this.#isReachedOtherwise(url);
     if (wasOpen) log.warn("lost a master", { url, reason, hint: doctorHint });
     else
       log[tell ? "warn" : "debug"]("a master does not answer", {

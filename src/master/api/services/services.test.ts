@@ -272,6 +272,9 @@ describe("a gateway", () => {
     expect(said(await new FakeGateway(world, "g2").beat({}, g1))).toContain(
       "not good for gateway g2",
     );
+    const shared = await holder(world, "gateway", "all", { shared: true });
+    expect((await new FakeGateway(world, "g2").beat({}, shared)).status).toBe(200);
+    expect((await new FakeGateway(world, "g1").beat({}, shared)).status).toBe(403);
   });
 
   test("is sent to the leader by a standby, which shows services without their calls", async () => {

@@ -7,7 +7,7 @@ import { encodePiece } from "../../../protocol/log-push.ts";
 import { encodeLogRecord } from "../../../protocol/log-record.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
-import { browserOf, holder, said, sessionOf, stateOf } from "./holders.fixture.ts";
+import { browserOf, endName, holder, said, sessionOf, stateOf } from "./holders.fixture.ts";
 import { stranger, submitAs, type Holder } from "./holders.fixture.ts";
 
 let world: ApiWorld;
@@ -180,6 +180,44 @@ describe("a worker", () => {
     world.retire(job);
     world.archive.add(world.archive.added + 1, Date.now(), [{ kind: "retired", job: 1 }]);
     expect([await stored(w1, 1), await stored(w1, 2), await stored(w2, 2)]).toEqual([1, 0, 1]);
+  });
+});
+
+describe("a shared token", () => {
+  const share = (name: string) => holder(world, "worker", name, { shared: true });
+
+  test("serves any id without a token of its own, until an admin ends it", async () => {
+    const [old, next] = [await share("old"), await share("next")];
+    const [a, b] = [await sessionOf(world, old, "a"), await sessionOf(world, old, "b")];
+    expect((await sessionOf(world, old, "w1")).told).toMatchObject([{ code: "forbidden" }]);
+    expect(said(await world.post("/v1/leave", {}, old))).toMatch(/^403 This token is shared/);
+    await endName(world, "old");
+    for (const { closed } of [a, b]) expect(await closed).toBe("its token has ended");
+    const { told } = await sessionOf(world, next, "a");
+    expect(told.map(({ kind }) => kind)).toContain("verdict");
+  });
+
+  test.each([
+    ["pod", 200, 1],
+    ["w1", 403, 0],
+  ])("reads results and writes logs only for such ids: %s", async (id, status, pieces) => {
+    const shared = await share("fleet");
+    const worker = await world.register(id);
+    const source = await world.submit([1]);
+    await world.work(worker, source);
+    const read = async (who: Holder) => (await world.get(`/v1/jobs/${source}/results`, who)).status;
+    expect(await read(shared)).toBe(403);
+    await world.submit([2], {}, { after: [{ job: source, mode: "all" }] });
+    await expect.poll(() => Promise.all([read(shared), read(w1)])).toContain(200);
+    expect(await read(shared)).toBe(status);
+    const bytes = encodeLogRecord("stdout", Buffer.from("hello\n"));
+    const piece = { flags: 0, job: source, task: 0, attempt: 1, from: 0, at: 0, bytes };
+    const push = {
+      ...shared,
+      body: Buffer.from(encodePiece(piece, crc32)),
+      type: "application/octet-stream",
+    };
+    expect((await world.call("POST", "/v1/worker-logs", push)).json["pieces"]).toBe(pieces);
   });
 });
 

@@ -1,0 +1,41 @@
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { newKey } from "../../lib/tls/certificate.ts";
+import { secretFiles, withoutSecrets } from "../../sdk/secret-variable.ts";
+import { givenKey } from "../connection/given-key.ts";
+import { defaultMasterId } from "./master-id.ts";
+import { sharedToken, withListenVariables } from "./variables.ts";
+
+test("variables say where to listen, and a flag wins", () => {
+  const env = { SKEIN_LISTEN: "all", SKEIN_ADVERTISE: "a.test" };
+  expect(withListenVariables({}, env)).toEqual({ listen: true, advertise: "a.test" });
+  expect(withListenVariables({ listen: "::1" }, env).listen).toBe("::1");
+  expect(withListenVariables({}, { SKEIN_LISTEN: "" })).toEqual({});
+});
+
+test("a damaged key or token is refused by its variable's name", () => {
+  const key = newKey();
+  expect(givenKey({ SKEIN_KEY: key })).toBe(key);
+  expect(() => givenKey({ SKEIN_KEY: key.slice(0, 90) })).toThrow(/^SKEIN_KEY does not hold/);
+  const env = { SKEIN_WORKER_TOKEN: "skn_cut" };
+  expect(() => sharedToken("worker", env)).toThrow(/^SKEIN_WORKER_TOKEN does not hold/);
+});
+
+test("a child gets no secret, and a sandbox learns which files to hide", () => {
+  const kept = { SKEIN_GRACE: "5s", SSL_CERT_FILE: "/ca" };
+  const secrets = { SKEIN_JOURNAL: "a", SKEIN_STORE_SECRET_KEY: "b", SKEIN_GATEWAY_TOKEN: "c" };
+  const env = { ...kept, ...secrets, SKEIN_TOKEN: "d", SKEIN_KEY_FILE: "/key" };
+  expect([withoutSecrets(env), secretFiles(env)]).toEqual([kept, ["/key"]]);
+});
+
+test("on PostgreSQL, a master's id lasts as long as its folder, also through a move", () => {
+  const root = mkdtempSync(join(tmpdir(), "skein-ids-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const idIn = (name: string) => defaultMasterId(join(root, name), "postgres://db.test/app");
+  expect(idIn("a")).toBe(idIn("a"));
+  expect(idIn("b")).not.toBe(idIn("a"));
+  mkdirSync(join(root, "moved", "masters", "m1"), { recursive: true });
+  expect(idIn("moved")).toBe("m1");
+});
