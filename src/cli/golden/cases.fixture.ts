@@ -353,6 +353,8 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
       real: true,
     }),
   ],
+  // Its output is random, so test/processes/cloud/empty-folders.test.ts uses it instead.
+  secrets: [line("secrets now")],
   token: [line("token")],
   "token create": [
     line("token create ci"),
