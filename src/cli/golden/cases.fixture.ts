@@ -354,7 +354,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     }),
   ],
   // Its output is random, so test/processes/cloud/empty-folders.test.ts uses it instead.
-  secrets: [line("secrets now")],
+  secrets: [line("secrets now", { json: false })],
   token: [line("token")],
   "token create": [
     line("token create ci"),
