@@ -76,6 +76,7 @@ describe.skipIf(!mayRun || !helm.path)(
 
     const ready = (one: Container) => whileUp(one, () => passes(one, "readinessProbe"));
     const skein = async (line: string) => JSON.parse((await masters[0]?.exec(line, plain)) ?? "");
+    const submit = async (words: string) => (await masters[0]?.exec(`run -d ${words}`))?.trim();
     const tokenOf = async (role: string): Promise<string> =>
       (await skein(`token create a-${role} --role ${role} --via ${url} --json`)).token;
 
@@ -86,7 +87,7 @@ describe.skipIf(!mayRun || !helm.path)(
         "echo start >> $0.log; until [ -e $0.go ]; do sleep 0.1; done; echo end >> $0.log";
       writeFileSync(file, script);
       worker ??= await pod("worker");
-      const { id } = await skein(`run --detach --json -- sh ${file}`);
+      const id = await submit(`-- sh ${file}`);
       await whileUp(worker, async () => existsSync(`${file}.log`));
       const log = () => readFileSync(`${file}.log`, "utf8");
       return { id, log, release: () => writeFileSync(`${file}.go`, "") };
@@ -122,11 +123,11 @@ describe.skipIf(!mayRun || !helm.path)(
       const wanted = async () =>
         JSON.parse((await platform.get(metadata.url, token)) ?? "{}")[metadata.valueLocation];
       await expect.poll(wanted).toBe(0);
-      const { id } = await skein("run --detach --json --needs gpu=1 -- true");
+      const id = await submit("--needs gpu=1 -- true");
       // The Service takes the masters in turn.
       expect([await wanted(), await wanted()]).toEqual([1, 1]);
       worker = await pod("worker");
-      expect(await skein(`job wait ${id} --json`)).toMatchObject({ state: "succeeded" });
+      expect(await skein(`job get ${id} --wait --json`)).toMatchObject({ state: "succeeded" });
     });
 
     test(
@@ -153,7 +154,7 @@ describe.skipIf(!mayRun || !helm.path)(
         await Promise.all(masters.map(ready));
         long.release();
         for (const { id, log } of [short, long]) {
-          expect(await skein(`job wait ${id} --json`)).toMatchObject({ state: "succeeded" });
+          expect(await skein(`job get ${id} --wait --json`)).toMatchObject({ state: "succeeded" });
           expect(log()).toBe("start\nend\n");
         }
       },
@@ -188,10 +189,9 @@ describe.skipIf(!mayRun || !helm.path)(
       worker?.process.signal("SIGTERM");
       const seen = () => skein(`worker get ${worker?.host.name} --json`);
       await expect.poll(seen).toMatchObject({ state: "draining" });
-      console.log(JSON.stringify(await seen()), worker?.process.stderr, fresh.process.stderr);
       task.release();
       expect(await worker?.process.ended()).toBe(0);
-      expect(await skein(`job wait ${task.id} --json`)).toMatchObject({ state: "succeeded" });
+      expect(await skein(`job get ${task.id} --wait --json`)).toMatchObject({ state: "succeeded" });
     });
   },
 );
@@ -213,6 +213,7 @@ test.skipIf(!mayRun || !compose.path)(
     expect(await outputOn(worker.host, check)).toBeUndefined();
     await whileUp(master, async () => (await outputOn(master.host, check)) !== undefined);
     expect(await master.exec("run -- hostname")).toBe(`${worker.host.name}\n`);
+    await expect(worker.exec("worker", { SKEIN_GRACE: "soon" })).rejects.toThrow("SKEIN_GRACE");
     await whileUp(gateway, () => platform.get(`http://${gateway.host.address}:7480/.skein/ready`));
   },
 );
