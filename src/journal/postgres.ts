@@ -11,7 +11,7 @@ import { checkJournalId, decodeBatch, newJournalId } from "./batch.ts";
 import { checkExpected, checkExtends, checkNext, foreignJournal, gap } from "./chain.ts";
 import { headWentBack, trimmedAway, verifyByReading } from "./chain.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
-import type { EncodedBatch, JournalUsage, StoredBatch } from "./journal.ts";
+import type { EncodedBatch, EngineWarning, JournalUsage, StoredBatch } from "./journal.ts";
 import { batchesBytes, deleteSlice, insertBatch, passBarrier } from "./postgres/batches.ts";
 import { selectEnds, selectPage, type Ends } from "./postgres/batches.ts";
 import { connect } from "./postgres/connections.ts";
@@ -71,6 +71,9 @@ async function opened<T>(
   }
 }
 
+/** A small batch may still fit on a full disk, so one success does not end the warning. */
+const warnMs = 30_000;
+
 class PostgresJournal implements Journal {
   readonly engine = "postgres";
   readonly batchBytesMax = 4 * 1024 * 1024;
@@ -85,12 +88,18 @@ class PostgresJournal implements Journal {
   #doubted: number | undefined;
   /** The latest append. A candidate's poll may see its row before its response has come. */
   #sent: { readonly hash: string; readonly result: Promise<AppendResult> } | undefined;
+  #refusal: { readonly warning: EngineWarning; readonly at: number } | undefined;
 
   constructor(database: Database, journalId: string, notes: string[], bytesMax: number) {
     this.database = database;
     this.journalId = journalId;
     this.notes = notes;
     this.#bytesMax = bytesMax;
+  }
+
+  get warnings(): readonly EngineWarning[] {
+    const last = this.#refusal;
+    return last && systemClock.now() - last.at < warnMs ? [last.warning] : [];
   }
 
   async append(expected: number, batch: EncodedBatch): Promise<AppendResult> {
@@ -119,7 +128,13 @@ class PostgresJournal implements Journal {
       if (!(cause instanceof DatabaseFailure)) throw cause;
       if (cause.kind !== "away") {
         const code = cause.kind === "full" ? "no_space" : "forbidden";
-        return { kind: "refused", code, why: cause.message };
+        const warning = {
+          kind: "writes_refused",
+          text: `${cause.message}.`,
+          todo: cause.todo,
+        } as const;
+        this.#refusal = { warning, at: systemClock.now() };
+        return { kind: "refused", code, why: `${warning.text} ${warning.todo}` };
       }
       this.#doubted = Math.max(index, this.#doubted ?? 0);
       return { kind: "unknown", cause };

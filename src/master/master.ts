@@ -199,6 +199,8 @@ async function createMaster(
   });
   usage.onRoom(() => master.loop.poke());
   superviseParts(master, opening);
+  usage.include(master.database?.room);
+  await master.database?.room.watch();
   return master;
 }
 

@@ -63,7 +63,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   not_leading:
     "Standbys serve reads, but only the leader accepts changes. Right now another master leads, or none does.",
   stalled:
-    "The journal has not accepted or confirmed anything for a while. Its disk or engine is hanging, or etcd has lost its majority.",
+    "The journal has not accepted or confirmed anything for a while. Its disk or engine is hanging, PostgreSQL is away, or etcd has lost its majority.",
   outcome_unknown:
     "The connection to the journal was lost during the write, so the request may or may not be stored. Resending it with the same key is safe, because it takes effect only once.",
   journal_full:

@@ -470,6 +470,45 @@ export const limits = {
    * @reached Trims proceed, and the history reports the gap.
    */
   trimAnywayAt: 0.5,
+  /**
+   * The default of `--database-max`, which limits the live bytes of Skein's tables in PostgreSQL. SQL cannot see free
+   * disk space. The database's disk needs twice as much.
+   * @reached It counts as the journal's quota. No result is dropped for it.
+   * @user
+   */
+  databaseBytesMax: 10 * 1_024 * mib,
+  /**
+   * The least `--database-max`. One stored blob may take this much.
+   * @reached The option is refused.
+   */
+  databaseBytesMin: 16 * mib,
+  /**
+   * The usage of `--database-max` from which logs and history give way to jobs.
+   * @reached The oldest logs leave the database, and then the oldest history. The masters' disks keep theirs.
+   * @user
+   */
+  databaseDropsAt: 0.6,
+  /**
+   * The share of `--database-max` that deleted values and checkpoints may take on top of it, until their grace ends.
+   * @reached The rest counts as used, for up to two hours.
+   */
+  databaseLeavingShare: 0.5,
+  /**
+   * The compressed logs that PostgreSQL keeps, for at most `logsMs`.
+   * @reached The oldest leave the database. The masters' disks keep theirs.
+   * @user
+   */
+  databaseLogsBytesMax: 256 * mib,
+  /**
+   * How long the leader collects logs for one write to PostgreSQL.
+   * @reached The logs are written.
+   */
+  logFlushMs: 2_000,
+  /**
+   * The logs that may wait in a master's memory for PostgreSQL.
+   * @reached The oldest of them stay on disks only, and the master logs a warning.
+   */
+  logBufferBytesMax: 32 * mib,
 
   // Placement
 

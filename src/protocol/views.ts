@@ -7,6 +7,7 @@ import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
 import { waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
+import { databaseSchema, storeSchema } from "./data/store-views.ts";
 
 export const counts = z.object({
   waiting: z.int(),
@@ -417,6 +418,10 @@ export const statusSchema = z.object({
       cutBySize: z.boolean().optional(),
     })
     .optional(),
+  /** Only the leader of a cluster on PostgreSQL gives this. */
+  database: databaseSchema.optional(),
+  /** Only the leader of a cluster on PostgreSQL, or with a bucket, gives this. */
+  store: storeSchema.optional(),
 });
 export type StatusView = z.infer<typeof statusSchema>;
 

@@ -2,14 +2,14 @@
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import type { MasterView } from "../../../src/client/index.ts";
+import type { MasterView, StatusView } from "../../../src/client/index.ts";
 import { count, duration, plural, sizeText } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
 import { useMasters, useStatus } from "../api/queries.ts";
 import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
-import { Card, Fact, For, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
+import { Ago, Card, Fact, For, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
 import { State } from "../ui/states.tsx";
 
 export function Masters() {
@@ -52,7 +52,37 @@ export function Masters() {
           </dl>
         </Card>
       ) : null}
+      <StoreCard database={status.data?.database} store={status.data?.store} />
     </div>
+  );
+}
+
+function StoreCard({ database, store }: Pick<StatusView, "database" | "store">) {
+  if (!store) return null;
+  const { bucket, checkpoint, onlyOnMachines } = store;
+  return (
+    <Card title="Store" wide>
+      <dl className="facts">
+        {database ? (
+          <>
+            <Fact name="Database">
+              <code>{database.address}</code>
+            </Fact>
+            <Fact name="Room used">
+              {sizeText(database.bytes)} of {sizeText(database.bytesMax)}
+            </Fact>
+            <Fact name="Logs">
+              {database.logBytesMax === 0 ? "no room" : sizeText(database.logBytes)}
+            </Fact>
+            <Fact name="Checkpoint">{checkpoint ? <Ago at={checkpoint.at} /> : "none yet"}</Fact>
+          </>
+        ) : null}
+        <Fact name="Bucket">{bucket ? <code>{bucket.address}</code> : "none"}</Fact>
+        <Fact name="Blobs only on machines">
+          {onlyOnMachines ? count(onlyOnMachines.blobs) : "being counted"}
+        </Fact>
+      </dl>
+    </Card>
   );
 }
 

@@ -59,6 +59,7 @@ function environmentPage(style: Style): string {
     ["SKEIN_KEY", "the cluster's key, from `skein secrets`"],
     ["SKEIN_WORKER_TOKEN", "the token that workers share"],
     ["SKEIN_GATEWAY_TOKEN", "the token that gateways share"],
+    ["SKEIN_DATABASE_MAX", "the size for --database-max"],
     ["SKEIN_LISTEN", 'the address for --listen, or "all"'],
     ["SKEIN_ADVERTISE", "the address for --advertise"],
     ["SKEIN_MOVE_TO", "the URL for `skein journal move`, if it has a password"],

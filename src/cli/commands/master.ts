@@ -125,6 +125,7 @@ export async function runMaster(
     ...settingsOf(options),
     proxyPort: proxyPortOf(options, cli.io.env),
     ...(await storeSettings({ ...readJoinedMaster(dataDir)?.flags, ...options }, cli.io.env)),
+    ...spaceBytes(options, cli.io.env),
     ...testSettings(cli.io.env),
   };
   await using _tracing = startExport("skein-master", log);
@@ -214,7 +215,6 @@ function settingsOf(options: MasterOptions & { readonly id: string }) {
     join,
     allowHosts,
     strictQueues,
-    ...spaceBytes(options),
   };
 }
 

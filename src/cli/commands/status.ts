@@ -58,6 +58,7 @@ function statusPage(view: Status, cli: Cli): string {
       ["masters", mastersText(view, cli)],
       ["version", master && `${master.version} (node ${master.node}, pid ${master.pid})`],
       ["journal", [journal.engine, batches, size, snapshot].filter(Boolean).join(", ")],
+      ...storeFields(view, cli),
       ["history", historyText(view, cli)],
       ["memory", `${sizeText(view.stateBytes)} of state`],
       ["survives", view.survives],
@@ -74,6 +75,20 @@ function statusPage(view: Status, cli: Cli): string {
     "\n",
   );
   return `${style.bold(verdict)}\n\n${page}\n${cli.steps(steps)}`;
+}
+
+function storeFields({ database, store }: Status, cli: Cli) {
+  const { bucket, checkpoint } = store ?? {};
+  const room = database && `${sizeText(database.bytes)} of ${sizeText(database.bytesMax)}`;
+  const logs = database?.logBytesMax === 0 ? ", no room for logs" : "";
+  const newest =
+    checkpoint &&
+    `at ${count(checkpoint.index)}, made ${ago(checkpoint.at, cli.now())}, ${sizeText(checkpoint.bytes)}`;
+  return [
+    ["database", database && `${database.address}, ${room}${logs}`],
+    ["bucket", bucket && `${bucket.address}, ${sizeText(bucket.bytes)} of blobs`],
+    ["checkpoint", newest === null ? "none yet" : newest],
+  ] as const;
 }
 
 /** Empty if there are none. */

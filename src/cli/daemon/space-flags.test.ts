@@ -28,3 +28,12 @@ test("the archive's size reaches a master too, unless it is no size or too littl
   expect(() => parse("--archive", "30d")).toThrow("is not a size");
   expect(() => parse("--archive", "15MiB")).toThrow("--archive: 15MiB is too little");
 });
+
+test("the database's room comes from its option or its variable, and must be a size", () => {
+  expect(() => parse("--database-max", "1MiB")).toThrow("--database-max: 1MiB is too little");
+  const env = { SKEIN_DATABASE_MAX: "2GB" };
+  expect(spaceBytes({}, env).databaseBytes).toBe(2e9);
+  expect(spaceBytes(parse("--database-max", "3GB"), env).databaseBytes).toBe(3e9);
+  expect(spaceWords(parse("--database-max", "3GB"))).toEqual(["--database-max", "3GB"]);
+  expect(() => spaceBytes({}, { SKEIN_DATABASE_MAX: "much" })).toThrow("is not a size");
+});

@@ -2,14 +2,20 @@
 // works as before, so nothing else shows that the next failure will stop it.
 
 import { asError } from "../../lib/as-error.ts";
-import { journalFile, readJournalUrl, shownUrl, withoutMajority } from "../../lib/journal-file.ts";
+import {
+  isPostgresUrl,
+  journalFile,
+  readJournalUrl,
+  shownUrl,
+  withoutMajority,
+} from "../../lib/journal-file.ts";
 import { bad, ok, warn, type Finding } from "./finding.ts";
 
-/** Finds nothing if the journal is in the directory. */
+/** Finds nothing if the journal is elsewhere. */
 export async function examineEtcd(dataDir: string): Promise<Finding[]> {
   try {
     const url = readJournalUrl(dataDir);
-    if (url === undefined) return [];
+    if (url === undefined || isPostgresUrl(url)) return [];
     const { silentEtcdMembers } = await import("../../master/storage/disk/journal-url.ts");
     const silent = await silentEtcdMembers(url);
     if (silent.length === 0) return [ok("etcd", `all members answer at ${shownUrl(url)}`)];

@@ -30,6 +30,7 @@ import type { MachineProbe } from "./machine.ts";
 import * as network from "./network-checks.ts";
 import * as reported from "./reported-checks.ts";
 import { checkSchedules } from "./schedule-checks.ts";
+import { checkStore, examineBucket, examineDatabase } from "./store-checks.ts";
 import { carry, reach } from "./network.ts";
 import { examineReplicas } from "./replica-check.ts";
 import { httpTransport } from "../connection/http-transport.ts";
@@ -113,6 +114,8 @@ async function examineHere(
     local.checkPort(portDefault, owner),
     local.checkProxy(env, masters),
     ...(await examineEtcd(dir)),
+    ...(await examineDatabase(dir, env)),
+    ...(await examineBucket(env)),
   ];
 }
 
@@ -258,6 +261,7 @@ function checkSeen(
     ...replicas,
     reported.checkArchive(status),
     ...coverage,
+    ...checkStore(status),
     ...(backup === undefined ? [cluster.checkBackup(undefined)] : []),
     reported.checkAttention(overview),
   ];

@@ -30,7 +30,7 @@ export function checkDataDir({ dir, exists, writable, fileSystem }: DataDirFacts
       "data directory",
       `${dir} is on ${fileSystem.name}`,
       "Locks are unreliable on a network file system: two masters could write one journal.",
-      "Name a directory on a local disk with --data or SKEIN_DATA; for several machines use etcd.",
+      "Name a directory on a local disk with --data or SKEIN_DATA; for several machines use PostgreSQL or etcd.",
     );
   }
   if (!writable) {

@@ -36,7 +36,7 @@ export function serviceWords(command: Command, words: readonly string[]): string
 
 export function checkNoSecret(text: string): void {
   if (/skn_[\w-]{16}/.test(text)) throw tokenError();
-  if (!/:\/\/[^/?#]*@/.test(text)) return;
+  if (!/:\/\/[^/?#]*@|[?&](?:ssl)?password=/.test(text)) return;
   throw usageError(
     "A unit cannot hold a URL with a password, because every user can read it.",
     "Put a journal's URL in the file `journal` of the data directory, and leave out --journal.",
@@ -55,7 +55,12 @@ function optionWords(command: string, option: Option, given: string | undefined)
   const why = unfit[flag] ?? unfit[`${command} ${flag}`];
   if (why !== undefined) throw usageError(`A unit cannot have ${flag}: ${why}.`, "Leave it out.");
   if (given === undefined) return [flag];
-  if (flag === "--journal" && /(?:^sqlite:|[?&]\w+=)(?!\/|%2f)/i.test(given)) {
+  if (
+    flag === "--journal" &&
+    /(?:^sqlite:|[?&](?:ca|cert|key|ssl(?:rootcert|cert|key))=)(?!\/|%2f|system(?:&|$))/i.test(
+      given,
+    )
+  ) {
     const message = "--journal names a relative path, and a service starts in another directory.";
     throw usageError(message, "Use absolute paths.");
   }

@@ -7,6 +7,7 @@ import type { Database } from "./database.ts";
 import { unusable } from "./errors.ts";
 import { memosLayout } from "./memos.ts";
 import { outboxLayout } from "./outbox.ts";
+import { logsLayout } from "./logs.ts";
 import { partsLayout } from "./parts.ts";
 import { secretsLayout } from "./secrets.ts";
 import { sql, type Sql } from "./sql.ts";
@@ -17,6 +18,7 @@ const layoutVersion = 1;
 const tables: readonly ((schema: Sql) => Sql)[] = [
   batchesLayout,
   checkpointsLayout,
+  logsLayout,
   memosLayout,
   outboxLayout,
   partsLayout,

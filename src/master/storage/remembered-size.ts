@@ -1,14 +1,20 @@
 // The files `history-size` and `archive-size` in a master's folder: the bytes that the option last gave. Both stores
 // are pruned soon after a start, so without these files one start with a forgotten option would delete most of them.
+// The file `database-size` does the same for the logs and the history in PostgreSQL.
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeWholeSync } from "../../lib/files/whole-file.ts";
 import type { Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 
-const least = { history: pastLimits.historyBytesMin, archive: pastLimits.archiveBytesMin };
+const least = {
+  history: pastLimits.historyBytesMin,
+  archive: pastLimits.archiveBytesMin,
+  database: limits.databaseBytesMin,
+};
 
 /** Returns the size that is given, or else the one that was given last, if any. */
 export function rememberedSize(
@@ -18,13 +24,14 @@ export function rememberedSize(
   log: Log,
 ): number | undefined {
   const file = join(dir, `${store}-size`);
+  const flag = store === "database" ? "--database-max" : `--${store}`;
   const known = existsSync(file) ? Number(readFileSync(file, "utf8")) : undefined;
   if (given !== undefined) {
     try {
       if (given !== known) writeWholeSync(file, `${given}\n`);
     } catch (error) {
       // The master must start all the same, because a smaller size is a way to make room on a full disk.
-      const text = `the ${store}'s size could not be saved: give --${store} again at the next start`;
+      const text = `the ${store}'s size could not be saved: give ${flag} again at the next start`;
       log.warn(text, { error });
     }
     return given;
@@ -32,6 +39,6 @@ export function rememberedSize(
   if (known === undefined || known >= least[store]) return known;
   // A guess could delete what somebody wanted to keep.
   throw new SkeinError("data_unusable", `The file ${file} holds no size for the ${store}.`, {
-    hint: `Start the master with --${store}, or delete the file to get the default.`,
+    hint: `Start the master with ${flag}, or delete the file to get the default.`,
   });
 }

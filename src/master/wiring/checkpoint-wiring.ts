@@ -21,6 +21,7 @@ import type { Master, Stores } from "./parts.ts";
 export interface Sizes {
   readonly historyBytes?: number | undefined;
   readonly archiveBytes?: number | undefined;
+  readonly databaseBytes?: number | undefined;
 }
 
 /**
@@ -39,13 +40,17 @@ export async function attachFolder(
   const memos = await readMemos(database);
   const [clock, clockFile] = [memos.get("clock"), join(dir, "clock")];
   if (clock && !existsSync(clockFile)) await writeFile(clockFile, clock, { mode: 0o600 });
-  const sizeOf = async (store: "history" | "archive") => {
+  const sizeOf = async (store: "history" | "archive" | "database") => {
     const known = Number(memos.get(`${store}-size`)) || undefined;
     const size = rememberedSize(dir, store, given[`${store}Bytes`] ?? known, log);
     if (size !== known) await writeMemo(database, `${store}-size`, String(size));
     return size;
   };
-  return { historyBytes: await sizeOf("history"), archiveBytes: await sizeOf("archive") };
+  return {
+    historyBytes: await sizeOf("history"),
+    archiveBytes: await sizeOf("archive"),
+    databaseBytes: await sizeOf("database"),
+  };
 }
 
 interface OpenFolder extends Omit<

@@ -31,9 +31,11 @@ import type { PastClient } from "../past/past-client.ts";
 import type { Archive } from "../storage/archive/archive.ts";
 import type { Checkpoints } from "../storage/checkpoints/checkpoints.ts";
 import type { Downloads } from "../storage/checkpoints/downloads.ts";
+import type { DatabaseRoom } from "../storage/disk/database-room.ts";
 import type { ClusterKey } from "../storage/disk/key-files.ts";
 import type { Usage } from "../storage/disk/usage-watch.ts";
 import type { History } from "../storage/history/history.ts";
+import type { DatabaseLogs } from "../storage/logs/database-logs.ts";
 import type { KeptLogs } from "../storage/logs/kept-logs.ts";
 import type { LogStore } from "../storage/logs/log-store.ts";
 import type { SnapshotKeeper } from "../storage/snapshots/snapshot-keeper.ts";
@@ -84,6 +86,9 @@ export interface Master {
   folder?: { readonly trouble: string | undefined };
   /** The logs that workers have pushed, to this master or to another. */
   readonly keptLogs: KeptLogs;
+  /** Only on PostgreSQL. */
+  readonly database?: { readonly room: DatabaseRoom; readonly logs: DatabaseLogs } | undefined;
+  readonly databaseBytesMax?: number | undefined;
 
   // Deciding
   /** Decides requests while this master leads, and applies the batches of others while it stands by. */
@@ -147,6 +152,7 @@ export type Stores = Pick<
   | "journal"
   | "archive"
   | "archiveBytesMax"
+  | "databaseBytesMax"
   | "history"
   | "payloads"
   | "objects"

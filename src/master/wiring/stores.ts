@@ -41,6 +41,8 @@ export interface StoreOptions {
   readonly historyBytes?: number | undefined;
   /** The disk space of the archive. The master remembers it. */
   readonly archiveBytes?: number | undefined;
+  /** The room in PostgreSQL. The database remembers it. */
+  readonly databaseBytes?: number | undefined;
   /** How much the journal grows between snapshots. */
   readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
   /** Places of the store that the caller has opened. They replace those that the master would open. */
@@ -130,6 +132,7 @@ export async function openStores(
     journal,
     archive,
     archiveBytesMax,
+    databaseBytesMax: sizes.databaseBytes,
     history,
     payloads,
     objects,

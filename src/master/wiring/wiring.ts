@@ -68,6 +68,7 @@ import { WorkerSessions } from "../workers/sessions.ts";
 import { wireAbsences } from "./absence-wiring.ts";
 import { storeCopies } from "./blob-store.ts";
 import { startCheckpoints } from "./checkpoint-wiring.ts";
+import { wireDatabase } from "./database-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
 import { storedPayloads, wireStore } from "./store-wiring.ts";
 
@@ -132,6 +133,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     store: wireStore(wiring),
     usage: () => options.usage.usage,
     keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, dialer, others, log }),
+    database: wireDatabase(wiring),
     // Deciding
     loop,
     tail: wireTail(wiring),
@@ -176,6 +178,8 @@ export function superviseParts(master: Master, closer: Closer): void {
   closer.defer(() => master.past.stop());
   closer.defer(() => master.metrics.stop());
   closer.defer(() => master.peers.stop("this master stops"));
+  closer.defer(() => master.database?.logs.stop());
+  closer.defer(() => master.database?.room.stop());
   const retention = startRetention(master);
   closer.defer(() => retention.stop());
   closer.defer(() => master.sessions.stop());
@@ -190,6 +194,7 @@ export function superviseParts(master: Master, closer: Closer): void {
 /** Passes the loaded state to all parts, and allows this master to campaign. */
 export function startParts(master: Master): void {
   startCheckpoints(master);
+  master.database?.logs.start();
   master.leadership.start();
   master.loop.peek((state) => adopted(master, state));
 }

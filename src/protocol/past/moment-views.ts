@@ -24,6 +24,8 @@ export const absentFields = {
     "survives",
     "archive",
     "history",
+    "database",
+    "store",
   ],
   jobs: [],
   job: [],

@@ -14,6 +14,8 @@ export const troubleSubjects = {
   IdsForgotten: "master",
   FolderDeleted: "master",
   DiskFull: "master",
+  DatabaseFilling: "cluster",
+  DatabaseFull: "cluster",
   JournalEngine: "master",
   JournalSlow: "master",
   JournalStalled: "master",

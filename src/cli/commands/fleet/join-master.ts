@@ -46,6 +46,7 @@ const masterFlags = [
   "archive",
   "store",
   "storeGrace",
+  "databaseMax",
 ] as const;
 
 export function masterOptions(join: Command): Command {
@@ -97,8 +98,8 @@ export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void>
   const words = wordsExcept(command, [...masterFlags, ...processFlags]);
   const workerWords = chooseWords(words, joined.workerWords, (text) => cli.say(text));
   const masters = [...new Set([url ?? [], joined.masters].flat())];
-  // The master remembers both sizes. A second copy could undo a later `skein master --history`.
-  const { history: _, archive: __, ...remembered } = flags;
+  // The master remembers the sizes. A second copy could undo a later `skein master --history`.
+  const { history: _, archive: __, databaseMax: ___, ...remembered } = flags;
   writeJoinedMaster(dataDir, { ...joined, id, masters, flags: remembered, workerWords });
   checkCertificates(dataDir);
   const hasLevel = command.getOptionValueSource("logLevel") === "cli";

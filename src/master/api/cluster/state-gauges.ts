@@ -20,17 +20,17 @@ import { askingTasks } from "../../health/troubles/of-asking.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import { addHookMetrics } from "../hooks/get.ts";
 import { addAppMetrics } from "../apps/list.ts";
+import { addStoreMetrics, type StoreSources } from "./store-status.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<
   Master,
+  | keyof StoreSources
   | "archive"
-  | "blobs"
   | "identity"
   | "journal"
   | "keptLogs"
   | "leadership"
-  | "loop"
   | "payloads"
   | "peers"
   | "planner"
@@ -62,6 +62,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addJournal(metrics, master, see);
   addMasters(metrics, master, see);
   addFiles(metrics, master);
+  addStoreMetrics(metrics, master);
   addProcess(metrics, master);
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);

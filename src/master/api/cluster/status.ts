@@ -26,6 +26,7 @@ import type { ApiContext, RouteResponse } from "../http/handler.ts";
 import { askingTasks } from "../../health/troubles/of-asking.ts";
 import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 import { mastersIn } from "./masters.ts";
+import { storeStatus } from "./store-status.ts";
 import { survives } from "./survives.ts";
 
 export async function handleVersion({ master }: ApiContext): Promise<RouteResponse<"version">> {
@@ -59,6 +60,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
     ...counts,
     archive: archiveView(master),
     ...historyView(master.history),
+    ...storeStatus(master),
   };
 }
 

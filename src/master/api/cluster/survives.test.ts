@@ -91,3 +91,29 @@ test("three masters do not hide a member of etcd that is out, as after a change 
     "Masters run on 3 machines, but etcd does not answer at https://c:2379, so the next loss may stop the cluster.",
   );
 });
+
+function withStore(given: object): string {
+  const stored = { lacking: 0, isNeeded: false, unstored: 0, isCurrent: true };
+  const facts = { engine: "postgres", place: "database", standbys: [], ...stored, ...given };
+  return survives({
+    journal: facts,
+    loop: { leads: true, peek: () => true },
+    peers: { live: () => facts.standbys },
+    store: { facts: () => ({ ...facts, places: [facts] }) },
+    checkpoints: { facts },
+    blobs: { summary: () => facts },
+  } as unknown as Master);
+}
+
+test.each([
+  [{}, /^Every machine and disk may vanish: PostgreSQL has all .* while the one master is away\.$/],
+  [{ place: "bucket", standbys: [{}] }, /and the bucket have all .* without 1 of 2 masters\.$/],
+  [{ unstored: 2 }, /^Losing all machines would lose 2 blobs .* A bucket/],
+  [{ isNeeded: true }, /^Keep the disks for now: the store still lacks the first checkpoint\.$/],
+  [{ lacking: 3, unstored: 1 }, /^Keep the disks .* 3 large values.* 1 blob\.$/],
+  [{ lacking: undefined }, /^Keep the disks .* still counting/],
+  [{ isCurrent: false }, /^Keep the disks .* still counting/],
+  [{ engine: "sqlite", place: "bucket", unstored: 1 }, /lose the cluster.* still lacks 1 blob/],
+])("with a store and %j, the status says %s", (facts, said) => {
+  expect(withStore(facts)).toMatch(said);
+});

@@ -4,10 +4,11 @@
 import { plural } from "../../../protocol/text.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { storeView, wordsForBucket, wordsForDatabase } from "./store-status.ts";
 
 /** Several machines can look like redundancy, so a cluster with a key is told what it lacks. */
 const oneDisk =
-  "If the master's disk dies, the cluster is gone: run `skein backup` on another machine, or move the journal to etcd.";
+  "If the master's disk dies, the cluster is gone: run `skein backup` on another machine, or move the journal to etcd or PostgreSQL.";
 
 export function survives(master: Master): string {
   const { journal, loop, peers, leadership } = master;
@@ -18,6 +19,8 @@ export function survives(master: Master): string {
     return `This master stands by: ${leader.id}, which leads, knows what can be lost.`;
   }
   const live = 1 + peers.live().length;
+  const store = storeView(master);
+  if (store && journal.engine === "postgres") return wordsForDatabase(store, live);
   const hasFleet = journal.engine === "etcd" && (master.tls !== undefined || hasMoved(master));
   const words = hasFleet
     ? wordsForMachines(master)
@@ -26,6 +29,7 @@ export function survives(master: Master): string {
   return [
     words,
     ...(master.keyWatch && journal.engine === "sqlite" ? [oneDisk] : []),
+    ...(store ? [wordsForBucket(store)] : []),
     ...(stopped ? ["The cluster cannot replace a leader that is stopped but not dead."] : []),
     ...(journal.inMemory === undefined
       ? []

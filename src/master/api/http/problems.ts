@@ -5,7 +5,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
 import { isFull, SkeinError, toProblem, type ErrorCode } from "../../../protocol/errors.ts";
 import { bearerOf } from "../../access/bearer.ts";
-import { adviceOnEtcd } from "../../masters/leading/known-leader.ts";
+import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { isProxied } from "./proxied.ts";
 
@@ -59,7 +59,7 @@ export function createErrorHandler(
     // The rest of the body may still arrive, and would be misread as the next request.
     if (!request.raw.complete) reply.header("connection", "close");
     const told = known
-      ? withEtcdAdvice(master, heldIfFull(master, request, known))
+      ? withEngineAdvice(master, heldIfFull(master, request, known))
       : new SkeinError("internal", "The master could not do this.");
     // The client of a proxy cannot reach the leader's own address.
     if (isProxied(request.raw)) return void sendProblem(reply, withoutLeader(told));
@@ -81,12 +81,12 @@ export function heldIfFull(
 const ofJournal: ReadonlySet<ErrorCode> = new Set(["stalled", "not_leading", "outcome_unknown"]);
 
 /** The last of three machines fails in these ways, and their usual advice leads nowhere. */
-function withEtcdAdvice(
+function withEngineAdvice(
   master: Pick<Master, "journal" | "leadership">,
   error: SkeinError,
 ): SkeinError {
   const { code, message, details } = error;
-  const advice = ofJournal.has(code) ? adviceOnEtcd(master) : undefined;
+  const advice = ofJournal.has(code) ? adviceOnEngine(master) : undefined;
   if (advice === undefined) return error;
   // A change whose outcome is unknown must still be repeated with its key.
   return new SkeinError(code, message, {

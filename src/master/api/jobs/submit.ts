@@ -16,6 +16,7 @@ import { age, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { toError, type Accepted } from "../../deciding/loop/propose.ts";
+import { fullDatabase } from "../../health/troubles/of-database.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { requestSubmit, resolveAfter } from "./dependencies.ts";
@@ -117,9 +118,11 @@ export async function submit<Answer>(
 const nothingAfter = { after: [], archived: new Map<string, string>() };
 
 /** Refuses new work, with a retry time, if the journal or the inbox is full (J7). Results are still accepted. */
-export function checkCapacity({ loop, usage }: Master): void {
+export function checkCapacity({ loop, usage, database }: Master): void {
   const { share } = usage();
   if (share >= limits.refuseSubmitsAt) {
+    const full = fullDatabase(database?.room.facts);
+    if (full) throw new SkeinError("journal_full", full.text, { hint: full.todo, retryAfter: 10 });
     const percent = Math.floor(share * 100);
     throw new SkeinError("journal_full", `The journal or its disk is ${percent} % full.`, {
       retryAfter: 10,

@@ -57,7 +57,8 @@ async function readPage(
   const of = nameOf(job, grep, since, stream);
   const items = new Map<string, LogLine>();
   const silent = new Set<string>();
-  const missing = new Set<string>();
+  const unread = master.database?.logs.partial;
+  const missing = new Set<string>(unread === undefined ? [] : [unread]);
   let at = cursor === undefined ? startOfLog : decodeCursor(cursor, of);
   let more = true;
   const until = clock.now() + lookMs;

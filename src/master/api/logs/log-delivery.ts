@@ -54,11 +54,15 @@ export class LogDelivery {
   #away = false;
   /** Why the worker cannot send the log. */
   #why = "";
+  /** A further reason for gaps, as the end of a sentence. */
+  readonly #unread: string;
 
   constructor(context: ApiContext, options: DeliveryOptions) {
     this.#context = context;
     this.#o = options;
     this.#position = options.from;
+    const partial = context.master.database?.logs.partial;
+    this.#unread = partial === undefined ? "" : `; ${partial}`;
   }
 
   /** Finds the first source. Returns a note on any known gap. @throws SkeinError if there is no log */
@@ -86,7 +90,7 @@ export class LogDelivery {
       return this.#endWords();
     }
     const { offset, end } = this.#first;
-    if (offset > from) return hole(from, this.#first);
+    if (offset > from) return hole(from, this.#first) + this.#unread;
     return end === null ? this.#endWords() : undefined;
   }
 
@@ -153,7 +157,7 @@ export class LogDelivery {
       if (bytes.length === 0) return end !== null && end <= this.#position;
       if (offset > this.#position) {
         if (!this.#records.idle) return false;
-        await body.write(missing(offset, hole(this.#position, found)));
+        await body.write(missing(offset, hole(this.#position, found) + this.#unread));
       }
       await body.write(bytes);
       this.#position = offset + bytes.length;
@@ -194,7 +198,7 @@ export class LogDelivery {
         : "";
     return (
       `the last output may be missing: ${this.#why}; ` +
-      `the masters have only the output that was pushed to them${silent}`
+      `the masters have only the output that was pushed to them${silent}${this.#unread}`
     );
   }
 }

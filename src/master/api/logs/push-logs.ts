@@ -15,7 +15,8 @@ export async function handlePushLogs(
   const { master } = context;
   const { store } = master.keptLogs;
   // Logs are refused long before submits, because they are the least valuable data on the disk.
-  const { share } = master.usage();
+  const usage = master.usage();
+  const share = usage.ownShare ?? usage.share;
   if (share >= limits.refuseLogsAt) {
     const percent = Math.floor(share * 100);
     const words = `Journal or disk is ${percent} % full: no more logs are accepted.`;
@@ -29,6 +30,7 @@ export async function handlePushLogs(
   const sent = await bodyOf(call.request.raw);
   const body = call.bearer.party === "worker" ? await ownPieces(context, call, sent) : sent;
   const { pieces } = await store.add(body);
+  master.database?.logs.add(body);
   return { pieces, afterMs: pushPauseMs(master) };
 }
 

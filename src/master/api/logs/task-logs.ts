@@ -28,10 +28,15 @@ export async function handleLogs(
   const filter: LogFilter = { stream: which, grep, since, tail };
   const mayCome = () => readState(context.master, (state) => isComing(state, worker));
   const deliver = (from: number, follow: boolean) => {
+    const wasBehind = context.master.database?.logs.isBehind;
     const nothing = async (why: string, away: boolean) => {
       // Workers reconnect one by one after an election, and a silent worker may still return.
       const waits = away && context.master.loop.leads && (await mayCome());
       if (waits) return new SkeinError("worker_away", sentence(why));
+      if (wasBehind) {
+        const message = "This master is still reading earlier logs from the database.";
+        return new SkeinError("overloaded", message, { hint: "Try again soon.", retryAfter: 1 });
+      }
       return notThere(context, ran, params.task, why);
     };
     return new LogDelivery(context, {

@@ -16,6 +16,7 @@ import { plural } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
+import { fullDatabase } from "../../health/troubles/of-database.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { PoolNews } from "../../controllers/scaling/pool-words.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -179,9 +180,11 @@ function ended(task: string, outcome: Outcome, attempts: WhyView["attempts"]): W
 }
 
 /** Reports that a full disk has stopped dispatch (J7). The core cannot, since usage is not in the state. */
-function dispatchStopped({ usage }: Master): Reason | undefined {
+function dispatchStopped({ usage, database }: Master): Reason | undefined {
   const { share } = usage();
   if (share < limits.stopDispatchAt) return undefined;
+  const full = fullDatabase(database?.room.facts);
+  if (full) return { rule: "journal", text: `${full.text} ${full.todo}`, workers: [] };
   const percent = Math.min(100, Math.round(share * 100));
   const text = `Nothing is started: the journal or its disk is ${percent} % full. Free space.`;
   return { rule: "journal", text, workers: [] };

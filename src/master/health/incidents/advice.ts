@@ -34,6 +34,12 @@ export interface Now {
   readonly remedies: ReadonlyMap<string, readonly Advice[]>;
 }
 
+/** The engines whose journal is not on a master's disk. */
+const servers: Readonly<Record<string, { readonly name: string; readonly outage: string }>> = {
+  etcd: { name: "etcd", outage: "had no majority" },
+  postgres: { name: "PostgreSQL", outage: "restarted, failed over, had a full disk" },
+};
+
 export function say(text: string, command: string | null = null): Advice {
   return { text, command };
 }
@@ -44,21 +50,22 @@ export function lookAtMachine(ids: readonly string[]): string {
 
 export function aboutSlowJournal({ about }: Finding, { journal }: Now): Advice[] {
   const who = listed(about);
-  const text =
-    journal.engine === "etcd"
-      ? `Check the disks of etcd, which holds the journal, and the network from ${who} to etcd. Probably one of them was slow.`
-      : `Look for what else writes to the disk of ${who} that holds the journal's SQLite file. Probably that disk was busy.`;
+  const server = servers[journal.engine];
+  const text = server
+    ? `Check the disks of ${server.name}, which holds the journal, and the network from ${who} to ${server.name}. Probably one of them was slow.`
+    : `Look for what else writes to the disk of ${who} that holds the journal's SQLite file. Probably that disk was busy.`;
   return [say(text)];
 }
 
 /** Work stops when the reserve is gone, or when the journal takes too much of the room that it could have. */
 export function aboutSpace(finding: Finding, { own, journal, freeBytes }: Now): string {
   const { about } = finding;
-  const isEtcd = journal.engine === "etcd";
-  if (isEtcd && factsOf(finding, "DiskFull").isJournal) {
+  if (journal.engine === "etcd" && factsOf(finding, "DiskFull").isJournal) {
     return `Raise etcd's quota with --quota-backend-bytes, until the journal takes less than ${pastLimits.diskFullShare * 100} % of it.`;
   }
-  const forJournal = isEtcd ? 0 : journal.bytes * (1 / pastLimits.diskFullShare - 1);
+  const forJournal = servers[journal.engine]
+    ? 0
+    : journal.bytes * (1 / pastLimits.diskFullShare - 1);
   const needed = Math.max(limits.diskReserveBytes, forJournal);
   const isShort = freeBytes !== undefined && freeBytes < needed && about.includes(own);
   const more = isShort ? `, which is ${sizeText(needed - freeBytes)} more than ${own} has now` : "";
@@ -88,10 +95,10 @@ export function aboutLeader(finding: Finding, now: Now): Advice[] {
     ];
   }
   if (fate === "journal") {
-    const text =
-      now.journal.engine === "etcd"
-        ? "Read the logs of etcd, which holds the journal. Probably it had no majority, or was out of reach."
-        : `Look in the system log of ${old} for errors of the disk with the journal's SQLite file. Probably that disk hung.`;
+    const server = servers[now.journal.engine];
+    const text = server
+      ? `Read the logs of ${server.name}, which holds the journal. Probably it ${server.outage}, or was out of reach.`
+      : `Look in the system log of ${old} for errors of the disk with the journal's SQLite file. Probably that disk hung.`;
     return [say(text)];
   }
   const from = sentenceTime(since - 60_000)

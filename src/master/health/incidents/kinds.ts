@@ -4,6 +4,7 @@
 import type { TroubleName } from "../../../protocol/past/troubles.ts";
 import { listed } from "../../../protocol/text.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
+import { roomChoices, roomNow } from "../troubles/of-database.ts";
 import {
   aboutAbsence,
   aboutFailing,
@@ -60,6 +61,15 @@ const table: Readonly<Record<KindName, Kind>> = {
     remedy: (finding, now) => [
       say(`${aboutSpace(finding, now)} Results are kept, and work then resumes by itself.`),
     ],
+  },
+  DatabaseFull: {
+    sentence: (_, was) => `The database ${was} too full for submits`,
+    blocksTasks: true,
+    remedy: () => [say(`${roomNow} Results are kept, and work then resumes by itself.`)],
+  },
+  DatabaseFilling: {
+    sentence: (_, was) => `The database ${was} filling up`,
+    remedy: () => [say(roomChoices, "skein queue list")],
   },
   ArchiveTrouble: {
     sentence: (about, was) => `${masters(about)} ${was} unable to write to the archive`,

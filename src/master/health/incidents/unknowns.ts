@@ -52,7 +52,8 @@ function isExplained(finding: Finding, earlier: readonly Finding[]): boolean {
 
 function unrecorded(findings: readonly Finding[]): string[] {
   const refuses = (one: Finding) =>
-    factsOf(one, "DiskFull").refusesSubmits ?? factsOf(one, "ArchiveTrouble").refusesSubmits;
+    one.kind === "DatabaseFull" ||
+    (factsOf(one, "DiskFull").refusesSubmits ?? factsOf(one, "ArchiveTrouble").refusesSubmits);
   const isLeaderless = findings.some(({ kind }) => kind.startsWith("Leader"));
   const whether = "Only your programs' logs show whether one was sent.";
   return [

@@ -6,10 +6,11 @@ import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { shortId } from "../../../protocol/text.ts";
-import { adviceOnEtcd, freshLeader } from "../../masters/leading/known-leader.ts";
+import { adviceOnEngine, freshLeader } from "../../masters/leading/known-leader.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { ofCheckpoints } from "./of-checkpoints.ts";
+import { ofDatabase } from "./of-database.ts";
 import { ofFailures } from "./of-failures.ts";
 import { ofSchedules, ofTokens } from "./of-owners.ts";
 import { ofSelf } from "./of-self.ts";
@@ -42,6 +43,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
   const all: Record<keyof typeof found, Problem[]> & Record<string, Problem[]> = {
     leader: master.loop.leads ? [] : [warn(standsBy(master), null, "/masters")],
     self: found.self,
+    database: found.database,
     lacking: ofLacking(master),
     store: found.store,
     ids: found.ids,
@@ -96,6 +98,7 @@ function findWatched(master: Master, state: State, time: number) {
   const excuseOf = (id: string) => evidence.excuseOf(id);
   return {
     self: ofOwnProcess(master, state),
+    database: master.loop.leads ? ofDatabase(master.database?.room.facts) : [],
     standbys: master.loop.leads ? ofStandbys(state, master.peers.live(), excuseOf) : [],
     workers: ofWorkers(state, time, isScaled),
     ailing: ofAiling(state, ailing),
@@ -124,6 +127,7 @@ function findWatched(master: Master, state: State, time: number) {
 
 function ofOwnProcess(master: Master, { index }: State): Problem[] {
   const { identity, loop, folder, archive, journal, metrics, troubles } = master;
+  const { share, ownShare } = master.usage();
   return ofSelf({
     id: identity.id,
     leads: loop.leads,
@@ -132,7 +136,7 @@ function ofOwnProcess(master: Master, { index }: State): Problem[] {
     folderTrouble: folder?.trouble,
     archive,
     warnings: journal.warnings ?? [],
-    share: master.usage().share,
+    share: ownShare ?? share,
     space: troubles.disk.space,
     slowAppends: metrics.slowAppends.spell,
     lag: metrics.slowLoop.spell,
@@ -143,7 +147,7 @@ function standsBy(master: Master): string {
   const leader = freshLeader(master);
   if (leader) return `Stands by: ${leader.id} at ${leader.addresses[0] ?? "?"} leads.`;
   const nobody = "No master is known to lead: no work is accepted or started.";
-  return `${nobody} ${adviceOnEtcd(master) ?? ""}`.trim();
+  return `${nobody} ${adviceOnEngine(master) ?? ""}`.trim();
 }
 
 /** The gap never closes by itself, so it would be a trouble without an end. */

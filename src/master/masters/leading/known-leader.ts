@@ -5,6 +5,12 @@ import { withoutMajority } from "../../../lib/journal-file.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Master } from "../../wiring/parts.ts";
 
+const ifSilent: Readonly<Record<string, string>> = {
+  etcd: `etcd does not answer. ${withoutMajority}`,
+  postgres:
+    "PostgreSQL does not answer. Check that it runs, has free disk space and can be reached. The masters then go on by themselves.",
+};
+
 /** The other master that leads, if this one has fresh news of it. */
 export function freshLeader({
   loop,
@@ -16,11 +22,11 @@ export function freshLeader({
   return leadership.leaderElsewhere() === undefined ? undefined : leader;
 }
 
-/** Returns the advice if etcd has not answered for longer than its own elections take. */
-export function adviceOnEtcd({
+/** Returns the advice if the journal's server has not answered for longer than an election in etcd takes. */
+export function adviceOnEngine({
   journal,
   leadership,
 }: Pick<Master, "journal" | "leadership">): string | undefined {
-  const isSilent = journal.engine === "etcd" && leadership.newsAgeMs() > limits.suspectAfterMs;
-  return isSilent ? `etcd does not answer. ${withoutMajority}` : undefined;
+  const advice = ifSilent[journal.engine];
+  return advice && leadership.newsAgeMs() > limits.suspectAfterMs ? advice : undefined;
 }

@@ -42,6 +42,7 @@ export interface CheckpointFacts {
   readonly historyBytes: number;
   /** What the objects of both checkpoints take in the database. */
   readonly databaseBytes: number;
+  readonly databaseHistoryBytes: number;
   /** The journal was moved or restored here, and only a master's disk has what came before. */
   readonly isNeeded: boolean;
   readonly failure: Error | undefined;
@@ -102,8 +103,6 @@ export class Checkpoints {
 
   get facts(): CheckpointFacts {
     const [row] = this.#rows;
-    const parts = this.#rows.flatMap(filesOf).filter(({ place }) => place === "database");
-    const sizes = new Map(parts.map(({ key, bytes }) => [key, bytes]));
     return {
       count: this.#rows.length,
       newest: row && {
@@ -114,7 +113,8 @@ export class Checkpoints {
         archiveBytes: row.archive.size,
       },
       historyBytes: row ? bytesOf(row) : 0,
-      databaseBytes: [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0),
+      databaseBytes: inDatabase(this.#rows.flatMap(filesOf)),
+      databaseHistoryBytes: inDatabase(this.#rows.flatMap((one) => [...one.segments, ...one.kept])),
       isNeeded: this.#since === undefined,
       failure: this.#leader?.loop.leads ? this.#failure : undefined,
     };
@@ -260,6 +260,12 @@ export class Checkpoints {
       : propose({ loop }, { kind: "trim", below: upTo + 1 });
     await unlessAborted<unknown>(trimming, signal);
   }
+}
+
+function inDatabase(files: readonly StoredFile[]): number {
+  const parts = files.filter(({ place }) => place === "database");
+  const sizes = new Map(parts.map(({ key, bytes }) => [key, bytes]));
+  return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
 }
 
 function notLeading(): SkeinError {

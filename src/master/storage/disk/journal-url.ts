@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
 import { withEtcd } from "../../../journal/etcd.ts";
+import { findJournal } from "../../../journal/postgres/layout.ts";
 import { movedAway } from "../../../journal/sqlite/errors.ts";
 import { endOfSqliteJournal } from "../../../journal/sqlite/end.ts";
 import { isPostgresUrl, journalFile, readJournalUrl } from "../../../lib/journal-file.ts";
@@ -71,4 +72,13 @@ export function silentEtcdMembers(url: string): Promise<string[]> {
     const answering = (await client.statusOfAll()).map(({ endpoint }) => endpoint);
     return client.place.endpoints.filter((endpoint) => !answering.includes(endpoint));
   });
+}
+
+/** Connects once, and creates nothing. Rejects if no journal could be opened there. */
+export async function visitDatabase(url: string) {
+  const { withPostgres } = await import("../../../journal/postgres.ts");
+  return withPostgres(url, async (database) => ({
+    address: database.address,
+    journalId: await findJournal(database),
+  }));
 }

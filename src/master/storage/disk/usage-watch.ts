@@ -31,6 +31,8 @@ export interface Usage {
   readonly journalBytes: number;
   /** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
   readonly share: number;
+  /** On PostgreSQL, the share without `--database-max`. A full database is no reason to spare this master's disk. */
+  readonly ownShare?: number;
 }
 
 export interface UsageListeners {
@@ -48,6 +50,7 @@ export class UsageWatch {
   /** The lowest dispatch limit handed out since the last poll. */
   #given = dispatchPerTurn;
   #onRoom = () => {};
+  #database: { readonly share: number } | undefined;
 
   constructor(journal: Journal, archive: Archive, { onError, onLook }: UsageListeners) {
     this.#journal = journal;
@@ -59,7 +62,14 @@ export class UsageWatch {
   }
 
   get usage(): Usage {
-    return { ...this.#usage, share: Math.max(this.#usage.share, archiveShare(this.#archive)) };
+    const share = Math.max(this.#usage.share, archiveShare(this.#archive));
+    if (!this.#database) return { ...this.#usage, share };
+    return { ...this.#usage, share: Math.max(share, this.#database.share), ownShare: share };
+  }
+
+  /** Lets the room in the database hold work back too. */
+  include(database: { readonly share: number } | undefined): void {
+    this.#database = database;
   }
 
   /** Tasks that may be assigned in the next turn. */

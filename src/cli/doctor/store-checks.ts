@@ -1,0 +1,105 @@
+// Checks a cluster's PostgreSQL and its bucket. The leader reports how they are set up. They are also tried from
+// here if this machine has their URLs, because a master that cannot reach its database reports nothing.
+
+import type { StatusView } from "../../client/index.ts";
+import { asError } from "../../lib/as-error.ts";
+import { isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
+import type { ObjectStores } from "../../lib/objects/object-store.ts";
+import { sizeText } from "../../protocol/text.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
+import type { Io } from "../process/io.ts";
+import { bad, judged, ok, unknown, warn, type Finding } from "./finding.ts";
+
+/** A master on an empty disk needs about a minute for an archive of this size. */
+const largeArchiveBytes = 1e9;
+const askMs = 5_000;
+
+/** Creates nothing in the database. */
+export async function examineDatabase(dataDir: string, env: Io["env"]): Promise<Finding[]> {
+  try {
+    const url = secretVariable(env, "SKEIN_JOURNAL") ?? readJournalUrl(dataDir);
+    if (url === undefined || !isPostgresUrl(url)) return [];
+    const { visitDatabase } = await import("../../master/storage/disk/journal-url.ts");
+    const { address, journalId } = await visitDatabase(url);
+    const empty = journalId === undefined ? ", and has no cluster yet" : "";
+    return [ok("database", `answers at ${address}${empty}`)];
+  } catch (error) {
+    return [unusable("database", error)];
+  }
+}
+
+/** Only lists, so it does not find a bucket that refuses writes. The leader reports that. */
+export async function examineBucket(env: Io["env"]): Promise<Finding[]> {
+  try {
+    const { storeSettings } = await import("../daemon/store-flags.ts");
+    const settings: { readonly objects?: ObjectStores } = await storeSettings({}, env);
+    const bucket = settings.objects?.bucket;
+    if (!bucket) return [];
+    for await (const _ of bucket.list("doctor/", AbortSignal.timeout(askMs))) break;
+    return [ok("bucket", `answers at ${bucket.address}`)];
+  } catch (error) {
+    return [unusable("bucket", error)];
+  }
+}
+
+function unusable(check: string, error: unknown): Finding {
+  const { message, todo, hint }: Error & { todo?: string; hint?: string } = asError(error);
+  return bad(
+    check,
+    "cannot be used from here",
+    message,
+    todo ?? hint ?? "Correct this, and try again.",
+  );
+}
+
+export function checkStore(
+  status: Pick<StatusView, "database" | "store" | "archive" | "masters">,
+): Finding[] {
+  const { database, store, archive, masters } = status;
+  const findings = database ? checkDatabase(database) : [];
+  const failure = store?.bucket?.failure;
+  if (failure) findings.push(bad("leader's bucket", "cannot be used", failure.why, failure.todo));
+  if (database && masters.standingBy.length === 0 && (archive.bytes ?? 0) >= largeArchiveBytes) {
+    const what = `one master, with an archive of ${sizeText(archive.bytes ?? 0)}`;
+    const why =
+      "A new master on an empty disk first downloads the archive, and no task starts for minutes.";
+    findings.push(warn("restart time", what, why, "Start a second master with the same URL."));
+  }
+  return findings;
+}
+
+const connections = {
+  verified: "encrypted, with a verified certificate",
+  local: "stays on the leader's machine",
+  unverified: "encrypted, but the certificate is not verified",
+  plain: "not encrypted",
+};
+
+function checkDatabase({
+  security,
+  hasSecrets,
+  hasSynchronousStandby,
+}: NonNullable<StatusView["database"]>): Finding[] {
+  return [
+    judged(security === "verified" || security === "local" ? "ok" : "warn", {
+      check: "database link",
+      what: connections[security],
+      why: "Whoever controls the network can pose as the database, and then read and change all jobs.",
+      todo: "Put `sslmode=verify-full` in the URL, and the provider's root certificate in SKEIN_JOURNAL_CA.",
+    }),
+    judged(hasSecrets ? "warn" : "ok", {
+      check: "database secrets",
+      what: hasSecrets ? "the cluster's token or key is in the schema" : "none is in the schema",
+      why: "Whoever can read the schema or its backups is an admin of the cluster, perhaps your application's role.",
+      todo: "Start the masters with SKEIN_TOKEN and SKEIN_KEY set to the contents of a master's files `token` and `tls.key`.",
+    }),
+    // Many providers replicate below PostgreSQL. Their users could never get rid of a warning.
+    hasSynchronousStandby
+      ? ok("database standby", "commits wait for a synchronous standby")
+      : unknown(
+          "database standby",
+          "no synchronous standby is visible",
+          "A failover of the database may lose acknowledged work. Add a synchronous standby, unless your provider replicates the storage itself.",
+        ),
+  ];
+}

@@ -1,0 +1,27 @@
+// Measures the live bytes of Skein's tables in one statement. The size of their files would not do, because
+// PostgreSQL keeps the room of deleted rows for new ones. The outbox belongs to the application, and does not count.
+
+import { batchesBytes } from "./batches.ts";
+import type { Database } from "./database.ts";
+import { logsBytes } from "./logs.ts";
+import { sql } from "./sql.ts";
+
+export interface TableBytes {
+  readonly journalBytes: number;
+  readonly objectBytes: number;
+  readonly logBytes: number;
+  /** Whether commits wait for a standby. A provider that replicates its storage does not show here. */
+  readonly hasSynchronousStandby: boolean;
+}
+
+/** The sum reads only the small rows that point to the parts, and none of their bytes. */
+export async function measureTables(database: Database): Promise<TableBytes> {
+  const { schema } = database;
+  const [row] = await database.bulk<TableBytes>(sql`
+    select ${batchesBytes(schema)} as "journalBytes", ${logsBytes(schema)} as "logBytes",
+      coalesce(sum(length(bytes)), 0) as "objectBytes",
+      current_setting('synchronous_standby_names') <> '' as "hasSynchronousStandby"
+    from ${schema}.parts`);
+  if (!row) throw new Error("a sum has returned no row");
+  return row;
+}

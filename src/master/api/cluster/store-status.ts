@@ -1,0 +1,108 @@
+// Says what the database and the bucket hold, and what only machines do (O20). The status, its sentence about what
+// survives, and the metrics all come from here.
+
+import { databaseOf } from "../../../journal/postgres/database.ts";
+import { listed, plural } from "../../../protocol/text.ts";
+import type { StatusView } from "../../../protocol/views.ts";
+import type { Metrics } from "../../health/metrics/metrics.ts";
+import type { Master } from "../../wiring/parts.ts";
+
+export type StoreSources = Pick<Master, "blobs" | "checkpoints" | "database" | "loop" | "store">;
+type StoreView = NonNullable<StatusView["store"]>;
+
+/** Only the leader knows what is needed and what is stored. */
+export function storeStatus(master: Master): Pick<StatusView, "database" | "store"> {
+  const [connection, room] = [databaseOf(master.journal), master.database?.room.facts];
+  const store = storeView(master);
+  if (!store) return {};
+  if (!connection || !room) return { store };
+  const { address, security } = connection;
+  const hasSecrets = master.settings.secretsInDatabase ?? false;
+  return { store, database: { address, ...room, security, hasSecrets } };
+}
+
+export function storeView({
+  store,
+  checkpoints,
+  blobs,
+  loop,
+}: StoreSources): StoreView | undefined {
+  if (!store || !loop.leads) return undefined;
+  const { places, lacking: payloads } = store.facts();
+  const bucket = places.find(({ place }) => place === "bucket");
+  const failure = bucket?.failure && { why: bucket.failure.message, todo: bucket.failure.todo };
+  const { newest, isNeeded = true } = checkpoints?.facts ?? {};
+  const at = new Date(newest?.wall ?? 0).toISOString();
+  const hasBlobs = loop.peek(({ copiesWanted }) => copiesWanted > 0);
+  const { unstored, isCurrent } = hasBlobs ? blobs.summary() : { unstored: 0, isCurrent: true };
+  const isCounted = payloads !== undefined && isCurrent;
+  return {
+    bucket: bucket && { address: bucket.address, bytes: bucket.bytes, failure },
+    checkpoint: checkpoints && (newest ? { index: newest.index, at, bytes: newest.bytes } : null),
+    onlyOnMachines: isCounted ? { state: isNeeded, payloads, blobs: unstored } : null,
+  };
+}
+
+/** What a cluster on PostgreSQL survives, with `live` masters. */
+export function wordsForDatabase({ bucket, onlyOnMachines }: StoreView, live: number): string {
+  if (!onlyOnMachines)
+    return "Keep the disks for now: the leader is still counting what only machines hold.";
+  const { state, payloads, blobs } = onlyOnMachines;
+  if (state || payloads > 0) {
+    const what = [
+      ...(state ? ["the first checkpoint"] : []),
+      ...(payloads > 0 ? [plural(payloads, "large value")] : []),
+      ...(blobs > 0 ? [plural(blobs, "blob")] : []),
+    ];
+    return `Keep the disks for now: the store still lacks ${listed(what)}.`;
+  }
+  const holders = bucket ? "PostgreSQL and the bucket have" : "PostgreSQL has";
+  const cure = bucket ? "" : " A bucket (--store) keeps blobs of any size.";
+  const data =
+    blobs === 0
+      ? `Every machine and disk may vanish: ${holders} all jobs, results and blobs.`
+      : `Losing all machines would lose ${plural(blobs, "blob")} that only they hold. ${holders} the rest.${cure}`;
+  const work =
+    live === 1
+      ? "No task starts while the one master is away."
+      : `Work goes on without ${live - 1} of ${live} masters.`;
+  return `${data} ${work}`;
+}
+
+/** What a bucket adds on SQLite and etcd. */
+export function wordsForBucket({ onlyOnMachines }: StoreView): string {
+  if (!onlyOnMachines) return "The blobs that the bucket lacks are still being counted.";
+  return onlyOnMachines.blobs === 0
+    ? "Every worker may vanish: the bucket has all blobs."
+    : `The bucket still lacks ${plural(onlyOnMachines.blobs, "blob")} that only machines hold.`;
+}
+
+/** A value that this master does not know is 0. */
+export function addStoreMetrics({ registry }: Metrics, master: StoreSources): void {
+  const one = (name: string, help: string, read: () => number | undefined) =>
+    registry.gauge({ name, help }, () => [[read() ?? 0]]);
+  const room = () => master.database?.room.facts;
+  one(
+    "skein_database_bytes",
+    "Bytes in PostgreSQL that count against the limit.",
+    () => room()?.bytes,
+  );
+  one("skein_database_max_bytes", "The limit that --database-max sets.", () => room()?.bytesMax);
+  one(
+    "skein_database_dropped_log_bytes",
+    "Bytes of logs that PostgreSQL did not take in time, since this master started.",
+    () => master.database?.logs.droppedBytes,
+  );
+  one(
+    "skein_checkpoint_time_seconds",
+    "When the newest cluster checkpoint was made; 0 on a standby.",
+    () => {
+      const at = storeView(master)?.checkpoint?.at;
+      return at === undefined ? undefined : Date.parse(at) / 1_000;
+    },
+  );
+  const help = "What the store lacks: the numbers of blobs and payloads, and 1 for the state.";
+  registry.gauge({ name: "skein_only_on_machines", help, labels: ["kind"] }, () =>
+    Object.entries(storeView(master)?.onlyOnMachines ?? {}).map(([kind, n]) => [Number(n), kind]),
+  );
+}

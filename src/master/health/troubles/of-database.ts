@@ -1,0 +1,44 @@
+// Says that Skein's tables in PostgreSQL are full, or will be within a day, and what the operator can do (O19).
+
+import { limits } from "../../../protocol/limits.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { plural, sizeText } from "../../../protocol/text.ts";
+import type { RoomFacts } from "../../storage/disk/database-room.ts";
+import { asTrouble, bad, warn, type Problem } from "./problem.ts";
+
+const hourMs = 3_600_000;
+
+export const roomNow =
+  "Delete jobs with `skein job delete`, or start the masters with a higher `--database-max`.";
+export const roomChoices =
+  "Start the masters with a bucket (`--store`), a higher `--database-max` or a smaller `--archive`, or give busy queues a `--keep`.";
+
+export function ofDatabase(room: RoomFacts | undefined): Problem[] {
+  if (!room) return [];
+  const full = fullDatabase(room);
+  if (full) {
+    const problem = bad(`${full.text} ${full.todo}`, null, "/masters");
+    return [asTrouble(problem, { name: "DatabaseFull", about: "", size: room.bytes })];
+  }
+  const hours = Math.max(1, Math.ceil((room.fullInMs ?? Infinity) / hourMs));
+  if (hours > 24 && room.bytes / room.bytesMax <= pastLimits.diskFullShare) return [];
+  const when =
+    hours > 24
+      ? `At ${limits.refuseSubmitsAt * 100} %, submits will be refused.`
+      : `At the present rate, submits will be refused within ${plural(hours, "hour")}.`;
+  const problem = warn(`${taken(room)}. ${when} ${roomChoices}`, null, "/masters");
+  return [asTrouble(problem, { name: "DatabaseFilling", about: "", size: room.bytes })];
+}
+
+/** Undefined while the database has room for submits. */
+export function fullDatabase(room: RoomFacts | undefined) {
+  if (!room || room.bytes / room.bytesMax < limits.refuseSubmitsAt) return undefined;
+  const stopped = room.bytes / room.bytesMax >= limits.stopDispatchAt ? " and no task starts" : "";
+  const late = room.leavingBytes - room.bytesMax * limits.databaseLeavingShare;
+  const soon = late > 0 ? ` Deleted data will free ${sizeText(late)} within two hours.` : "";
+  return { text: `${taken(room)}, so submits are refused${stopped}.${soon}`, todo: roomNow };
+}
+
+function taken({ bytes, bytesMax }: RoomFacts): string {
+  return `Skein takes ${Math.floor((100 * bytes) / bytesMax)} % of its ${sizeText(bytesMax)} in the database`;
+}

@@ -1,0 +1,250 @@
+// Keeps the newest logs in PostgreSQL, so that they outlast every disk (O18). The leader writes the pushes of two
+// seconds as one row, and every master replays the rows of others into its own segments.
+//
+// - A push never waits for the database. While that is away, a bounded buffer keeps the newest pushes.
+// - A standby keeps the pushes of the last seconds too, and writes them if the leader goes. Workers count a push as
+//   delivered when any master has it.
+// - So a push may be in two rows. That is harmless, because its pieces carry their positions.
+
+import { createHash } from "node:crypto";
+import { readFile, writeFile } from "node:fs/promises";
+import { promisify } from "node:util";
+import { crc32, gunzip, gzip } from "node:zlib";
+import type { LogRow, LogTable } from "../../../journal/postgres/logs.ts";
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { decodePieces, encodePieces, pieceFlags } from "../../../protocol/log-push.ts";
+import { isBundled } from "./log-bundles.ts";
+import type { LogStore } from "./log-store.ts";
+
+export interface DatabaseLogsPorts {
+  readonly table: LogTable;
+  readonly store: Pick<LogStore, "add">;
+  /** Remembers the last row that was replayed. It belongs beside the segments. */
+  readonly cursorFile: string;
+  readonly clock: Clock;
+  readonly retentionClock: Pick<Clock, "wall">;
+  readonly log: Log;
+  readonly leads: () => boolean;
+  /** Whether another master is known to lead, and so writes what this one gets. */
+  readonly isCovered: () => boolean;
+  /** The room that the database has for logs now. */
+  readonly bytesMax: () => number;
+}
+
+interface Push {
+  readonly body: Uint8Array;
+  readonly at: number;
+  /** No other master can be expected to write it. */
+  isOwed: boolean;
+}
+
+/** A standby notices well within this time that the leader is gone. */
+const spareMs = 15_000;
+const rowBytes = 1024 * 1024;
+const pruneMs = 10 * 60_000;
+const stopMs = 3_000;
+/** These are the pushes of 20 seconds at the highest rate. */
+const seenMax = 10_000;
+
+export class DatabaseLogs {
+  /** The bytes that the buffer had no room for. They are on the disks only. */
+  droppedBytes = 0;
+  readonly #ports: DatabaseLogsPorts;
+  readonly #pushes = new Set<Push>();
+  #bytes = 0;
+  /** The hashes of the latest pushes in the segments. A standby gets most of them again in rows. */
+  readonly #seen = new Set<string>();
+  #cursor: number | undefined;
+  #isBehind = true;
+  #hasDamage = false;
+  #pruned = { at: -Infinity, bytesMax: Infinity };
+  #writing = Promise.resolve();
+  #replaying: Promise<void> | undefined;
+  readonly #warned = new Set<string>();
+  #cancel: CancelTimer | undefined;
+  #isStopped = false;
+
+  constructor(ports: DatabaseLogsPorts) {
+    this.#ports = ports;
+  }
+
+  /** Whether the database has rows that the segments still lack. */
+  get isBehind(): boolean {
+    return this.#isBehind;
+  }
+
+  /** Why a reader may miss lines that the database was given. */
+  get partial(): string | undefined {
+    if (this.#isBehind) return "this master is still reading earlier logs from the database";
+    return this.#hasDamage ? "some logs in the database are damaged" : undefined;
+  }
+
+  start(): void {
+    if (this.#isStopped) return;
+    void this.replay();
+    void this.flush().then(() => {
+      this.#cancel = this.#ports.clock.after(limits.logFlushMs, () => this.start());
+    });
+  }
+
+  /** Takes a push that is in the segments. */
+  add(body: Uint8Array): void {
+    this.#see(hashOf(body));
+    this.#pushes.add({ body, at: this.#ports.clock.now(), isOwed: !this.#ports.isCovered() });
+    this.#bytes += body.length;
+    for (const oldest of this.#pushes) {
+      if (this.#bytes <= limits.logBufferBytesMax) break;
+      this.#forget(oldest);
+      if (!oldest.isOwed) continue;
+      this.droppedBytes += oldest.body.length;
+      this.#warn("the database takes logs too slowly, so some are kept on disks only");
+    }
+  }
+
+  /** Writes what is owed, and drops old rows. It never rejects. */
+  flush(): Promise<void> {
+    const write = () => this.#tried("logs cannot be written to the database", this.#write());
+    return (this.#writing = this.#writing.then(write));
+  }
+
+  /** Reads the rows of other masters to the end. It never rejects. */
+  replay(): Promise<void> {
+    this.#replaying ??= this.#tried("logs cannot be read from the database", this.#read()).then(
+      () => void (this.#replaying = undefined),
+    );
+    return this.#replaying;
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#cancel?.();
+    const late = new Promise<void>((resolve) => this.#ports.clock.after(stopMs, resolve));
+    await Promise.race([Promise.all([this.flush(), this.#replaying]), late]);
+    if ([...this.#pushes].some(({ isOwed }) => isOwed)) {
+      this.#warn("this master stops before its last logs are in the database");
+    }
+  }
+
+  async #write(): Promise<void> {
+    const { table, clock, retentionClock, leads, isCovered } = this.#ports;
+    const [bytesMax, isAlone, now] = [this.#ports.bytesMax(), !isCovered(), clock.now()];
+    for (const push of this.#pushes) {
+      push.isOwed ||= isAlone;
+      if (bytesMax === 0 || (!push.isOwed && now - push.at > spareMs)) this.#forget(push);
+    }
+    // Pruning comes first, because a full database refuses the rows.
+    if (leads() && (now - this.#pruned.at >= pruneMs || bytesMax < this.#pruned.bytesMax)) {
+      await table.prune({ before: retentionClock.wall() - limits.logsMs, bytesMax });
+      this.#pruned = { at: now, bytesMax };
+    }
+    for (const pushes of inRows([...this.#pushes].filter(({ isOwed }) => isOwed))) {
+      await table.add(retentionClock.wall(), await pack(pushes));
+      for (const push of pushes) this.#forget(push);
+      this.#pruned.at = -Infinity;
+    }
+  }
+
+  async #read(): Promise<void> {
+    const { table, store, cursorFile } = this.#ports;
+    // Without a readable file, all rows are replayed.
+    this.#cursor ??= Number.parseInt(await readFile(cursorFile, "utf8").catch(() => ""), 10) || 0;
+    while (!this.#isStopped) {
+      const { rows, hasMore } = await table.after(this.#cursor);
+      this.#isBehind ||= hasMore;
+      for (const row of rows) {
+        for (const [hash, body] of await this.#newPushes(row)) {
+          await store.add(body);
+          this.#see(hash);
+        }
+        this.#cursor = row.id;
+      }
+      if (rows.length > 0) await writeFile(cursorFile, `${this.#cursor}\n`);
+      this.#isBehind = hasMore;
+      if (!hasMore) return;
+    }
+  }
+
+  async #newPushes({ id, bytes }: LogRow): Promise<Map<string, Uint8Array>> {
+    const found = new Map<string, Uint8Array>();
+    try {
+      for (const body of bytes ? await unpack(bytes) : []) {
+        const hash = hashOf(body);
+        if (!this.#seen.has(hash)) found.set(hash, asResent(body));
+      }
+    } catch (error) {
+      this.#hasDamage = true;
+      this.#ports.log.error("a row of logs in the database is damaged", { row: id, error });
+    }
+    return found;
+  }
+
+  #see(hash: string): void {
+    const [oldest = ""] = this.#seen.add(hash);
+    if (this.#seen.size > seenMax) this.#seen.delete(oldest);
+  }
+
+  #forget(push: Push): void {
+    if (this.#pushes.delete(push)) this.#bytes -= push.body.length;
+  }
+
+  /** The next round tries again. */
+  #tried(warning: string, work: Promise<void>): Promise<void> {
+    return work.catch((error: unknown) => this.#warn(warning, { error }));
+  }
+
+  /** Logs each warning at most once a minute. */
+  #warn(text: string, fields = {}): void {
+    if (this.#warned.has(text)) return;
+    this.#warned.add(text);
+    this.#ports.clock.after(60_000, () => this.#warned.delete(text));
+    this.#ports.log.warn(text, fields);
+  }
+}
+
+function hashOf(body: Uint8Array): string {
+  return createHash("sha256").update(body).digest("base64");
+}
+
+function inRows(pushes: readonly Push[]): Push[][] {
+  const rows: Push[][] = [];
+  let bytes = Infinity;
+  for (const push of pushes) {
+    bytes += push.body.length;
+    if (bytes <= rowBytes) rows.at(-1)?.push(push);
+    else {
+      rows.push([push]);
+      bytes = push.body.length;
+    }
+  }
+  return rows;
+}
+
+/** A row is gzipped. In it, each push follows its length in four bytes. */
+function pack(pushes: readonly Push[]): Promise<Uint8Array> {
+  const parts = pushes.flatMap(({ body }) => {
+    const length = Buffer.alloc(4);
+    length.writeUInt32BE(body.length);
+    return [length, body];
+  });
+  return promisify(gzip)(Buffer.concat(parts));
+}
+
+async function unpack(row: Uint8Array): Promise<Uint8Array[]> {
+  const all = await promisify(gunzip)(row, { maxOutputLength: 4 * rowBytes });
+  const bodies: Uint8Array[] = [];
+  for (let at = 0, end; at < all.length; at = end) {
+    end = at + 4 + all.readUInt32BE(at);
+    bodies.push(all.subarray(at + 4, end));
+  }
+  return bodies;
+}
+
+/** Makes the segments skip what they have. Bundled pieces are spared that search, since each read drops their doubles. */
+function asResent(body: Uint8Array): Uint8Array {
+  const pieces = decodePieces(body, crc32).map((piece) =>
+    isBundled(piece) ? piece : { ...piece, flags: piece.flags | pieceFlags.again },
+  );
+  return encodePieces(pieces, crc32);
+}

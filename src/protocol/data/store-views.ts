@@ -1,0 +1,41 @@
+// What the status says about a cluster's database and its store.
+
+import { z } from "zod";
+
+export const databaseSchema = z.object({
+  /** It has no user or password. */
+  address: z.string(),
+  /** The bytes that count against `bytesMax`, which is `--database-max`. */
+  bytes: z.number(),
+  bytesMax: z.number(),
+  journalBytes: z.number(),
+  /** Values, checkpoints and history, including `leavingBytes`. */
+  objectBytes: z.number(),
+  /** What nothing needs, and goes when its grace has passed. */
+  leavingBytes: z.number(),
+  logBytes: z.number(),
+  /** The room for logs, which shrinks when the database fills up. */
+  logBytesMax: z.number(),
+  /** When submits will be refused at the present rate. Absent unless the tables grow steadily. */
+  fullInMs: z.number().optional(),
+  /** What protects this master's connection. */
+  security: z.enum(["verified", "local", "unverified", "plain"]),
+  hasSynchronousStandby: z.boolean(),
+  /** Whoever reads the schema has the cluster's token or key. */
+  hasSecrets: z.boolean(),
+});
+
+export const storeSchema = z.object({
+  /** `failure` says why the latest call failed, and what to do. */
+  bucket: z
+    .object({
+      address: z.string(),
+      bytes: z.number(),
+      failure: z.object({ why: z.string(), todo: z.string() }).optional(),
+    })
+    .optional(),
+  /** The newest checkpoint of the cluster, or null before the first. Only a cluster on PostgreSQL has any. */
+  checkpoint: z.object({ index: z.int(), at: z.string(), bytes: z.number() }).nullish(),
+  /** What the loss of all machines would take. `state` stands for jobs and results. Null while it is being counted. */
+  onlyOnMachines: z.object({ state: z.boolean(), payloads: z.int(), blobs: z.int() }).nullable(),
+});
