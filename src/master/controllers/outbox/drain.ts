@@ -37,7 +37,7 @@ export interface OutboxFacts {
 
 const everyMs = 100;
 const afterFailureMs = 1_000;
-const countEveryMs = 5_000;
+const countEveryMs = { some: 1_000, none: 5_000 };
 /** Dead rows behind a long transaction make a read slow. A rest this much longer leaves it a tenth of the time. */
 const restFactor = 9;
 
@@ -122,6 +122,7 @@ export class OutboxDrain {
     const began = clock.now();
     if (began < this.#countAt) return;
     this.#refused = await table.refused();
-    this.#countAt = clock.now() + Math.max(countEveryMs, restFactor * (clock.now() - began));
+    const usualMs = this.#refused ? countEveryMs.some : countEveryMs.none;
+    this.#countAt = clock.now() + Math.max(usualMs, restFactor * (clock.now() - began));
   }
 }
