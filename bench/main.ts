@@ -2,6 +2,7 @@
  * `npm run bench`: Skein's goals, beside its peers (goals.ts).
  * `npm run bench -- jobs …`: many small jobs and flows, beside BullMQ and graphile-worker (jobs/main.ts).
  * `npm run bench -- apps …`: reloads, steps, suspended flows, tenants and hooks (apps/main.ts).
+ * `npm run bench -- cloud …`: PostgreSQL and a bucket, beside graphile-worker and pg-boss (cloud/main.ts).
  * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
  * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
  * `npm run bench -- data …`: large files between workers, against the limit of their links (data/main.ts).
@@ -15,6 +16,7 @@
  */
 import { runApps } from "./apps/main.ts";
 import { runCalls } from "./calls/main.ts";
+import { runCloud } from "./cloud/main.ts";
 import { runCommands } from "./commands/main.ts";
 import { runDashboard } from "./dashboard/main.ts";
 import { runData } from "./data/main.ts";
@@ -30,6 +32,7 @@ import { runWork } from "./work/main.ts";
 const suite = new Map([
   ["jobs", runJobs],
   ["apps", runApps],
+  ["cloud", runCloud],
   ["first-version", runFirstVersion],
   ["fleet", runFleet],
   ["data", runData],

@@ -14,6 +14,8 @@ const openers = {
   Skein: async () => (await import("./skein.ts")).openSkeinCaller,
   BullMQ: async () => (await import("./bullmq.ts")).openBullmqCaller,
   "graphile-worker": async () => (await import("./graphile.ts")).openGraphileCaller,
+  "pg-boss": async () => (await import("./pg-boss.ts")).openBossCaller,
+  "Skein in SQL": async () => (await import("./in-sql.ts")).openSqlCaller,
 };
 
 const methods = {

@@ -5,6 +5,7 @@ import { figure, medianOf, type Row } from "../rows.ts";
 import { median } from "../statistics.ts";
 import { startBullmq } from "./bullmq.ts";
 import { startGraphile } from "./graphile.ts";
+import { startBoss } from "./pg-boss.ts";
 import type { Shape } from "./shapes.ts";
 import { Side, type Run } from "./side.ts";
 import { startSkein } from "./skein.ts";
@@ -30,7 +31,13 @@ export type Turn = Run & ReturnType<typeof usageOf>;
 /** Starts a side, or says why there is none. */
 export type Entrant = (open: Closer) => Promise<Side | Absent>;
 
-const starters = { Skein: startSkein, BullMQ: startBullmq, "graphile-worker": startGraphile };
+const starters = {
+  Skein: startSkein,
+  BullMQ: startBullmq,
+  "graphile-worker": startGraphile,
+  "pg-boss": startBoss,
+  "Skein in SQL": startSkein,
+};
 
 export async function compare(wanted: Shape, plan: Plan): Promise<Row[]> {
   const shape = withDisk({ ...wanted, named: plan.named });

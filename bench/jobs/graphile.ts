@@ -6,6 +6,7 @@ import type { GraphileWorkerSettings } from "../peers/graphile-api.ts";
 import { TUNED } from "../peers/graphile-variants.ts";
 import { startPostgres } from "../peers/servers.ts";
 import { startWorkerProgram } from "./peer-worker.ts";
+import { newSchema } from "./system.ts";
 import type { Absent, Caller, Servers, Setup } from "./system.ts";
 
 export async function startGraphile(open: Closer, setup: Setup): Promise<Servers | Absent> {
@@ -13,13 +14,14 @@ export async function startGraphile(open: Closer, setup: Setup): Promise<Servers
   if (work === "answer") return { absent: "has no results" };
   if (work === "printing") return { absent: "has no logs" };
   if (app.isFlow(work)) return { absent: "has no flows" };
-  const started = await startPostgres(env);
-  if (started.kind === "missing") return { absent: started.reason };
+  const database = setup.database ?? (await ownDatabase(open, env));
+  if ("absent" in database) return database;
+  const schema = newSchema();
   const localQueue = { size: Math.max(TUNED.localQueue.size, atOnce) };
   const settings: GraphileWorkerSettings = {
     kind: "graphile-worker",
-    connectionString: connectionString(open.use(started.server)),
-    schema: "jobs",
+    connectionString: database.url,
+    schema,
     preset: { ...TUNED, concurrentJobs: atOnce, localQueue },
   };
   const worker = startWorkerProgram(open, setup);
@@ -28,10 +30,10 @@ export async function startGraphile(open: Closer, setup: Setup): Promise<Servers
   open.defer(() => sql.end());
   return {
     address: settings,
-    pids: () => [started.server.pid, worker.pid],
+    pids: () => [database.pid, worker.pid],
     // A job that has succeeded is a deleted row.
     async missing(sent) {
-      const { rows } = await sql.query("select count(*) from jobs._private_jobs");
+      const { rows } = await sql.query(`select count(*) from ${schema}._private_jobs`);
       const stored = Number(rows[0]?.["count"]);
       return work === "delayed" ? sent - stored : stored;
     },
@@ -42,6 +44,15 @@ export async function startGraphile(open: Closer, setup: Setup): Promise<Servers
       throw new Error(`graphile-worker did not run each of ${due} jobs once: it ran ${runs}`);
     },
   };
+}
+
+async function ownDatabase(
+  open: Closer,
+  env: Setup["env"],
+): Promise<NonNullable<Setup["database"]> | Absent> {
+  const started = await startPostgres(env);
+  if (started.kind === "missing") return { absent: started.reason };
+  return { url: connectionString(open.use(started.server)), pid: started.server.pid };
 }
 
 export async function openGraphileCaller(

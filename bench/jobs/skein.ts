@@ -1,14 +1,16 @@
-/** Skein's side: one master on SQLite and one worker, with their default settings. */
+/** Skein's side: one master and one worker, with their default settings. */
 import { connect, type Skein, type SubmitOptions, type Task } from "skein";
 import type { Closer } from "../../src/lib/closer.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import * as app from "../application.ts";
 import { builtApp } from "../built-app.ts";
 import { enqueuerOf } from "./enqueue.ts";
-import type { Caller, Servers, Setup } from "./system.ts";
+import { newSchema, type Caller, type Servers, type Setup } from "./system.ts";
 import * as tasks from "./tasks.ts";
 
-interface Address {
+export interface Address {
+  /** The schema of a journal on PostgreSQL. */
+  readonly schema: string;
   readonly url: string;
   readonly token: string;
 }
@@ -24,7 +26,8 @@ const jobsEach: Partial<Record<app.Work, number>> = {
 
 /** `dir` is a data directory to go on with. It is deleted with the cluster. */
 export async function startSkein(open: Closer, setup: Setup, dir?: string): Promise<SkeinServers> {
-  const { work, atOnce, named, env = {} } = setup;
+  const { work, atOnce, named, database, env = {} } = setup;
+  const schema = newSchema();
   // With one cpu there is one shared slot, so that as many jobs wait at once as in a peer's worker.
   const cpus = atOnce === undefined ? 2 : 1;
   const workerArgs = named ? ["--app", builtApp(new URL("./app.ts", import.meta.url))] : [];
@@ -36,6 +39,7 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
       cpus,
       workerArgs,
       env: () => env,
+      ...(database && { journal: `${database.url}?skein_schema=${schema}` }),
       ...(dir && { dir }),
     }),
   );
@@ -46,14 +50,14 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
   const before = await count();
   return {
     cluster,
-    address: { url: cluster.url, token: cluster.token },
+    address: { url: cluster.url, token: cluster.token, schema },
     pids: () => [cluster.master.pid ?? 0, cluster.worker("w1").pid ?? 0],
     missing: async (sent) => sent - ((await count()) - before) / each,
   };
 }
 
 export async function openSkeinCaller(address: Address, setup: Setup): Promise<Caller> {
-  const skein = await connect(address);
+  const skein = await connect({ url: address.url, token: address.token });
   const { work } = setup;
   return {
     send: setup.named ? enqueuerOf(address, setup) : senderOf(skein, setup),

@@ -2,7 +2,7 @@
 import type { Work } from "../application.ts";
 
 export const systemNames = ["Skein", "BullMQ", "graphile-worker"] as const;
-export type SystemName = (typeof systemNames)[number];
+export type SystemName = (typeof systemNames)[number] | "pg-boss" | "Skein in SQL";
 
 export interface Setup {
   readonly work: Work;
@@ -12,6 +12,8 @@ export interface Setup {
   readonly named?: "plain" | "varied" | undefined;
   /** Leaves out the keys, of which a cluster of Skein remembers only so many. Named jobs get random ids. */
   readonly withoutKeys?: boolean;
+  /** A PostgreSQL that all sides share. Skein has its journal there. */
+  readonly database?: { readonly url: string; readonly pid: number };
   /** Added to the environment of all servers. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -41,3 +43,8 @@ export interface Caller {
   /** Throws unless the job has the right result, and the right log. It is absent if the system keeps neither. */
   check?(n: number, id: string): Promise<void>;
 }
+
+let schemas = 0;
+
+/** New servers on a shared database must not find the jobs of earlier ones. */
+export const newSchema = (): string => `jobs_${++schemas}`;

@@ -7,6 +7,7 @@ import * as app from "../application.ts";
 import { serveParent } from "../program.ts";
 import { loadBullmq, type BullmqJob, type BullmqWorkerSettings } from "./bullmq-api.ts";
 import { startGraphileWorker, type GraphileWorkerSettings } from "./graphile-api.ts";
+import { openBoss, queue, type BossSettings } from "./pg-boss-api.ts";
 
 /** graphile-worker keeps nothing of a finished job, so its worker counts. */
 const tally = { runs: 0, sum: 0 };
@@ -35,6 +36,25 @@ const methods = {
     };
     const tasks = Object.fromEntries(app.names.map((name) => [name, run]));
     await startGraphileWorker(settings, () => {}, tasks);
+  },
+
+  /** `work` rests for half a second after each batch. This loop is faster, and rests only when it has caught up. */
+  async boss(settings: BossSettings): Promise<void> {
+    const boss = await openBoss(settings);
+    await boss.createQueue(queue);
+    const batchSize = 500;
+    const work = async () => {
+      for (;;) {
+        const jobs = await boss.fetch(queue, { batchSize, priority: false });
+        const ids = jobs.map(({ id }) => id);
+        if (ids.length > 0) await boss.complete(queue, ids);
+        tally.runs += jobs.length;
+        tally.sum += app.total(jobs.map(({ data }) => data.n));
+        if (jobs.length < batchSize) await sleep(100);
+      }
+    };
+    // An error ends the process, and so the run.
+    void work();
   },
 
   tally: () => tally,

@@ -1,0 +1,49 @@
+/**
+ * `npm run bench -- cloud [--only jobs,programs,tasks,outbox,failover,idle,blobs,checkpoints,start] [--quick]`
+ *
+ * Measures Skein on PostgreSQL against its targets, and beside graphile-worker and pg-boss. Each part has a
+ * server of its own, and replaces its rows in the results. `--quick` only shows that it all runs, and saves nothing.
+ */
+import { parseArgs } from "node:util";
+import { hasPostgres } from "../../test/tools/postgres.ts";
+import { describeStorage } from "../peers/servers.ts";
+import { runMeasures, suiteOptions } from "../suite.ts";
+import { blobsToBucket } from "./blobs.ts";
+import { checkpointBytes, emptyStarts } from "./checkpoints.ts";
+import { failovers, idleLoad } from "./masters.ts";
+import { outboxTimes } from "./outbox.ts";
+import { besidePeers, besideSqlite } from "./rates.ts";
+
+const sizes = {
+  whole: { rounds: 3, seconds: 4, scale: 1 },
+  quick: { rounds: 1, seconds: 1.5, scale: 0.02 },
+};
+
+export async function runCloud(args: readonly string[]): Promise<void> {
+  const { quick, only } = suiteOptions;
+  const { values } = parseArgs({ args: [...args], options: { quick, only } });
+  if (!hasPostgres()) throw new Error("PostgreSQL is not installed (Debian: postgresql).");
+  if (describeStorage() !== "") console.error(`All sides sync every commit${describeStorage()}.`);
+  const { rounds, seconds, scale } = sizes[values.quick ? "quick" : "whole"];
+  const plan = {
+    rounds,
+    seconds,
+    warmSeconds: 4,
+    scale,
+    withPeers: true,
+    withGraphile: true,
+  };
+  const all = {
+    jobs: () => besidePeers({ what: "64 callers in one program", callers: 64 }, plan),
+    programs: () =>
+      besidePeers({ what: "4 programs with one caller each", callers: 1, programs: 4 }, plan),
+    tasks: () => besideSqlite(rounds, 100_000 * scale),
+    outbox: () => outboxTimes(500 * scale, 20_000 * scale),
+    failover: () => failovers(rounds),
+    idle: () => idleLoad(3 * seconds),
+    blobs: () => blobsToBucket(rounds, 400 * scale),
+    checkpoints: () => checkpointBytes(scale),
+    start: () => emptyStarts(scale),
+  };
+  await runMeasures("cloud", all, values.only?.split(",") ?? Object.keys(all), !values.quick);
+}

@@ -1,0 +1,47 @@
+/** The rates of small jobs beside the peers on one database, and of short tasks beside SQLite. */
+import { Closer } from "../../src/lib/closer.ts";
+import { ProcessCluster } from "../../test/processes/process-cluster.ts";
+import { Postgres } from "../../test/tools/postgres.ts";
+import { durationOf, entrantOf, inTurns, ratesOf, ratioOf, type Plan } from "../jobs/compare.ts";
+import type { Shape } from "../jobs/shapes.ts";
+import { noopRate } from "../noop-rate.ts";
+import { ratioOfRates } from "../pairs.ts";
+import { peerVersion } from "../peers/install.ts";
+import { figure, type Row } from "../rows.ts";
+import { median } from "../statistics.ts";
+
+const ways = ["Skein", "Skein in SQL"] as const;
+const peers = ["graphile-worker", "pg-boss"] as const;
+
+export async function besidePeers(load: Omit<Shape, "work">, plan: Plan): Promise<Row[]> {
+  const settings = { fsync: "on", synchronous_commit: "on", max_connections: "200" };
+  await using postgres = await Postgres.start({ settings });
+  const database = { url: postgres.tcpUrl(), pid: postgres.pid ?? 0 };
+  const shape: Shape = { ...load, work: "plain", named: "plain", database };
+  const entrants = [...ways, ...peers].map((system) => entrantOf(system, shape));
+  const results = await inTurns(entrants, shape, plan);
+  const rates = results.map(ratesOf);
+  const { seconds, words } = durationOf(results);
+  return ways.flatMap((way, i) =>
+    peers.map((peer, k): Row => {
+      const [own = [], other = []] = [rates[i], rates[ways.length + k]];
+      const sides = [median(own), median(other)] as const;
+      const note = `${sides.map(figure).join(" and ")} jobs a second; ${words}`;
+      const what = `${load.what}: ${way} ÷ ${peer} ${peerVersion(peer)}`;
+      return { what, ...ratioOf(own, other), goal: { atLeast: 1 }, sides, seconds, note };
+    }),
+  );
+}
+
+export async function besideSqlite(rounds: number, tasks: number): Promise<Row> {
+  await using open = new Closer();
+  const warmed = async (options: { journal?: string }) => {
+    const cluster = open.use(await ProcessCluster.start({ workers: 2, ...options }));
+    const skein = open.use(await cluster.connect());
+    await noopRate(skein, tasks);
+    return () => noopRate(skein, tasks);
+  };
+  const journal = open.use(await Postgres.start()).tcpUrl();
+  const ratio = await ratioOfRates(rounds, await warmed({ journal }), await warmed({}));
+  return { what: "no-op tasks on PostgreSQL ÷ on SQLite", goal: { atLeast: 0.7 }, ...ratio };
+}

@@ -1,0 +1,42 @@
+/** pg-boss's side: one worker that fetches and completes in batches, on the shared database. */
+import type { Closer } from "../../src/lib/closer.ts";
+import * as app from "../application.ts";
+import { openSql } from "../peers/graphile-api.ts";
+import { openBoss, queue, type BossSettings } from "../peers/pg-boss-api.ts";
+import { startWorkerProgram } from "./peer-worker.ts";
+import { newSchema, type Absent, type Caller, type Servers, type Setup } from "./system.ts";
+
+export async function startBoss(open: Closer, setup: Setup): Promise<Servers | Absent> {
+  const { database, work } = setup;
+  if (!database || work !== "plain") return { absent: "runs only plain jobs on a shared database" };
+  const settings: BossSettings = { connectionString: database.url, schema: newSchema() };
+  const worker = startWorkerProgram(open, setup);
+  await worker.call("boss", settings);
+  const sql = await openSql(database.url);
+  open.defer(() => sql.end());
+  return {
+    address: settings,
+    pids: () => [database.pid, worker.pid],
+    // The worker counts a job after its completion has committed.
+    missing: async (sent) => sent - (await worker.call("tally")).runs,
+    async check(sent) {
+      const completed = `select count(*) from ${settings.schema}.job where state = 'completed'`;
+      const stored = Number((await sql.query(completed)).rows[0]?.["count"]);
+      const { sum } = await worker.call("tally");
+      if (stored === sent && sum === (sent * (sent - 1)) / 2) return;
+      throw new Error(`pg-boss did not run each of ${sent} jobs once: it completed ${stored}`);
+    },
+  };
+}
+
+export async function openBossCaller(settings: BossSettings): Promise<Caller> {
+  const boss = await openBoss(settings);
+  return {
+    async send(n) {
+      // A caller's id must be a UUID.
+      const id = `00000000-0000-4000-8000-${String(n).padStart(12, "0")}`;
+      await boss.send(queue, { name: app.pick(app.names, n), ...app.dataOf(n) }, { id });
+      return id;
+    },
+  };
+}
