@@ -1,5 +1,6 @@
 // Blobs in the store, while machines vanish and the bucket fails.
 
+import { execFileSync } from "node:child_process";
 import { hash as digest, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { rmSync, writeFileSync } from "node:fs";
@@ -86,11 +87,16 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     await outlast(await start(context, { journal: etcd.url("/skein") }), mib, false);
   });
 
-  test("on SQLite, workers of 0.6.0 make and read them", async (context) => {
+  test("on SQLite, workers of 0.6.0 make and read them, and a backup has them", async (context) => {
     const old = installRelease("0.6.0");
     context.onTestFinished(() => old[Symbol.dispose]());
     const clis = [cli, old.cli, cli, old.cli];
-    await outlast(await start(context, { cli: () => clis.shift() ?? cli }), mib, false);
+    const machines = await start(context, { cli: () => clis.shift() ?? cli });
+    await outlast(machines, mib, false);
+    const file = machines.file("backup.tar");
+    const backup = machines.cluster.spawn(["backup", file, "--url", machines.cluster.url]);
+    expect(await once(backup, "exit")).toEqual([0, null]);
+    expect(execFileSync("tar", ["tf", file]).toString()).toContain(hashOf("out").slice(2));
   });
 
   test("while the bucket refuses or is away, small jobs run, and large data waits and says why", async (context) => {
@@ -100,6 +106,8 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     const masterArgs = ["--store", seaweed.storeUrl({ port: proxy.port })];
     const machines = await start(context, {
       masterArgs,
+      // A task keeps its processor booked while its result waits.
+      cpus: 2,
       journal: postgres.journalUrl(),
       cli: () => clis.shift() ?? cli,
     });
@@ -122,8 +130,10 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     await cluster.killMaster();
     await cluster.startMaster();
     await machines.made("a", { word: "small", length: 30_000 });
-    const tries = () => proxy.seen.filter(({ url }) => url?.includes(hashOf("old"))).length;
-    await expect.poll(tries).toBeGreaterThan(tries() + 3);
+    // The old worker's upload has been refused, and has come again.
+    await expect
+      .poll(() => cluster.stderr.match(/answered 503.*not stored yet/g)?.length)
+      .toBeGreaterThan(1);
     for (const { id } of large) expect((await skein.client.job(id)).state).toBe("running");
 
     proxy.fault = undefined;

@@ -148,3 +148,12 @@ test("a new leader gives up no object before the workers have said what they nee
   world.join("a");
   expect(world.blobs.facts.isNeeded?.(hash)).toBe(false);
 });
+
+test("a blob whose object is struck out is stored again from a worker's cache", () => {
+  world.use([hash]);
+  list(hash);
+  world.join("a", { has: [hash] });
+  world.core.state.store.objects.delete(hash);
+  world.blobs.term?.recheck(hash);
+  expect([...uploads.keys()]).toEqual([hash]);
+});
