@@ -175,7 +175,7 @@ export class S3Http {
     return this.#failure(
       "away",
       `cannot be reached (${why})`,
-      /CERT|VERIFY/.test(why) ? trust : checkEndpoint,
+      /CERT|VERIFY/.test(code ?? "") ? trust : checkEndpoint,
     );
   }
 

@@ -1,4 +1,4 @@
-// Uploads objects to a bucket, the large ones in parts. A request needs its MD5 before its first byte, so its body
+// Uploads objects to a bucket, the large ones in parts. A request needs its checksum before its first byte, so its body
 // is in memory. All uploads share one budget for that, and take turns part by part.
 
 import { delay, linkAbortController, unlessAborted } from "../abort.ts";

@@ -1,9 +1,8 @@
 // Blobs in the store, while machines vanish and the bucket fails.
 
-import { execFileSync } from "node:child_process";
 import { hash as digest, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -93,10 +92,10 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     const clis = [cli, old.cli, cli, old.cli];
     const machines = await start(context, { cli: () => clis.shift() ?? cli });
     await outlast(machines, mib, false);
-    const file = machines.file("backup.tar");
+    const file = machines.file("all.backup");
     const backup = machines.cluster.spawn(["backup", file, "--url", machines.cluster.url]);
     expect(await once(backup, "exit")).toEqual([0, null]);
-    expect(execFileSync("tar", ["tf", file]).toString()).toContain(hashOf("out").slice(2));
+    expect(readFileSync(file).includes(textOf("out"))).toBe(true);
   });
 
   test("while the bucket refuses or is away, small jobs run, and large data waits and says why", async (context) => {

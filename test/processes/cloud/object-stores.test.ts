@@ -63,7 +63,7 @@ describe.skipIf(!weed.path)(`a bucket${weed.whySkipped}`, () => {
     expect(await listed(store)).toEqual([]);
   });
 
-  test("each part carries its MD5, and one that fails is sent again", async () => {
+  test("each part carries its checksum, and one that fails is sent again", async () => {
     const { store, proxy } = await proxied();
     proxy.fault = only(/partNumber=2/, fails(503, "SlowDown"), 1);
     await store.put("j/a", bodyOf(large));
