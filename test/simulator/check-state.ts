@@ -22,6 +22,7 @@ import {
   bytesPerLack,
   bytesPerLaterRetries,
   bytesPerSuspect,
+  bytesPerObject,
   bytesPerPayload,
   bytesPerUse,
 } from "../../src/core/columns.ts";
@@ -287,6 +288,7 @@ function checkKeys(state: State, counted: Counted): void {
 /** Retired jobs still use their payloads until the archive drops them. */
 function checkPayloads(state: State, counted: Counted): void {
   counted.bytes += state.payloads.size * bytesPerPayload + checkKinds(state);
+  counted.bytes += state.store.objects.size * bytesPerObject;
   for (const job of state.jobs.values()) counted.bytes += job.payloads.size * bytesPerUse;
   for (const { uses } of state.kept.values()) counted.bytes += uses.length * bytesPerUse;
   for (const [hash, uses] of counted.payloads) {

@@ -133,6 +133,7 @@ export class Checker {
       this.#after(entry, batch);
       this.#world.apps?.checker.after(stored, entries);
       this.#world.data?.checker.applied(entry);
+      this.#world.objects?.applied(entry);
       for (const effect of effects.splice(0)) this.#effect(effect);
     }
     if (entries.some(({ kind }) => kind !== "renewed")) this.newsIndex = batch.index;

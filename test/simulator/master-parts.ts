@@ -6,6 +6,7 @@ import type { ReadGate } from "../../src/master/deciding/loop/read-gate.ts";
 import type { JournalTail } from "../../src/master/deciding/loop/tail.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EngineLink } from "./journal.ts";
+import type { MasterStore } from "./objects/master-store.ts";
 
 /** The machine as a master's process sees it. */
 export interface MasterMachine {
@@ -21,6 +22,7 @@ export interface MasterMachine {
 }
 
 export interface Parts extends PerformingParts {
+  readonly store?: MasterStore;
   readonly tail: JournalTail;
   readonly watch: ClientWatch;
   readonly gate: ReadGate;

@@ -23,6 +23,7 @@ import { masterBlobs } from "./data/master-blobs.ts";
 import { MasterCopies } from "./data/master-copies.ts";
 import type { MasterLife } from "./master-life.ts";
 import type { Parts } from "./master-parts.ts";
+import { MasterStore } from "./objects/master-store.ts";
 import { dialPeer } from "./peer-links.ts";
 import { bundle } from "./plans.ts";
 import { masterServices } from "./services/master-services.ts";
@@ -89,6 +90,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     ...simulatedStores(world, life, copies),
     ...withBlobs,
     ...(world.services && masterServices(world.services, { clock, log, loop, headTerm })),
+    ...(world.objects && { store: new MasterStore(world.objects, process, loop) }),
     ...(world.work && { planner: new Planner({ clock, loop, newJobId, isFull: () => false }) }),
     loop,
     tail,
@@ -179,11 +181,15 @@ function createLoop(
       parts().sessions.deposed();
       parts().services?.deposed();
       parts().planner?.stop();
+      parts().store?.deposed();
     },
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
     admit(request, turn) {
-      const { data } = world;
+      const { data, objects } = world;
+      if (objects && request.kind === "keep") {
+        return admit(request, turn, (hash) => objects.onMasters.has(hash), undefined, true);
+      }
       if (!data) return request;
       const isStored = (hash: string) => hash === bundle || data.isWithMaster(master.id, hash);
       return admit(request, turn, isStored, (hash) => parts().blobs?.has(hash) === true);

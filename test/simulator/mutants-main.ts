@@ -5,6 +5,7 @@ import { dataMutants, placeMutants } from "./data/mutants.ts";
 import { masterMutants } from "./master-mutants.ts";
 import { mutants } from "./mutants.ts";
 import { huntMutant } from "./mutate.ts";
+import { objectMutants } from "./objects/mutants.ts";
 import { serviceMutants } from "./services/mutants.ts";
 import { sharingMutants } from "./sharing/mutants.ts";
 import { workMutants } from "./work/mutants.ts";
@@ -20,6 +21,7 @@ const all = [
   ...workMutants,
   ...sharingMutants,
   ...appMutants,
+  ...objectMutants,
 ];
 for (const mutant of all) {
   if (!mutant.name.includes(part)) continue;

@@ -8,6 +8,7 @@ import { Worker } from "node:worker_threads";
 import { firstAppSeed } from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
+import { firstObjectSeed } from "./objects/knobs.ts";
 import { patched, staleText } from "./patch.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
 import { firstSharingSeed } from "./sharing/sharing.ts";
@@ -34,6 +35,7 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
   const code = await bundle(mutant);
   const first =
     [
+      firstObjectSeed,
       firstAppSeed,
       firstSharingSeed,
       firstWorkSeed,

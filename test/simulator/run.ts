@@ -33,6 +33,8 @@ export interface RunResult {
   readonly sharing: Readonly<Record<string, number>>;
   /** The same for the jobs of an app. */
   readonly apps: Readonly<Record<string, number>>;
+  /** The same for the store. */
+  readonly objects: Readonly<Record<string, number>>;
   /** How many troubles began, ended, and were ended by a later leader. */
   readonly troubles: Readonly<Record<string, number>>;
   readonly tail: readonly string[];
@@ -89,6 +91,7 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
     work: world.work?.counts ?? {},
     sharing: world.sharing?.counts ?? {},
     apps: world.apps?.counts ?? {},
+    objects: world.objects?.counts ?? {},
     troubles: world.troubles?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),
   };

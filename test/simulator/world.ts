@@ -22,6 +22,8 @@ import { Liveness } from "./liveness.ts";
 import { SimMaster } from "./master.ts";
 import { Network, type Place } from "./network.ts";
 import { Obedience } from "./obedience.ts";
+import { firstObjectSeed, withObjects } from "./objects/knobs.ts";
+import { SimObjects } from "./objects/objects.ts";
 import { planOlderCopy } from "./older-copy.ts";
 import { Operator } from "./operator.ts";
 import type { JobPlan } from "./plans.ts";
@@ -41,7 +43,7 @@ import { SimWork } from "./work/work.ts";
 import { drawWorkers } from "./worker-plan.ts";
 import { SimWorker } from "./worker.ts";
 
-export type { SimApps, SimData, SimServices, SimSharing, SimWork };
+export type { SimApps, SimData, SimObjects, SimServices, SimSharing, SimWork };
 
 /** Almost three times what a sound run takes: seed 390, with 32 workers. */
 const stepsMax = 500_000;
@@ -75,6 +77,7 @@ const streams = [
   "work",
   "sharing",
   "apps",
+  "objects",
 ] as const;
 
 export class World {
@@ -101,6 +104,8 @@ export class World {
   readonly sharing: SimSharing | undefined;
   /** Set in the seeds that have an app. */
   readonly apps: SimApps | undefined;
+  /** Set in the seeds that have a store. */
+  readonly objects: SimObjects | undefined;
   /** The first violation. One that is thrown inside a promise may be caught by the code under test. */
   failure: Error | undefined;
   /** Set in the seeds whose masters watch for troubles. */
@@ -121,11 +126,13 @@ export class World {
     this.random = Object.fromEntries(forks) as World["random"];
     const knobs = withStream(drawKnobs(this.random.knobs), seed, this.random.knobs);
     const { data, services, work } = this.random;
-    const hasApp = seed >= firstAppSeed;
-    const shares = seed >= firstSharingSeed && !hasApp;
+    const hasObjects = seed >= firstObjectSeed;
+    const hasApp = seed >= firstAppSeed && !hasObjects;
+    const shares = seed >= firstSharingSeed && seed < firstAppSeed;
     const hasTroubles = seed >= firstTroubleSeed && seed < firstSharingSeed;
     this.troubles = hasTroubles ? new TroubleChecker() : undefined;
-    const working = seed < firstWorkSeed || hasTroubles || hasApp ? undefined : drawWorkKnobs(work);
+    const working =
+      seed < firstWorkSeed || hasTroubles || seed >= firstAppSeed ? undefined : drawWorkKnobs(work);
     const serving =
       seed < firstServiceSeed || seed >= firstWorkSeed
         ? undefined
@@ -135,6 +142,7 @@ export class World {
     if (serving) this.knobs = withServices(knobs, serving, services);
     else if (working) this.knobs = withWork(knobs, working, work);
     else if (hasApp) this.knobs = withApps(knobs, this.random.apps);
+    else if (hasObjects) this.knobs = withObjects(knobs, this.random.objects);
     else if (hasPlaces) this.knobs = withPlaces(withData(knobs, data), data);
     else this.knobs = hasData ? withData(knobs, data) : knobs;
     if (shares) this.knobs = withSharing(this.knobs, this.random.sharing);
@@ -157,6 +165,7 @@ export class World {
     this.work = working && new SimWork(this, working);
     this.sharing = shares ? new SimSharing(this) : undefined;
     this.apps = hasApp ? new SimApps(this) : undefined;
+    this.objects = hasObjects ? new SimObjects(this) : undefined;
   }
 
   /** Runs the seed to its end, and throws on a violation. */
@@ -184,7 +193,8 @@ export class World {
     if (this.knobs.damage) planDamage(this);
     if (this.knobs.corruption) planCorruption(this);
     // An older journal names blobs that were rightly deleted since. The other checkers cannot go back.
-    if (!this.data && !this.services && !this.work && !this.apps) planOlderCopy(this);
+    if (!this.data && !this.services && !this.work && !this.apps && !this.objects)
+      planOlderCopy(this);
     this.tokens.begin();
     this.#snapshots();
     this.#supervise();
@@ -203,7 +213,7 @@ export class World {
     const settled = yield* this.#until(this.timeline.now + leftMs, () => isSettled(this));
     if (!settled) this.fail(`liveness: ${unsettledText(this)}\n${stuckText(this)}`);
     finalChecks(this);
-    const rest = this.data ?? this.work;
+    const rest = this.data ?? this.work ?? this.objects;
     if (
       rest &&
       !(yield* this.#until(this.timeline.now + restSettleMs, () => rest.settle() === ""))

@@ -20,7 +20,7 @@ export type PerformingParts = Pick<
   readonly history: Pick<Master["history"], "add">;
   readonly snapshots: Pick<Master["snapshots"], "appended">;
   readonly copies: Pick<Master["copies"], "elected" | "freed">;
-  readonly store?: { elected(): void; deposed(): void } | undefined;
+  readonly store?: { elected(): void } | undefined;
   readonly blobs?: Master["blobs"];
   readonly services?: Master["services"];
   readonly planner?: Master["planner"];

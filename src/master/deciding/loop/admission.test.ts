@@ -91,3 +91,14 @@ test("the files inside a result are checked too", () => {
     ),
   ).toMatchObject({ blobs: [hash], gone: [lost] });
 });
+
+test("with a database, an input or a bundle counts only if the store has it, whatever is on the disk", () => {
+  const turn = openTurn({ ...createState("j"), featureLevel: 7 }, 1, 0, 0);
+  const deploy = { kind: "setService", change: { code: { kind: "function", bundle: hash } } };
+  const requests = [part, deploy as Request];
+  const admitted = (isOnDisk: boolean) =>
+    requests.map((request) => admit(request, turn, () => isOnDisk, undefined, true));
+  expect(admitted(true)).toMatchObject([{ code: "payload_missing" }, { code: "payload_missing" }]);
+  emit(turn, { kind: "objectStored", v: 1, hash, place: "database", key: "j/a-1", size: 1 });
+  expect(admitted(false)).toEqual(requests);
+});

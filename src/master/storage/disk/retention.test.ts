@@ -11,6 +11,7 @@ const hour = 60 * 60_000;
 test("a payload that nobody names nor asks for is freed after an hour; one that a report waits for is not", async () => {
   const clock = new HandClock();
   const state = createState("j");
+  state.store.objects.set("stored", { place: "database", key: "j/stored-1", size: 1 });
   const freed: string[] = [];
   const loop = {
     leads: true,
@@ -43,7 +44,7 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
     await retention.run();
     clock.pass(hour / 2);
   }
-  expect(new Set(freed)).toEqual(new Set(["orphan"]));
+  expect(new Set(freed)).toEqual(new Set(["orphan", "stored"]));
   wantedAt = -Infinity;
   freed.length = 0;
   clock.pass(hour);
