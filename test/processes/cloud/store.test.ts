@@ -59,6 +59,7 @@ async function start(more: Partial<MasterOptions> = {}) {
     id,
     skein,
     vanish,
+    call,
     closed: master.closed,
     leads: () => expect.poll(async () => (await call("/leaderz")).status).toBe(200),
     put: (body: string) => call(`/v1/payloads/${hashOf(body)}`, { method: "PUT", body }),
@@ -166,8 +167,8 @@ describe.skipIf(!hasPostgres())("the store (skipped without PostgreSQL)", () => 
     expect(await skein.job(waiting.id).results()).toEqual([waits.toUpperCase()]);
     await skein.client.sendEvent(asleep.id, "go", { value: true });
     expect(await skein.job(asleep.id).results()).toEqual([["step 1", "save 1"]]);
-    const { job } = await skein.client.runSchedule("daily");
-    expect(await skein.job(job ?? "").results()).toEqual([scheduled.toUpperCase()]);
+    const { id } = await skein.client.runSchedule("daily");
+    expect(await skein.job(id).results()).toEqual([scheduled.toUpperCase()]);
   });
 
   test("a standby fetches only what is read, and a full cache drops what was not used for longest", async () => {
@@ -211,7 +212,10 @@ describe.skipIf(!hasPostgres())("the store (skipped without PostgreSQL)", () => 
     await using _ = await master.worker();
     await master.skein.run(shout, "warm");
     await postgres.query(`alter table ${schema}.parts add constraint no check (false) not valid`);
-    expect(await (await master.put(text())).json()).toMatchObject({ code: "stalled" });
+    const refused = text();
+    expect(await (await master.put(refused)).json()).toMatchObject({ code: "stalled" });
+    const head = await master.call(`/v1/payloads/${hashOf(refused)}`, { method: "HEAD" });
+    expect(head.status).toBe(404);
     // Each of these letters has two bytes, and its capital form has six.
     const input = "\u0390".repeat(5_000);
     const large = await master.skein.map(shout, [input]);

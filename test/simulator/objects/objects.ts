@@ -111,16 +111,16 @@ export class SimObjects {
 
   /** Either all masters lose their payloads or the store loses an object, but never both copies of a value. */
   #lose(): void {
-    const { objects } = this.world.checker.shadow.store;
-    const twice = [...objects].filter(([hash]) => this.onMasters.has(hash));
-    if (twice.length > 0 && this.random.chance(0.5)) {
-      const [hash, { place, key }] = this.random.pick(twice);
-      this.held[place].delete(key);
-      this.#destroyed.add(hash);
-      return;
+    if (this.onMasters.size > 0 && this.random.chance(0.5)) {
+      return this.#destroy(this.random.pick([...this.onMasters]));
     }
     this.counts.lostDisks++;
     for (const hash of this.onMasters) if (!this.#destroyed.has(hash)) this.onMasters.delete(hash);
+  }
+
+  #destroy(hash: string): void {
+    const object = this.world.checker.shadow.store.objects.get(hash);
+    if (object && this.held[object.place].delete(object.key)) this.#destroyed.add(hash);
   }
 
   // ── the checks ─────────────────────────────────────────────────────────────────────────
@@ -176,6 +176,7 @@ export class SimObjects {
     const { store, term } = checker.shadow;
     if (timeline.now < knobs.faultsMs + 2 * this.lateMs) return "calls may be under way";
     if (term === (this.#calmTerm ??= term)) {
+      for (const hash of this.onMasters) this.#destroy(hash);
       leader?.crash();
       return "no new leader has listed the store";
     }

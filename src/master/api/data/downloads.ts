@@ -94,6 +94,8 @@ async function sizeFor(
     // A worker sends HEAD before each upload. It must not wait, and it must upload what is away.
     size = await relay.finder.size(hash, { patienceMs: 0 });
     if (size !== undefined && blobs.has(hash)) blobs.touch(hash);
+    // A report that had to wait for the store would hold up all later ones of its worker.
+    else if (master.objects.database && !master.store?.has(hash)) size = undefined;
     else size = loop.leads ? payloads.size(hash) : size;
     // An upload that the store has refused must come again, or its outcome would not wait (O15).
     if (blobs.isDueInStore(hash) && !loop.peek((state) => state.payloads.has(hash)))

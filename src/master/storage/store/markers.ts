@@ -52,6 +52,12 @@ export class Markers {
   *#mark(): Steps {
     const { clock, loop } = this.#ports;
     const { graceMs } = this.#bucket;
+    if (loop.peek(({ store }) => store.bucket === null)) {
+      // The address is recorded for good, so it must work. This marker is outdated from the start.
+      yield* call((done) =>
+        this.#bucket.touch(`${this.prefix}0-0-0-${this.#ports.random()}`, done),
+      );
+    }
     // Without a new entry, an idle cluster would stay at a position that its copy has too.
     yield* call((done) => this.#owner.change({ kind: "marked", place: "bucket" }, done));
     const at = yield* call<JournalPosition | null>((done) => loop.read(positionOf, done));

@@ -102,6 +102,26 @@ test("the upkeep begins once the feature level has risen", async () => {
   expect(state.store.bucket).toBe("s3://memory");
 });
 
+test("a bucket that takes no write is not recorded, so its address can still be corrected", async () => {
+  const { state, memory, pass } = leader("bucket");
+  memory.before = failing("put", "refused");
+  await pass(hour);
+  expect(state.store.bucket).toBeNull();
+});
+
+test("after a move, the leader counts the named payloads until the store has them", async () => {
+  const state = createState("j");
+  state.payloads.set(hash, { uses: 1, freeSince: -1, bundle: false });
+  state.payloads.set("blob", { uses: 1, freeSince: -1, bundle: false, copies: 2 });
+  const { store, secure, pass } = leader("database", { state });
+  expect(store.facts().lacking).toBeUndefined();
+  await pass(60_000);
+  expect(store.facts().lacking).toBe(1);
+  await secure();
+  await pass(60_000);
+  expect(store.facts().lacking).toBe(0);
+});
+
 test.each([
   ["database", hour],
   ["bucket", 7 * day],
