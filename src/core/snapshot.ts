@@ -127,7 +127,6 @@ export function encodeState(state: State): Plain {
     store,
     ...rest
   } = state;
-  const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
   const version = versionFor(state);
   const paces = storedPaces(state);
   const stored = plain({
@@ -152,7 +151,7 @@ export function encodeState(state: State): Plain {
     jobNumbers: [],
     workers: encodeWorkers(state),
     queues: encodeQueues(state),
-    classes,
+    classes: [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]),
   });
   // The jobs are plain already, and a second copy of millions would take seconds.
   return Object.assign(stored as object, { jobs: Array.from(state.jobs.values(), encodeJob) });

@@ -70,12 +70,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   for (const key of ["stripe", "mail"])
     add(term, { kind: "keyPaused", v: 1, key, until: state.time + 60_000, by: "4f2a" });
   add(term, { kind: "keyResumed", v: 1, key: "mail" });
-  add(term, { kind: "bucketSet", v: 1, address: "s3://skein/shop" });
-  for (const hash of ["a1", "b2"])
-    add(term, { kind: "objectStored", v: 1, hash, place: "bucket", key: `j/${hash}-0`, size: 9 });
-  add(term, { kind: "objectsStruck", v: 1, hashes: ["a1"] });
-  add(term, { kind: "objectsTrashed", v: 1, place: "database", keys: ["j/c3-0", "j/d4-0"] });
-  add(term, { kind: "objectsDeleted", v: 1, place: "database", keys: ["j/c3-0"] });
+  tellOfStore((entry) => add(term, entry));
   const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
   add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
@@ -145,4 +140,13 @@ function sharedToken(): Entry {
   const token = { hash: "5".repeat(64), name: "workers", role: "worker", shared: true } as const;
   const origin = { invitation: null, untilWall: 0, on: "", by: "token", from: null };
   return { kind: "tokenMade", v: 2, ...token, ...origin, forgets: null };
+}
+
+function tellOfStore(add: (entry: Entry) => void): void {
+  add({ kind: "bucketSet", v: 1, address: "s3://skein/shop" });
+  for (const hash of ["a1", "b2"])
+    add({ kind: "objectStored", v: 1, hash, place: "bucket", key: `j/${hash}-0`, size: 9 });
+  add({ kind: "objectsStruck", v: 1, hashes: ["a1"] });
+  add({ kind: "objectsTrashed", v: 1, place: "database", keys: ["j/c3-0", "j/d4-0"] });
+  add({ kind: "objectsDeleted", v: 1, place: "database", keys: ["j/c3-0"] });
 }

@@ -78,7 +78,6 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
   const peers = createPeers(world, life, () => parts, copies);
   void new Absences({ clock, loop, own: identity.id, live: () => peers.live() });
   if (world.troubles) watchIn(clock, loop, identity.id);
-  const gate = new ReadGate({ clock, loop, headTerm });
   const watch = new ClientWatch({ master: { loop, log: silentLog }, clock });
   const begin = () => {
     life.journal.follow(() => tail.look());
@@ -98,7 +97,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     peers,
     sessions,
     watch,
-    gate,
+    gate: new ReadGate({ clock, loop, headTerm }),
     begin,
     log,
   };
