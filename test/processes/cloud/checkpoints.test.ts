@@ -15,7 +15,8 @@ import { StoreUnavailable } from "../../../src/lib/objects/object-store.ts";
 import { version } from "../../../src/lib/version.ts";
 import { stranger } from "../../../src/master/api/tokens/holders.fixture.ts";
 import { openArchive } from "../../../src/master/storage/archive/sqlite/sqlite-archive.ts";
-import { filesOf, isOutgrown } from "../../../src/master/storage/checkpoints/manifest.ts";
+import { isOutgrown } from "../../../src/master/storage/checkpoints/checkpoints.ts";
+import { filesOf } from "../../../src/master/storage/checkpoints/manifest.ts";
 import { moveJournal } from "../../../src/master/storage/moving/move-journal.ts";
 import { attachFolder } from "../../../src/master/wiring/checkpoint-wiring.ts";
 import { defer } from "../../../src/sdk/deferred.ts";
@@ -105,11 +106,11 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
   test("the journal outgrows a checkpoint at an eighth of its snapshot and archive", async () => {
     const cluster = new CheckpointCluster(postgres);
     const master = await cluster.startAndTrim();
-    const [{ index, snapshot, archive } = expect.unreachable()] = await cluster.rows();
+    const row = present((await cluster.rows())[0], "a checkpoint");
     await using journal = await openJournal(cluster.journalUrl);
     const database = present(databaseOf(journal), "the database");
-    const isDue = () => isOutgrown(database, { index, snapshot, archive });
-    const jobsPerEighth = (snapshot.size + archive.size) / 8 / 10_000;
+    const isDue = () => isOutgrown(database, row);
+    const jobsPerEighth = (row.snapshot.size + row.archive.size) / 8 / 10_000;
     let jobs = 0;
     for (; !(await isDue()) && jobs < 100; jobs++) await cluster.work(master, "x".repeat(10_000));
     expect(Math.abs(jobs - jobsPerEighth)).toBeLessThan(2);

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { places } from "../../../core/store/list.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import { bytesSince } from "../../../journal/postgres/checkpoints.ts";
+import type { Database } from "../../../journal/postgres/database.ts";
 import { readMemos, writeMemo } from "../../../journal/postgres/memos.ts";
 import { delay, unlessAborted } from "../../../lib/abort.ts";
 import { asError } from "../../../lib/as-error.ts";
@@ -195,9 +196,7 @@ export class Checkpoints {
     const { database, isEager } = this.#options;
     const [row] = this.#rows;
     if (snapshotIndex <= (row?.index ?? 0)) return false;
-    if (!row || isEager) return true;
-    const size = row.snapshot.size + row.archive.size;
-    return (await bytesSince(database, row.index)) >= size * growthShare;
+    return !row || isEager || isOutgrown(database, row);
   }
 
   async #make(leader: Leader, hasSnapshot: boolean): Promise<void> {
@@ -266,6 +265,10 @@ function inDatabase(files: readonly StoredFile[]): number {
   const parts = files.filter(({ place }) => place === "database");
   const sizes = new Map(parts.map(({ key, bytes }) => [key, bytes]));
   return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0);
+}
+
+export async function isOutgrown(database: Database, { index, snapshot, archive }: Checkpoint) {
+  return (await bytesSince(database, index)) >= (snapshot.size + archive.size) * growthShare;
 }
 
 function notLeading(): SkeinError {
