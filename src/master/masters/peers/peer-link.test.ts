@@ -126,6 +126,20 @@ test("a master without this cluster's token is turned away, and says why", async
   stranger.peers.stop("the test is over");
 });
 
+test("a master that answers 503 while it starts or stops has not refused, and is dialed again", async () => {
+  const [leader, standby] = [new Master("a"), new Master("b")];
+  await leader.listen();
+  await standby.listen();
+  let dials = 0;
+  leader.server.removeAllListeners("upgrade").on("request", (_, response) => {
+    dials++;
+    response.writeHead(503).end();
+  });
+  standby.follow(leader);
+  await expect.poll(() => dials).toBeGreaterThan(1);
+  expect(standby.refusals).toEqual([]);
+});
+
 test("a port that takes connections and says nothing has not refused", async () => {
   const mute = createPlainServer(() => {}).listen(0, "127.0.0.1");
   await once(mute, "listening");

@@ -88,6 +88,8 @@ class Dialled implements PeerConnection<FromStandby> {
   #turnedAway(response: IncomingMessage, events: DialEvents): void {
     const { statusCode = 0 } = response;
     response.resume();
+    // A master that starts or stops answers so. A refusal would keep this one out of all elections.
+    if (statusCode >= 500) return this.#socket.terminate();
     const what = `The master at ${this.remote} turned this one away with status ${statusCode}.`;
     const code = statusCode === 401 ? "unauthorized" : "bad_request";
     const hint = statusCode === 401 ? " Both need the same token." : "";
