@@ -11,7 +11,7 @@ test.each(["30", "soon", "2d"])("a grace of %s is refused", (grace) => {
 });
 
 test("SKEIN_GRACE stands in for --grace, and an error names it", () => {
-  expect(graceMsOf(withGrace({}, { SKEIN_GRACE: "2m" }))).toBe(120_000);
+  expect(graceMsAmong([], { SKEIN_GRACE: "2m" })).toBe(120_000);
   expect(graceMsOf(withGrace({ grace: "1s" }, { SKEIN_GRACE: "soon" }))).toBe(1_000);
   expect(() => withGrace({}, { SKEIN_GRACE: "soon" })).toThrow("SKEIN_GRACE");
 });

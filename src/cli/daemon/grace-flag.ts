@@ -27,7 +27,7 @@ export function graceMsOf({ grace = "10s" }: GraceFlag, name = "--grace"): numbe
 }
 
 /** For whoever starts a worker with these words, and must not kill it sooner. */
-export function graceMsAmong(words: readonly string[] = []): number {
+export function graceMsAmong(words: readonly string[] = [], env: Io["env"] = {}): number {
   const at = words.lastIndexOf("--grace");
-  return graceMsOf({ grace: at === -1 ? undefined : words[at + 1] });
+  return graceMsOf(withGrace({ grace: at === -1 ? undefined : words[at + 1] }, env));
 }

@@ -28,7 +28,7 @@ export function unitText(unit: Unit): string {
     ...(memoryMax === undefined ? [] : [`MemoryMax=${memoryMax}`]),
     ...(tasksMax === undefined ? [] : [`TasksMax=${tasksMax}`]),
   ];
-  const graceMs = graceMsAmong([...unit.remembered, ...unit.args]);
+  const graceMs = graceMsAmong([...unit.remembered, ...unit.args], unit.env);
   return [
     "[Unit]",
     `Description=${unit.description}`,

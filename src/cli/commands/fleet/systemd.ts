@@ -49,7 +49,7 @@ const ceilingDefault = "90%";
 /** Variables that change what the command does, and that hold no secret. */
 const copiedNames = [
   ...["SKEIN_PASS_ENV", "SKEIN_HOSTNAME", "XDG_CONFIG_HOME", "NODE_EXTRA_CA_CERTS"],
-  ...["SKEIN_LISTEN", "SKEIN_ADVERTISE", "SKEIN_DATABASE_MAX"],
+  ...["SKEIN_LISTEN", "SKEIN_ADVERTISE", "SKEIN_DATABASE_MAX", "SKEIN_PROXY_PORT", "SKEIN_GRACE"],
   ...gpuNames,
 ];
 
