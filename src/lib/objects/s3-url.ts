@@ -48,7 +48,8 @@ export function parseBucketUrl(text: string): BucketUrl {
   const query = checked(new URLSearchParams(search));
   const given = query.get("endpoint");
   const region = query.get("region") ?? regionOf(given ?? "");
-  const endpoint = given ?? `https://s3.${region}.amazonaws.com${/^cn-/.test(region) ? ".cn" : ""}`;
+  const endpoint =
+    given ?? `https://s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
   // AWS's certificate does not cover a bucket's name with a dot.
   const style = query.get("style") ?? (given !== null || bucket.includes(".") ? "path" : "host");
   const root = URL.canParse(endpoint) ? new URL(endpoint).href.replace(/\/+$/, "") : "";
