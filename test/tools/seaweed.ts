@@ -62,7 +62,7 @@ export class Seaweed implements AsyncDisposable {
   }
 
   /** Sends a signed request. The path is below the bucket, such as "/key" or "?uploads". */
-  async request(method: string, path: string, body: string | Uint8Array | null = null) {
+  async request(method: string, path: string, body: string | null = null) {
     const client = new AwsClient({
       accessKeyId: bucketKeys.SKEIN_STORE_ACCESS_KEY,
       secretAccessKey: bucketKeys.SKEIN_STORE_SECRET_KEY,

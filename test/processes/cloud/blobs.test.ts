@@ -49,7 +49,7 @@ async function outlast(machines: Machines, size: number, masterToo: boolean): Pr
   await cluster.startMaster();
   expect(digest("sha256", await skein.client.payload(hashOf("out")))).toBe(hashOf("out"));
   const kept = await skein.kept<{ bytes(): Promise<Uint8Array> }>("genome");
-  expect(bytes.equals(await kept.bytes())).toBe(true);
+  expect(kept && bytes.equals(await kept.bytes())).toBe(true);
   await machines.add("b");
   expect(await waiting.result()).toBe(5 * mib);
   expect(cluster.errors).toEqual([]);
