@@ -8,12 +8,13 @@ const oldMessages = "src/protocol/old-messages.ts";
 
 /** These files read the sentences of others, which happen to share words with Skein's. */
 const foreign: ReadonlySet<string> = new Set([
-  "src/cli/commands/fleet/journal.ts", // nobody's: it only gives a sentence its capital letter
+  "src/cli/daemon/moving.ts", // nobody's: it only gives a sentence its capital letter
   "src/cli/connection/inside-command.ts", // the user's command line
   "src/cli/doctor/machine.ts", // Linux
   "src/cli/program.ts", // commander
   "src/journal/etcd/end.ts", // a stored mark with a fixed format
   "src/journal/etcd/errors.ts", // etcd
+  "src/journal/postgres/errors.ts", // PgBouncer and pg
   "src/master/api/http/validation.ts", // zod
   "src/protocol/data/values.ts", // V8
   "src/sdk/bundling/bundle.ts", // esbuild

@@ -41,7 +41,8 @@ async function attempt(place: PostgresPlace, hasTls: boolean, signal: AbortSigna
   // The driver binds the channel if it can, but never insists.
   const binding = { isOffered: false, isDone: false };
   const checkBinding = (holds: boolean): void => {
-    if (bindsChannel && !holds) throw new Error("The server does not support channel binding");
+    if (!bindsChannel || holds) return;
+    throw Object.assign(new Error("the server offers no channel binding"), { code: "UNBOUND" });
   };
   const password = (): string => {
     checkBinding(binding.isOffered);

@@ -66,7 +66,7 @@ const remedies: readonly Remedy[] = [
     "Set SKEIN_JOURNAL_CA to the provider's root certificate, and use the host name that the server's certificate has.",
   ],
   [
-    /^ The server does not support/,
+    /^UNBOUND|^ The server does not support/,
     "refused",
     "Turn that on in the server, or change `sslmode` or `channel_binding` in the URL.",
   ],
