@@ -18,7 +18,13 @@ export async function besidePeers(load: Omit<Shape, "work">, plan: Plan): Promis
   await using postgres = await Postgres.start({ settings });
   const database = { url: postgres.tcpUrl(), pid: postgres.pid ?? 0 };
   const shape: Shape = { ...load, work: "plain", named: "plain", database };
-  const entrants = [...ways, ...peers].map((system) => entrantOf(system, shape));
+  const entrants = [...ways, ...peers].map((system) => async (open: Closer) => {
+    const side = await entrantOf(system, shape)(open);
+    if ("absent" in side) throw new Error(`${system} ${side.absent}`);
+    // A side sizes each batch by its last rate. After a tiny one, it would measure only the time of a batch's end.
+    await side.run(Math.min(50 * load.callers * (load.programs ?? 1), 2_000));
+    return side;
+  });
   const results = await inTurns(entrants, shape, plan);
   const rates = results.map(ratesOf);
   const { seconds, words } = durationOf(results);
