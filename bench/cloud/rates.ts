@@ -30,7 +30,7 @@ export async function besidePeers(load: Omit<Shape, "work">, plan: Plan): Promis
   const { seconds, words } = durationOf(results);
   return ways.flatMap((way, i) =>
     peers.map((peer, k): Row => {
-      const [own = [], other = []] = [rates[i], rates[ways.length + k]];
+      const [own, other] = [rates[i] ?? [], rates[ways.length + k] ?? []];
       const sides = [median(own), median(other)] as const;
       const note = `${sides.map(figure).join(" and ")} jobs a second; ${words}`;
       const what = `${load.what}: ${way} ÷ ${peer} ${peerVersion(peer)}`;

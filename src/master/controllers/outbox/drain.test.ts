@@ -27,9 +27,8 @@ test("reads that stay slow get a tenth of the time, and one that fails is a trou
   const reads = [1, 50, 50, "fails", 1] as const;
   const seen: [restMs: number, troubles: number][] = [];
   let now = 0;
-  let drain: OutboxDrain | undefined;
   const after = (ms: number, fire: () => void) => {
-    if (drain) seen.push([ms, ofOutbox(drain.facts).length]);
+    if (now > 0) seen.push([ms, ofOutbox(drain.facts).length]);
     if (seen.length < reads.length) setImmediate(fire);
     return () => {};
   };
@@ -40,7 +39,7 @@ test("reads that stay slow get a tenth of the time, and one that fails is a trou
     return { rows: [], isFull: false };
   };
   const nothing = async () => undefined;
-  drain = new OutboxDrain({
+  const drain: OutboxDrain = new OutboxDrain({
     table: { schema: "skein", read, remove: nothing, refuse: nothing, refused: nothing },
     clock: { now: () => now, wall: () => now, after },
     loop: world.master.loop,
