@@ -229,7 +229,8 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     const bucket = new MemoryStore();
     const cluster = new CheckpointCluster(postgres, { objects: { bucket } });
     const old = await cluster.startAndTrim();
-    const [{ segments = [] } = {}, older] = await cluster.rows();
+    const [newest, older] = await cluster.rows();
+    const { segments } = present(newest, "a checkpoint");
     bucket.before = away;
     cluster.skippedMs += dayMs;
     await expect
@@ -248,7 +249,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     const empty = await starting;
     await cluster.untilCheckpoint();
     await cluster.expectAllWork(empty);
-    const [{ segments: now = [], index = 0 } = {}] = await cluster.rows();
+    const { segments: now, index } = present((await cluster.rows())[0], "a checkpoint");
     expect(now.slice(0, segments.length)).toEqual(segments);
     expect([...now.map(({ first }) => first - 1), index]).toEqual([
       0,

@@ -138,9 +138,10 @@ export class Downloads implements AsyncDisposable {
 
   async #takeHistory(): Promise<void> {
     const { dir, database, history, log } = this.#options;
-    const [{ segments = [], kept = [] } = {}] = await readCheckpoints(database);
+    const [newest] = await readCheckpoints(database);
+    if (!newest) return;
     await history.flush();
-    const files = [...segments, ...kept];
+    const files = [...newest.segments, ...newest.kept];
     const endOf = (file: (typeof files)[number]) => ("last" in file ? file.last : file.index);
     for (const stored of files.sort((a, b) => endOf(b) - endOf(a))) {
       if (!history.wants(stored)) continue;
