@@ -19,7 +19,7 @@ import type { LogFlags } from "../daemon/daemon.ts";
 import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.ts";
 import { spaceBytes, spaceOptions, type SpaceFlags } from "../daemon/space-flags.ts";
 import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
-import { defaultMasterId } from "../daemon/master-id.ts";
+import { defaultMasterId, isOnPostgres } from "../daemon/master-id.ts";
 import { storeOptions, storeSettings, type StoreFlags } from "../daemon/store-flags.ts";
 import { givenJournal, sharedToken, withListenVariables } from "../daemon/variables.ts";
 import {
@@ -144,7 +144,7 @@ export async function runMaster(
   const starting = startMaster({ dataDir, ...secrets, log, signal, ...settings });
   await using master = await starting.catch((error: unknown) => {
     if (error === signal.reason) return undefined;
-    throw haltError(error);
+    throw haltError(error, isOnPostgres(dataDir, options.journal));
   });
   isStarting = false;
   if (!master) return;
@@ -230,8 +230,14 @@ function testSettings(env: Cli["io"]["env"]) {
 }
 
 /** Reports an unusable journal as a data error, not a bug. The halt's message already explains the fix. */
-function haltError(error: unknown): unknown {
+function haltError(error: unknown, hasDatabase: boolean): unknown {
   if (!(error instanceof Error)) return error;
   if (error.name !== "JournalHalt") return error;
+  // A wrong URL or password says nothing about the data on disk.
+  if (hasDatabase && "kind" in error && error.kind === "preflight") {
+    const hint =
+      "The URL comes from --journal, SKEIN_JOURNAL or the data directory's file `journal`.";
+    return new SkeinError("usage", error.message, { hint, cause: error });
+  }
   return new SkeinError("data_unusable", error.message, { cause: error });
 }

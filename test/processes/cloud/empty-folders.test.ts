@@ -95,6 +95,13 @@ describe.skipIf(!hasPostgres())("on empty folders (needs PostgreSQL)", () => {
     }
   });
 
+  test("a wrong password is blamed on the URL, and is not shown", async () => {
+    const SKEIN_JOURNAL = postgres.journalUrl().replace("@", "-wrong@");
+    const said = await daemon({ SKEIN_JOURNAL }, "up").then(({ output }) => output, String);
+    expect(said).toMatch(/password authentication failed.*The URL comes from/s);
+    expect(said).not.toContain(postgresPassword);
+  });
+
   test("no request fails while masters are replaced, at new and at reused addresses", async () => {
     const secrets = parseEnv(await skein(container({}), "secrets")) as Variables;
     const { SKEIN_TOKEN, SKEIN_KEY, SKEIN_WORKER_TOKEN, SKEIN_GATEWAY_TOKEN } = secrets;

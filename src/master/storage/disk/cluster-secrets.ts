@@ -126,7 +126,7 @@ function checkFolder(
   if (noted ? noted === journalId : hashOf(tokenIn(root) ?? "") === stored?.tokenHash) return;
   const has = journalId === undefined ? "has none" : "has another";
   const message = `${root} holds the data of a cluster, and the schema ${schemaName} at ${address} ${has}. Nothing was changed.`;
-  throw new SkeinError("data_unusable", message, {
+  throw new SkeinError("usage", message, {
     hint: "Check the URL. If it is right, use an empty directory: --data DIR.",
   });
 }

@@ -58,7 +58,7 @@ export function checkNoJournalIn(root: string): void {
   if (!existsSync(journal) || existsSync(journalFile(root))) return;
   if (endOfSqliteJournal(journal)) throw movedAway(journal);
   throw new SkeinError(
-    "data_unusable",
+    "usage",
     `${root} holds a cluster with a journal of its own. Nothing was changed.`,
     {
       hint: "Use an empty directory: --data DIR. To take this cluster to PostgreSQL, run `skein journal move`.",
