@@ -22,7 +22,7 @@ import { diskError, StoreError } from "../store-error.ts";
 import { openFolder } from "./history-folder.ts";
 import { KeptSnapshots, listKept } from "./kept-snapshots.ts";
 import type { KeptSnapshot, RecentSnapshot } from "./kept-snapshots.ts";
-import { bytesOf, firstMoment, planPruning, roomToKeep } from "./reach.ts";
+import { bytesOf, firstMoment, gapsIn, planPruning, roomToKeep } from "./reach.ts";
 import type { HistoryPoint, Holdings, Retention } from "./reach.ts";
 import { headerBytes, plainName, readSegment, recordHeader, seal, writeSealed } from "./segment.ts";
 import type { HistoryRecord, Segment } from "./segment.ts";
@@ -449,27 +449,18 @@ class DiskHistory implements History {
   }
 
   wants(file: Segment | KeptSnapshot): boolean {
-    if ("first" in file) return this.#gapsIn(file).length > 0;
+    if ("first" in file) return gapsIn(this.#segments, file).length > 0;
     return !this.#kept.all.some(({ index }) => index === file.index);
   }
 
   async adopt(file: Segment | KeptSnapshot): Promise<void> {
     if (!("first" in file)) return this.#kept.adopt(file);
     const records = await readSegment(file);
-    for (const { first, last } of this.#gapsIn(file)) {
+    for (const { first, last } of gapsIn(this.#segments, file)) {
       const part = records.filter(({ index }) => first <= index && index <= last);
       const sealed = await writeSealed(this.#options.dir, part);
       if (sealed) this.#segments = [...this.#segments, sealed].sort((a, b) => a.first - b.first);
     }
-  }
-
-  /** Only the gaps before the last segment count, because the writer owns the end. */
-  #gapsIn(span: Segment): { first: number; last: number }[] {
-    return this.#segments.flatMap((next, place) => {
-      const first = Math.max(span.first, (this.#segments[place - 1]?.last ?? 0) + 1);
-      const last = Math.min(span.last, next.first - 1);
-      return first <= last ? [{ first, last }] : [];
-    });
   }
 
   /** True if a batch after this index is missing. Earlier versions pruned by age alone, which left such gaps. */

@@ -138,3 +138,15 @@ export function firstMoment(
   }
   return undefined;
 }
+
+/** The parts of a span that the segments lack. Nothing after the last one counts, because the writer owns the end. */
+export function gapsIn(
+  segments: readonly Segment[],
+  span: Segment,
+): { first: number; last: number }[] {
+  return segments.flatMap((next, place) => {
+    const first = Math.max(span.first, (segments[place - 1]?.last ?? 0) + 1);
+    const last = Math.min(span.last, next.first - 1);
+    return first <= last ? [{ first, last }] : [];
+  });
+}
