@@ -15,10 +15,14 @@ import { State } from "../ui/states.tsx";
 export function Masters() {
   const masters = useMasters();
   const status = useStatus();
+  const where =
+    status.data?.journal.engine === "postgres"
+      ? "--listen --journal URL"
+      : "--id m2 --join http://HOST:7420";
   useCli([
     { does: "This list", command: "skein master list" },
     { does: "Hand over to another master", command: "skein master step-down" },
-    { does: "Start another", command: "skein master --id m2 --join http://HOST:7420" },
+    { does: "Start another", command: `skein master ${where}` },
   ]);
   if (masters.error && !masters.data) return <Trouble error={masters.error} what="The masters" />;
   if (!masters.data) return <Loading what="masters" />;

@@ -111,6 +111,8 @@ test.each([
   [`join 10.0.0.5 ${secret}`, "cannot hold a token"],
   [`worker --label ${secret}`, "cannot hold a token"],
   ["master --journal etcd://root:ssssssss@a:2379/skein", "URL with a password"],
+  ["master --journal postgres://a/db?password=ssssssss", "URL with a password"],
+  ["master --journal postgres://a/db?sslrootcert=ca.pem", "relative path"],
   ["master --journal etcds://a:2379/skein?ca=ca.pem", "relative path"],
   ["master --listen --new-key", "would revoke all tokens"],
   ["up --json", "the cluster's token"],

@@ -9,7 +9,7 @@ import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 const hourMs = 3_600_000;
 
 export const roomNow =
-  "Delete jobs with `skein job delete`, or start the masters with a higher `--database-max`.";
+  "Delete jobs with `skein job delete`, remove named data, or start the masters with a higher `--database-max`.";
 export const roomChoices =
   "Start the masters with a bucket (`--store`), a higher `--database-max` or a smaller `--archive`, or give busy queues a `--keep`.";
 

@@ -113,5 +113,5 @@ test("the last size holds while the database is away, and slow measurements beco
   Object.assign(now, { isAway: false, values: 10, measureMs: 400 });
   seen.measures = 0;
   await pass(60, undefined, 1_000);
-  expect([room.share, seen.measures]).toEqual([0.1, 3]);
+  expect([room.share, seen.measures]).toEqual([0.1, 6]);
 });

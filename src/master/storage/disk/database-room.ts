@@ -33,7 +33,7 @@ export interface RoomFacts extends TableBytes {
   readonly fullInMs?: number | undefined;
 }
 
-const lookMs = { leader: 1_000, standby: 5_000, most: 30_000 };
+const lookMs = { leader: 1_000, standby: 5_000, most: 10_000 };
 /** The pause after a measurement is this many times as long as it took, so that many objects cost little. */
 const pauseFactor = 50;
 const sampleMs = 60_000;

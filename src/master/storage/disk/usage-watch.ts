@@ -6,6 +6,7 @@ import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
+import type { DatabaseRoom } from "./database-room.ts";
 
 /** An archive backlog of this size counts as a full disk. */
 const archiveQueueMax = 256 * 1024 * 1024;
@@ -50,7 +51,7 @@ export class UsageWatch {
   /** The lowest dispatch limit handed out since the last poll. */
   #given = dispatchPerTurn;
   #onRoom = () => {};
-  #database: { readonly share: number } | undefined;
+  #database: DatabaseRoom | undefined;
 
   constructor(journal: Journal, archive: Archive, { onError, onLook }: UsageListeners) {
     this.#journal = journal;
@@ -68,7 +69,7 @@ export class UsageWatch {
   }
 
   /** Lets the room in the database hold work back too. */
-  include(database: { readonly share: number } | undefined): void {
+  include(database: DatabaseRoom | undefined): void {
     this.#database = database;
   }
 
@@ -87,17 +88,24 @@ export class UsageWatch {
   }
 
   async look(): Promise<void> {
-    const usage = await this.#journal.usage().catch((error: unknown) => {
+    const usage = await this.#measure().catch((error: unknown) => {
       // Nothing is appended while the engine is unavailable, so the last value still holds.
       if (error instanceof EngineUnavailable) return undefined;
       throw error;
     });
     this.#onLook();
     if (!usage) return;
-    this.#usage = { journalBytes: usage.bytes, share: shareOf(usage) };
+    this.#usage = usage;
     const given = this.#given;
     this.#given = dispatchPerTurn;
     if (this.dispatchMax() > given) this.#onRoom();
+  }
+
+  async #measure(): Promise<Usage> {
+    // The database's own measurement includes the journal, which saves a statement each second.
+    if (this.#database) return { journalBytes: this.#database.facts?.journalBytes ?? 0, share: 0 };
+    const usage = await this.#journal.usage();
+    return { journalBytes: usage.bytes, share: shareOf(usage) };
   }
 
   stop(): void {
