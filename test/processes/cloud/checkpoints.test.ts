@@ -103,17 +103,17 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     expect(await cluster.rows()).toHaveLength(2);
   });
 
-  test("the journal outgrows a checkpoint at an eighth of its snapshot and archive", async () => {
+  test("the journal outgrows a checkpoint at a sixth of its snapshot and archive", async () => {
     const cluster = new CheckpointCluster(postgres);
     const master = await cluster.startAndTrim();
     const row = present((await cluster.rows())[0], "a checkpoint");
     await using journal = await openJournal(cluster.journalUrl);
     const database = present(databaseOf(journal), "the database");
     const isDue = () => isOutgrown(database, row);
-    const jobsPerEighth = (row.snapshot.size + row.archive.size) / 8 / 10_000;
+    const jobsPerSixth = (row.snapshot.size + row.archive.size) / 6 / 10_000;
     let jobs = 0;
     for (; !(await isDue()) && jobs < 100; jobs++) await cluster.work(master, "x".repeat(10_000));
-    expect(Math.abs(jobs - jobsPerEighth)).toBeLessThan(2);
+    expect(Math.abs(jobs - jobsPerSixth)).toBeLessThan(2);
   });
 
   test("the database itself refuses a trim past the older checkpoint, and a row that is late or lacks its objects", async () => {

@@ -59,7 +59,7 @@ const lookMs = 250;
 const retryMs = { first: 1_000, max: 300_000 };
 const memosMs = 60_000;
 /** A checkpoint is worth its cost when the journal has grown by this share of the last one's files. */
-export const growthShare = 1 / 8;
+export const growthShare = 1 / 6;
 
 export class Checkpoints {
   /** Bounds the stored history more tightly than its retention does, from the next checkpoint on. */
