@@ -650,8 +650,8 @@ export type TokenRole = (typeof tokenRoles)[number];
 /** The name of the cluster's own token, as in a job's `by`. No other token can have it. */
 export const ownTokenName = "token";
 
-/** The owner of the jobs that were enqueued in SQL. */
-export const outboxName = "outbox";
+/** The owner of the jobs that were enqueued in SQL. No token's name can begin with a colon. */
+export const outboxName = ":outbox";
 
 /**
  * How the leader found that a worker was lost. `silence`: it gave no sign for too long. `exit`: its session and its

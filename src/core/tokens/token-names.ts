@@ -2,7 +2,7 @@
 // gets a token of that name is that person, program or worker.
 
 import { namePattern } from "../../protocol/ids.ts";
-import { outboxName, ownTokenName, type TokenRole } from "../../protocol/model.ts";
+import { ownTokenName, type TokenRole } from "../../protocol/model.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Turn } from "../turn.ts";
 import { tokensNamed, tokenStatus } from "./token-table.ts";
@@ -43,10 +43,6 @@ export function checkName(turn: Turn, claim: NameClaim): Refusal | undefined {
   }
   // A person's jobs outlive the tokens, so the name stays taken after they have ended.
   const isPerson = holders.some((token) => token.role !== "worker");
-  // Whoever got this name from an older version can still renew the token.
-  if (name === outboxName && role !== "worker" && !isPerson) {
-    return refuse("conflict", `The name ${name} is reserved for jobs from SQL.`, { hint });
-  }
   if (isPerson && (role === "worker" || selfChosen)) {
     return refuse("conflict", `The name ${name} belongs to a person or a program.`, {
       hint: role === "worker" ? hint : `Ask for an invitation by name: \`skein invite ${name}\`.`,

@@ -122,13 +122,12 @@ describe.skipIf(!hasPostgres())("the outbox (skipped without PostgreSQL)", () =>
     const id = await run(jobs.sql("relay", "relayed", { labels: { a: "b" }, priority: 3 }));
     expect(await resultOf(id, "relay")).toEqual([true, "echo"]);
     const view = await skein.job("relay", id).view();
-    expect(view).toMatchObject({ by: "outbox", labels: { a: "b" }, priority: 3 });
-    const token = skein.client.makeToken({
-      name: "outbox",
-      role: "submitter",
-      hash: "ab".repeat(32),
-    });
-    await expect(token).rejects.toThrow(/reserved/);
+    expect(view).toMatchObject({ by: ":outbox", labels: { a: "b" }, priority: 3 });
+    const tokenFor = (name: string) =>
+      skein.client.makeToken({ name, role: "submitter", hash: "ab".repeat(32) });
+    await expect(tokenFor(view.by)).rejects.toThrow(/name/);
+    // Released versions allow this name.
+    await expect(tokenFor("outbox")).resolves.toBeDefined();
   });
 
   test("a trigger enqueues, and its jobs keep their order", async () => {
