@@ -160,6 +160,18 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     }
   });
 
+  test("a lasting job is not acknowledged while only a vanished worker has its scratch input", async (context) => {
+    const machines = await start(context);
+    const { skein } = machines;
+    await skein.run(make, { word: "s" }, { scratch: true });
+    await vanish(machines, "a");
+    await expect.poll(async () => (await skein.client.worker("a")).connected).toBe(false);
+    const file = { $skein: "File", hash: hashOf("s"), size: 100_002, encoding: "bytes", name: "s" };
+    const spec = { task: "sum", code: { kind: "command" as const, argv: ["cksum", "{}"] } };
+    const submit = skein.client.submit({ spec, inputs: [file] }, { retryMs: -1 });
+    await expect(submit).rejects.toMatchObject({ code: "worker_away" });
+  });
+
   test("a cluster refuses a bucket that does not work, fills one that does, and then insists on it", async (context) => {
     let env: Record<string, string> = {};
     const machines = await start(context, { masterArgs: [], env: () => env });

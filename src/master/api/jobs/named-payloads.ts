@@ -52,9 +52,16 @@ export async function securePayloads(
   if (missing.length > 0) throw missingError(master, missing, naming);
   if (!master.store || naming.scratch) return;
   // Scratch data becomes lasting with this request, so the store must have it first (O15).
-  const due = hashes.filter(
-    (hash) => hash !== bundle && blobs.isDueInStore(hash) && blobs.readers(hash).length > 0,
-  );
+  // A new leader learns the size of such a blob, and so whether the store takes it, only from a worker's list.
+  const isUnlisted = (hash: string) => isOnWorkers(hash) && blobs.sizeOf(hash) === undefined;
+  if (hashes.some(isUnlisted)) await listsKnown(master);
+  const due = hashes.filter((hash) => hash !== bundle && blobs.isDueInStore(hash));
+  if (due.some((hash) => blobs.readers(hash).length === 0 && !copies.has(hash))) {
+    const message = "A file of this request is not in the store yet, and its worker is away.";
+    throw new SkeinError("worker_away", message, {
+      hint: "Start that worker, or put the file again.",
+    });
+  }
   await Promise.all(due.map((hash) => relay.uploads.secure(hash)));
 }
 
