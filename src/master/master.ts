@@ -40,6 +40,7 @@ import { keepKnownMasters, knownMasters } from "./storage/disk/known-masters.ts"
 import { isReadOnly, OwnFolder } from "./storage/disk/own-folder.ts";
 import { EngineWarnings, UsageWatch } from "./storage/disk/usage-watch.ts";
 import { tryBucket } from "./wiring/blob-store.ts";
+import { shareSizes } from "./wiring/checkpoint-wiring.ts";
 import type { Master, Stores } from "./wiring/parts.ts";
 import {
   completeCopy,
@@ -99,6 +100,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const { journal, log, token } = master;
   takeKey(loaded, { hasTls, isNew, shared: options.sharedTokens ?? [] });
   await tryBucket(master);
+  await onceEngineAnswers(() => shareSizes(master, dir.own, options), options);
   await completeCopy(options, master);
   if (hasTls && journal.engine === "etcd") {
     opening.defer(keepKnownMasters(dir.own, () => addressesOfOthers(master), log));

@@ -24,6 +24,8 @@ export interface Sizes {
   readonly databaseBytes?: number | undefined;
 }
 
+type GivenSizes = Sizes & { readonly log: Log };
+
 /**
  * Gives an empty folder the leader's retention clock, and returns the sizes that any master was given last.
  * Otherwise a new master would delete what the cluster was told to keep (O13).
@@ -31,7 +33,7 @@ export interface Sizes {
 export async function attachFolder(
   database: Database,
   dir: string,
-  { log, ...given }: Sizes & { readonly log: Log },
+  given: GivenSizes,
 ): Promise<Sizes> {
   database.trimBound = olderCheckpoint(database.schema);
   for (const name of ["incoming", "outgoing"]) {
@@ -40,16 +42,35 @@ export async function attachFolder(
   const memos = await readMemos(database);
   const [clock, clockFile] = [memos.get("clock"), join(dir, "clock")];
   if (clock && !existsSync(clockFile)) await writeFile(clockFile, clock, { mode: 0o600 });
-  const sizeOf = async (store: "history" | "archive" | "database") => {
+  return sizesFor(dir, memos, given);
+}
+
+/** All masters prune by these sizes, so a master calls this only when its start has passed its checks. */
+export async function shareSizes(
+  { journal }: Master,
+  dir: string,
+  given: GivenSizes,
+): Promise<void> {
+  const database = databaseOf(journal);
+  if (!database) return;
+  const memos = await readMemos(database);
+  const sizes = sizesFor(dir, memos, given);
+  for (const store of ["history", "archive", "database"] as const) {
+    const size = sizes[`${store}Bytes`]?.toString();
+    if (size && size !== memos.get(`${store}-size`))
+      await writeMemo(database, `${store}-size`, size);
+  }
+}
+
+function sizesFor(dir: string, memos: ReadonlyMap<string, string>, given: GivenSizes): Sizes {
+  const sizeOf = (store: "history" | "archive" | "database") => {
     const known = Number(memos.get(`${store}-size`)) || undefined;
-    const size = rememberedSize(dir, store, given[`${store}Bytes`] ?? known, log);
-    if (size !== known) await writeMemo(database, `${store}-size`, String(size));
-    return size;
+    return rememberedSize(dir, store, given[`${store}Bytes`] ?? known, given.log);
   };
   return {
-    historyBytes: await sizeOf("history"),
-    archiveBytes: await sizeOf("archive"),
-    databaseBytes: await sizeOf("database"),
+    historyBytes: sizeOf("history"),
+    archiveBytes: sizeOf("archive"),
+    databaseBytes: sizeOf("database"),
   };
 }
 

@@ -103,6 +103,17 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     expect(await cluster.rows()).toHaveLength(2);
   });
 
+  test("a master whose start is refused does not shrink the cluster's archive", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    await (await cluster.start({ archiveBytes: 50_000 * mib })).stop();
+    const bucket = new MemoryStore();
+    bucket.before = () => Promise.reject(new StoreUnavailable("refused", "No rights.", "Ask."));
+    const refused = cluster.start({ archiveBytes: 1_000 * mib, objects: { bucket } });
+    await expect(refused).rejects.toThrow("No rights.");
+    const { client } = await cluster.start();
+    expect((await client.status()).archive.bytesMax).toBe(50_000 * mib);
+  });
+
   test("the journal outgrows a checkpoint at a sixth of its snapshot and archive", async () => {
     const cluster = new CheckpointCluster(postgres);
     const master = await cluster.startAndTrim();
