@@ -116,8 +116,17 @@ describe("masters that come and go", () => {
     expect([list.size, list.current]).toEqual([1, service]);
   });
 
+  it("are not assumed: a lasting master that failed once stays known", () => {
+    const list = new MasterList([service]);
+    list.learn(["https://a.test"]);
+    list.failed("https://a.test");
+    list.follow(service, "https://b.test");
+    expect(list.size).toBe(3);
+  });
+
   it.each([true, false])("never crowd out the next leader (the old ones fail: %s)", (fail) => {
     const list = new MasterList([service]);
+    list.keepOnly([]);
     for (let deploy = 0; deploy < 3 * limits.mastersKnownMax; deploy++) {
       if (fail) list.failed(list.current);
       expect(list.follow(service, `https://m${deploy}.test`)).toBe(true);

@@ -18,6 +18,7 @@ export class MasterList {
   readonly #failed = new Set<string>();
   readonly #accepts: (origin: string) => boolean;
   #current: string;
+  #comeAndGo = false;
   /** The master that named the current one, if the current one is not configured. */
   #namedBy: string | undefined;
 
@@ -53,8 +54,9 @@ export class MasterList {
     this.leave(url);
   }
 
-  /** Drops all other learned addresses. */
+  /** Drops all other learned addresses, in a cluster whose masters come and go. */
   keepOnly(urls: readonly string[]): void {
+    this.#comeAndGo = true;
     const kept = new Set(urls.map(originOf));
     this.#urls = this.#urls.filter((url) => kept.has(url) || this.#given.has(url));
     this.#failed.clear();
@@ -64,7 +66,8 @@ export class MasterList {
   /** Switches to the leader that `from` named. Returns false if that is `from` itself or is unusable. */
   follow(from: string, leader: string): boolean {
     this.#failed.delete(from);
-    if (this.#usable([leader]).some((url) => !this.#urls.includes(url))) {
+    const mayDrop = this.#comeAndGo || this.size >= limits.mastersKnownMax;
+    if (mayDrop && this.#usable([leader]).some((url) => !this.#urls.includes(url))) {
       const room = Math.max(1, limits.mastersKnownMax - this.#given.size - 1);
       this.keepOnly(this.#urls.filter((url) => !this.#failed.has(url)).slice(-room));
     }
