@@ -37,7 +37,12 @@ import {
 } from "../invocation/options.ts";
 import { limitOptions, limitWords, type LimitFlags } from "../daemon/limit-flags.ts";
 import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.ts";
-import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandbox-flag.ts";
+import {
+  journalKeys,
+  sandboxOptions,
+  sandboxWords,
+  type SandboxFlags,
+} from "../daemon/sandbox-flag.ts";
 import { storeOptions, storeWords, type StoreFlags } from "../daemon/store-flags.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
@@ -122,7 +127,8 @@ export function runUp(options: UpOptions, cli: Cli): Promise<void> {
   const { env } = cli.io;
   const journal = givenJournal(options.journal, env);
   // The workers do not get the variables that name these files.
-  const hide = [...(options.hide ?? []), ...(options.sandbox ? secretFiles(env) : [])];
+  const secrets = options.sandbox ? [...secretFiles(env), ...journalKeys(journal)] : [];
+  const hide = [...(options.hide ?? []), ...secrets];
   return new Up(cli, { ...withListenVariables(options, env), journal, hide }).run();
 }
 

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { makeDir } from "../../lib/files/make-dir.ts";
-import { readJournalUrl } from "../../lib/journal-file.ts";
+import { isPostgresUrl, postgresUrlParts, readJournalUrl } from "../../lib/journal-file.ts";
 import { configDir, defaultDataDir, type Environment } from "../../sdk/locate.ts";
 import type { SandboxOptions } from "../../worker/slots/parent/sandbox.ts";
 import { collected } from "../invocation/options.ts";
@@ -47,7 +47,8 @@ export function sandboxOf(flags: SandboxFlags, env: Environment): SandboxOptions
   const usual = defaultDataDir({ ...env, SKEIN_DATA: "" });
   const dataDirs = [data, defaultDataDir(env), usual, defaultDataDir({})];
   for (const dir of [usual, configDir(env)]) makeEarly(dir);
-  const files = [...(tokenFile === undefined ? [] : [tokenFile]), ...dataDirs.flatMap(journalKeys)];
+  const keys = dataDirs.flatMap((dir) => journalKeys(readJournalUrl(dir)));
+  const files = [...(tokenFile === undefined ? [] : [tokenFile]), ...keys];
   return {
     hidden: [...dataDirs, configDir(env), configDir({}), ...files, ...secretFiles(env), ...hide],
   };
@@ -63,7 +64,8 @@ function makeEarly(dir: string): void {
 }
 
 /** Whoever has the key of the journal's client certificate controls the cluster. */
-function journalKeys(dataDir: string): string[] {
-  const [, query] = readJournalUrl(dataDir)?.split("?") ?? [];
-  return ["key", "sslkey"].flatMap((name) => new URLSearchParams(query).getAll(name));
+export function journalKeys(url = ""): string[] {
+  const ofPostgres = isPostgresUrl(url) ? postgresUrlParts(url)?.query : undefined;
+  const query = ofPostgres ?? new URLSearchParams(url.split("?")[1]);
+  return ["key", "sslkey"].flatMap((name) => query.getAll(name));
 }

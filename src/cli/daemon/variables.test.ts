@@ -6,6 +6,7 @@ import { newKey } from "../../lib/tls/certificate.ts";
 import { secretFiles, withoutSecrets } from "../../sdk/secret-variable.ts";
 import { givenKey } from "../connection/given-key.ts";
 import { defaultMasterId } from "./master-id.ts";
+import { journalKeys } from "./sandbox-flag.ts";
 import { sharedToken, withListenVariables } from "./variables.ts";
 
 test("variables say where to listen, and a flag wins", () => {
@@ -13,6 +14,11 @@ test("variables say where to listen, and a flag wins", () => {
   expect(withListenVariables({}, env)).toEqual({ listen: true, advertise: "a.test" });
   expect(withListenVariables({ listen: "::1" }, env).listen).toBe("::1");
   expect(withListenVariables({}, { SKEIN_LISTEN: "" })).toEqual({});
+});
+
+test("the sandbox finds the client key in a journal's URL, whatever its password is", () => {
+  expect(journalKeys("postgres://a:b?c@db.test/d?sslkey=/x.key")).toEqual(["/x.key"]);
+  expect(journalKeys("etcds://a:1,b:1/skein?cert=/x.pem&key=/x.key")).toEqual(["/x.key"]);
 });
 
 test("a damaged key or token is refused by its variable's name", () => {
