@@ -60,7 +60,7 @@ export function wordsForDatabase({ bucket, onlyOnMachines }: StoreView, live: nu
   const cure = bucket ? "" : " A bucket (--store) keeps blobs of any size.";
   const data =
     blobs === 0
-      ? `Every machine and disk may vanish: ${holders} all jobs, results and blobs.`
+      ? `Every machine and disk may vanish: ${holders} all jobs, results and blobs. The database's own disk must stay.`
       : `Losing all machines would lose ${plural(blobs, "blob")} that only they hold. ${holders} the rest.${cure}`;
   const work =
     live === 1

@@ -108,7 +108,7 @@ function withStore(given: object): string {
 test.each([
   [{}, /^Every machine and disk may vanish: PostgreSQL has all .* while the one master is away\.$/],
   [{ place: "bucket", standbys: [{}] }, /and the bucket have all .* without 1 of 2 masters\.$/],
-  [{ database: { security: "local" } }, /on the leader's machine, its disk must stay\.$/],
+  [{ database: { security: "plain" } }, /The database's own disk must stay\./],
   [{ unstored: 2 }, /^Losing all machines would lose 2 blobs .* A bucket/],
   [{ isNeeded: true }, /^Keep the disks for now: the store still lacks the first checkpoint\.$/],
   [{ lacking: 3, unstored: 1 }, /^Keep the disks .* 3 large values.* 1 blob\.$/],

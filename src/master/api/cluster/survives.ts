@@ -1,7 +1,6 @@
 // Describes which failures the cluster can survive, given its journal engine, its live masters and the
 // copies of its blobs.
 
-import { databaseOf } from "../../../journal/postgres/database.ts";
 import { plural } from "../../../protocol/text.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -22,12 +21,7 @@ export function survives(master: Master): string {
   const live = 1 + peers.live().length;
   const store = storeView(master);
   if (store && journal.engine === "postgres") {
-    // A pooler beside the master looks the same.
-    const isLocal = databaseOf(journal)?.security === "local";
-    const but = isLocal
-      ? " If PostgreSQL itself runs on the leader's machine, its disk must stay."
-      : "";
-    return wordsForDatabase(store, live) + but;
+    return wordsForDatabase(store, live);
   }
   const hasFleet = journal.engine === "etcd" && (master.tls !== undefined || hasMoved(master));
   const words = hasFleet
