@@ -24,6 +24,7 @@ export interface Setup {
   readonly workers?: number;
   readonly workerArgs?: readonly string[];
   readonly etcd?: boolean;
+  readonly postgres?: boolean;
   readonly gates?: boolean;
   readonly whims?: boolean;
   /** Puts the masters on a small disk of their own. */
@@ -51,13 +52,20 @@ export function fromNemesis(
   expect: (scene: Scene, victim: string) => Injected,
   { strikes, ...due }: NemesisUse = {},
 ): Fault {
-  const { text, etcd = false, gates = false, whims = false, strike }: Nemesis = nemeses[name];
+  const { text, strike, ...needs }: Nemesis = nemeses[name];
+  const { etcd = false, postgres = false, gates = false, whims = false } = needs;
   return {
     name,
     family,
     text,
     // A third master makes it harder to name the right one, but its start takes time.
-    setup: { etcd, gates, whims, masters: family === "leader" || family === "network" ? 3 : 2 },
+    setup: {
+      etcd,
+      postgres,
+      gates,
+      whims,
+      masters: family === "leader" || family === "network" ? 3 : 2,
+    },
     ...due,
     strike: async (scene) => {
       const { world, random } = scene;

@@ -18,6 +18,11 @@ export const healthyRounds: readonly Fault[] = [
   gentle("step-down", ({ probes }) => probes.deposed()),
   gentle("step-down-to", ({ probes }) => probes.deposed()),
   gentle("move-etcd-leader"),
+  ...(["end-leader", "end-standby", "end-worker"] as const).map((name) => ({
+    ...gentle(name),
+    name: `${name}-on-postgres`,
+    setup: { postgres: true, masters: 2 },
+  })),
   {
     name: "drains",
     family,

@@ -89,7 +89,7 @@ function startWorld(setup: Setup, { folder, disk, cli }: Places): Promise<World>
   const dir = disk && { dir: mkdtempSync(join(disk.path, "data-")) };
   return World.start({
     ...{ masters, workers, whims, env: {}, tell: () => {} },
-    engine: etcd ? "etcd" : "sqlite",
+    engine: etcd ? "etcd" : setup.postgres ? "postgres" : "sqlite",
     gated: gates,
     unwatched: true,
     cluster: { cpus: 1, cli, workerArgs, ...dir },

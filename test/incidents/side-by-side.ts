@@ -11,6 +11,7 @@ import { whimsLibrary } from "../chaos/whims.ts";
 import { mayMount } from "../faults/tools.ts";
 import { processesIn, tryKill, until } from "../processes/tools.ts";
 import { findEtcd } from "../tools/find-etcd.ts";
+import { hasPostgres } from "../tools/postgres.ts";
 import { mayPlugIn } from "../tools/loop-disk.ts";
 import type { Fault } from "./fault.ts";
 import type { Played, RoundOptions } from "./round.ts";
@@ -82,6 +83,7 @@ function lacking({ setup = {} }: Fault): string | undefined {
   if (setup.disk && !mayPlugIn) return "root and loop devices";
   if (setup.mounts && !mayMount) return "root";
   if (setup.whims && whimsLibrary() === undefined) return "a C compiler";
+  if (setup.postgres && !hasPostgres()) return "PostgreSQL";
   return setup.etcd && findEtcd() === undefined ? "etcd" : undefined;
 }
 
