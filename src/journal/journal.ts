@@ -105,7 +105,7 @@ export interface JournalUsage {
 /** A problem with an engine that still works. It appears in the log, `skein status` and alerts. */
 export interface EngineWarning {
   /** Stays the same while the text changes. */
-  readonly kind: "wal_held" | "files_deleted" | "files_restored" | "file_full" | "writes_refused";
+  readonly kind: "wal_held" | "files_deleted" | "files_restored" | "file_full";
   /** A whole sentence. */
   readonly text: string;
   /** The remedy, as a whole sentence. */

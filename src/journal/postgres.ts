@@ -129,7 +129,8 @@ class PostgresJournal implements Journal {
       if (cause.kind !== "away") {
         const code = cause.kind === "full" ? "no_space" : "forbidden";
         const warning = {
-          kind: "writes_refused",
+          // Released programs know all kinds, so this one also stands for a missing right.
+          kind: "file_full",
           text: `${cause.message}.`,
           todo: cause.todo,
         } as const;
