@@ -16,10 +16,10 @@ import {
   dialerFor,
   parseMasters,
   workerFile,
+  secretVariable,
   type Environment,
   type Located,
 } from "./locate.ts";
-import { secretVariable } from "./secret-variable.ts";
 
 export interface Wanted {
   /** A cluster's name, or addresses. */

@@ -14,7 +14,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { SkeinError } from "../protocol/errors.ts";
 import { defer } from "./deferred.ts";
-import { withoutSecrets } from "./secret-variable.ts";
+import { withoutSecrets } from "./secret-names.ts";
 
 export interface LaptopOptions {
   /** Defaults to 1. */

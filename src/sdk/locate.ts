@@ -1,13 +1,12 @@
 // Finds the cluster's addresses and token in the options, the environment, or the data directory.
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { secretVariable } from "./secret-variable.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -93,4 +92,30 @@ export async function findToken(
       },
     );
   }
+}
+
+/**
+ * Returns a variable's trimmed value. An empty one counts as not set. Docker and Kubernetes hand secrets over as
+ * files, so NAME_FILE may name a file with the value.
+ * @throws SkeinError `usage`
+ */
+export function secretVariable(env: Environment, name: string): string | undefined {
+  const value = env[name]?.trim() || undefined;
+  const file = env[`${name}_FILE`];
+  if (!file) return value;
+  if (value !== undefined) {
+    const hint = "Unset one of them.";
+    throw new SkeinError("usage", `Both ${name} and ${name}_FILE are set.`, { hint });
+  }
+  let fault = "is empty";
+  try {
+    const text = readFileSync(file, "utf8").trim();
+    if (text !== "") return text;
+  } catch (error) {
+    fault = `cannot be read (${(error as NodeJS.ErrnoException).code})`;
+  }
+  // The path is not shown, because it may be the secret itself, set in the wrong variable.
+  throw new SkeinError("usage", `The file that ${name}_FILE names ${fault}.`, {
+    hint: `Name a file that holds the value and that this user may read, or set ${name} instead.`,
+  });
 }

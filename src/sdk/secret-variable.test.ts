@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { secretVariable } from "./secret-variable.ts";
+import { secretVariable } from "./locate.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "skein-variable-"));
 const [full, empty] = [join(folder, "full"), join(folder, "empty")];

@@ -18,7 +18,7 @@ import { makeInvitation } from "../connection/invitation.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import type { Io } from "../process/io.ts";
 import { runScript, type ScriptEnd } from "./script.ts";
-import { withoutSecrets } from "../../sdk/secret-variable.ts";
+import { withoutSecrets } from "../../sdk/secret-names.ts";
 
 export interface PoolOptions {
   readonly pool: string;

@@ -8,7 +8,7 @@ import type { BackedUp } from "../../master/storage/backup/backup.ts";
 import type { Gap } from "../../master/storage/backup/blobs.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseSize } from "../../protocol/policy/units.ts";
-import { secretVariable } from "../../sdk/secret-variable.ts";
+import { secretVariable } from "../../sdk/locate.ts";
 import { explained, keepFolder, moveOutOfSqlite } from "../daemon/moving.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";

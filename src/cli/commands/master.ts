@@ -31,8 +31,7 @@ import {
 } from "../invocation/options.ts";
 import { homePath } from "../text/render.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
-import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
-import { secretVariable } from "../../sdk/secret-variable.ts";
+import { defaultDataDir, parseMasters, secretVariable } from "../../sdk/locate.ts";
 import { givenKey } from "../connection/given-key.ts";
 
 export interface MasterOptions extends LogFlags, ListenFlags, ProxyFlag, SpaceFlags, StoreFlags {

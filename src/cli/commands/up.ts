@@ -9,7 +9,7 @@ import { isPostgresUrl, readJournalUrl, shownUrl } from "../../lib/journal-file.
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { gatewayPort } from "../../protocol/services/calls.ts";
-import { defaultDataDir, type Environment } from "../../sdk/locate.ts";
+import { defaultDataDir, secretVariable, type Environment } from "../../sdk/locate.ts";
 import { appOptions, appWords, type AppFlags } from "../daemon/app-flags.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -47,7 +47,7 @@ import { storeOptions, storeWords, type StoreFlags } from "../daemon/store-flags
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
-import { secretFiles, secretVariable } from "../../sdk/secret-variable.ts";
+import { secretFiles } from "../../sdk/secret-names.ts";
 import { defaultMasterId, isOnPostgres } from "../daemon/master-id.ts";
 import { givenJournal, withListenVariables } from "../daemon/variables.ts";
 

@@ -15,13 +15,18 @@ import { DialRefused } from "../../lib/tls/opening.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { portDefault, urlOfAddress } from "../../sdk/address.ts";
-import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "../../sdk/locate.ts";
+import {
+  defaultDataDir,
+  dialerFor,
+  findToken,
+  mayHaveJoined,
+  secretVariable,
+} from "../../sdk/locate.ts";
 import { checkTokenIsWhole, parseMasters, type Located } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
 import { duration } from "../../protocol/text.ts";
 import { showingSafely } from "../text/visible-view.ts";
 import { httpTransportBy } from "./http-transport.ts";
-import { secretVariable } from "../../sdk/secret-variable.ts";
 
 export interface ClusterOptions {
   readonly url?: string | undefined;

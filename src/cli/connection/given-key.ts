@@ -2,8 +2,7 @@
 
 import { keyOf, pinOf } from "../../lib/tls/certificate.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
-import type { Environment } from "../../sdk/locate.ts";
-import { secretVariable } from "../../sdk/secret-variable.ts";
+import { secretVariable, type Environment } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 
 /** Returns the key as PEM. */

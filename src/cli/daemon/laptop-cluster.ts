@@ -12,7 +12,7 @@ import { graceMsAmong } from "./grace-flag.ts";
 import { firstService, Gateway } from "./laptop-gateway.ts";
 import { hasPort, listenWords, type ListenFlags } from "./listen-flags.ts";
 import type { Service } from "./supervisor.ts";
-import { withoutSecrets } from "../../sdk/secret-variable.ts";
+import { withoutSecrets } from "../../sdk/secret-names.ts";
 
 export interface LaptopClusterOptions {
   readonly dataDir: string;

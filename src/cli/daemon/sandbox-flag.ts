@@ -8,7 +8,7 @@ import { configDir, defaultDataDir, type Environment } from "../../sdk/locate.ts
 import type { SandboxOptions } from "../../worker/slots/parent/sandbox.ts";
 import { collected } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
-import { secretFiles } from "../../sdk/secret-variable.ts";
+import { secretFiles } from "../../sdk/secret-names.ts";
 
 export interface SandboxFlags {
   readonly sandbox?: boolean | undefined;

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { newKey } from "../../lib/tls/certificate.ts";
-import { secretFiles, withoutSecrets } from "../../sdk/secret-variable.ts";
+import { secretFiles, withoutSecrets } from "../../sdk/secret-names.ts";
 import { givenKey } from "../connection/given-key.ts";
 import { defaultMasterId } from "./master-id.ts";
 import { journalKeys } from "./sandbox-flag.ts";

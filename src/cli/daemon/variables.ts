@@ -2,8 +2,7 @@
 
 import { shownUrl } from "../../lib/journal-file.ts";
 import { parseToken } from "../../protocol/access/token.ts";
-import type { Environment } from "../../sdk/locate.ts";
-import { secretVariable } from "../../sdk/secret-variable.ts";
+import { secretVariable, type Environment } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 import type { ListenFlags } from "./listen-flags.ts";
 

@@ -6,7 +6,7 @@ import { asError } from "../../lib/as-error.ts";
 import { isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
 import type { ObjectStores } from "../../lib/objects/object-store.ts";
 import { sizeText } from "../../protocol/text.ts";
-import { secretVariable } from "../../sdk/secret-variable.ts";
+import { secretVariable } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
 import { bad, judged, ok, unknown, warn, type Finding } from "./finding.ts";
 

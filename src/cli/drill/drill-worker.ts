@@ -12,7 +12,7 @@ import { startChild, type Child } from "../daemon/children.ts";
 import { listenForShutdown, makeLog } from "../daemon/daemon.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
-import { withoutSecrets } from "../../sdk/secret-variable.ts";
+import { withoutSecrets } from "../../sdk/secret-names.ts";
 
 export interface WorkerPlan {
   readonly id: string;

@@ -23,7 +23,7 @@ import {
 } from "../../systemd/installation.ts";
 import { checkNoSecret, serviceWords } from "../../systemd/service-command.ts";
 import { unitText } from "../../systemd/unit-file.ts";
-import { withoutSecrets } from "../../../sdk/secret-variable.ts";
+import { withoutSecrets } from "../../../sdk/secret-names.ts";
 
 const services = {
   join: { is: "worker", load: async () => (await import("./join.ts")).defineJoin },

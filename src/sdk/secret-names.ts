@@ -1,0 +1,17 @@
+// The variables that only a daemon may see, and the files that they name.
+
+import type { Environment } from "./locate.ts";
+
+const ofDaemons =
+  /^SKEIN_(JOURNAL|STORE|KEY|(WORKER_|GATEWAY_)?TOKEN|LISTEN|ADVERTISE|PROXY_PORT|DATABASE_MAX)(_|$)/;
+
+/** Leaves out the secrets and the addresses, which a child process must not inherit. */
+export function withoutSecrets(env: Environment): Environment {
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !ofDaemons.test(name)));
+}
+
+/** The files that hold the secrets of this environment. */
+export function secretFiles(env: Environment): string[] {
+  const names = Object.keys(env).filter((name) => ofDaemons.test(name) && name.endsWith("_FILE"));
+  return names.flatMap((name) => env[name] || []);
+}
