@@ -78,9 +78,10 @@ export class WatchedPlace implements PlaceCalls {
   async #watch<T>(verb: Verb, work: Promise<T>): Promise<T> {
     try {
       const result = await work;
-      // A bucket that can be read may still refuse writes.
+      // A store that can be read may still refuse writes, or let them time out.
       for (const [other, { error }] of this.#failures) {
-        if (other === verb || error.kind === "away") this.#failures.delete(other);
+        const isBack = error.kind === "away" && other !== "put";
+        if (other === verb || isBack) this.#failures.delete(other);
       }
       return result;
     } catch (error) {
