@@ -6,6 +6,7 @@ import { hash, randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { SubmitRequest } from "../../../core/jobs/create.ts";
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
+import { findKey } from "../../../core/jobs/keys.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { Request } from "../../../core/machine.ts";
 import type { Refusal } from "../../../core/refusal.ts";
@@ -73,11 +74,14 @@ export async function submit<Answer>(
   // The usual submit awaits nothing, so the members of a group are decided in their order.
   if (!master.copies.areSecure(named))
     await securePayloads(master, named, { lines, code, scratch: spec.scratch });
-  const resolving = spec.after.length === 0 ? nothingAfter : resolveAfter(context, spec.after);
-  const { after, archived } = resolving instanceof Promise ? await resolving : resolving;
-  const id = newJobId();
   const source = { own: head.key, scope: spec.namespace, content: bytes };
   const key = keyOf(bearer, submission.idempotencyKey, source);
+  // A repeat gets its job, also if a job that it waited for has been deleted since.
+  const needsNone =
+    spec.after.length === 0 || (key && master.loop.peek((state) => findKey(state, key)));
+  const resolving = needsNone ? nothingAfter : resolveAfter(context, spec.after);
+  const { after, archived } = resolving instanceof Promise ? await resolving : resolving;
+  const id = newJobId();
   const parts = toParts(lines, head.payloads);
   const { spec: traced, span } = traceSubmit(submission.traceparent, spec, id);
   const { pass } = bearer;
