@@ -15,11 +15,13 @@ test("after odd requests to every changing route, a restarted master has the sam
   await using skein = await cluster.connect();
   await skein.client.cordonWorker("w3");
   const fuzzer = new Fuzzer(cluster, seed);
-  await fuzzer.run(8);
-  expect([...fuzzer.faults, ...cluster.errors]).toEqual([]);
   // A lone master has nobody to step down for, and a what-if changes nothing.
-  const tried = new Set([...fuzzer.accepted, "stepDown", "whatIf"]);
-  expect(changing.map(([name]) => name).filter((name) => !tried.has(name))).toEqual([]);
+  const wanted = changing
+    .map(([name]) => name)
+    .filter((name) => !["stepDown", "whatIf"].includes(name));
+  await fuzzer.run(8, wanted);
+  expect([...fuzzer.faults, ...cluster.errors]).toEqual([]);
+  expect(wanted.filter((name) => !fuzzer.accepted.has(name))).toEqual([]);
 });
 
 test("the fuzzer finds the fault of 0.6.0", async () => {

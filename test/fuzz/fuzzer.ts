@@ -51,10 +51,11 @@ export class Fuzzer {
   }
 
   /** Sends this many rounds before a crash, and as many before an ordinary stop. */
-  async run(rounds: number): Promise<void> {
+  async run(rounds: number, wanted: readonly string[] = []): Promise<void> {
     await this.#begin();
     for (const signal of ["SIGKILL", "SIGTERM"] as const) {
       for (let i = 0; i < rounds; i++) await this.#round();
+      if (signal === "SIGTERM") await this.#insistOn(wanted);
       await this.#restart(signal);
       if (this.faults.length > 0) return;
     }
@@ -82,6 +83,16 @@ export class Fuzzer {
     for (const [name, route] of changing) {
       const times = ["submit", "setService", "setSchedule"].includes(name) ? 5 : 1;
       for (let i = 0; i < times; i++) await this.#call(name, route);
+    }
+  }
+
+  /** A new field changes all later draws. So a route that has refused every request gets more of them. */
+  async #insistOn(wanted: readonly string[]): Promise<void> {
+    for (const [name, route] of changing.filter(([one]) => wanted.includes(one))) {
+      for (let i = 0; i < 200 && !this.accepted.has(name); i++) {
+        if (name.endsWith("Schedule")) await this.#call("setSchedule", routes.setSchedule);
+        await this.#call(name, route);
+      }
     }
   }
 
