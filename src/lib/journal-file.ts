@@ -49,7 +49,7 @@ export function postgresUrlParts(url: string) {
   const found = form.exec(bareUrl(url));
   if (!found || /\?[a-z_]{3,}=.*@|password=.*@|%00/.test(url)) return undefined;
   const [, login = "", host = "", port = "", database = "", query = ""] = found;
-  // To libpq, a plus is no space.
+  // libpq does not read a plus as a space.
   return { login, host, port, database, query: new URLSearchParams(query.replaceAll("+", "%2B")) };
 }
 

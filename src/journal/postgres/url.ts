@@ -117,7 +117,7 @@ function protection(given: Given, env: Environment) {
   const implied = ssl === undefined ? "prefer" : /true|1/.test(ssl) ? "require" : "disable";
   const named = choice(given, "sslmode", [...sslModes, "no-verify"]) ?? implied;
   let sslMode: PostgresPlace["sslMode"] = named === "no-verify" ? "require" : named;
-  // Whoever gives a root certificate wants it used, so there is no falling back to plain text.
+  // A given root certificate must be used, so the connection never falls back to plain text.
   if (ca !== undefined && /allow|prefer|require/.test(named)) sslMode = "verify-ca";
   const isStrict = choice(given, "sslaccept", ["strict", "accept_invalid_certs"]) === "strict";
   // Anybody can get a certificate from a public root, so only the name in it proves something.

@@ -20,7 +20,7 @@ export interface ObjectStore {
   get(key: string, options?: GetOptions): Promise<AsyncIterable<Uint8Array> | undefined>;
   /** Yields every object whose key begins with the prefix. */
   list(prefix: string, signal?: AbortSignal): AsyncIterable<ListedObject>;
-  /** Deletes the objects. A key that is missing is no error. */
+  /** Deletes the objects. A missing key is not an error. */
   delete(keys: readonly string[], signal?: AbortSignal): Promise<void>;
 }
 

@@ -1,6 +1,6 @@
 // Signs and sends one request to a bucket, and turns each failure into a sentence with a remedy.
 //
-// Of an error's body only the code is shown, because providers quote the access key and the session's token.
+// Messages show only the code in an error's body, because providers quote the access key and the session's token.
 
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
