@@ -51,11 +51,24 @@ export async function securePayloads(
   const missing = hashes.filter(lacks);
   if (missing.length > 0) throw missingError(master, missing, naming);
   if (!master.store || naming.scratch) return;
-  // Scratch data becomes lasting with this request, so the store must have it first (O15).
+  await makeLasting(
+    master,
+    hashes.filter((hash) => hash !== bundle),
+  );
+}
+
+/** Scratch data becomes lasting with the request, so the store must have it first (O15). */
+async function makeLasting(master: Master, hashes: readonly string[]): Promise<void> {
+  const { copies, blobs, relay, loop } = master;
   // A new leader learns the size of such a blob, and so whether the store takes it, only from a worker's list.
-  const isUnlisted = (hash: string) => isOnWorkers(hash) && blobs.sizeOf(hash) === undefined;
+  const isUnlisted = (hash: string) => blobs.isBlob(hash) && blobs.sizeOf(hash) === undefined;
   if (hashes.some(isUnlisted)) await listsKnown(master);
-  const due = hashes.filter((hash) => hash !== bundle && blobs.isDueInStore(hash));
+  // Scratch data that is still unlisted may be of any size, so it counts as due.
+  const isScratch = (hash: string) => loop.peek(({ payloads }) => payloads.get(hash)?.copies === 1);
+  const due = hashes.filter((hash) =>
+    isUnlisted(hash) ? isScratch(hash) : blobs.isDueInStore(hash),
+  );
+  if (due.length > 0 && !loop.leads) throw notLeading(master);
   if (due.some((hash) => blobs.readers(hash).length === 0 && !copies.has(hash))) {
     const message = "A file of this request is not in the store yet, and its worker is away.";
     throw new SkeinError("worker_away", message, {
