@@ -41,6 +41,7 @@ import {
 } from "./drills/drill.ts";
 import { compared } from "./flows/parts.ts";
 import { submit } from "./jobs/submit.ts";
+import { resultsWait, type ResultsWaitRequest } from "./flows/results-wait.ts";
 import { wait, type WaitRequest } from "./flows/wait.ts";
 import { unreachable } from "./invariants.ts";
 import type { Answer } from "./refusal.ts";
@@ -77,6 +78,7 @@ type Command =
   | PartRequest
   | CloseRequest
   | WaitRequest
+  | ResultsWaitRequest
   | AnswerRequest
   | CancelJobRequest
   | CancelTaskRequest
@@ -165,6 +167,7 @@ export interface Answers {
   readonly drain: Answer;
   readonly forgetWorker: Answer;
   readonly freePayloads: ReturnType<typeof freePayloads>;
+  readonly resultsWait: Answer;
   readonly changeStore: Answer;
   readonly keep: Answer;
   readonly removeName: Answer;
@@ -280,6 +283,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return sendEvent(turn, request);
     case "freePayloads":
       return freePayloads(turn, request);
+    case "resultsWait":
+      return resultsWait(turn, request);
     case "changeStore":
       return changeStore(turn, request);
     case "keep":

@@ -110,9 +110,14 @@ export interface WorkerLoad {
   readonly ailing?: string;
   /** The first few results that a master has declined to store. */
   readonly unstored?: readonly UnstoredResult[];
+  /** Some attempts that have run, and whose results are not secured yet. Those that the leader has lent are left out. */
+  readonly copying?: readonly Omit<UnstoredResult, "why">[];
   /** What the replicas have used lately. A worker with replicas sends its load about once a second. */
   readonly replicas?: readonly ReplicaLoad[];
 }
+
+/** The longest list in `WorkerLoad.copying`. */
+export const copyingMax = 256;
 
 export interface ReplicaLoad {
   readonly job: JobNumber;

@@ -72,7 +72,7 @@ export const jobSchema = z.object({
   children: z.int().optional(),
   /** The tasks that ask what to do, and when they end as failed. `counts` has them under `backoff`. */
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
-  /** The tasks that wait for children. `counts` has them under `assigned`. Absent without any. */
+  /** The tasks that wait for children or for the store. `counts` has them under `assigned`. Absent without any. */
   asleep: z.int().optional(),
   /** The tasks that wait without a process, and up to 10 waits of one of them. `counts` has them under `backoff`. */
   suspended: z.object({ tasks: z.int(), task: z.int(), waits: z.array(waitSchema) }).optional(),
@@ -140,7 +140,7 @@ export const taskSchema = z.object({
   inputText: z.string().optional(),
   /** It has failed for good, and waits for a person. Its state is `backoff`. */
   asks: z.literal(true).optional(),
-  /** It waits for children, and lends its cpu and memory meanwhile. */
+  /** It waits for children or for the store, and lends its cpu and memory meanwhile. */
   asleep: z.literal(true).optional(),
   /** Set if the task is in `backoff` because it waits without a process. It has up to 10 of its waits. */
   suspended: z.array(waitSchema).optional(),

@@ -51,7 +51,9 @@ export function checkWorker(state: State, worker: Worker, counted: Counted): voi
   const areAlone = alone.every((job) => worker.alone.has(job));
   holds(areAlone && alone.length === worker.alone.size, `${name} has other jobs alone`);
   same(worker.slotsUsed, slots, `${name} slotsUsed`);
-  const mayHaveWoken = () => [...state.jobs.values()].some(({ flow }) => flow?.hasSlept);
+  // An attempt whose result has waited is awake only between its cancellation and its report.
+  const mayHaveWoken = () =>
+    [...state.jobs.values()].some(({ flow, tasks }) => flow && (flow.hasSlept || tasks.held > 0));
   holds(slots <= worker.slotsMax || mayHaveWoken(), `capacity: ${name} uses ${slots} slots`);
   same(worker.activeCount, active, `${name} activeCount`);
   checkAhead(state, worker, name);

@@ -18,10 +18,10 @@ export interface Claimed extends AttemptName {
   readonly v: 1;
   readonly child: JobNumber;
 }
-/** The attempt sleeps until this child has ended, or until the attempt is over (F5). */
+/** The attempt sleeps until this child has ended, or until the attempt is over (F5). Version 2 has `ownResult` as its child. */
 export interface Lent extends AttemptName {
   readonly kind: "lent";
-  readonly v: 1;
+  readonly v: 1 | 2;
   readonly child: JobNumber;
 }
 /** A claimed child has other inputs than the attempt sends. The attempt is cancelled, and is not charged. */

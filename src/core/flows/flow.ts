@@ -2,12 +2,15 @@
 
 import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
 
-/** A job gets this when one of its tasks first submits a child or asks. */
+/** Stands for a child in `waits` while the attempt's result waits for the store (O15). No job has this number. */
+export const ownResult: JobNumber = 0;
+
+/** A job gets this when one of its tasks first submits a child, sleeps or asks. */
 export interface JobFlow {
   /** The number of children that its tasks have ever submitted. */
   children: number;
   readonly families: Map<number, Family>;
-  /** One of its tasks has slept, so none is sent ahead anymore (F8). */
+  /** One of its tasks has waited for a child, so none is sent ahead anymore (F8). */
   hasSlept: boolean;
   /** The number of tasks that ask, and when they end as failed, in cluster time and on the wall clock (F9). */
   asking: number;

@@ -8,11 +8,13 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons, flowsProtocol, type JobSpec } from "../../protocol/model.ts";
 import { apply } from "../apply.ts";
 import { lines } from "../cluster.fixture.ts";
-import { attemptOf } from "../columns.ts";
+import { attemptOf, bytesOfKind, workerOf } from "../columns.ts";
 import { GangCluster } from "../gangs/gangs.fixture.ts";
 import { present } from "../invariants.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "../machine.ts";
+import { ownResult } from "./flow.ts";
 import { isAsleep } from "./sleep.ts";
+import { levelOf } from "../masters/level-table.ts";
 import { tasksOn } from "../on-worker.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job, State } from "../state.ts";
@@ -31,6 +33,7 @@ class History extends GangCluster {
 
   constructor(seed: number) {
     super();
+    if (seed % 2 === 0) this.state.featureLevel = this.standby.featureLevel = levelOf("lent", 2);
     this.#random = new Random(`${seed}`);
   }
 
@@ -120,6 +123,7 @@ class History extends GangCluster {
       () => this.end(job, oneOf([error, error, finalError, drained]).code, task),
       () => this.giveBack(job, task),
       () => this.ask({ kind: "wait", ...from, child }),
+      () => this.ask({ kind: "resultsWait", worker: workerOf(job.tasks, task), attempts: [from] }),
       () => this.ask({ kind: "part", job: child, part: 0, input: lines(2 + below(2)), from }),
       () => this.ask({ kind: "close", job: child, parts: 1, from }),
       () => this.ask({ kind: "save", ...from, step: below(3), value: `${below(2)}`, payloads }),
@@ -168,7 +172,10 @@ class History extends GangCluster {
       if (job.open || (job.gang && job.tasks.count > machines)) this.cancel(job);
     }
     for (let i = 0; i < 400 && this.open.length + this.attempts().length > 0; i++) {
-      for (const { job, task } of this.attempts()) if (!isAsleep(job, task)) this.end(job, 0, task);
+      for (const { job, task } of this.attempts()) {
+        const hasRun = job.flow?.families.get(task)?.waits.has(ownResult);
+        if (hasRun || !isAsleep(job, task)) this.end(job, 0, task);
+      }
       this.wait(i % 10 === 9 ? limits.askMs : 30_000);
     }
   }
@@ -187,6 +194,7 @@ test.each(Array.from({ length: seeds }, (_, i) => i + 1))("mixed history %i ends
   history.leaveAlone();
   expect(history.open.map((job) => `${job.number}: ${history.why(job)}`)).toEqual([]);
   for (let i = 0; i < 9; i++) history.wait(2 * limits.archiveMs);
-  const { jobs, keyPaces, payloads, bytes } = history.state;
-  expect([jobs.size, keyPaces.size, payloads.size, bytes]).toEqual([0, 0, 0, 0]);
+  const { jobs, keyPaces, payloads, bytes, kinds } = history.state;
+  const kindBytes = [...kinds.unused].reduce((sum, kind) => sum + bytesOfKind(kind), 0);
+  expect([jobs.size, keyPaces.size, payloads.size, bytes]).toEqual([0, 0, 0, kindBytes]);
 });

@@ -9,12 +9,20 @@ import type { Effect } from "../effect.ts";
 import { present } from "../invariants.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { sumKin } from "../sums.ts";
-import type { Family } from "./flow.ts";
+import { ownResult, type Family } from "./flow.ts";
 import { asleepMaxOn } from "./crowds.ts";
 import { familyAbove, flowOf } from "./families.ts";
 
 export function isAsleep(job: Job, task: number): boolean {
   return (job.flow?.families.get(task)?.waits.size ?? 0) > 0;
+}
+
+/** Whether a task like the job's sleeps on the worker because its result waits for the store. */
+export function hasResultAsleep(state: State, { parentKey }: Job, worker: Worker): boolean {
+  return sleepersOn(state, worker).some(({ job: number, first }) => {
+    const job = state.jobs.get(number);
+    return job?.parentKey === parentKey && job.flow?.families.get(first)?.waits.has(ownResult);
+  });
 }
 
 /** The attempts that sleep on a worker, each as a range of one. */
@@ -69,8 +77,11 @@ export function startWaiting(
   sumKin(job, child, 0, 1);
   state.touched.jobs.add(job.number);
   if (family.waits.size > 1) return;
-  flowOf(job).hasSlept = true;
-  job.kind.sleeps = true;
+  // An outage of the store says nothing about later tasks.
+  if (child !== ownResult) {
+    flowOf(job).hasSlept = true;
+    job.kind.sleeps = true;
+  }
   lend(state, workerOfTask(state, job, family.task), job);
   countAsleep(state, job, family.task, 1);
   effects.push(lendEffect(job, family.task, true));

@@ -44,7 +44,11 @@ export function aheadDepth(state: State, job: Job): number {
 function mayWait(state: State, job: Job): boolean {
   // An attempt that waits on its worker would start later than its rate has counted it.
   if (state.queues.get(job.spec.queue)?.pace || keyPaceOf(state, job)) return false;
-  return job.spec.group === null && !job.spec.gang && job.flow?.hasSlept !== true;
+  return job.spec.group === null && !job.spec.gang && !sleeps(job);
+}
+
+function sleeps({ flow }: Job): boolean {
+  return flow !== null && (flow.hasSlept || flow.asleepOn.size > 0);
 }
 
 /** The same for attempts that may wait for long, which must not hold a key or miss an open place. */
@@ -196,7 +200,7 @@ export function isRecalled(
   worker: Worker,
   stuck: readonly TaskClass[],
 ): boolean {
-  if (job.flow?.hasSlept || needsWhatSleepersKeep(state, job, worker)) return true;
+  if (sleeps(job) || needsWhatSleepersKeep(state, job, worker)) return true;
   if (getsOneAhead(state, job)) {
     return (
       state.queues.get(job.spec.queue)?.paused === true || isWantedByOthers(state, job, worker)

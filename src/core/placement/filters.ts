@@ -15,7 +15,7 @@ import {
 } from "../../protocol/model.ts";
 import { asleepOn, hasEnoughAsleep } from "../flows/crowds.ts";
 import { keyPaceOf } from "../rates/rates.ts";
-import { lacksWhatSleepersKeep } from "../flows/sleep.ts";
+import { hasResultAsleep, lacksWhatSleepersKeep } from "../flows/sleep.ts";
 import { openPlaces } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { offers } from "../apps/versions.ts";
@@ -100,6 +100,8 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: true,
     refuses(state, job, _own, worker) {
       if (!hasEnoughAsleep(state, job, worker)) return undefined;
+      if (hasResultAsleep(state, job, worker))
+        return "results of tasks like it wait there for the store, and no more may";
       const count = asleepOn(state, job, worker.number);
       return count === 1
         ? "a task like it sleeps there until its children have ended, and no more may"

@@ -7,7 +7,8 @@
 
 import type { State } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
-import type { UnstoredResult, WorkerLoad } from "../../protocol/messages.ts";
+import { copyingMax, type UnstoredResult, type WorkerLoad } from "../../protocol/messages.ts";
+import type { SessionsPorts } from "./session-ports.ts";
 
 interface Condition {
   readonly saidAt: number;
@@ -73,4 +74,15 @@ export class Conditions {
       return is && worker.state !== "lost" && worker.state !== "gone";
     });
   }
+}
+
+/** A healthy store is worth no entries. A refusal needs no handling, because the worker repeats its list. */
+export function lendWaitingResults(
+  { blobs, loop }: SessionsPorts,
+  worker: number,
+  { copying }: WorkerLoad,
+): void {
+  if (!copying || !blobs?.term?.storing.isFailing) return;
+  const attempts = copying.slice(0, copyingMax);
+  loop.request({ kind: "resultsWait", worker, attempts }, 64 * attempts.length, () => {});
 }

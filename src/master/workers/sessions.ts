@@ -27,7 +27,7 @@ import type {
   WorkerReport,
 } from "../../protocol/messages.ts";
 import { Clones } from "./clones.ts";
-import { Conditions } from "./conditions.ts";
+import { Conditions, lendWaitingResults } from "./conditions.ts";
 import { addressesOf, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
 import { lossBytes, WorkerLiveness } from "./liveness.ts";
@@ -472,6 +472,7 @@ export class WorkerSessions {
     this.#ports.loop.peek((state) => this.#hints.take(state, worker, message));
     this.serving.takeLoads(worker, message.load.replicas);
     if (this.conditions.take(worker, incarnation, message.load)) this.#ports.loop.poke();
+    lendWaitingResults(this.#ports, worker, message.load);
   }
 
   /** The worker drains itself. No leader can undo that, and it does not affect the next incarnation. */

@@ -216,6 +216,9 @@ function checkProgress(progress: Fields): void {
   }
   if (load["ailing"] !== undefined) checkText(load, "ailing", Infinity);
   if (load["replicas"] !== undefined) checkReplicaLoads(load);
+  for (const one of load["copying"] === undefined ? [] : list(load, "copying")) {
+    for (const name of ["job", "task", "attempt"]) checkWhole(asFields(one, "copying"), name);
+  }
   if (load["unstored"] === undefined) return;
   for (const result of list(load, "unstored")) {
     const of = asFields(result, "unstored");

@@ -355,6 +355,7 @@ export class Agent {
       slotsBusy: busy,
       spoolBytes: this.#outbox.bytes,
       ...this.#ports.machine(),
+      ...this.#attempts.waiting.load,
       ...(replicas.length > 0 && { replicas }),
     };
   }

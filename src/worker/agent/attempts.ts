@@ -31,6 +31,7 @@ import { OrderQueue } from "./orders.ts";
 import type { ProgressHints } from "./progress.ts";
 import { WorkerReplicas } from "./replicas.ts";
 import { SharedLanes } from "./shared-lanes.ts";
+import { WaitingResults } from "./waiting-results.ts";
 
 export interface AttemptsOptions extends Omit<
   LanesOptions,
@@ -50,6 +51,7 @@ export interface AttemptsOptions extends Omit<
 export class WorkerAttempts {
   readonly replicas: WorkerReplicas;
   readonly lending: Lending;
+  readonly waiting: WaitingResults;
   readonly #o: AttemptsOptions;
   readonly #jobs = new Jobs();
   readonly #orders = new OrderQueue();
@@ -61,6 +63,7 @@ export class WorkerAttempts {
     const { amounts, hints, onChange } = options;
     this.#o = options;
     this.#room = new WorkerResources(amounts);
+    this.waiting = new WaitingResults(() => hints.loadChanged());
     const common: Omit<LanesOptions, "placeShared"> = {
       ...options,
       room: this.#room,
@@ -71,7 +74,9 @@ export class WorkerAttempts {
           const text = message === undefined ? {} : { message };
           hints.progress({ job: job.number, task, attempt, percent, ...text });
         },
+        copying: (given, lane) => this.waiting.add(given, lane),
         ended: (outcomes) => {
+          this.waiting.ended(outcomes);
           for (const outcome of outcomes) this.#keep(outcome.given.job.number, outcome);
           onChange();
         },
@@ -82,7 +87,7 @@ export class WorkerAttempts {
     this.#lanes = new SlotLanes({ ...common, placeShared: (job) => this.#shared.place(job) });
     const { pool } = this.#lanes;
     this.#shared = new SharedLanes({ ...common, pool });
-    this.lending = new Lending({ ...common, pool, shared: this.#shared });
+    this.lending = new Lending({ ...common, pool, shared: this.#shared, waiting: this.waiting });
     this.replicas = new WorkerReplicas({
       ...options,
       room: this.#room,

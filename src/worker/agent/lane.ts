@@ -39,6 +39,7 @@ export class Lane {
   #given: AssignedAttempt[] = [];
   #head = 0;
   #load = 0;
+  #stalled = 0;
   #unansweredDrops = 0;
   /** The last drop request is unanswered, and covers all attempts that the slot has. */
   #isDroppingAll = false;
@@ -75,9 +76,17 @@ export class Lane {
     return this.#given;
   }
 
-  /** Whether the slot would make this job wait for the copies of another job's results. */
+  /** Whether the slot would make this job wait for the copies of another job's results, or for a store that fails. */
   wouldHoldUp(job: WorkerJob): boolean {
-    return this.copying.length >= uploadsMax && this.copying.some(({ owner }) => owner !== job);
+    if (this.copying.length < uploadsMax) return false;
+    return this.#stalled > 0 || this.copying.some(({ owner }) => owner !== job);
+  }
+
+  /** Notes whether a result waits for a store that fails. What waits in a full slot would hold the amounts in vain. */
+  stall(given: SlotAttempt, on: boolean): void {
+    this.#stalled += on ? 1 : -1;
+    this.slot?.stall?.(given, on);
+    if (on && this.copying.length >= uploadsMax && this.givenCount > 0) this.drop();
   }
 
   /** Asks the slot for the attempts that have not started. Many recalls at once share one request. */

@@ -27,6 +27,8 @@ export interface LaneEvents {
   /** The attempt goes back to the leader unstarted. */
   returned(attempt: SlotAttempt): void;
   started(attempt: SlotAttempt): void;
+  /** The attempt has run, and its result is not secured yet. */
+  copying(attempt: SlotAttempt, lane: Lane): void;
   progress(attempt: SlotAttempt, percent: number, message?: string): void;
   /** Resources may have been freed. */
   changed(): void;
@@ -249,6 +251,7 @@ export class SlotLanes {
     lane.copying.push(found);
     lane.proven = true;
     this.#copying.add(lane);
+    this.#o.events.copying(found, lane);
     this.#pool.settle(lane);
     this.#o.events.changed();
   }

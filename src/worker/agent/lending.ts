@@ -16,10 +16,12 @@ import type { LanePool } from "./lane-pool.ts";
 import { type AssignedAttempt, isIn, type Lane } from "./lane.ts";
 import type { OrderQueue } from "./orders.ts";
 import type { SharedLanes } from "./shared-lanes.ts";
+import type { WaitingResults } from "./waiting-results.ts";
 
 export interface LendingOptions {
   readonly pool: Pick<LanePool, "all" | "asleep" | "sleep" | "wake">;
   readonly room: WorkerResources;
+  readonly waiting: WaitingResults;
   readonly orders: OrderQueue;
   readonly shared: Pick<SharedLanes, "lend" | "wakeOthers" | "slotsAsleep">;
 }
@@ -37,7 +39,8 @@ export class Lending {
   }
 
   lend(ranges: readonly AttemptRange[], on: boolean): void {
-    const { pool, shared } = this.#o;
+    const { pool, shared, waiting } = this.#o;
+    waiting.lend(ranges, on);
     for (const job of shared.lend(ranges, on)) if (on) this.#lately.set(job.profile, job);
     for (const lane of on ? pool.all : pool.asleep) {
       const named = lastNamed(lane, ranges);
@@ -48,7 +51,8 @@ export class Lending {
 
   /** Lets exactly these attempts sleep. */
   lendOnly(ranges: readonly AttemptRange[]): void {
-    const { pool, shared } = this.#o;
+    const { pool, shared, waiting } = this.#o;
+    waiting.wakeAll();
     shared.wakeOthers(ranges);
     for (const lane of pool.asleep) if (lastNamed(lane, ranges) !== lane.sleeper) pool.wake(lane);
     if (ranges.length > 0) this.lend(ranges, true);

@@ -16,7 +16,7 @@ import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import { busyController } from "./busy-signal.ts";
-import type { MasterHttp } from "./master-http.ts";
+import type { LeaderFailure, MasterHttp } from "./master-http.ts";
 import { SmallUploads } from "./small-uploads.ts";
 import { StoreDeadline } from "./store-failures.ts";
 import { identify, isStored, type ResultSource, type StoredResult, upload } from "./upload.ts";
@@ -56,7 +56,7 @@ export interface StoreResultOptions {
   readonly onWaits?: (why: string) => void;
   /** One copy of a blob is enough. */
   readonly scratch?: boolean;
-  /** Called when a blob is on this worker's disk, and only its second copy is missing. */
+  /** Called when a blob is on this worker's disk, and only its second copy or its object in the store is missing. */
   readonly onCopying?: () => void;
   /** Other small results are stored at the same time, and can share a request. */
   readonly isOneOfMany?: boolean;
@@ -175,6 +175,7 @@ export class Results implements ResultKeeper {
       signal,
       patienceMs,
       onWaits,
+      onCopying,
       isOneOfMany,
     }: StoreResultOptions & { readonly signal: AbortSignal },
   ): Promise<void> {
@@ -191,7 +192,14 @@ export class Results implements ResultKeeper {
         onWaits?.(why);
       },
     });
-    await upload(http, stored, source, { signal, onFailed: (failure) => patience.failed(failure) });
+    const onFailed = (failure: LeaderFailure) => {
+      patience.failed(failure);
+      // This is the leader's answer while its store fails.
+      if (failure.code !== "worker_away") return;
+      this.#setUnstored(kept, true);
+      onCopying?.();
+    };
+    await upload(http, stored, source, { signal, onFailed });
     this.#setUnstored(kept, false);
   }
 

@@ -77,6 +77,8 @@ export interface Slot {
   cancel(given: SlotAttempt, code: number, graceMs: number): void;
   /** Says that the running attempt waits for a child, or no longer does. It is not silent meanwhile. */
   sleep?(given: SlotAttempt, on: boolean): void;
+  /** Says whether the attempt's result waits for a store that fails. A drain's deadline gives up such a result. */
+  stall?(given: SlotAttempt, on: boolean): void;
   /**
    * Exits once idle, or immediately with `force`, which kills the running attempt. A shared slot waits at most
    * `limits.retireMs`. `onExit` follows.

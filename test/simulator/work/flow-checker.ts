@@ -4,7 +4,7 @@
 import type { Assigned, Entry, JobStopping } from "../../../src/core/entry.ts";
 import type { Job } from "../../../src/core/state.ts";
 import type { ChildAdded, Claimed } from "../../../src/core/flows/entries.ts";
-import type { AttemptName, Parent } from "../../../src/core/flows/flow.ts";
+import { ownResult, type AttemptName, type Parent } from "../../../src/core/flows/flow.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons, taskState } from "../../../src/protocol/model.ts";
 import type { SimWork } from "../world.ts";
@@ -49,6 +49,7 @@ export class FlowChecker {
       world.check(this.#runs(entry), `F1: ${what} is over, and the journal has ${entry.kind}`);
       if (entry.kind === "childAdded") return this.#add(entry);
       if (entry.kind === "claimed") return this.#claim(entry);
+      if (entry.child === ownResult) return void this.#waits.push(entry);
       world.check(this.#isOf(entry.child, entry), `F7: ${what} waits for stranger ${entry.child}`);
       this.#waits.push(entry);
       counts.sleeps++;
@@ -128,7 +129,8 @@ export class FlowChecker {
   sleepers(): Map<string, AttemptName> {
     const { jobs } = this.#work.world.checker;
     this.#waits = this.#waits.filter(
-      (one) => this.#isAssigned(one) && jobs.get(one.child)?.ended === "",
+      (one) =>
+        this.#isAssigned(one) && (one.child === ownResult || jobs.get(one.child)?.ended === ""),
     );
     return new Map(this.#waits.map((one) => [taskName(one), one]));
   }

@@ -196,7 +196,9 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
     cell: ({ progress = null, message, reason, asleep }) =>
       progress === null ? (
         <bdi dir="auto" title={message ?? ""}>
-          {message?.split("\n", 1)[0] ?? reason ?? (asleep ? "waits for its children" : "")}
+          {message?.split("\n", 1)[0] ??
+            reason ??
+            (asleep ? "waits for children or the store" : "")}
         </bdi>
       ) : (
         <bdi dir="auto">

@@ -38,6 +38,10 @@ export class Storing {
     return this.#resting(hash);
   }
 
+  get isFailing(): boolean {
+    return this.#failures.size > 0;
+  }
+
   errorOf(hash: string): Error | undefined {
     return this.#failures.get(hash)?.error;
   }

@@ -219,6 +219,10 @@ export class ProcessSlot implements Slot {
     this.#handlers.onProgress(entry.given, percent, text);
   }
 
+  stall(given: SlotAttempt, on: boolean): void {
+    this.#process.uploads.stall(given, on);
+  }
+
   sleep(given: SlotAttempt, on: boolean): void {
     const entry = this.#queue.findSent(given);
     if (entry) this.#timers.waiting(entry, "child", on);

@@ -25,6 +25,9 @@ interface Stored {
   done: Promise<void>;
   /** The leader responded that it cannot store the result. */
   waits: boolean;
+  isStalled?: boolean;
+  /** A drain's deadline has passed. */
+  isOverdue?: boolean;
   code: number | undefined;
 }
 
@@ -34,7 +37,7 @@ const patienceLeastMs = 10_000;
 export class ResultUploads {
   readonly #support: SlotSupport;
   readonly #handlers: UploadHandlers;
-  readonly #all = new Set<Stored>();
+  readonly #all = new Map<SlotAttempt, Stored>();
 
   constructor(support: SlotSupport, handlers: UploadHandlers) {
     this.#support = support;
@@ -53,7 +56,7 @@ export class ResultUploads {
     const ending = new AbortController();
     const done = Promise.resolve();
     const stored: Stored = { entry, ending, done, waits: false, code: undefined };
-    this.#all.add(stored);
+    this.#all.set(entry.given, stored);
     const context = {
       ...this.#support,
       folder,
@@ -74,7 +77,7 @@ export class ResultUploads {
     const item =
       said.kind === "value" ? storedItem(entry, said, context) : outputsItem(entry, said, context);
     stored.done = item.then((ended) => {
-      this.#all.delete(stored);
+      this.#all.delete(entry.given);
       files.ended(entry);
       if (stored.waits) onUnstored(at, undefined);
       this.#handlers.onDone(ended);
@@ -83,16 +86,27 @@ export class ResultUploads {
 
   /** Aborts one upload. A drain aborts only uploads that the leader has failed to store. */
   cancel(given: SlotAttempt, code: number): void {
-    for (const stored of this.#all) {
-      if (stored.entry.given !== given) continue;
-      if (code === endReasons.drained.code && !stored.waits) continue;
-      stored.code ??= code;
-      stored.ending.abort(new Error("the result is not wanted any more"));
+    const stored = this.#all.get(given);
+    if (!stored) return;
+    if (code === endReasons.drained.code && !stored.waits && !stored.isStalled) {
+      stored.isOverdue = true;
+      return;
     }
+    stored.code ??= code;
+    stored.ending.abort(new Error("the result is not wanted any more"));
+  }
+
+  stall(given: SlotAttempt, on: boolean): void {
+    const stored = this.#all.get(given);
+    if (!stored) return;
+    stored.isStalled = on;
+    // A task that was told to stop may still have returned a result.
+    const code = stored.isOverdue ? endReasons.drained.code : stored.entry.verdict?.code;
+    if (on && code !== undefined) this.cancel(given, code);
   }
 
   async settled(): Promise<void> {
-    await Promise.all([...this.#all].map(({ done }) => done));
+    await Promise.all([...this.#all.values()].map(({ done }) => done));
   }
 }
 

@@ -81,6 +81,7 @@ export class SharedSlot implements Slot {
       onRaw: (stream, bytes) => this.#print(0, stream, bytes),
       onPrinted: (seq, stream, bytes) => this.#print(seq, stream, bytes),
       onRow: (row) => this.#onRow(row),
+      onCopying: handlers.onCopying,
       onStored: (item) => handlers.onOutcomes([item]),
       onExit: (exit) => void this.#onExit(exit),
       abort: (entry, verdict) => this.#abort(entry, verdict),
@@ -166,6 +167,10 @@ export class SharedSlot implements Slot {
     return [...this.#entries.keys()].some(
       (given) => given.job.id === job && given.task === task && given.attempt === attempt,
     );
+  }
+
+  stall(given: SlotAttempt, on: boolean): void {
+    this.#process.uploads.stall(given, on);
   }
 
   sleep(given: SlotAttempt, on: boolean): void {

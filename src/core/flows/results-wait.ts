@@ -1,0 +1,30 @@
+// While the store fails, an attempt that has run sleeps until its outcome is recorded (O15). Other jobs get its cpu
+// and memory, and the limit on sleepers (F8) keeps such results from filling the worker's disk.
+
+import type { WorkerNumber } from "../../protocol/ids.ts";
+import { workerOf } from "../columns.ts";
+import type { Answer } from "../refusal.ts";
+import { checkStoreLevel } from "../store/change.ts";
+import { emit, type Turn } from "../turn.ts";
+import { runningJob } from "./children.ts";
+import { ownResult, type AttemptName } from "./flow.ts";
+import { isAsleep } from "./sleep.ts";
+
+export interface ResultsWaitRequest {
+  readonly kind: "resultsWait";
+  readonly worker: WorkerNumber;
+  readonly attempts: readonly AttemptName[];
+}
+
+export function resultsWait(turn: Turn, { worker, attempts }: ResultsWaitRequest): Answer {
+  const tooEarly = checkStoreLevel(turn.state);
+  if (tooEarly) return tooEarly;
+  for (const name of attempts) {
+    const { task, attempt } = name;
+    const job = runningJob(turn.state, name);
+    if (!job || job.spec.serves || workerOf(job.tasks, task) !== worker) continue;
+    if (isAsleep(job, task)) continue;
+    emit(turn, { kind: "lent", v: 2, job: job.number, task, attempt, child: ownResult });
+  }
+  return { ok: true };
+}
