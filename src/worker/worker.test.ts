@@ -28,6 +28,7 @@ export const gate = task("gate", async (file) => {
   while (!existsSync(file)) await new Promise((resolve) => setTimeout(resolve, 5));
 });
 export const spin = task("spin", (ms) => { const end = Date.now() + ms; while (Date.now() < end); });
+export const say = task("say", () => console.log("last words"));
 export const big = task("big", (n) => "x".repeat(n));
 `;
 const hash = createHash("sha256").update(bundle).digest("hex");
@@ -133,6 +134,32 @@ test("a large result is stored before its outcome is told", async () => {
   await master.until(() => ends().length === 1);
   expect(ends()).toEqual(["1/0#1 128"]);
   expect(stored.length).toBeGreaterThan(0);
+});
+
+test("its last output reaches a leader that has closed the session after the goodbye", async () => {
+  const { answer, http } = master;
+  let [hasLeft, pushed] = [false, ""];
+  master.answer = (messages, from) => {
+    hasLeft ||= messages.some(({ kind }) => kind === "goodbye");
+    if (!hasLeft) return answer(messages, from);
+    master.greet = () => [];
+    from.terminate();
+  };
+  let refusals = 1;
+  master.http = (request, response) => {
+    if (request.url !== "/v1/worker-logs") return http(request, response);
+    // One more push fails after the goodbye, so the worker has seen the session close before the next.
+    if (!hasLeft || refusals-- > 0) response.statusCode = 503;
+    else request.on("data", (chunk: Buffer) => (pushed += chunk.toString()));
+    request.resume().on("end", () => response.end("{}"));
+  };
+  await using worker = await start();
+  await master.until(() => master.ofKind("register").length > 0);
+  tell({ kind: "start", term, jobs: [jobNamed(1, "say")], ranges: [rangeOf(1, 0, 1)] });
+  await master.until(() => ends().length === 1);
+  recordAll();
+  await worker[Symbol.asyncDispose]();
+  expect(pushed).toContain("last words");
 });
 
 test("drained, it says goodbye and ends with code 0", async () => {

@@ -424,6 +424,7 @@ class WorkerProcess implements Life {
     if (this.restarts) log.warn("this worker is stopping its tasks and restarting", { reason });
     else log[exit.code === 0 ? "info" : "error"]("the worker is exiting", { reason });
     this.#ending.abort(new Error("the worker ends"));
+    this.#shipper.keepMasters();
     this.#sessions.expectClosing();
     this.#machine.stop();
     this.#health.stop();

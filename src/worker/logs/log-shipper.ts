@@ -68,6 +68,7 @@ export class LogShipper {
   #waitMs: number = limits.logPushMs;
   #notedAt = Number.NEGATIVE_INFINITY;
   #onEmpty: (() => void)[] = [];
+  #kept: readonly string[] = [];
   #closed = false;
 
   constructor(options: LogShipperOptions) {
@@ -108,10 +109,19 @@ export class LogShipper {
     return this.#backlog.empty && this.#appends.pushed === this.#appends.all && !this.#body;
   }
 
+  get #masters(): string[] {
+    return [...new Set([...this.#kept, ...this.#o.masters()])];
+  }
+
+  /** Goes on with the present masters, because the leader closes the session of a worker that said goodbye. */
+  keepMasters(): void {
+    this.#kept = this.#o.masters();
+  }
+
   /** Keeps pushing for up to `ms`, then stops. */
   async close(ms: number): Promise<void> {
     await this.#started;
-    if (!this.#isDone && this.#o.masters().length > 0) {
+    if (!this.#isDone && this.#masters.length > 0) {
       this.#timer?.();
       this.#timer = undefined;
       await new Promise<void>((resolve) => {
@@ -192,7 +202,7 @@ export class LogShipper {
   }
 
   async #send(bytes: Uint8Array) {
-    const [leader, ...standbys] = this.#o.masters();
+    const [leader, ...standbys] = this.#masters;
     const first = standbys.length === 0 ? 0 : this.#standby % standbys.length;
     const others = [...standbys.slice(first), ...standbys.slice(0, first)];
     const masters = leader === undefined ? others : [leader, ...others];
