@@ -15,11 +15,16 @@ export function isOnPostgres(dataDir: string, journal: string | undefined): bool
 
 /** On PostgreSQL the id has a random suffix, because the next container may get the same host name. */
 export function defaultMasterId(dataDir: string, journal: string | undefined): string {
-  if (!isOnPostgres(dataDir, journal)) return journal === undefined ? "m1" : idOfHost();
+  const hasRun = (id: string) => existsSync(join(mastersDir(dataDir), id));
+  if (!isOnPostgres(dataDir, journal)) {
+    if (journal === undefined) return "m1";
+    const wasMoved = readJournalUrl(dataDir) !== undefined && hasRun("m1");
+    return wasMoved && !hasRun(idOfHost()) ? "m1" : idOfHost();
+  }
   const file = join(dataDir, "master-id");
   if (!existsSync(file)) {
     // After a move or a restore, this master has the only copy of the cluster's files.
-    if (existsSync(join(mastersDir(dataDir), "m1"))) return "m1";
+    if (hasRun("m1")) return "m1";
     const host = idOfHost()
       .replace(/^_|[:@#]/g, "m")
       .slice(0, 54);

@@ -2,12 +2,14 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { writeJournalUrl } from "../../lib/journal-file.ts";
 import { newKey } from "../../lib/tls/certificate.ts";
 import { secretFiles, withoutSecrets } from "../../sdk/secret-names.ts";
 import { givenKey } from "../connection/given-key.ts";
 import { defaultMasterId } from "./master-id.ts";
 import { journalKeys } from "./sandbox-flag.ts";
 import { sharedToken, withListenVariables } from "./variables.ts";
+import { idOfHost } from "./worker-offer.ts";
 
 test("variables say where to listen, and a flag wins", () => {
   const env = { SKEIN_LISTEN: "all", SKEIN_ADVERTISE: "a.test" };
@@ -34,6 +36,17 @@ test("a child gets no secret, and a sandbox learns which files to hide", () => {
   const secrets = { SKEIN_JOURNAL: "a", SKEIN_STORE_SECRET_KEY: "b", SKEIN_GATEWAY_TOKEN: "c" };
   const env = { ...kept, ...secrets, SKEIN_TOKEN: "d", SKEIN_KEY_FILE: "/key" };
   expect([withoutSecrets(env), secretFiles(env)]).toEqual([kept, ["/key"]]);
+});
+
+test("after a move to etcd, a master that is given the URL stays m1, unless it has run under its host's name", () => {
+  const [root, url] = [mkdtempSync(join(tmpdir(), "skein-ids-")), "etcd://etcd.test:2379/skein"];
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  mkdirSync(join(root, "masters", "m1"), { recursive: true });
+  expect(defaultMasterId(root, url)).toBe(idOfHost());
+  writeJournalUrl(root, url);
+  expect(defaultMasterId(root, url)).toBe("m1");
+  mkdirSync(join(root, "masters", idOfHost()));
+  expect(defaultMasterId(root, url)).toBe(idOfHost());
 });
 
 test("on PostgreSQL, a master's id lasts as long as its folder, also through a move", () => {
