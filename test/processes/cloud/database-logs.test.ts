@@ -83,12 +83,12 @@ describe.skipIf(!hasPostgres())("logs in the database (needs PostgreSQL)", () =>
     for (const task of [0, 1, 2, 3]) leader.push(task, randomBytes(600_000).toString("base64"));
     await leader.logs.stop();
     expect(await logTable(database, "").after(0)).toMatchObject({ rows: [{}, {}], hasMore: true });
-    expect(fresh.logs.partial).toMatch(/still reading earlier logs/);
+    expect(fresh.logs.partial()).toMatch(/still reading earlier logs/);
     await fresh.logs.replay();
-    expect([fresh.logs.partial, fresh.now.replayed]).toEqual([undefined, 4]);
+    expect([fresh.logs.partial(), fresh.now.replayed]).toEqual([undefined, 4]);
     const restarted = master(false, fresh.dir);
     await restarted.logs.replay();
-    expect([restarted.logs.partial, restarted.now.replayed]).toEqual([undefined, 0]);
+    expect([restarted.logs.partial(), restarted.now.replayed]).toEqual([undefined, 0]);
   });
 
   test("a standby writes the last pushes of a leader that died, and no line is doubled", async () => {
@@ -149,10 +149,10 @@ describe.skipIf(!hasPostgres())("logs in the database (needs PostgreSQL)", () =>
     leader.push(1);
     await leader.logs.flush();
     await fresh.logs.replay();
-    expect([fresh.tasks(), fresh.logs.partial]).toEqual([[1], expect.stringMatching(/damaged/)]);
+    expect([fresh.tasks(), fresh.logs.partial()]).toEqual([[1], expect.stringMatching(/damaged/)]);
   });
 
-  test("while the database is away, the newest pushes wait in a bounded buffer", async () => {
+  test("while the database is away, the newest pushes wait in a bounded buffer, and other masters learn of the gap", async () => {
     const leader = master(true);
     const large = bodyOf(2, "x".repeat(500_000));
     await postgres.stop();
@@ -163,5 +163,16 @@ describe.skipIf(!hasPostgres())("logs in the database (needs PostgreSQL)", () =>
     expect(leader.logs.droppedBytes).toBe(bodyOf(1).length + large.length);
     await postgres.restart();
     await expect.poll(() => leader.logs.flush().then(onEmptyDisk)).toEqual([2, 3]);
+    const fresh = master(false);
+    await Promise.all([leader.logs.replay(), fresh.logs.replay()]);
+    expect(leader.logs.partial()).toBeUndefined();
+    const restarted = master(false, fresh.dir);
+    await restarted.logs.replay();
+    for (const { logs } of [fresh, restarted]) {
+      expect(logs.partial(clock.wall())).toMatch(/before 2001-09-09.* did not reach the database/);
+      expect(logs.partial(clock.wall() + 1)).toBeUndefined();
+    }
+    clock.pass(limits.logsMs + 1);
+    expect(fresh.logs.partial()).toBeUndefined();
   });
 });

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "skein";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { examineBucket, examineDatabase } from "../../../src/cli/doctor/store-checks.ts";
 import { run } from "../../../src/cli/fakes.fixture.ts";
 import { Closer } from "../../../src/lib/closer.ts";
@@ -13,6 +13,7 @@ import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
 import { version } from "../../../src/lib/version.ts";
 import { startMaster, type MasterOptions } from "../../../src/master/master.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
+import { applyLimits } from "../../simulator/knobs.ts";
 import { freePorts } from "../../tools/etcd.ts";
 import { LoopDisk, mayPlugIn } from "../../tools/loop-disk.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
@@ -83,6 +84,20 @@ describe.skipIf(!hasPostgres())("a cluster on PostgreSQL (needs PostgreSQL)", ()
     await expect.poll(ofTask).toContain("making 1");
   });
 
+  test("says that logs are missing if they overflowed the buffer, but not of a later job", async () => {
+    onTestFinished(applyLimits({ logBufferBytesMax: 1 }));
+    const journalUrl = postgres.journalUrl();
+    await using first = await machine({ journalUrl });
+    const job = await first.skein.map(noise, [{ length: 1 }]);
+    await expect.poll(() => first.skein.client.jobLogs(job.id, {})).toMatchObject({ items: [{}] });
+    await job.results();
+    await first[Symbol.asyncDispose]();
+    await using second = await machine({ journalUrl });
+    const partialOf = async (id: string) => (await second.skein.client.jobLogs(id, {})).partial;
+    await expect.poll(() => partialOf(job.id)).toMatch(/did not reach the database/);
+    expect(await partialOf((await second.skein.map(noise, [{ length: 1 }])).id)).toBeUndefined();
+  });
+
   test.each([
     { what: "stored values", length: mib, tasks: 7 },
     { what: "small results", length: 10_000, tasks: 750 },
@@ -112,7 +127,9 @@ describe.skipIf(!hasPostgres())("a cluster on PostgreSQL (needs PostgreSQL)", ()
         store: { checkpoint: { index: expect.any(Number) } },
       });
       expect((await small.results()).join() === results.join()).toBe(true);
-      expect((await skein.client.jobLogs(late.id, {})).items).toHaveLength(1);
+      await expect
+        .poll(async () => (await skein.client.jobLogs(late.id, {})).items)
+        .toHaveLength(1);
       await small.delete();
       await expect.poll(own.submit).toHaveProperty("id");
       expect((await large.results())[0]).toHaveLength(6.5 * mib);

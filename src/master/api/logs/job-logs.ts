@@ -23,13 +23,17 @@ export async function handleJobLogs(
 ): Promise<RouteResponse<"jobLogs">> {
   const { clock } = context;
   const number = await findJob(context, params.job);
-  const { id, ended } = await seeJob(
+  const { ended, ...found } = await seeJob(
     context,
     number,
-    (job) => ({ id: job.id, ended: job.ended === "" ? null : job.endedWall }),
-    (row) => ({ id: row.id, ended: row.ended }),
+    (job) => ({
+      id: job.id,
+      created: job.createdWall,
+      ended: job.ended === "" ? null : job.endedWall,
+    }),
+    (row) => ({ id: row.id, created: row.created, ended: row.ended }),
   );
-  let page = await readPage(context, id, query);
+  let page = await readPage(context, found, query);
   const isWhole =
     (query.cursor ?? query.grep ?? query.since) === undefined && query.stream === "both";
   if (page.items.length > 0 || !isWhole || ended === null) return page;
@@ -37,7 +41,7 @@ export async function handleJobLogs(
   const until = clock.now() + Math.min(lateMs, ended + lateMs - clock.wall());
   while (page.items.length === 0 && clock.now() < until && (await hasPrinted(context, number))) {
     await new Promise<void>((resolve) => clock.after(againMs, resolve));
-    page = await readPage(context, id, query);
+    page = await readPage(context, found, query);
   }
   return page;
 }
@@ -50,14 +54,14 @@ async function hasPrinted({ master }: ApiContext, job: number): Promise<boolean>
 
 async function readPage(
   { clock, master }: ApiContext,
-  job: string,
+  { id: job, created }: { readonly id: string; readonly created: number },
   query: Call<"jobLogs">["query"],
 ): Promise<JobLogsView> {
   const { grep = "", since = 0, stream, limit, cursor } = query;
   const of = nameOf(job, grep, since, stream);
   const items = new Map<string, LogLine>();
   const silent = new Set<string>();
-  const unread = master.database?.logs.partial;
+  const unread = master.database?.logs.partial(created);
   const missing = new Set<string>(unread === undefined ? [] : [unread]);
   let at = cursor === undefined ? startOfLog : decodeCursor(cursor, of);
   let more = true;

@@ -61,7 +61,7 @@ export class LogDelivery {
     this.#context = context;
     this.#o = options;
     this.#position = options.from;
-    const partial = context.master.database?.logs.partial;
+    const partial = context.master.database?.logs.partial();
     this.#unread = partial === undefined ? "" : `; ${partial}`;
   }
 

@@ -2,6 +2,7 @@
 // seconds as one row, and every master replays the rows of others into its own segments.
 //
 // - A push never waits for the database. While that is away, a bounded buffer keeps the newest pushes.
+//   If it has overflowed, a row with only the time tells the other masters of the gap.
 // - A standby keeps the pushes of the last seconds too, and writes them if the leader goes. Workers count a push as
 //   delivered when any master has it.
 // - So a push may be in two rows. That is harmless, because its pieces carry their positions.
@@ -15,13 +16,14 @@ import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { decodePieces, encodePieces, pieceFlags } from "../../../protocol/log-push.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { isBundled } from "./log-bundles.ts";
 import type { LogStore } from "./log-store.ts";
 
 export interface DatabaseLogsPorts {
   readonly table: LogTable;
   readonly store: Pick<LogStore, "add">;
-  /** Remembers the last row that was replayed. It belongs beside the segments. */
+  /** Remembers the last row that was replayed, and the last gap. It belongs beside the segments. */
   readonly cursorFile: string;
   readonly clock: Clock;
   readonly retentionClock: Pick<Clock, "wall">;
@@ -43,6 +45,8 @@ interface Push {
 /** A standby notices well within this time that the leader is gone. */
 const spareMs = 15_000;
 const rowBytes = 1024 * 1024;
+/** The row of a gap is one number. Anything gzipped is longer. */
+const gapBytes = 8;
 const pruneMs = 10 * 60_000;
 const stopMs = 3_000;
 /** These are the pushes of 20 seconds at the highest rate. */
@@ -59,6 +63,8 @@ export class DatabaseLogs {
   #cursor: number | undefined;
   #isBehind = true;
   #hasDamage = false;
+  /** When a buffer last overflowed: this master's, that as far as a row says it, and another master's. */
+  readonly #gapWall = { own: 0, written: 0, read: 0 };
   #pruned = { at: -Infinity, bytesMax: Infinity };
   #writing = Promise.resolve();
   #replaying: Promise<void> | undefined;
@@ -75,10 +81,14 @@ export class DatabaseLogs {
     return this.#isBehind;
   }
 
-  /** Why a reader may miss lines that the database was given. */
-  get partial(): string | undefined {
+  /** Why a reader may miss lines of a job that was created at that time. */
+  partial(createdWall = 0): string | undefined {
     if (this.#isBehind) return "this master is still reading earlier logs from the database";
-    return this.#hasDamage ? "some logs in the database are damaged" : undefined;
+    if (this.#hasDamage) return "some logs in the database are damaged";
+    const { read } = this.#gapWall;
+    const since = Math.max(createdWall, this.#ports.retentionClock.wall() - limits.logsMs);
+    if (read < since) return undefined;
+    return `some logs from before ${sentenceTime(read)} did not reach the database, which was away or too slow`;
   }
 
   start(): void {
@@ -99,6 +109,7 @@ export class DatabaseLogs {
       this.#forget(oldest);
       if (!oldest.isOwed) continue;
       this.droppedBytes += oldest.body.length;
+      this.#gapWall.own = this.#ports.clock.wall();
       this.#warn("the database takes logs too slowly, so some are kept on disks only");
     }
   }
@@ -139,6 +150,13 @@ export class DatabaseLogs {
       await table.prune({ before: retentionClock.wall() - limits.logsMs, bytesMax });
       this.#pruned = { at: now, bytesMax };
     }
+    const { own, written } = this.#gapWall;
+    if (own !== written) {
+      const row = Buffer.alloc(gapBytes);
+      row.writeDoubleBE(own);
+      await table.add(retentionClock.wall(), row);
+      this.#gapWall.written = own;
+    }
     for (const pushes of inRows([...this.#pushes].filter(({ isOwed }) => isOwed))) {
       await table.add(retentionClock.wall(), await pack(pushes));
       for (const push of pushes) this.#forget(push);
@@ -148,8 +166,12 @@ export class DatabaseLogs {
 
   async #read(): Promise<void> {
     const { table, store, cursorFile } = this.#ports;
-    // Without a readable file, all rows are replayed.
-    this.#cursor ??= Number.parseInt(await readFile(cursorFile, "utf8").catch(() => ""), 10) || 0;
+    if (this.#cursor === undefined) {
+      // Without a readable file, all rows are replayed.
+      const [id, gap] = (await readFile(cursorFile, "utf8").catch(() => "")).split(" ");
+      this.#cursor = Number.parseInt(id ?? "", 10) || 0;
+      this.#gapWall.read = Number(gap) || 0;
+    }
     while (!this.#isStopped) {
       const { rows, hasMore } = await table.after(this.#cursor);
       this.#isBehind ||= hasMore;
@@ -160,7 +182,7 @@ export class DatabaseLogs {
         }
         this.#cursor = row.id;
       }
-      if (rows.length > 0) await writeFile(cursorFile, `${this.#cursor}\n`);
+      if (rows.length > 0) await writeFile(cursorFile, `${this.#cursor} ${this.#gapWall.read}\n`);
       this.#isBehind = hasMore;
       if (!hasMore) return;
     }
@@ -168,6 +190,10 @@ export class DatabaseLogs {
 
   async #newPushes({ id, bytes }: LogRow): Promise<Map<string, Uint8Array>> {
     const found = new Map<string, Uint8Array>();
+    if (bytes?.length === gapBytes) {
+      this.#gapWall.read = Math.max(this.#gapWall.read, Buffer.from(bytes).readDoubleBE());
+      return found;
+    }
     try {
       for (const body of bytes ? await unpack(bytes) : []) {
         const hash = hashOf(body);
