@@ -23,8 +23,9 @@ export async function dial(place: PostgresPlace, signal: AbortSignal): Promise<D
     // A wrong password is not sent again without TLS.
     if (!mayChange || kind !== "refused" || code === "28P01" || code === "3D000") throw error;
     return attempt(place, !hasTls, signal).catch((second: unknown) => {
-      // The server's own refusal says more than its lack of TLS.
-      throw new DatabaseFailure(place.address, second).code === "" && code !== "" ? error : second;
+      // The server's own refusal says more than its lack of TLS, or than its demand for it.
+      const next = new DatabaseFailure(place.address, second).code;
+      throw code !== "" && (next === "" || (hasTls && next === "28000")) ? error : second;
     });
   }
 }

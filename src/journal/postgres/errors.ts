@@ -56,12 +56,17 @@ const remedies: readonly Remedy[] = [
     "Check the user and the password in the URL. Write a % in a password as %25.",
   ],
   [
+    /^28000 .*certificate|^ERR_OSSL|^ERR_SSL_\S*ALERT_\w*(CERT|UNKNOWN_CA|DECRYPT)/,
+    "refused",
+    "Let `sslcert` and `sslkey` in the URL name a certificate that the server accepts for this user, and its key. An encrypted key needs `sslpassword`.",
+  ],
+  [
     /^28000|^08P01 SSL required/,
     "refused",
     "Check the user and `sslmode` in the URL, and that the server admits this machine.",
   ],
   [
-    /^\w*(CERT|UNABLE_TO_VERIFY|ERR_OSSL|UNKNOWN_CA)/,
+    /^\w*(CERT|UNABLE_TO_VERIFY)/,
     "refused",
     "Set SKEIN_JOURNAL_CA to the provider's root certificate, and use the host name that the server's certificate has.",
   ],

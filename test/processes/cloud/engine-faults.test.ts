@@ -1,5 +1,6 @@
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { rootCertificates } from "node:tls";
 import { inspect } from "node:util";
@@ -271,6 +272,31 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     expect(await protectionOf("")).toMatch(/Halt.*Unset one/);
     vi.stubEnv("SKEIN_JOURNAL_CA", "");
     expect(await protectionOf("sslmode=verify-full")).toBe("TLS, verified");
+  });
+
+  test("a client certificate replaces the password, and a bad one is refused with the remedy", async () => {
+    const { folder, port } = postgres;
+    for (const name of ["own", "stranger"]) {
+      const key = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -passout pass:${postgresPassword}`;
+      const args = `req -x509 ${key} -subj /CN=bo/O=${name} -keyout ${name}.key -out ${name}.crt`;
+      execFileSync("openssl", args.split(" "), { cwd: folder, stdio: "pipe" });
+    }
+    const [rules = ""] = await postgres.query("show hba_file");
+    const forBo = "hostssl all bo 127.0.0.1/32 cert\nhost all bo all reject\n";
+    writeFileSync(rules, forBo + readFileSync(rules, "utf8"));
+    await postgres.query("create role bo login; create schema bos authorization bo");
+    await postgres.set("ssl_ca_file", `${folder}/own.crt`);
+    const bare = `postgres://bo@localhost:${port}/postgres?skein_schema=bos`;
+    const files = (cert: string, key = cert, password = postgresPassword) =>
+      `&sslcert=${folder}/${cert}.crt&sslkey=${folder}/${key}.key&sslpassword=${password}`;
+    for (const url of [`${bare}&sslmode=verify-full&sslrootcert=${postgres.certificate}`, bare]) {
+      await using journal = await openJournal(url + files("own"));
+      const { index } = await journal.head();
+      expect((await fill(journal, { count: 1 })).head.index).toBe(index + 1);
+      // The server's reset may overtake its alert. A master then tries again too.
+      for (const bad of ["", files("stranger"), files("own", "stranger"), files("own", "own", "x")])
+        await expect.poll(() => refusalOf(url + bad)).toMatch(/Halt.*`sslcert` and `sslkey`/s);
+    }
   });
 
   test("a wrong or missing password, and a missing database, are refused with the remedy", async () => {
