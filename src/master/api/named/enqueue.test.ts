@@ -282,6 +282,20 @@ test("a job that has succeeded runs again only on request", async () => {
   expect(json).toMatchObject({ retryOf: jobId, callerId: "7", state: "running" });
 });
 
+test("a repeat gets its job from the state or the archive, although the job that it came after is deleted", async () => {
+  const { jobId: after } = await order("1");
+  const { jobId } = await order("2", { after });
+  await world.work(w1, after);
+  await world.work(w1, jobId);
+  await world.call("DELETE", `/v1/jobs/${after}`);
+  await expect
+    .poll(() => enqueue({ task: "order", after }))
+    .toMatchObject([{ problem: { code: "unknown_dependency" } }]);
+  expect(await order("2", { after })).toMatchObject({ jobId, created: false });
+  retire(jobId);
+  expect(await order("2", { after })).toMatchObject({ jobId, created: false });
+});
+
 /** Each returns the request to send. The retry's job has been cancelled while it waited for the upstream job. */
 const dependents = {
   "an enqueue": async (job: string) => ["/v1/enqueue", { jobs: [{ task: "order", after: [job] }] }],
