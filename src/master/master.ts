@@ -30,7 +30,13 @@ import {
 } from "./deciding/recovery/duplicate-check.ts";
 import { onceEngineAnswers } from "./deciding/recovery/engine-wait.ts";
 import { loadState } from "./deciding/recovery/load-state.ts";
-import { replaceSecrets, takeKey, untilKeyIsNoted, workersNeedingTls } from "./masters/keying.ts";
+import {
+  checkAllStopped,
+  replaceSecrets,
+  takeKey,
+  untilKeyIsNoted,
+  workersNeedingTls,
+} from "./masters/keying.ts";
 import { handOver } from "./masters/leading/hand-over.ts";
 import { placeSecrets, type GivenSecrets } from "./storage/disk/cluster-secrets.ts";
 import type { DataDir } from "./storage/disk/data-dir.ts";
@@ -136,7 +142,16 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
 type Loaded = Awaited<ReturnType<typeof load>>;
 
 async function load(options: MasterOptions, opening: Closer) {
-  const secretsInDatabase = await onceEngineAnswers(() => placeSecrets(options), options);
+  const beforeRenewal = async (oldPin: string) => {
+    await using looking = new Closer();
+    // Only the state knows the other masters. The new token must not reach a holder of the old key.
+    await checkAllStopped(await loadFolder({ ...options, token: undefined }, looking), oldPin);
+  };
+  await onceEngineAnswers(() => placeSecrets({ ...options, beforeRenewal }), options);
+  return loadFolder(options, opening);
+}
+
+async function loadFolder(options: MasterOptions, opening: Closer) {
   const dir = await openFolder(options, opening);
   // This repairs the certificate, by which this master knows the others.
   if (!options.newKey) readKeyFiles(options.dataDir);
@@ -148,13 +163,13 @@ async function load(options: MasterOptions, opening: Closer) {
     options.log.error("this master stops", { error: why, ...(disk && { disk }) });
     stopped.say(disk ?? why.message);
   };
-  const master = await createMaster({ ...options, secretsInDatabase }, dir, stores, halt, opening);
+  const master = await createMaster(options, dir, stores, halt, opening);
   const check = () => checkNobodyElse(elsewhere(options, dir, master));
   return { master, dir, halt, stopped, running: await onceEngineAnswers(check, options) };
 }
 
 async function createMaster(
-  options: MasterOptions & { readonly secretsInDatabase: boolean },
+  options: MasterOptions,
   dir: DataDir,
   stores: Stores,
   halt: (why: Error) => void,
@@ -184,7 +199,6 @@ async function createMaster(
     dir: dir.own,
     workersDir: join(dir.root, "workers"),
     settings: {
-      secretsInDatabase: options.secretsInDatabase,
       strictQueues: options.strictQueues ?? false,
       allowedHosts: [...loopbackNames, ...(options.allowHosts ?? [])],
     },

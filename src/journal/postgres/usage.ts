@@ -12,6 +12,8 @@ export interface TableBytes {
   readonly logBytes: number;
   /** Whether commits wait for a standby. A provider that replicates its storage does not show here. */
   readonly hasSynchronousStandby: boolean;
+  /** Whether a reader of the schema gets the cluster's token or key. Any master may remove them. */
+  readonly hasSecrets: boolean;
 }
 
 /** The sum reads only the small rows that point to the parts, and none of their bytes. */
@@ -20,6 +22,7 @@ export async function measureTables(database: Database): Promise<TableBytes> {
   const [row] = await database.bulk<TableBytes>(sql`
     select ${batchesBytes(schema)} as "journalBytes", ${logsBytes(schema)} as "logBytes",
       coalesce(sum(length(bytes)), 0) as "objectBytes",
+      exists (select from ${schema}.cluster where token is not null or tls_key is not null) as "hasSecrets",
       current_setting('synchronous_standby_names') <> '' as "hasSynchronousStandby"
     from ${schema}.parts`);
   if (!row) throw new Error("a sum has returned no row");

@@ -19,7 +19,7 @@ import {
 import { newOwnToken, otherRunning } from "../storage/disk/token.ts";
 import { KeyWatch } from "./leading/key-watch.ts";
 import type { Master } from "../wiring/parts.ts";
-import type { Answering } from "./peers/who-answers.ts";
+import { refusesStrangers, type Answering } from "./peers/who-answers.ts";
 import { sharing } from "./shared-tokens.ts";
 
 export interface Starting {
@@ -89,15 +89,27 @@ function checkNoneIsOld({ master: { loop }, running }: Starting): void {
 }
 
 /** The first half of --new-key: replaces the key and the token on disk, and then in the database. */
-export async function replaceSecrets({ master, dir, running }: Starting): Promise<void> {
-  const other = running[0]?.master.id ?? otherRunning(dir.root, master.identity.id);
-  if (other !== undefined) {
-    const message = `Master ${other} is running with the old key. Nothing was changed.`;
-    throw new SkeinError("conflict", message, { hint: stopAll });
-  }
+export async function replaceSecrets(starting: Starting): Promise<void> {
+  const { master, dir } = starting;
+  await checkAllStopped(starting);
   writeKeyFiles(dir.root, { key: newKey(), token: newOwnToken() });
   const database = databaseOf(master.journal);
   if (database) await storeSecretsOf(database, dir.root, { replaces: true });
+}
+
+/** With `oldPin`, it also finds the masters whose token this one lacks. */
+export async function checkAllStopped({ master, dir, running }: Starting, oldPin?: string) {
+  let other = running[0]?.master.id ?? otherRunning(dir.root, master.identity.id);
+  if (other === undefined && oldPin !== undefined) {
+    const known = master.loop.peek(({ masters }) => [...masters.values()]);
+    const asked = known.flatMap(({ id, addresses }) =>
+      addresses.map(async (at) => ((await refusesStrangers(at, oldPin)) ? id : undefined)),
+    );
+    other = (await Promise.all(asked)).find((id) => id !== undefined);
+  }
+  if (other === undefined) return;
+  const message = `Master ${other} is running with the old key. Nothing was changed.`;
+  throw new SkeinError("conflict", message, { hint: stopAll });
 }
 
 /** The second half of --new-key: waits until the journal has the new pin, which ends the old tokens. */

@@ -166,8 +166,6 @@ export type Stores = Pick<
 
 export interface MasterSettings {
   readonly strictQueues: boolean;
-  /** Whoever reads the schema in PostgreSQL gets the cluster's token or its key. */
-  readonly secretsInDatabase?: boolean;
   /** The accepted values of the Host header, without ports: "127.0.0.1", "localhost", "[::1]" … */
   readonly allowedHosts: readonly string[];
 }

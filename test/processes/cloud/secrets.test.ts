@@ -85,8 +85,10 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
     const third = await listening(folder);
     expect([third.token, existsSync(join(folder, "journal.db"))]).toEqual([second.token, false]);
     expect(await rowOf("stored")).toContain(third.token);
+    await third.shows("/v1/status", /"hasSecrets":true/);
     await start("stored", { id: "b", token: third.token, key: textIn(folder, "tls.key") });
     expect(await rowOf("stored")).not.toMatch(new RegExp(`${third.token}|PRIVATE`));
+    await third.shows("/v1/status", /"hasSecrets":false/);
   });
 
   test("new given secrets replace the old ones with --new-key, and so do their shared tokens", async () => {
@@ -101,6 +103,24 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
     );
     expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([401, 200]);
     await expect(start("renewed", old)).rejects.toThrow("SKEIN_TOKEN is not the token");
+  });
+
+  test.each([
+    ["tls", "127.0.0.1"],
+    ["plain", undefined],
+  ])("new given secrets replace nothing while a master runs (%s)", async (schema, listen) => {
+    const [old, next, own, empty] = [newSecrets(), newSecrets(), newFolder(), newFolder()];
+    const first = await start(schema, { ...old, listen }, own);
+    await first.shows("/leaderz", /^leader/);
+    const stored = () => postgres.query(`SELECT token_hash, pin FROM ${schema}.cluster`);
+    const before = await stored();
+    const renew = (folder: string) => start(schema, { ...next, id: "b", newKey: true }, folder);
+    for (const folder of [empty, own]) await expect(renew(folder)).rejects.toThrow("m1 is running");
+    expect(await stored()).toEqual(before);
+    expect([textIn(own, "token").trim(), textIn(own, "tls.key")]).toEqual([old.token, old.key]);
+    await first.stop();
+    await renew(empty);
+    expect(textIn(empty, "token").trim()).toBe(next.token);
   });
 
   test("a master on another cluster's folder founds nothing, and changes no file", async () => {

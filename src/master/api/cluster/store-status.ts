@@ -17,8 +17,7 @@ export function storeStatus(master: Master): Pick<StatusView, "database" | "stor
   if (!store) return {};
   if (!connection || !room) return { store };
   const { address, security } = connection;
-  const hasSecrets = master.settings.secretsInDatabase ?? false;
-  return { store, database: { address, ...room, security, hasSecrets } };
+  return { store, database: { address, ...room, security } };
 }
 
 export function storeView({

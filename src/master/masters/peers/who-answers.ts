@@ -2,10 +2,18 @@
 // another master is alive. The probe uses `/v1/status`, which every version serves.
 
 import { connect } from "node:net";
+import { unlessAborted } from "../../../lib/abort.ts";
+import { Dialer } from "../../../lib/tls/dialer.ts";
 import type { JournalPosition } from "../../../protocol/model.ts";
 import type { StatusView } from "../../../protocol/views.ts";
 import type { MasterIdentity } from "../../deciding/state-machine/state-machine.ts";
-import { openFromPeer, peerPositionPath, type PeerGet, type PeerAccess } from "./peer-http.ts";
+import {
+  getFromPeer,
+  openFromPeer,
+  peerPositionPath,
+  type PeerGet,
+  type PeerAccess,
+} from "./peer-http.ts";
 
 export interface Asks extends PeerAccess {
   /** Masters of other journals are ignored. */
@@ -43,6 +51,17 @@ export async function whoAnswers(
 export async function namesakeAnswers(addresses: readonly string[], asks: Asks): Promise<boolean> {
   const found = await whoAnswers(addresses, asks);
   return found.some(({ master }) => master.id === asks.identity.id);
+}
+
+/** Finds a master without its token. By TLS it must have this key. A plain address is on loopback, and has none. */
+export async function refusesStrangers(address: string, pin: string): Promise<boolean> {
+  const dialer = new Dialer(address.startsWith("https:") ? { pin } : {});
+  const signal = AbortSignal.timeout(connectMs + answerMs);
+  const sent = getFromPeer(address, "/v1/status", { token: "none", dialer, signal });
+  // Only a response proves that a master runs.
+  const answer = await unlessAborted(sent, signal).catch(() => undefined);
+  answer?.body.on("error", () => {}).destroy();
+  return answer?.status === 401;
 }
 
 /** Returns the newest batch of the master at this address, or undefined if its version is too old. */

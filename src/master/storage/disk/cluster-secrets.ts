@@ -3,7 +3,7 @@
 //
 // - Of several masters that find an empty database, one stores its secrets, and all use those.
 // - A secret that was given is never stored. The database has only what recognizes it.
-// - A master that is refused has founded nothing, and has replaced no file.
+// - A master that is refused has founded nothing, and has replaced no secret.
 
 import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -51,6 +51,8 @@ interface Options extends GivenSecrets {
   readonly token?: string | undefined;
   readonly journalUrl?: string | undefined;
   readonly log: Log;
+  /** Rejects if the given secrets must not replace the cluster's now. It may load a master from the directory. */
+  readonly beforeRenewal: (oldPin: string) => Promise<void>;
 }
 
 interface Secrets {
@@ -61,8 +63,8 @@ interface Secrets {
 const renewal =
   "set all that `skein secrets` prints, stop all masters, and start one with `skein master --new-key`";
 
-/** Returns whether the database holds the token or the key. Safe to repeat. */
-export async function placeSecrets(options: Options): Promise<boolean> {
+/** Safe to repeat. */
+export async function placeSecrets(options: Options): Promise<void> {
   const { dataDir: root, token, key } = options;
   if (token !== undefined) checkToken(token, "SKEIN_TOKEN", "Set a longer one.");
   const url = options.journalUrl ?? readJournalUrl(root) ?? "";
@@ -71,7 +73,7 @@ export async function placeSecrets(options: Options): Promise<boolean> {
     const { withPostgres } = await import("../../../journal/postgres.ts");
     return withPostgres(url, (database) => placeFrom(database, url, options));
   }
-  if (key === undefined && !options.sharedTokens?.length) return false;
+  if (key === undefined && !options.sharedTokens?.length) return;
   const own = readKeyFiles(root);
   if (key !== undefined && (options.newKey || (own && own.pin !== pinOf(key)))) {
     throw new SkeinError("usage", `SKEIN_KEY cannot replace the key in ${keyFile(root)}.`, {
@@ -81,18 +83,27 @@ export async function placeSecrets(options: Options): Promise<boolean> {
   checkSharedTokens(options, key === undefined ? own?.pin : pinOf(key));
   makePrivateDir(root);
   if (key !== undefined) setSharedFile(keyFile(root), key);
-  return false;
 }
 
-async function placeFrom(database: Database, url: string, options: Options): Promise<boolean> {
+async function placeFrom(database: Database, url: string, options: Options): Promise<void> {
   const { dataDir: root, log } = options;
   const hasData = mastersWithData(root).length > 0;
   let journalId = await findJournal(database);
   let stored = journalId === undefined ? undefined : await selectSecrets(database);
   if (hasData) checkFolder(root, database, journalId, stored);
+  const noteJournal = () => {
+    makePrivateDir(root);
+    setSharedFile(journalFile(root), `${withAbsolutePaths(url)}\n`);
+    setSharedFile(join(root, "journal-id"), `${journalId}\n`);
+  };
   if (!stored || wantsRenewal(options, stored)) {
     const { token = newOwnToken(), key = newKey() } = options;
     checkSharedTokens(options, pinOf(key));
+    if (stored) {
+      // The check leaves data in the directory, which a later start must recognize.
+      noteJournal();
+      await options.beforeRenewal(stored.pin);
+    }
     if (journalId === undefined) await createJournal(database, newJournalId());
     journalId ??= await findJournal(database);
     stored = await swapSecrets(database, stored, rowOf({ token, key }, options));
@@ -100,19 +111,16 @@ async function placeFrom(database: Database, url: string, options: Options): Pro
   if (!stored) throw new EngineUnavailable("the cluster's secrets have vanished");
   const secrets = secretsFor(stored, options);
   checkSharedTokens(options, stored.pin);
-  makePrivateDir(root);
-  setSharedFile(journalFile(root), `${withAbsolutePaths(url)}\n`);
-  setSharedFile(join(root, "journal-id"), `${journalId}\n`);
+  noteJournal();
   setSharedFile(join(root, "token"), `${secrets.token}\n`);
   setSharedFile(keyFile(root), secrets.key);
   readKeyFiles(root); // This makes the certificate.
   const isExposed = stored.token !== null || stored.key !== null;
-  if (!isExposed || options.token === undefined || options.key === undefined) return isExposed;
+  if (!isExposed || options.token === undefined || options.key === undefined) return;
   await swapSecrets(database, stored, rowOf(secrets, options));
   log.warn("the token and the key were removed from the database, because both were given", {
     todo: "Give SKEIN_TOKEN and SKEIN_KEY to every master from now on.",
   });
-  return false;
 }
 
 /** A directory that was moved, restored or has joined lacks the file `journal-id`. Its token tells its cluster. */

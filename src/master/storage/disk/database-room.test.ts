@@ -25,7 +25,13 @@ async function roomWith(given: Partial<typeof empty>) {
       if (now.isAway) throw new Error("away");
       const objectBytes = (now.values + now.history + now.trash) * mib;
       const [journalBytes, logBytes] = [now.journal * mib, now.logs * mib];
-      return { journalBytes, objectBytes, logBytes, hasSynchronousStandby: false };
+      return {
+        journalBytes,
+        objectBytes,
+        logBytes,
+        hasSynchronousStandby: false,
+        hasSecrets: false,
+      };
     },
     neededBytes: () => (now.values + now.history) * mib,
     historyBytes: () => now.history * mib,
