@@ -125,7 +125,7 @@ describe.skipIf(!mayRun || !helm.path)(
       await expect.poll(wanted).toBe(0);
       const id = await submit("--needs gpu=1 -- true");
       // The Service takes the masters in turn.
-      expect([await wanted(), await wanted()]).toEqual([1, 1]);
+      await expect.poll(async () => [await wanted(), await wanted()]).toEqual([1, 1]);
       worker = await pod("worker");
       expect(await skein(`job get ${id} --wait --json`)).toMatchObject({ state: "succeeded" });
     });

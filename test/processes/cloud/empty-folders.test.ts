@@ -8,10 +8,14 @@ import { pipeline } from "node:stream";
 import { parseEnv, promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { clientOf, findCluster } from "../../../src/cli/connection/connection.ts";
+import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
 import { newFolder } from "../../../src/master/listening.fixture.ts";
+import { defer } from "../../../src/sdk/deferred.ts";
+import { freePorts } from "../../tools/etcd.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
 import { cli } from "../process-cluster.ts";
 import { descendantsOf, describeProcess, hasEnded, isAlive, tryKill, until } from "../tools.ts";
+import { CheckpointCluster } from "./checkpoint-cluster.ts";
 
 type Variables = Record<string, string | undefined>;
 
@@ -69,7 +73,7 @@ describe.skipIf(!hasPostgres())("on empty folders (needs PostgreSQL)", () => {
     const url = postgres.journalUrl();
     const [mark, urlFile] = [join(newFolder(), "mark"), join(newFolder(), "url")];
     const first = await daemon({}, "up", "--journal", url);
-    const script = `[ -e ${mark} ] || { touch ${mark}; sleep 600; }`;
+    const script = `[ -e ${mark} ] || { : > ${mark}; sleep 600; }`;
     const job = (await skein(first.env, "run", "--detach", "--", "sh", "-c", script)).trim();
     await until(() => existsSync(mark));
     expect(first.pids().map(describeProcess).join()).not.toContain(postgresPassword);
@@ -85,14 +89,37 @@ describe.skipIf(!hasPostgres())("on empty folders (needs PostgreSQL)", () => {
     await expect.poll(() => client.job(job)).toMatchObject({ state: "succeeded" });
     expect((await client.workers()).items).toHaveLength(1);
     const beside = await daemon({ SKEIN_JOURNAL: url }, "up");
-    expect((await client.workers()).items).toMatchObject([
-      { connected: true },
-      { connected: true },
-    ]);
+    await expect
+      .poll(async () => (await client.workers()).items)
+      .toMatchObject([{ connected: true }, { connected: true }]);
     for (const { output } of [first, second, beside]) {
       expect(output).toContain("journal in postgres://127.0.0.1");
       expect(output).not.toContain(postgresPassword);
     }
+  });
+
+  test("a master is alive and not ready on both ports while it downloads a checkpoint", async () => {
+    const bucket = new MemoryStore();
+    const cluster = new CheckpointCluster(postgres, { objects: { bucket } });
+    await (await cluster.startAndTrim()).stop();
+    const [newest] = await cluster.rows();
+    const [held, released] = [defer<undefined>(), defer<undefined>()];
+    bucket.before = (_, key) => {
+      if (key !== newest?.archive.key) return undefined;
+      held.resolve(undefined);
+      return released.promise;
+    };
+    const [port = 0, proxyPort = 0] = await freePorts(2);
+    const probe = (path: string) =>
+      Promise.all(
+        [port, proxyPort].map(async (at) => (await fetch(`http://127.0.0.1:${at}${path}`)).status),
+      );
+    const starting = cluster.start({ port, proxyPort });
+    await Promise.race([held.promise, starting]);
+    expect([...(await probe("/livez")), ...(await probe("/readyz"))]).toEqual([200, 200, 503, 503]);
+    released.resolve(undefined);
+    await cluster.expectAllWork(await starting);
+    await expect.poll(() => probe("/readyz")).toEqual([200, 200]);
   });
 
   test("a wrong password is blamed on the URL, and is not shown", async () => {

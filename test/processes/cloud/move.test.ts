@@ -6,6 +6,8 @@ import { silentLog as log } from "../../../src/lib/log.ts";
 import { moveBack } from "../../../src/master/storage/moving/move-back.ts";
 import { moveJournal } from "../../../src/master/storage/moving/move-journal.ts";
 import { Said } from "../../faults/tools.ts";
+import { EtcdCluster } from "../../tools/etcd.ts";
+import { findEtcd } from "../../tools/find-etcd.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
 import { bucketKeys, Seaweed, weed } from "../../tools/seaweed.ts";
 import { large } from "../ledger-tasks.ts";
@@ -116,6 +118,21 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       await expectResult(restored);
     },
   );
+
+  test.skipIf(!findEtcd())("a cluster on etcd moves by a backup (needs etcd)", async () => {
+    await using etcd = await EtcdCluster.start({ members: 1 });
+    const [dataDir, dir, journal] = [copyOfOriginal(), newFolder(), postgres.journalUrl()];
+    await moveJournal({ dataDir, url: etcd.url("/skein"), log });
+    await using old = await start({ dir: dataDir, workers: 1 });
+    expect(await old.masters[0]?.status()).toMatchObject({ journal: { engine: "etcd" } });
+    await expectResult(old);
+    const file = await backUp(old);
+    await old.killAll();
+    await skein(["restore", file, "--data", dir], { SKEIN_JOURNAL: journal });
+    await storeAndDelete({ dir });
+    await using restored = await start({ journal });
+    await expectResult(restored);
+  });
 
   test("an interrupted move continues in one place only, and a copy of its folder cannot follow", async () => {
     const [dataDir, url] = [copyOfOriginal(), postgres.journalUrl({ schema: "once" })];

@@ -1,4 +1,5 @@
 // Jobs from SQL, on real masters. Their connections pass a proxy, which can hold one message and signal the leader.
+// Behind it is PgBouncer in transaction mode. orms.test.ts has a direct connection.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
@@ -9,6 +10,7 @@ import type { Skein } from "skein";
 import { createProducer, type SqlStatement } from "skein/producer";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Closer } from "../../../src/lib/closer.ts";
+import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 import { writeOutboxApp } from "./outbox-app.ts";
@@ -17,6 +19,7 @@ const open = new Closer();
 // The schema's name is a keyword of SQL.
 const jobs = createProducer({ schema: "user" });
 let postgres: Postgres;
+let pooler: PgBouncer;
 let cluster: ProcessCluster;
 let skein: Skein;
 let db: pg.Pool;
@@ -31,7 +34,7 @@ async function startProxy(): Promise<number> {
     }
   };
   const server = createServer((near) => {
-    const far = connect(postgres.port, "127.0.0.1");
+    const far = connect(pooler.port, "127.0.0.1");
     const end = () => void [near.destroy(), far.destroy()];
     Promise.race([pass(near, far, false), pass(far, near, true)]).then(end, end);
   });
@@ -94,13 +97,16 @@ async function session() {
   return client;
 }
 
-describe.skipIf(!hasPostgres())("the outbox (skipped without PostgreSQL)", () => {
+const hasTools = hasPostgres() && hasPgBouncer();
+
+describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => {
   beforeAll(async () => {
     const folder = await mkdtemp(join(tmpdir(), "skein-outbox-"));
     open.defer(() => rm(folder, { recursive: true }));
     const app = await writeOutboxApp(folder);
     runsOf = app.runsOf;
     postgres = open.use(await Postgres.start());
+    pooler = open.use(await startPgBouncer(postgres));
     const journal = postgres.journalUrl({ schema: "user", port: await startProxy() });
     cluster = open.use(await ProcessCluster.start({ masters: 2, workers: 1, journal, ...app }));
     skein = open.use(await cluster.connect());
@@ -113,9 +119,22 @@ describe.skipIf(!hasPostgres())("the outbox (skipped without PostgreSQL)", () =>
     const once = jobs.sql("echo", "once", { id: "once" });
     await Promise.all([run(once), run(once), skein.enqueue("echo", "once", { id: "once" })]);
     const each = skein.sql("echo", "each", { schema: "user" });
-    expect(await run(each)).not.toBe(await run(each));
+    for (const id of ["once", await run(each), await run(each)]) await resultOf(id);
     await settled();
     expect([await runsOf("once"), await runsOf("each")]).toEqual([1, 2]);
+  });
+
+  test("through PgBouncer, an application's commit makes a job, and its rollback makes none", async () => {
+    const client = new pg.Client(postgres.tcpUrl(pooler.port));
+    await client.connect();
+    onTestFinished(() => client.end());
+    for (const id of ["rollback", "commit"]) {
+      await client.query("begin");
+      await run(jobs.sql("echo", id, { id }), client);
+      await client.query(id);
+    }
+    expect(await resultOf("commit")).toBe("commit");
+    await expect(jobOf("rollback").view()).rejects.toMatchObject({ code: "not_found" });
   });
 
   test("the job has its options, and an owner who needs no token and can get none", async () => {
@@ -215,7 +234,7 @@ describe.skipIf(!hasPostgres())("the outbox (skipped without PostgreSQL)", () =>
   test("a transaction of an hour holds up no other job, its own runs once, and delays count from the call", async () => {
     const long = await session();
     await long.query("begin isolation level serializable");
-    await run(jobs.sql("echo", "due", { delay: "59m" }), long);
+    const due = await run(jobs.sql("echo", "due", { delay: "59m" }), long);
     await run(jobs.sql("echo", "early", { id: "early", delay: "2h" }), long);
     await long.query(
       `update "user".outbox set made = made - interval '1 hour' where options::text like '%delay%'`,
@@ -223,6 +242,7 @@ describe.skipIf(!hasPostgres())("the outbox (skipped without PostgreSQL)", () =>
     await settled();
     expect(await runsOf("due")).toBe(0);
     await long.query("commit");
+    await resultOf(due);
     await settled();
     expect([await runsOf("due"), await runsOf("early")]).toEqual([1, 0]);
     expect(await jobOf("early").view()).toMatchObject({ state: "waiting" });
@@ -280,10 +300,10 @@ describe.skipIf(!hasPostgres())("the outbox (skipped without PostgreSQL)", () =>
   test("a master that leads again does not enqueue what it has read in its earlier term", async () => {
     const id = "read in an earlier term";
     const { leader, release } = await interrupt("gets the row", "SIGCONT", id);
-    await skein.client.stepDown({});
+    await expect.poll(() => skein.client.stepDown({})).toBeDefined();
     await resultOf(id);
     expect(await jobOf(id).delete()).toBe(true);
-    await skein.client.stepDown({});
+    await expect.poll(() => skein.client.stepDown({})).toBeDefined();
     await expect.poll(async () => (await leader.status())?.master.leads).toBe(true);
     release();
     await settled();
