@@ -114,7 +114,12 @@ describe.skipIf(!weed.path)(`a bucket${weed.whySkipped}`, () => {
     await Promise.allSettled(puts);
     proxy.fault = undefined;
     await store.put("d", small);
-    expect(await listed(store)).toEqual(["d 3"]);
+    // An upload that is stopped before it has learned its id cannot be aborted.
+    const unnamed = ["a", "b", "c"]
+      .filter((key) => !proxy.seen.some(({ url }) => url?.match(`/${key}\\?.*uploadId`)))
+      .map((key) => `${key} 0`);
+    expect(unnamed.length).toBeLessThan(3);
+    expect((await listed(store)).filter((line) => !unnamed.includes(line))).toEqual(["d 3"]);
   });
 
   test.each([
