@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
+import pg from "pg";
 import { expect, onTestFinished, vi } from "vitest";
 import { createClient } from "../../../src/client/client.ts";
 import { createLog } from "../../../src/lib/log.ts";
@@ -30,6 +31,8 @@ export class CheckpointCluster {
   readonly #options: Partial<MasterOptions>;
   /** The outcomes of the jobs that `work` has ended, by their ids. */
   readonly #ended = new Map<string, unknown>();
+  /** Tests poll the tables, and a new psql for each look would keep a core busy. */
+  readonly #pools = new Map<Postgres, pg.Pool>();
 
   constructor(postgres: Postgres, options: Partial<MasterOptions> = {}) {
     this.postgres = postgres;
@@ -37,9 +40,10 @@ export class CheckpointCluster {
     const [wall, now] = [Date.now, performance.now.bind(performance)];
     vi.spyOn(Date, "now").mockImplementation(() => wall() + this.skippedMs + this.wrongMs);
     vi.spyOn(performance, "now").mockImplementation(() => now() + this.skippedMs);
-    onTestFinished(({ task }) => {
+    onTestFinished(async ({ task }) => {
       vi.restoreAllMocks();
       if (task.result?.state === "fail") process.stderr.write(this.log.slice(-4_000));
+      for (const pool of this.#pools.values()) await pool.end();
     });
   }
 
@@ -136,8 +140,20 @@ export class CheckpointCluster {
     return Number(await this.query("select trimmed from cluster"));
   }
 
-  query(statement: string): Promise<string[]> {
-    return this.postgres.query(`set search_path = ${this.schema}; ${statement}`);
+  /** Returns one line for each row, with "|" between its columns. */
+  async query(text: string): Promise<string[]> {
+    const { rows } = await this.#pool().query({ text, rowMode: "array" });
+    return rows.map((row) => row.join("|"));
+  }
+
+  #pool(): pg.Pool {
+    const known = this.#pools.get(this.postgres);
+    if (known) return known;
+    const options = `-c search_path=${this.schema}`;
+    const pool = new pg.Pool({ connectionString: this.postgres.tcpUrl(), options });
+    pool.on("error", () => {}); // A test may end its server while a connection is idle.
+    this.#pools.set(this.postgres, pool);
+    return pool;
   }
 }
 

@@ -231,10 +231,14 @@ test.each(Object.entries(table))(
     // It also has no history that could be replayed.
     if (route === "POST /v1/what-if") conflicts.push(410);
     const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];
-    for (const [who, caller] of Object.entries(callers).filter(([one]) => allowed.includes(one))) {
+    const holders = Object.entries(callers).filter(([one]) => allowed.includes(one));
+    const admit = async ([who, caller]: [string, Holder]) => {
       await keepAsOwner(route);
       expect(admitted, who).toContain(await statusOf(route, caller));
-    }
+    };
+    // Each of these reads waits for seconds, because the worker never lists its blobs.
+    if (/^GET .*\/(copies|info)$/.test(route)) await Promise.all(holders.map(admit));
+    else for (const one of holders) await admit(one);
   },
 );
 
