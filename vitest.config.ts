@@ -13,7 +13,7 @@ const files = {
     "test/chaos/rounds.test.ts",
     "test/processes/{master,worker,both}-killed.test.ts",
     "test/processes/{snapshot-restart,stopped-in-commit,commands-document}.test.ts",
-    "test/{operations,fleet,simulator/work}/long-*.test.ts",
+    "test/{operations,fleet}/long-*.test.ts",
   ],
   /** The dashboard of a real cluster in Chromium. */
   browser: ["test/{browser,acceptance}/**/*.test.ts"],
@@ -22,9 +22,12 @@ const files = {
     "test/{processes,faults,operations,fleet,fuzz}/**/*.test.ts",
     "test/incidents/round.test.ts",
   ],
-  /** Seeds, mutants, long random histories, and other work that keeps a core busy for many seconds. */
-  simulator: [
-    "test/{simulator,scaling}/**/*.test.ts",
+  /** The part of `simulator` that is too long for `npm test`. */
+  "simulator-long": ["test/simulator/**/long-*.test.ts"],
+  /** Seeds and mutants. CI gives them only spare CPU time, so they must not depend on real time. */
+  simulator: ["test/{simulator,scaling}/**/*.test.ts"],
+  /** Long random histories, and other work that keeps a core busy for many seconds. */
+  heavy: [
     "examples/film/film.test.ts",
     "src/core/*/histories.test.ts",
     "src/worker/agent/agent-property.test.ts",
@@ -57,7 +60,7 @@ const files = {
 
 /** Files that take a minute or more. Vitest starts with the largest files, so these would run alone at the end. */
 const slow =
-  /rounds|machine-lost|master-killed|long-film|zones|clients-follow|more-seeds|long-work|mutants/;
+  /rounds|machine-lost|master-killed|long-film|zones|clients-follow|more-seeds|long-work|mutants|vanishing|released/;
 
 class SlowFirst extends BaseSequencer {
   override async sort(specs: TestSpecification[]): Promise<TestSpecification[]> {
@@ -95,8 +98,10 @@ export default defineConfig({
     projects: [
       project("unit", 10, { setupFiles: ["test/no-process.ts"], testTimeout: 90_000 }),
       project("processes", 20, { globalSetup: noProcessLeft }),
+      project("heavy", 10, { testTimeout: 900_000 }),
       // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
       project("simulator", 10, { testTimeout: 900_000 }),
+      project("simulator-long", 10, { testTimeout: 900_000 }),
       project("clusters", 45, { globalSetup: noProcessLeft }),
       project("browser", 45, { globalSetup: noProcessLeft }),
       // These tests depend on timing, so they get a core each.
