@@ -22,12 +22,11 @@ const files = {
     "test/{processes,faults,operations,fleet,fuzz}/**/*.test.ts",
     "test/incidents/round.test.ts",
   ],
-  /** The part of `simulator` that is too long for `npm test`. */
-  "simulator-long": ["test/simulator/**/long-*.test.ts"],
-  /** Seeds and mutants. CI gives them only spare CPU time, so they must not depend on real time. */
-  simulator: ["test/{simulator,scaling}/**/*.test.ts"],
-  /** Long random histories, and other work that keeps a core busy for many seconds. */
-  heavy: [
+  /** The simulator's longest runs. CI gives them only spare CPU time, so they must not depend on real time. */
+  "simulator-long": ["test/simulator/**/long-*.test.ts", "test/simulator/more-seeds.test.ts"],
+  /** Seeds, mutants, long random histories, and other work that keeps a core busy for many seconds. */
+  simulator: [
+    "test/{simulator,scaling}/**/*.test.ts",
     "examples/film/film.test.ts",
     "src/core/*/histories.test.ts",
     "src/worker/agent/agent-property.test.ts",
@@ -98,7 +97,6 @@ export default defineConfig({
     projects: [
       project("unit", 10, { setupFiles: ["test/no-process.ts"], testTimeout: 90_000 }),
       project("processes", 20, { globalSetup: noProcessLeft }),
-      project("heavy", 10, { testTimeout: 900_000 }),
       // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
       project("simulator", 10, { testTimeout: 900_000 }),
       project("simulator-long", 10, { testTimeout: 900_000 }),
