@@ -4,7 +4,7 @@
  */
 import { fork, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { chmodSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { whimsLibrary } from "../chaos/whims.ts";
@@ -60,6 +60,8 @@ async function runOne(fault: Fault, plan: Plan, started: () => void): Promise<Ou
   const lacks = lacking(fault);
   if (lacks !== undefined) return { kind: "skipped", why: `it needs ${lacks}` };
   const folder = mkdtempSync(join(tmpdir(), "skein-incident-"));
+  // Under root, PostgreSQL runs as another user, who must reach its folder in this one.
+  chmodSync(folder, 0o711);
   const args = [fault.name, JSON.stringify(plan.options), folder];
   const child = fork(new URL("./round-main.ts", import.meta.url), args, {
     env: { ...withoutSettings(process.env), TMPDIR: folder },

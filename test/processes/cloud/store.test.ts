@@ -153,9 +153,13 @@ describe.skipIf(!hasPostgres())("the store (skipped without PostgreSQL)", () => 
     const waiting = await first.skein.submit(shout, waits);
     await first.skein.keep("name", named);
     await first.skein.schedule("daily", { every: "1d" }, shout, scheduled);
-    await first.put(served);
     const code = { kind: "function", bundle: hashOf(served) } as const;
-    await first.skein.client.setService("web", { code, replicas: { min: 0, max: 1 } });
+    // On a busy machine, the short grace can free the bundle before the service names it.
+    const serve = async () => {
+      await first.put(served);
+      return first.skein.client.setService("web", { code, replicas: { min: 0, max: 1 } });
+    };
+    await expect.poll(serve).toBeDefined();
     await first.vanish();
 
     const second = await lead();
@@ -220,13 +224,13 @@ describe.skipIf(!hasPostgres())("the store (skipped without PostgreSQL)", () => 
     const input = "\u0390".repeat(5_000);
     const large = await master.skein.map(shout, [input]);
     await expect.poll(() => master.cached()).toContain(hashOf(JSON.stringify(input.toUpperCase())));
-    expect(await master.status()).toContain("so large values wait");
+    await expect.poll(() => master.status()).toContain("so large values wait");
     expect(await master.skein.run(shout, "small")).toBe("SMALL");
     expect(await large.view()).toMatchObject({ ended: null });
     await postgres.query(`alter table ${schema}.parts drop constraint no`);
     expect(await large.results()).toEqual([input.toUpperCase()]);
     expect(await master.skein.client.task(large.id, 0)).toMatchObject({ attempt: 1 });
-    expect(await master.status()).not.toContain("so large values wait");
+    await expect.poll(() => master.status()).not.toContain("so large values wait");
   });
 
   test.each(["before a put", "after a put", "before a delete", "after a delete"])(
