@@ -19,6 +19,7 @@ export function withFigures(page: string): string {
     jobs: jobsTable(),
     apps: table(["BullMQ"], appLines()),
     tasks: table(["BullMQ", "graphile-worker"], taskLines()),
+    postgres: table(["graphile-worker", "pg-boss"], postgresLines()),
     failover: table(["BullMQ"], failoverLines()),
     services: table(["nginx"], serviceLines()),
     size: table([], sizeLines()),
@@ -121,6 +122,27 @@ function taskLines(): Line[] {
       p99(/always: one task/),
       p99(/tuned preset: one task/),
     ],
+  ];
+}
+
+function postgresLines(): Line[] {
+  const own = (what: string, row: RegExp): Line => [what, find("cloud", row)];
+  const jobs = (what: string, row: string): Line => [
+    what,
+    ...sides("cloud", new RegExp(`${row} ÷ graphile`)),
+    sides("cloud", new RegExp(`${row} ÷ pg-boss`))[1],
+  ];
+  return [
+    jobs("64 callers in one program, by HTTP", "one program: Skein"),
+    jobs("the same in SQL", "one program: Skein in SQL"),
+    jobs("4 programs with one caller each, by HTTP", "each: Skein"),
+    jobs("the same in SQL", "each: Skein in SQL"),
+    own("tasks of one large job, as a multiple of SQLite's rate", /on SQLite/),
+    own("an enqueue in SQL, until the task starts, p99", /^an enqueue/),
+    own("leader killed, the longest wait for a result", /SIGKILL/),
+    own("a master's start on an empty disk, with 1 GB of results", /1,000 MB of results/),
+    own("a put of 400 MB, until a bucket has it", /^a put/),
+    own("the same file straight to that bucket", /straight/),
   ];
 }
 
