@@ -17,7 +17,9 @@ test("what docs/commands.md shows is what one sees", async () => {
   const commands = shown.join("").match(/^\$ .*$/gm) ?? [];
   expect(commands.length).toBeGreaterThan(20);
   const script = [
-    `skein() { "${process.execPath}" "${main}" "$@"; }`,
+    // In a pipeline, a function would run in a subshell that shares stdin, and so look like a loop.
+    "shopt -s expand_aliases",
+    `alias skein='"${process.execPath}" "${main}"'`,
     ...commands.map((command) => `echo '${mark}'\n${command.slice(2)}`),
   ].join("\n");
   await using cluster = await startTestCluster({ cpus: 4 });
