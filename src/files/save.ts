@@ -3,11 +3,13 @@
 // - Bytes go to a hidden draft first, so a failed download leaves the destination as it was.
 // - A link in the destination is never followed, so nothing is written outside it.
 
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { chmodSync, lstatSync, renameSync, type Stats, writeFileSync } from "node:fs";
 import { readdir, rename, rm, writeFile } from "node:fs/promises";
+import { hostname } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { makeDir } from "../lib/files/make-dir.ts";
+import { systemCode } from "../lib/files/no-space.ts";
 import { backFromNow, shortStepSeconds } from "../lib/tar/ages.ts";
 import { TarError } from "../lib/tar/format.ts";
 import { unpackFolder } from "../lib/tar/unpack.ts";
@@ -61,7 +63,30 @@ export async function saveFile(
 }
 
 export function draftIn(folder: string): string {
-  return join(folder, `.skein-${randomBytes(6).toString("hex")}.draft`);
+  return join(
+    folder,
+    `.skein-${hostMark()}-${process.pid}-${randomBytes(6).toString("hex")}.draft`,
+  );
+}
+
+/** Removes the drafts that killed processes of this machine have left in a folder. */
+export async function sweepDrafts(folder: string): Promise<void> {
+  const draft = new RegExp(`^\\.skein-${hostMark()}-(\\d+)-\\w+\\.draft$`);
+  // A folder that is missing, or a draft of another user, is no reason not to save.
+  for (const name of await readdir(folder).catch(() => [])) {
+    const [, pid] = draft.exec(name) ?? [];
+    try {
+      if (pid !== undefined) process.kill(Number(pid), 0);
+    } catch (error) {
+      if (systemCode(error) === "ESRCH")
+        await rm(join(folder, name), { recursive: true }).catch(() => {});
+    }
+  }
+}
+
+/** On a shared disk, a process id says nothing about the drafts of other machines. */
+function hostMark(): string {
+  return createHash("sha256").update(hostname()).digest("hex").slice(0, 8);
 }
 
 /** A private file stays private when it is replaced. Without a mode of its own, a file gets the old one. */

@@ -10,7 +10,7 @@ import { dataNameProblem, parseTaskName } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { keepingMs } from "../../sdk/data/names.ts";
 import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
-import { getData } from "../data/get.ts";
+import { getData, type GetOptions } from "../data/get.ts";
 import { namePage, namesTable } from "../data/list.ts";
 import { Transfer } from "../data/transfer.ts";
 import { forEach } from "../invocation/bulk.ts";
@@ -99,19 +99,23 @@ function nameFor(path: string, options: PutOptions, cli: Cli): string {
 
 const aboutGet = `Save a kept value, or the result of a task, with its files.
 
-A file or folder is saved as PATH. If a value contains files, they are saved in the folder PATH, and the value is printed as JSON with their paths. Any other value is saved as JSON, or printed if there is no PATH.`;
+A file or folder is saved as PATH. If a value contains files, they are saved in the folder PATH, and the value is printed as JSON with their paths. Any other value is saved as JSON, or printed if there is no PATH.
+
+For a job with several tasks, or with -f, the files of all succeeded tasks are saved in the folder PATH. Files that are there already are not fetched again. 'PATH/{#}' gives each task a folder.`;
 
 function defineGet(get: Command, cli: Cli): void {
   described(get, aboutGet, [
     "skein data get genome.fa",
     "skein data get shop.sql - | psql shop",
     "skein data get 4f2a/17 out",
+    "skein data get 4f2a frames -f",
   ]);
   get
-    .argument("<name|job/task>", "a name from `skein data list`, or a task")
-    .argument("[path]", "where to save it; - for stdout (default: NAME, or JOB-TASK)");
+    .argument("<name|job[/task]>", "a name from `skein data list`, a job, or a task")
+    .argument("[path]", "where to save it; - for stdout (default: NAME, JOB, or JOB-TASK)")
+    .option("-f, --follow", "save a job's files as its tasks end, until it has ended");
   clusterOptions(jsonOption(get)).action(
-    (what: string, path: string | undefined, options: ClusterOptions) =>
+    (what: string, path: string | undefined, options: GetOptions) =>
       getData([what, path], options, cli),
   );
 }

@@ -2,7 +2,7 @@
 // skein map --input … -- COMMAND…: runs a command for each input, and prints its output.
 
 import { existsSync } from "node:fs";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import type { Task } from "../../sdk/task.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -26,6 +26,7 @@ interface MapOptions extends ClusterOptions, MapRunOptions, CommandFlags {
   readonly null?: boolean;
   readonly encoding?: string;
   readonly separator?: string;
+  readonly send?: boolean;
   readonly header: boolean;
 }
 
@@ -42,13 +43,17 @@ Prints a task's results as lines of JSON, or a command's output, in input order.
 A command runs without a shell and can use these placeholders. If it uses none, the input becomes its last argument.
   {}      the input           {.}   without its extension   {#}   its number
   {/}     its file name       {/.}  both                    {//}  its folder
-  {name}  a column of --rows, also by its number: {2}`;
+  {name}  a column of --rows, also by its number: {2}
+  {out}   with --out or --send: the folder for the files that the task leaves
+
+With --out or --send, each file that --input names is sent to its task. A TypeScript task gets a StoredFile, and --out saves the files in its result. With --cwd, inputs stay paths.`;
 
 export function defineMap(map: Command, cli: Cli): void {
   described(map, about, [
     "skein map ./square.ts --input 1..1000",
     "skein map ./thumb.ts#small --input 'photos/*.jpg' --attempts 3",
     "skein map --input 'photos/*.png' -- convert {} -resize 50% {.}.jpg",
+    "skein map --input 'segs/*.mov' --out small -- ffmpeg -i {} {out}/{/.}.mp4",
     "skein map --rows people.csv -- echo 'Dear {name},'",
     "find . -name '*.log' -print0 | skein map -0 --input - --cwd . -- gzip",
   ]);
@@ -69,7 +74,8 @@ export function defineMap(map: Command, cli: Cli): void {
     .option("--no-header", "--rows has no header row: columns are {1}, {2}, {3}")
     .option("--stop", "when a task fails, cancel those that have not ended")
     .option("-d, --detach", "do not wait: print the job's id")
-    .addOption(new Option("--out <dir>").hideHelp().argParser(refuseOut));
+    .option("--send", "send each file of --input to its task")
+    .option("--out <dir>", "send likewise, and save the tasks' files; 'DIR/{#}' keeps them apart");
   const all = clusterOptions(
     jobOptions(jsonOption(commandFlags(map), "with --detach: print one JSON document")),
   );
@@ -80,20 +86,32 @@ export function defineMap(map: Command, cli: Cli): void {
     }
     const words = first === undefined ? [] : [first, ...more];
     const { task, inputs, shows } = await mapped(words, options, cli);
+    if (options.send && !inputs.files?.length) {
+      const why =
+        options.cwd === undefined ? "--input names no file" : "inputs stay paths with --cwd";
+      const hint =
+        "Use --input 'photos/*.jpg' without --cwd. Lines and cells are passed on as text.";
+      throw usageError(`--send has nothing to send, because ${why}.`, hint);
+    }
     const skein = new Skein(await cli.client(options), async () => {});
     await checkAmountNames(options, skein.client);
-    const files = await commandFiles(cli, skein.client, options, { shared: true });
+    // Most maps have no files, and do not load the code for them.
+    const sending = inputs.files?.length
+      ? (await import("../data/send-inputs.ts")).sendInputs(cli, skein.client, inputs, options)
+      : inputs;
+    const out =
+      options.out === undefined
+        ? undefined
+        : new (await import("../data/job-files.ts")).JobFiles(cli, skein.client, options.out);
+    const flags = { ...options, ...(out && { out: out.root }) };
+    const files = await commandFiles(cli, skein.client, flags, { shared: true });
     const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
-    await new MapRun(cli, skein, options, shows).run(sent, inputs).catch(olderMaster);
+    await new MapRun(cli, skein, options, { shows, out }).run(sent, sending).catch(olderMaster);
   });
 }
 
-function refuseOut(): never {
-  throw usageError(
-    "skein map has no --out, but each task keeps the files that it leaves in $SKEIN_OUT.",
-    "Add --detach, wait with `skein job get JOB --wait`, and save each task's files:\n" +
-      "for task in 0 1 2; do skein data get JOB/$task FOLDER; done",
-  );
+function movesFiles({ out, send = false }: MapOptions): boolean {
+  return out !== undefined || send;
 }
 
 async function mapped(words: readonly string[], options: MapOptions, cli: Cli): Promise<Mapped> {
@@ -121,11 +139,21 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
     throw usageError("Specify a task module, or a command after --.", hint);
   }
   const inputs = await inputsOf(options, true, cli);
-  const { argv, fill, items, notices } = await fillCommand([program, ...args], inputs.items);
+  const { argv, fill, items, notices, usesOut } = await fillCommand(
+    [program, ...args],
+    inputs.items,
+    { hasOut: movesFiles(options), hasFiles: Boolean(inputs.files?.length) },
+  );
+  if (usesOut && options.cwd !== undefined) {
+    throw usageError(
+      "{out} cannot be combined with --cwd, because it is a path from the task's own folder.",
+      "Leave out --cwd, or run the command with sh -c and write to $SKEIN_OUT.",
+    );
+  }
   for (const notice of notices) cli.say(notice);
   return {
     task: commandTask(argv, options, { fill }),
-    inputs: { items, size: inputs.size },
+    inputs: { ...inputs, items },
     shows: "output",
   };
 }
@@ -155,8 +183,9 @@ async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Prom
   const say = (notice: string) => cli.say(notice);
   const reading = { stdin: cli.io.stdin, cwd: process.cwd(), encoding, isCommand, say };
   const lines = { ...reading, text: options.text ?? options.null ?? false, null: options.null };
+  const sends = movesFiles(options) && options.cwd === undefined;
   return allOf([
-    ...(input.length > 0 ? [await readInputs(input, lines)] : []),
+    ...(input.length > 0 ? [await readInputs(input, { ...lines, sends })] : []),
     ...(rows.length > 0 ? [await readRowFiles(rows, { ...reading, separator, header })] : []),
   ]);
 }

@@ -1,26 +1,31 @@
-// skein data get: saves a kept value or the result of a task, with its files.
+// skein data get: saves a kept value or the result of a task, with its files, or the files of a whole job.
 
 import { basename } from "node:path";
 import { Readable } from "node:stream";
-import type { Client } from "../../client/index.ts";
+import type { Client, JobView } from "../../client/index.ts";
 import { pathBelow, saveFile } from "../../files/save.ts";
 import { parseForView, plainParsed, toPlain } from "../../protocol/data/decode.ts";
-import { layoutsIn } from "../../protocol/data/layout.ts";
-import { BadValue, fileOf, fileTag, type FileRef, parseTags } from "../../protocol/data/values.ts";
+import { fileOf, fileTag, type FileRef, parseTags } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseTaskName } from "../../protocol/ids.ts";
-import type { CommandResult, StoredPayload } from "../../protocol/model.ts";
+import type { StoredPayload } from "../../protocol/model.ts";
 import { keptJson } from "../../sdk/data/names.ts";
 import { FilesToSave } from "../../sdk/data/save-files.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { oneTask } from "../invocation/pick-task.ts";
 import { usageError } from "../text/errors.ts";
-import { shortId } from "../../protocol/text.ts";
-import { hasEnded } from "../text/job-text.ts";
-import { isFolder, makeFolder, saySaved } from "./save-files.ts";
+import { plural, shortId } from "../../protocol/text.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
+import { JobFiles } from "./job-files.ts";
+import { addValue, isFolder, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
 import { writeOutput } from "../invocation/write-output.ts";
+
+export interface GetOptions extends ClusterOptions {
+  readonly follow?: boolean;
+}
 
 interface Found {
   /** The value, with tags. */
@@ -31,15 +36,27 @@ interface Found {
 
 export async function getData(
   [what, path]: readonly [string, string | undefined],
-  options: ClusterOptions,
+  options: GetOptions,
   cli: Cli,
 ): Promise<void> {
   if (path === "-" && options.json)
     throw usageError('"-" and --json both write to stdout.', "Leave out one of them.");
+  const named = parseTaskName(what);
+  const isJob = named !== undefined && named.task === undefined && path !== "-";
+  if (options.follow && !isJob)
+    throw usageError(
+      "--follow saves the files of a whole job in a folder.",
+      "Leave it out, or write: skein data get JOB FOLDER -f",
+    );
   const client = await cli.client(options);
   using transfer = new Transfer(cli, client);
-  const isTask = parseTaskName(what) !== undefined;
-  const { json, place } = await (isTask ? findResult : findKept)(client, what, transfer.signal);
+  const { signal } = transfer;
+  const job = isJob && (await client.job(named.job, { signal }));
+  // The id of a job with one task also names that task.
+  if (job && (job.tasks !== 1 || options.follow || path?.includes("{#}")))
+    return getJob(cli, client, job, { ...options, folder: path ?? shortId(job.id), signal });
+  const isTask = named !== undefined;
+  const { json, place } = await (isTask ? findResult : findKept)(client, what, signal);
   // Such JSON is an object.
   const file = json.startsWith('{"$skein"')
     ? fileOf(parseTags(json) as Record<string, unknown>)
@@ -57,8 +74,7 @@ export async function getData(
     return options.json ? cli.json({ value: to, files }) : saySaved(files, to, cli);
   }
   const wanted = new FilesToSave(path ?? place);
-  const plain = withPaths(json, wanted);
-  for (const result of layoutsIn(json)) wanted.addLayout(result);
+  const plain = addValue(json, wanted);
   if (!wanted.isEmpty) await makeFolder(path ?? place);
   const files = wanted.isEmpty ? [] : await transfer.save(wanted);
   const jsonPath =
@@ -67,6 +83,32 @@ export async function getData(
   if (jsonPath !== undefined) return cli.say(`${cli.err.symbols.ok} Saved ${jsonPath}.`);
   cli.print(`${plain}\n`);
   if (files.length > 0) saySaved(files, path ?? place, cli);
+}
+
+async function getJob(
+  cli: Cli,
+  client: Client,
+  before: JobView,
+  options: GetOptions & { readonly folder: string; readonly signal: AbortSignal },
+): Promise<void> {
+  const { folder, signal, follow = false, json = false } = options;
+  const { id } = before;
+  const files = new JobFiles(cli, client, folder);
+  files.showsProgress = true;
+  await files.save(id, { follow: follow || hasEnded(before), signal }).catch((error: unknown) => {
+    cli.sayNext("Not all files were saved.", files.step(id));
+    throw error;
+  });
+  // Without --follow, a job that has ended meanwhile may have more files than were saved.
+  const job = follow ? await client.job(id, { signal }) : before;
+  if (json) cli.json({ job: id, state: job.state, files: files.saved });
+  files.conclude(id, { isQuiet: json });
+  if (!hasEnded(job))
+    return cli.sayNext(`Job ${shortId(id)} has not ended, so more may come.`, files.step(id));
+  if (lostTasks(job) === 0) return;
+  cli.exitCode = exitCodes.failed;
+  const lost = `${plural(lostTasks(job), "task")} of job ${shortId(id)}`;
+  cli.sayNext(`${cli.err.symbols.fail} ${lost} did not succeed.`, ...failedSteps(job));
 }
 
 async function findKept(client: Client, name: string, signal: AbortSignal): Promise<Found> {
@@ -103,18 +145,6 @@ async function findResult(client: Client, text: string, signal: AbortSignal): Pr
   });
 }
 
-/** Workers before 0.3.0 wrote the files of a command's result without tags. */
-function withOutputsAsFiles(json: string): string {
-  if (!/^\{"exitCode":0,"stdout":.*"outputs":\{".*":\{"hash":/s.test(json.slice(0, 65_536)))
-    return json;
-  const result: CommandResult = JSON.parse(json);
-  const files = Object.entries(result.outputs).map(([name, file]) => [
-    name,
-    fileTag({ ...file, name }),
-  ]);
-  return JSON.stringify({ ...result, outputs: Object.fromEntries(files) });
-}
-
 async function printFile(file: FileRef, transfer: Transfer, cli: Cli): Promise<void> {
   // The output may reach the terminal, also through a pipe. A progress line would erase parts of it.
   for await (const chunk of transfer.file(file, { isQuiet: true }).slice()) {
@@ -133,19 +163,6 @@ async function pathFor(
     /^\.\.?$/.test(basename(path)) ||
     (encoding !== "tar" && (await isFolder(path)));
   return isInside ? pathBelow(path, name) : path;
-}
-
-function withPaths(json: string, files: FilesToSave): string {
-  try {
-    return toPlain(json, (file) => files.add(file));
-  } catch (cause) {
-    if (!(cause instanceof BadValue)) throw cause;
-    const hint = 'With "-" as the path, the value is printed without its files.';
-    throw new SkeinError("invalid", `The value cannot be saved: ${cause.message}.`, {
-      cause,
-      hint,
-    });
-  }
 }
 
 async function saveJson(json: string, name: string, path: string): Promise<string> {

@@ -1,8 +1,13 @@
-// Checks the folder to which a command saves files, and says what it has saved.
+// Finds the files of a value, checks the folder to which a command saves them, and says what it has saved.
 
 import { stat } from "node:fs/promises";
 import { makeDir } from "../../lib/files/make-dir.ts";
-import type { SavedFile } from "../../sdk/data/save-files.ts";
+import { toPlain } from "../../protocol/data/decode.ts";
+import { layoutsIn } from "../../protocol/data/layout.ts";
+import { BadValue, fileTag } from "../../protocol/data/values.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { CommandResult } from "../../protocol/model.ts";
+import type { FilesToSave, SavedFile } from "../../sdk/data/save-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { plural, sizeText } from "../../protocol/text.ts";
@@ -24,4 +29,31 @@ export function saySaved(files: readonly SavedFile[], folder: string, cli: Cli):
     only && files.length === 1 ? only.path : `${plural(files.length, "file")} in ${folder}`;
   const size = files.reduce((sum, file) => sum + file.size, 0);
   cli.say(`${cli.err.symbols.ok} Saved ${oneLine(what)} (${sizeText(size)}).`);
+}
+
+/** Workers before 0.3.0 wrote the files of a command's result without tags. */
+export function withOutputsAsFiles(json: string): string {
+  if (!/^\{"exitCode":0,"stdout":.*"outputs":\{".*":\{"hash":/s.test(json.slice(0, 65_536)))
+    return json;
+  const result: CommandResult = JSON.parse(json);
+  const files = Object.entries(result.outputs).map(([name, file]) => [
+    name,
+    fileTag({ ...file, name }),
+  ]);
+  return JSON.stringify({ ...result, outputs: Object.fromEntries(files) });
+}
+
+/** Adds the files and layouts of a value. Returns the value as plain JSON, with their paths. */
+export function addValue(json: string, files: FilesToSave): string {
+  for (const result of layoutsIn(json)) files.addLayout(result);
+  try {
+    return toPlain(json, (file) => files.add(file));
+  } catch (cause) {
+    if (!(cause instanceof BadValue)) throw cause;
+    const hint = 'With "-" as the path, the value is printed without its files.';
+    throw new SkeinError("invalid", `The value cannot be saved: ${cause.message}.`, {
+      cause,
+      hint,
+    });
+  }
 }

@@ -40,7 +40,10 @@ export class Transfer implements Disposable {
     stop.signal.addEventListener("abort", () => this[Symbol.dispose]());
   }
 
-  async put(source: PutSource, options: SourceOptions = {}): Promise<FileRef> {
+  async put(
+    source: PutSource,
+    { isQuiet = false, ...options }: SourceOptions & { readonly isQuiet?: boolean } = {},
+  ): Promise<FileRef> {
     const onProgress = ({ name, step, bytes: done, size }: PutProgress) => {
       if (step === "hashing") this.#show("Reading", name, done, size);
       else if (done !== size) this.#show("Sending", name, done, size);
@@ -54,9 +57,9 @@ export class Transfer implements Disposable {
         options.onListed?.(listed);
       },
       signal: this.signal,
-      onProgress,
+      onProgress: isQuiet ? undefined : onProgress,
     }).catch(suggestExclude);
-    this.#cli.progress("");
+    if (!isQuiet) this.#cli.progress("");
     for (const socket of listing?.sockets ?? [])
       this.#cli.say(`${quoted(socket)} was left out, because it is a socket.`);
     return file;

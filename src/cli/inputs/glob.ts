@@ -14,7 +14,7 @@ import { parseRange } from "./range.ts";
  */
 export async function glob(pattern: string, cwd: string): Promise<readonly string[]> {
   const found = new Set<string>();
-  const start = await literalStart(pattern.startsWith("/") ? "/" : cwd, pattern);
+  const start = await fixedPart(pattern, cwd);
   for (const plain of expandBraces(start.rest)) {
     const { folder, rest } = await literalStart(start.folder, plain);
     const wantsFolders = (plain || pattern).endsWith("/");
@@ -29,6 +29,11 @@ export async function glob(pattern: string, cwd: string): Promise<readonly strin
     throw usageError(message, "Rename the file, or leave it out of the pattern.");
   }
   return [...found].toSorted();
+}
+
+/** Splits a pattern into the folder with which it begins, and the rest. */
+export function fixedPart(pattern: string, cwd: string): Promise<{ folder: string; rest: string }> {
+  return literalStart(pattern.startsWith("/") ? "/" : cwd, pattern);
 }
 
 /** Follows the segments of a pattern as long as they exist literally. */

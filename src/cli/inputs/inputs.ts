@@ -1,6 +1,7 @@
 // Reads the inputs of `skein map`. --input takes a range, a file, a pipe, stdin or a path pattern. --rows takes a
 // table.
 
+import { statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
@@ -8,6 +9,7 @@ import { readOnce } from "../../lib/files/read-once.ts";
 import type { Io } from "../process/io.ts";
 import { usageError } from "../text/errors.ts";
 import { decoded, type TextSource } from "./decoded.ts";
+import { InputFile } from "./input-file.ts";
 import { jsonValues } from "./json-values.ts";
 import { parseRange } from "./range.ts";
 import { rowsOf } from "./rows.ts";
@@ -16,6 +18,8 @@ export interface MapInputs {
   readonly items: Iterable<unknown> | AsyncIterable<unknown>;
   /** The number of items, if known in advance. */
   readonly size: number | undefined;
+  /** The files among the items that must be sent. */
+  readonly files?: readonly InputFile[];
 }
 
 interface ReadOptions {
@@ -33,6 +37,8 @@ export interface InputOptions extends ReadOptions {
   readonly text: boolean;
   /** Items end with a NUL byte, as `find -print0` writes them. */
   readonly null?: boolean | undefined;
+  /** A file or folder becomes an `InputFile` instead of its path. */
+  readonly sends?: boolean;
 }
 
 export interface RowOptions extends ReadOptions {
@@ -74,6 +80,7 @@ export function allOf(parts: readonly MapInputs[]): MapInputs {
   const known = sizes.every((size) => size !== undefined);
   return {
     items: joined(parts),
+    files: parts.flatMap(({ files = [] }) => files),
     size: known ? sizes.reduce<number>((sum, size) => sum + (size ?? 0), 0) : undefined,
   };
 }
@@ -84,13 +91,19 @@ async function readOne(word: string, options: InputOptions): Promise<MapInputs> 
   // Without braces, "a..b" is more likely a mistyped name than a range of letters.
   const [, inBraces, bare] = /^\{(.*)\}$|^([-\d.]+)$/.exec(word) ?? [];
   const range = found ? undefined : parseRange(inBraces ?? bare ?? "", isCommand);
-  if (!found) return range ?? (await matching(word, options.cwd));
+  if (!found) return range ?? (await matching(word, options));
   if (/\.(ndjson|jsonl)$/i.test(word)) return linesOf(found.source, { ...options, null: false });
   // The path of a pipe would be of no use to a task.
   if (found.kind === "pipe") return linesOf(found.source, { ...options, text: text || isCommand });
   if (text) return linesOf(found.source, options);
   mentionPlainFile(word, options);
-  return { items: [resolve(options.cwd, word)], size: 1 };
+  const paths = [resolve(options.cwd, word)];
+  return options.sends ? toSend(paths, [options.cwd]) : { items: paths, size: 1 };
+}
+
+function toSend(paths: readonly string[], bases: readonly string[]): MapInputs {
+  const files = paths.map((path) => new InputFile(path, bases, statSync(path).isDirectory()));
+  return { items: files, size: files.length, files };
 }
 
 interface Found {
@@ -116,16 +129,19 @@ async function find(word: string, flag: string, options: ReadOptions): Promise<F
   return { kind, source: { name: word, bytes: readOnce(path, stats), encoding, say } };
 }
 
-async function matching(word: string, cwd: string): Promise<MapInputs> {
+async function matching(word: string, { cwd, sends }: InputOptions): Promise<MapInputs> {
   if (!/[*?[{]/.test(word)) {
     throw usageError(
       `--input: there is no file "${word}", and it is not a range.`,
       "Give 1..1000, a .ndjson file, a quoted pattern such as 'photos/*.jpg', or - for stdin.",
     );
   }
-  const { glob } = await import("./glob.ts");
+  const { fixedPart, glob } = await import("./glob.ts");
   // The quotes around a pattern also keep the shell from expanding "~".
-  const paths = await (word.startsWith("~/") ? glob(word.slice(2), homedir()) : glob(word, cwd));
+  const [pattern, from] = word.startsWith("~/") ? [word.slice(2), homedir()] : [word, cwd];
+  const paths = await glob(pattern, from);
+  if (paths.length > 0 && sends)
+    return toSend(paths, [cwd, (await fixedPart(pattern, from)).folder]);
   if (paths.length > 0) return { items: paths, size: paths.length };
   throw usageError(
     `--input: no ${word.endsWith("/") ? "folder" : "file"} matches "${word}".`,
@@ -153,12 +169,12 @@ async function* textLines(source: TextSource, end: "\n" | "\0"): AsyncGenerator<
 }
 
 /** The user may have meant the contents of the file. */
-function mentionPlainFile(word: string, { isCommand, say }: InputOptions): void {
+function mentionPlainFile(word: string, { isCommand, say, sends }: InputOptions): void {
   const isTable = /\.(csv|tsv|tab|json)$/i.test(word);
   // Commands usually take files, so warn only if this one looks like a table or a list.
   if (isCommand && !isTable && !/\.(txt|li?st)$/i.test(word)) return;
   const how = isTable ? `To read its rows: --rows ${word}` : "To read its lines, add --text.";
-  say(`1 input: the path of ${word}. ${how}`);
+  say(`1 input: the ${sends ? "file" : "path of"} ${word}. ${how}`);
 }
 
 async function* joined(parts: readonly MapInputs[]): AsyncGenerator<unknown> {

@@ -3,13 +3,16 @@
 //   {}     the input            {.}    without its extension      {#}   its number, from 1
 //   {/}    its file name        {/.}   the same, no extension     {//}  its folder
 //   {name} {2}                  a column of --rows, by name or number; {name/} {2.} and so on work too
+//   {out}  the output folder, with --out or --send
 //
 // A worker only substitutes fields of an input (`fill` in protocol/model.ts). The values are computed here,
 // so that a retried task runs the same command even if a new job gives it another number.
 
+import { sentFileKey } from "../../protocol/data/command-input.ts";
 import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
 import { isTooDeep } from "../../protocol/data/values.ts";
 import { usageError } from "../text/errors.ts";
+import { asArgument, InputFile } from "./input-file.ts";
 
 export interface FilledCommand {
   readonly argv: readonly [string, ...string[]];
@@ -18,11 +21,18 @@ export interface FilledCommand {
   readonly items: AsyncIterable<unknown>;
   /** What the user should know about the placeholders. */
   readonly notices: readonly string[];
+  /** Whether {out} was replaced by `outFolder`. */
+  readonly usesOut: boolean;
 }
 
 type Items = Iterable<unknown> | AsyncIterable<unknown>;
 type Row = Readonly<Record<string, unknown>>;
 
+/** $SKEIN_OUT, as a command sees it from its own working folder. */
+export const outFolder = "../out";
+
+/** In a script, ${out} is a variable. */
+const outMarks = /(?<!\$)\{out\}/g;
 const marks = /\{([^{}]*)\}/g;
 /** Placeholder suffixes, longest first. */
 const parts: readonly (readonly [end: string, of: (path: string) => string])[] = [
@@ -38,24 +48,33 @@ const aheadChars = 4 * 2 ** 20;
 
 /** Prepares the command and its inputs. The first inputs determine which columns exist, and their order. */
 export async function fillCommand(
-  argv: readonly [string, ...string[]],
+  typed: readonly [string, ...string[]],
   inputs: Items,
+  { hasOut = false, hasFiles = false } = {},
 ): Promise<FilledCommand> {
   const items = iterate(inputs);
   const asked = [
-    ...new Set(argv.flatMap((word) => [...word.matchAll(marks)].map(([, at]) => at ?? ""))),
+    ...new Set(typed.flatMap((word) => [...word.matchAll(marks)].map(([, at]) => at ?? ""))),
   ];
   const { ahead, columns, unknown } = await readAhead(items, asked);
   const known = asked.filter((mark) => !unknown.includes(mark));
   const hasRows = isRow(ahead[0]);
   const rows = again(ahead, items);
   const all = hasRows && unknown.length > 0 ? checked(rows, unknown) : rows;
-  const notices = hasRows ? noticesOf(known, unknown, columns) : [];
-  if (known.every((mark) => mark === "")) {
-    const whole = known.length > 0 ? argv : ([...argv, "{}"] as const);
-    return { argv: whole, fill: undefined, items: all, notices };
+  const usesOut = hasOut && unknown.includes("out") && typed.some((word) => word.match(outMarks));
+  const left = unknown.filter((mark) => !usesOut || mark !== "out");
+  const notices = hasRows ? noticesOf(known, left, columns) : [];
+  const [program = "", ...args] = usesOut
+    ? typed.map((word) => word.replace(outMarks, outFolder))
+    : typed;
+  if (known.length === 0) {
+    args.push("{}");
+    known.push("");
   }
-  return { argv, fill: "fields", items: filled(all, known, columns), notices };
+  const command = { argv: [program, ...args] as const, notices, usesOut };
+  if (!hasFiles && known.every((mark) => mark === ""))
+    return { ...command, fill: undefined, items: all };
+  return { ...command, fill: "fields", items: filled(all, known, columns) };
 }
 
 async function readAhead(items: AsyncIterator<unknown>, asked: readonly string[]) {
@@ -113,14 +132,21 @@ async function* filled(
   for await (const item of items) {
     number++;
     const order = orderOf(item, columns);
+    const file = item instanceof InputFile ? item : undefined;
+    // A worker links a sent folder, and tar, find and cp would stop at the link.
+    const inside = file?.isFolder ? "/." : "";
     const fields = known.map((mark) => {
       if (mark === "#") return [mark, number];
-      const value = mark === "" ? { text: textOf(item) } : valueOf(item, mark, order);
+      const value = mark === "" ? { text: textOf(item) + inside } : valueOf(item, mark, order);
       if (value) return [mark, value.text];
       const message = `Input ${number} has no "${mark}", which the command asks for.`;
       throw usageError(message, isRow(item) ? lackHint : undefined);
     });
-    yield { ...(isRow(item) ? item : {}), ...Object.fromEntries(fields) };
+    yield {
+      ...(isRow(item) ? item : {}),
+      ...Object.fromEntries(fields),
+      ...(file && { [sentFileKey]: file }),
+    };
   }
 }
 
@@ -159,11 +185,12 @@ function nthOf<T>(list: readonly T[], name: string): T | undefined {
 
 export function isRow(item: unknown): item is Row {
   if (typeof item !== "object" || item === null) return false;
-  return !Array.isArray(item) && !(item instanceof JsonNumber);
+  return !Array.isArray(item) && !(item instanceof JsonNumber) && !(item instanceof InputFile);
 }
 
 function textOf(value: unknown): string {
   if (value === null) return "";
+  if (value instanceof InputFile) return asArgument(value.name);
   try {
     return typeof value === "string" ? value : stringifyExact(value);
   } catch (error) {

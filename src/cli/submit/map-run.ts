@@ -14,6 +14,7 @@ import { noticeAsking } from "../task-output/say-asking.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { count, duration, plural, shortId } from "../../protocol/text.ts";
+import type { JobFiles } from "../data/job-files.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
 import type { CommandFlags } from "./command-options.ts";
@@ -31,6 +32,12 @@ export interface MapRunOptions extends JobOptions, CommandFlags {
   readonly json?: boolean | undefined;
 }
 
+interface Delivery {
+  /** What to print: a line of JSON per result, or the commands' output. */
+  readonly shows: "results" | "output";
+  readonly out: JobFiles | undefined;
+}
+
 /** How long to wait for a second Ctrl-C. */
 const secondMs = 3_000;
 
@@ -43,7 +50,8 @@ export class MapRun {
   /** Aborted by Ctrl-C after all inputs are sent. The job keeps running. */
   readonly #watching = new AbortController();
   readonly #second = new AbortController();
-  readonly #shows: "results" | "output";
+  readonly #shows: Delivery["shows"];
+  readonly #out: Delivery["out"];
   /** The exit codes of failed commands, with undefined for a failure without one. */
   readonly #failures = new Set<number | undefined>();
   #job: JobHandle<unknown> | undefined;
@@ -52,12 +60,12 @@ export class MapRun {
   #fed = false;
   #isSkipped = false;
 
-  /** `shows` selects what to print: a line of JSON per result, or the commands' output. */
-  constructor(cli: Cli, skein: Skein, options: MapRunOptions, shows: "results" | "output") {
+  constructor(cli: Cli, skein: Skein, options: MapRunOptions, { shows, out }: Delivery) {
     this.#cli = cli;
     this.#skein = skein;
     this.#options = options;
     this.#shows = shows;
+    this.#out = out;
   }
 
   async run(task: Task<unknown, unknown>, inputs: MapInputs): Promise<void> {
@@ -95,11 +103,16 @@ export class MapRun {
         return await warnIfStuck(this.#skein.client, job.id, cli);
       }
       await watched.promise;
+      this.#out?.conclude(job.id, { isQuiet: !cli.io.stderr.isTTY });
       this.#conclude(job, watch, performance.now() - begin);
       await this.#sayUnsent(task, job.id, signal);
     } catch (error) {
       if (started) await watched.promise.catch(() => {});
       if (this.#watching.signal.aborted) await this.#left(watch);
+      else if (this.#out && this.#job) {
+        const goesOn = this.#fed ? " That does not stop the job." : "";
+        cli.sayNext(`Not all files were saved.${goesOn}`, this.#out.step(this.#job.id));
+      }
       throw error;
     }
   }
@@ -126,10 +139,18 @@ export class MapRun {
   async #follow(job: JobHandle<unknown>, watch: MapWatch, signal: AbortSignal): Promise<void> {
     const over = new AbortController();
     const noticing = noticeAsking(this.#skein.client, job.id, this.#cli, over.signal);
+    const out = this.#out;
+    const both = AbortSignal.any([signal, over.signal]);
+    // Files have their own stream of outcomes, so that neither they nor the output wait for the other.
+    const saving = out?.save(job.id, { follow: true, signal: both });
+    const watching = watch.follow(job, both).then(() => {
+      if (out) out.showsProgress = true;
+    });
     try {
-      await watch.follow(job, signal);
+      await Promise.all([watching, saving]);
     } finally {
       over.abort();
+      await Promise.allSettled([watching, saving]);
       await noticing;
     }
   }
@@ -176,7 +197,7 @@ export class MapRun {
       `\nNo longer watching: job ${id} keeps running (${state}). ${asks ? soon : ""}`.trimEnd(),
     );
     const steps: readonly Step[] = [
-      ["results", `skein results ${id} -f`],
+      this.#out?.step(job.id) ?? ["results", `skein results ${id} -f`],
       ["cancel", `skein job cancel ${id}`],
     ];
     cli.raw(stepsText(steps, cli.err));
@@ -193,7 +214,7 @@ export class MapRun {
     cli.print(`${id}\n`);
     const short = shortId(id);
     const steps: readonly Step[] = [
-      ["results", `skein results ${short} -f`],
+      this.#out?.step(id) ?? ["results", `skein results ${short} -f`],
       ["state", `skein job get ${short}`],
     ];
     cli.raw(stepsText(steps, cli.err));
@@ -232,7 +253,7 @@ export class MapRun {
       .task(job, this.#failedTask, { signal })
       .catch(() => undefined);
     const argv = commandArguments(command, JSON.stringify(view?.input ?? null));
-    (await import("./unsent-files.ts")).sayUnsent(argv, this.#options, this.#cli);
+    (await import("./unsent-files.ts")).sayUnsent(argv, this.#options, this.#cli, view?.input);
   }
 
   /** Returns 126 or 127, like `skein run`, if every failure had that code. */

@@ -5,6 +5,8 @@ import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, normalize, resolve } from "node:path";
 import type { AnyView } from "../../client/index.ts";
 import { shellWord } from "../../protocol/command-line.ts";
+import { sentFileKey } from "../../protocol/data/command-input.ts";
+import { isRow, outFolder } from "../inputs/placeholders.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { failureOf, isOwnExit } from "../text/task-error.ts";
 import { linesOf, type Step } from "../text/wrap.ts";
@@ -13,8 +15,13 @@ import type { CommandFlags } from "./command-options.ts";
 const shownMax = 3;
 
 /** `argv` has its placeholders filled in. */
-export function sayUnsent(argv: readonly string[], flags: CommandFlags, cli: Cli): void {
-  const advice = unsentAdvice(argv, flags);
+export function sayUnsent(
+  argv: readonly string[],
+  flags: CommandFlags,
+  cli: Cli,
+  input?: unknown,
+): void {
+  const advice = unsentAdvice(argv, flags, input);
   if (advice) cli.sayNext(advice.text, ...advice.steps);
 }
 
@@ -26,12 +33,14 @@ export function failureAdvice(task: AnyView<"task">, cli: Cli): string {
   if (!isOwnExit(reason) || command === undefined || sent === undefined) return "";
   // The rest of the line is read like a script.
   const [program = "", ...rest] = command.split(" ");
-  const advice = unsentAdvice([program, rest.join(" ")], { in: sent });
+  const advice = unsentAdvice([program, rest.join(" ")], { in: sent }, task.input);
   return advice ? linesOf(advice.text, cli.out) + cli.steps(advice.steps) : "";
 }
 
-function unsentAdvice(argv: readonly string[], flags: CommandFlags) {
-  const paths = unsentIn(argv, flags, process.cwd());
+function unsentAdvice(argv: readonly string[], flags: CommandFlags, input: unknown) {
+  const file = isRow(input) ? input[sentFileKey] : undefined;
+  const had = [outFolder, ...(isRow(file) ? String(file.name).split("/", 1) : [])];
+  const paths = unsentIn(argv, flags, process.cwd()).filter((path) => !had.includes(path));
   if (paths.length === 0) return undefined;
   const shown = paths.slice(0, shownMax).map(shellWord);
   const what = shown.join(", ") + (paths.length > shownMax ? " and more" : "");

@@ -4,6 +4,9 @@ import { shellWord } from "../command-line.ts";
 import type { CommandCode } from "../model.ts";
 import { parseExact, stringifyExact } from "./exact-json.ts";
 
+/** The field in which `skein map` sends a task's file. No placeholder can name it, because it has braces. */
+export const sentFileKey = "{file}";
+
 /**
  * Substitutes a task's input, which is a line of JSON, into the command's arguments.
  *
@@ -54,7 +57,8 @@ function parsed(input: string): unknown {
  */
 export function placeholderText(json: string): string | undefined {
   const value = parsed(json);
-  const fields = typeof value === "object" && value !== null ? Object.entries(value) : [];
+  const all = typeof value === "object" && value !== null ? Object.entries(value) : [];
+  const fields = all.filter(([name]) => name !== sentFileKey);
   const isMark = ([name]: [string, unknown]) => /^(?:#|\d*(?:\/\.|\/\/|\/|\.)?)$/.test(name);
   if (Array.isArray(value) || fields.length === 0 || !fields.every(isMark)) return undefined;
   return fields.map(([name, one]) => `{${name}} = ${shellWord(fieldText(one))}`).join(", ");

@@ -1,13 +1,16 @@
 // Saves the files of a value below one folder, each under its name, with the layouts of commands' results.
 
+import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
-import { extname, join } from "node:path";
+import { dirname, extname, join, posix } from "node:path";
 import type { Client } from "../../client/index.ts";
 import { applyLayout, renamedText } from "../../files/apply-layout.ts";
-import { draftIn, pathBelow, saveFile } from "../../files/save.ts";
+import { draftIn, pathBelow, saveFile, sweepDrafts, whatIsAt } from "../../files/save.ts";
+import { openSource } from "../../files/source.ts";
 import { checkFileName } from "../../files/file-name.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
-import { isLayoutEntry, type LaidOut } from "../../protocol/data/layout.ts";
+import { staysInside } from "../../lib/tar/format.ts";
+import { isLayoutEntry, type LaidOut, type LayoutEntry } from "../../protocol/data/layout.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type DownloadOptions, downloadTogether } from "./download.ts";
@@ -28,7 +31,24 @@ export interface SaveOutputsOptions {
 
 interface SaveOptions extends DownloadOptions {
   readonly onNote: (text: string) => void;
+  /** Finishes an earlier download: its whole files are kept, and its drafts are removed. */
+  readonly resuming?: Resuming;
 }
+
+interface Resuming {
+  /** The folders whose drafts have been removed. */
+  readonly swept: Set<string>;
+  readonly onKept: () => void;
+}
+
+export interface Claimed {
+  readonly name: string;
+  /** False if the same content has that name already. */
+  readonly isNew: boolean;
+}
+
+/** The content that a plain folder claims. Any number of values can share such a folder. */
+export const folderContent = "folder";
 
 export async function saveOutputs(
   client: Client,
@@ -50,7 +70,7 @@ export class FilesToSave {
   readonly #numbers = new Map<string, number>();
   /** Each file under the name that it gets, by the hash and the name that it came with. */
   readonly #files = new Map<string, FileRef>();
-  readonly #results: LaidOut[] = [];
+  #results: LaidOut[] = [];
   readonly #notes: string[] = [];
 
   constructor(folder: string, isOneName = (a: string, b: string) => isOneNameIn(folder, a, b)) {
@@ -86,11 +106,37 @@ export class FilesToSave {
     this.#results.push({ outputs, layout: layout.filter(isLayoutEntry) });
   }
 
+  /** Lets `claim` choose all names, in a folder to which other values are saved too. Call it after adding. */
+  share(claim: (name: string, content: string) => Claimed): void {
+    const names = new Map<string, string>();
+    for (const [key, file] of this.#files) {
+      const { name, isNew } = claim(file.name, `${file.encoding} ${file.hash}`);
+      names.set(file.name, name);
+      if (isNew) this.#files.set(key, { ...file, name });
+      else this.#files.delete(key);
+    }
+    const placed = (entry: LayoutEntry): LayoutEntry => {
+      if (entry.kind === "folder") return { ...entry, name: claim(entry.name, folderContent).name };
+      if (entry.kind !== "link" || !staysInside(entry.name, entry.target)) return entry;
+      const wanted = posix.join(posix.dirname(entry.name), entry.target);
+      const actual = names.get(wanted) ?? wanted;
+      const { name } = claim(entry.name, `link ${actual}`);
+      names.set(entry.name, name);
+      if (name === entry.name && actual === wanted) return entry;
+      return { ...entry, name, target: posix.relative(posix.dirname(name), actual) || "." };
+    };
+    this.#results = this.#results.map((one) => ({ ...one, layout: one.layout?.map(placed) }));
+  }
+
   async save(client: Client, options: SaveOptions): Promise<SavedFile[]> {
     const root = this.#folder;
     makeDir(root);
-    const files = [...this.#files.values()];
+    const files: FileRef[] = [];
     const saved: SavedFile[] = [];
+    for (const file of this.#files.values()) {
+      if (await isKept(root, file, options)) saved.push({ ...file, path: join(root, file.name) });
+      else files.push(file);
+    }
     for (const text of this.#notes) options.onNote(text);
     for (let at = 0; at < files.length; at += limits.smallPayloadsMax) {
       const some = files.slice(at, at + limits.smallPayloadsMax);
@@ -131,12 +177,46 @@ export class FilesToSave {
   }
 }
 
+async function isKept(root: string, file: FileRef, { resuming, signal }: SaveOptions) {
+  if (!resuming) return false;
+  const path = await pathBelow(root, file.name);
+  const old = whatIsAt(path);
+  for (const folder of [dirname(path), ...(old?.isDirectory() ? [path] : [])]) {
+    if (resuming.swept.has(folder)) continue;
+    resuming.swept.add(folder);
+    await sweepDrafts(folder);
+  }
+  const isAlike =
+    file.encoding === "tar" ? old?.isDirectory() : old?.isFile() && old.size === file.size;
+  // A file that has become executable or private must not keep its old mode.
+  const wrongBits =
+    old && file.mode ? (old.mode & ~file.mode & 0o777) | (file.mode & ~old.mode & 0o100) : 0;
+  if (!isAlike || wrongBits !== 0 || (await hashAt(path, signal)) !== file.hash) return false;
+  resuming.onKept();
+  return true;
+}
+
+async function hashAt(path: string, signal: AbortSignal | undefined): Promise<string | undefined> {
+  const hash = createHash("sha256");
+  try {
+    for await (const chunk of (await openSource({ path })).read()) {
+      signal?.throwIfAborted();
+      hash.update(chunk);
+    }
+    return hash.digest("hex");
+  } catch {
+    // What cannot be read is fetched again.
+    signal?.throwIfAborted();
+    return undefined;
+  }
+}
+
 function keyOf({ hash, name }: FileRef): string {
   return `${hash} ${name}`;
 }
 
 /** Some file systems ignore the case of letters, or how an accent is spelled. Only a trial tells. */
-function isOneNameIn(folder: string, a: string, b: string): boolean {
+export function isOneNameIn(folder: string, a: string, b: string): boolean {
   const trial = draftIn(folder);
   try {
     mkdirSync(join(trial, checkFileName(a)), { recursive: true });

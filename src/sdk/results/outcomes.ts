@@ -105,11 +105,11 @@ export class DecodedBlock {
   outcome(i: number): Outcome<unknown> | Promise<Outcome<unknown>> {
     const value = this.value(i);
     return value instanceof Promise
-      ? value.then((late: unknown) => this.#outcome(i, late))
-      : this.#outcome(i, value);
+      ? value.then((late: unknown) => this.outcomeWith(i, late))
+      : this.outcomeWith(i, value);
   }
 
-  #outcome(i: number, value: unknown): Outcome<unknown> {
+  outcomeWith(i: number, value: unknown): Outcome<unknown> {
     const { tasks, attempts, codes, micros, logs } = this.columns;
     const reason = endReason((codes[i] ?? 0) & ~storedBit);
     const task = tasks[i] ?? 0;

@@ -234,8 +234,3 @@ test("an output that its owner may not read still comes home", async () => {
   await skein(`run --out ${at()} -- sh -c '${script}'`);
   expect([await textOf(at("d/f")), (await stat(at("d/f"))).mode & 0o777]).toEqual(["x\n", 0o400]);
 });
-
-test("skein map --out names the way that works", async () => {
-  const { code, stderr } = await attempt("map --input 1..2 --out got -- true");
-  expect([code, stderr]).toEqual([2, expect.stringContaining("skein data get JOB/$task")]);
-});

@@ -37,3 +37,10 @@ export const twice = defineCommand<StoredFile>({
   name: "twice",
   argv: ["sh", "-c", 'cat digits "$1" > "$SKEIN_OUT/twice"', "sh", "{}"],
 });
+
+export const shout = defineTask({
+  name: "shout",
+  run: async (file: StoredFile, ctx) => ({
+    loud: await ctx.put((await file.text()).toUpperCase(), { name: file.name }),
+  }),
+});

@@ -1,0 +1,177 @@
+// Saves the files of all succeeded tasks of a job, for `skein map --out` and `skein data get JOB`.
+//
+// - Names are given in the order in which outcomes were recorded, and a file with the right hash is not
+//   fetched. So a second run finishes the first one, without a state file.
+// - A problem of one task does not cost the files of the others. One of the disk or the cluster stops all.
+
+import { join } from "node:path";
+import type { Client } from "../../client/index.ts";
+import { quoted } from "../../lib/tar/format.ts";
+import { shellWord } from "../../protocol/command-line.ts";
+import { encodeValue } from "../../protocol/data/encode.ts";
+import { BadValue, type FileRef } from "../../protocol/data/values.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { count, plural, shortId, sizeText } from "../../protocol/text.ts";
+import { FilesToSave, isOneNameIn, type SavedFile } from "../../sdk/data/save-files.ts";
+import { DecodedBlock, type Outcome, sourceOf } from "../../sdk/results/outcomes.ts";
+import { lineageOf, wholeOutcomes } from "../../sdk/results/whole.ts";
+import { asArgument } from "../inputs/input-file.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import type { Step } from "../text/wrap.ts";
+import { NameClaims } from "./name-claims.ts";
+import { addValue, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
+import { oneLine } from "./transfer.ts";
+
+interface Reading {
+  /** Waits for the job's end. */
+  readonly follow: boolean;
+  readonly signal: AbortSignal;
+}
+
+const tasksAtOnce = 8;
+/** Further problems of a kind are only counted. */
+const namedMax = 5;
+const taskProblems = new Set(["conflict", "invalid", "not_found", "payload_differs"]);
+
+export class JobFiles {
+  readonly saved: SavedFile[] = [];
+  /** The part of the folder's path that all tasks share. */
+  readonly root: string;
+  /** A map has the progress line until its tasks have ended. */
+  showsProgress = false;
+  readonly #cli: Cli;
+  readonly #client: Client;
+  readonly #folder: string;
+  readonly #fetched = new WeakMap<FileRef, number>();
+  #fetchedBytes = 0;
+  #kept = 0;
+  #moved = 0;
+  #unsaved = 0;
+  #isEmpty = true;
+
+  /** {#} in `folder` stands for the number of a task's input. */
+  constructor(cli: Cli, client: Client, folder: string) {
+    this.#cli = cli;
+    this.#client = client;
+    this.#folder = folder;
+    this.root = folder.replace(/[^/]*\{#\}.*/s, ".");
+  }
+
+  /** The command that saves what is still missing. */
+  step(job: string, folder = this.#folder): Step {
+    return ["files", `skein data get ${shortId(job)} ${shellWord(asArgument(folder))} -f`];
+  }
+
+  async save(job: string, reading: Reading): Promise<void> {
+    await makeFolder(this.root);
+    const failed = new AbortController();
+    const signal = AbortSignal.any([reading.signal, failed.signal]);
+    const options = {
+      signal,
+      onNote: (text: string) => this.#cli.say(oneLine(text)),
+      onProgress: (file: FileRef, bytes: number) => this.#progress(file, bytes),
+      resuming: { swept: new Set<string>(), onKept: () => void this.#kept++ },
+    };
+    const tasks = this.#tasks(job, { ...reading, signal });
+    const work = async () => {
+      for (let next = await tasks.next(); !next.done; next = await tasks.next()) {
+        signal.throwIfAborted();
+        const { name, files } = next.value;
+        await files.save(this.#client, options).then(
+          (saved) => saved.forEach((file) => this.saved.push(file)),
+          (error: unknown) => this.#problem(name, error),
+        );
+      }
+    };
+    // Every download must have removed its draft before the process exits.
+    const stop = (error: unknown) => failed.abort(error);
+    await Promise.all(Array.from({ length: tasksAtOnce }, () => work().catch(stop)));
+    this.#cli.progress("");
+    signal.throwIfAborted();
+  }
+
+  /** Says what was saved, and sets the exit code. `isQuiet` leaves out the good news. */
+  conclude(job: string, { isQuiet }: { readonly isQuiet: boolean }): void {
+    const cli = this.#cli;
+    const { fail } = cli.err.symbols;
+    if (this.#isEmpty && this.#unsaved === 0)
+      cli.say("Nothing was saved: no task has succeeded with files in $SKEIN_OUT or its result.");
+    if (!isQuiet && this.saved.length > 0) saySaved(this.saved, this.#folder, cli);
+    if (!isQuiet && this.#kept > 0)
+      cli.say(`${plural(this.#kept, "file was", "files were")} there already.`);
+    if (this.#moved > 0) {
+      const text = `${fail} ${plural(this.#moved, "file")} had the name of another, and went to task-N/.`;
+      const [, command] = this.step(job, join(this.#folder, "{#}"));
+      cli.sayNext(text, ["a folder for each task", command]);
+    }
+    if (this.#unsaved > 0)
+      cli.sayNext(`${fail} Files of ${plural(this.#unsaved, "task")} are missing.`, this.step(job));
+    if (this.#moved + this.#unsaved > 0) cli.exitCode = exitCodes.failed;
+  }
+
+  async *#tasks(job: string, reading: Reading) {
+    const isShared = this.root === this.#folder;
+    const claims = isShared && new NameClaims((a, b) => isOneNameIn(this.root, a, b));
+    // A retry numbers its tasks anew, so by itself it would overwrite the files of other tasks.
+    const lineage = await lineageOf(this.#client, job, { signal: reading.signal }).catch(
+      (error: unknown) => {
+        if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
+        const hint = "Save each task of the retry by itself: skein data get JOB/TASK FOLDER";
+        throw new SkeinError("not_found", error.message, { cause: error, hint });
+      },
+    );
+    for await (const outcome of wholeOutcomes(lineage, (id) => this.#outcomes(id, reading))) {
+      if (outcome.state !== "succeeded") continue;
+      const { task, ranAs = { job, task }, value = null } = outcome;
+      const name = `${shortId(ranAs.job)}/${ranAs.task}`;
+      const files = new FilesToSave(this.#folder.replaceAll("{#}", String(task + 1)));
+      if (!ArrayBuffer.isView(value)) addValue(withOutputsAsFiles(encodeValue(value)), files);
+      if (files.isEmpty) continue;
+      this.#isEmpty = false;
+      if (claims) {
+        files.share((wanted, content) => {
+          const got = claims.claim(task, wanted, content);
+          if (got.name !== wanted && ++this.#moved <= namedMax)
+            this.#cli.say(`${quoted(wanted)} of task ${name} goes to ${quoted(got.name)}.`);
+          return got;
+        });
+      }
+      yield { name, files };
+    }
+  }
+
+  /** Unlike a job's handle, this need not wait for the end, and goes on after a result that is gone. */
+  async *#outcomes(job: string, reading: Reading): AsyncGenerator<Outcome<unknown>> {
+    for await (const event of this.#client.outcomes(job, reading)) {
+      if (event.kind === "end") continue;
+      const block = new DecodedBlock(event.block, sourceOf(this.#client, reading));
+      for (const [i, task] of block.columns.tasks.entries()) {
+        try {
+          yield await block.outcome(i);
+        } catch (error) {
+          this.#problem(`${shortId(job)}/${task}`, error);
+          yield block.outcomeWith(i, null);
+        }
+      }
+    }
+  }
+
+  /** Rethrows an error that the other tasks would meet too. */
+  #problem(task: string, error: unknown): void {
+    const isOfTask =
+      error instanceof BadValue || (error instanceof SkeinError && taskProblems.has(error.code));
+    if (!isOfTask) throw error;
+    if (++this.#unsaved > namedMax) return;
+    const hint = error instanceof SkeinError ? ` ${error.hint}` : "";
+    this.#cli.say(oneLine(`Not all files of task ${task} were saved: ${error.message}${hint}`));
+  }
+
+  #progress(file: FileRef, bytes: number): void {
+    this.#fetchedBytes += bytes - (this.#fetched.get(file) ?? 0);
+    this.#fetched.set(file, bytes);
+    if (!this.showsProgress) return;
+    const size = sizeText(this.#fetchedBytes);
+    this.#cli.progress(`Fetching files: ${count(this.saved.length)} saved, ${size}`);
+  }
+}
