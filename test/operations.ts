@@ -152,6 +152,7 @@ function dataCallsOf(client: Client) {
     smallPayloads: async () => client.smallPayloads?.([hash]),
     checkUpload: () => client.checkUpload({ hash }),
     upload: () => client.upload({ size: 0, open: async function* () {} }),
+    taskImage: () => client.taskImage("4f2a", 0),
     payloadCopies: () => client.payloadCopies(hash),
     blobs: () => client.blobs(),
     names: () => client.names(),

@@ -81,6 +81,7 @@ type LaterCall =
   | "request"
   | "deleteJob"
   | "deleteJobs"
+  | "taskImage"
   | "markTask";
 
 /** The calls without `at`. */

@@ -64,6 +64,12 @@ export interface PayloadClient {
   ): Promise<{ readonly payloads: readonly string[] }>;
   /** Streams a payload or a range of it. It throws if the response is cut off, and does not resume. */
   payloadStream(hash: string, options?: ReadOptions): AsyncGenerator<Uint8Array, void, undefined>;
+  /** The first PNG, JPEG, GIF or WebP in the result of a task that has ended, or undefined if it has none. */
+  taskImage(
+    job: string,
+    task: number,
+    options?: CallOptions,
+  ): Promise<{ readonly type: string; readonly bytes: Uint8Array } | undefined>;
 }
 
 export function payloadCalls(ask: AskRoute, caller: Caller) {
@@ -101,6 +107,13 @@ export function payloadCalls(ask: AskRoute, caller: Caller) {
     async *payloadStream(hash, options = {}) {
       const request = { ...readRequest(hash, options), streams: true };
       yield* await caller.call(request, options, async ({ body }) => body);
+    },
+    taskImage: (job, task, options = {}) => {
+      const request = { method: "GET", path: pathOf("taskImage", { job, task }) };
+      return caller.call(request, options, async (response) => {
+        const [type, bytes] = [response.header("content-type"), await response.bytes()];
+        return type === undefined || response.status === 204 ? undefined : { type, bytes };
+      });
     },
   } satisfies PayloadClient;
 }

@@ -54,6 +54,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   tasks: ["GET", "/v1/jobs/:job/tasks"],
   findTasks: ["GET", "/v1/tasks"],
   task: ["GET", "/v1/jobs/:job/tasks/:task"],
+  taskImage: ["GET", "/v1/jobs/:job/tasks/:task/image"],
   cancelTask: ["POST", "/v1/jobs/:job/tasks/:task/cancel"],
   markTask: ["POST", "/v1/jobs/:job/tasks/:task/mark"],
   retryTask: ["POST", "/v1/jobs/:job/tasks/:task/retry"],

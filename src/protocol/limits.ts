@@ -84,6 +84,22 @@ export const limits = {
    */
   resultFilesMax: 10_000,
   /**
+   * The largest result that is searched for images and files for the dashboard. The files' own bytes do not count.
+   * @reached `too_large`. The dashboard offers the result itself as a download.
+   */
+  searchedResultBytesMax: 8 * mib,
+  /**
+   * The files of a result whose first bytes are read to find an image. After half as many, only files with an
+   * image's name count. Each read may ask a worker.
+   * @reached The task counts as having no image.
+   */
+  imageFilesMax: 16,
+  /**
+   * The largest image in a contact sheet. A browser holds all images in view at their full size.
+   * @reached `too_large`. The file can still be downloaded.
+   */
+  imageBytesMax: 32 * mib,
+  /**
    * Payloads of up to 64 KiB that travel in one request. Their hashes must fit into a URL of 8 KiB.
    * @reached The next request takes the rest.
    */

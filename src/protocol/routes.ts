@@ -259,9 +259,12 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job/tasks",
     may: may.view,
-    summary: "Tasks of a job",
+    summary: "Tasks of a job; from=N begins at task N",
     params: jobPath,
-    query: listQuery(pageQuery),
+    query: listQuery({
+      ...pageQuery,
+      from: z.coerce.number().int().min(0).max(999_999_999).optional(),
+    }),
     answer: page(taskSchema),
   },
   findTasks: {
@@ -279,6 +282,14 @@ export const routes = {
     summary: "One task with its attempts",
     params: taskPath,
     answer: taskDetailSchema,
+  },
+  taskImage: {
+    method: "GET",
+    path: "/v1/jobs/:job/tasks/:task/image",
+    may: may.view,
+    summary: "The first image in the result of a task that has ended; 204 if it has none",
+    params: taskPath,
+    gives: ["image/png", "image/jpeg", "image/gif", "image/webp"],
   },
   cancelTask: {
     method: "POST",

@@ -37,6 +37,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   graph: "`skein job get` names the jobs that a job waits for",
   jobCounts: "`skein job list --state` tells the total of each state",
   payloadCopies: "`skein data list NAME` shows the copies of a name's files",
+  taskImage: "a terminal shows no images; `skein data get` and `skein results` fetch them",
   blobs: "`skein status` says which blobs lack a copy",
   gatewayBeat: "gateways alone send it",
   waits: "tasks alone send it",

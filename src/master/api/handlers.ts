@@ -71,6 +71,7 @@ import { handleCancelTask } from "./tasks/cancel.ts";
 import { handleMarkTask } from "./tasks/mark.ts";
 import { handleFindTasks } from "./tasks/find.ts";
 import { handleTask } from "./tasks/get.ts";
+import { handleTaskImage } from "./tasks/image.ts";
 import { handleTasks } from "./tasks/list.ts";
 import { handleRetryTask } from "./tasks/retry.ts";
 import { handleWaits } from "./tasks/waits.ts";
@@ -141,6 +142,7 @@ const handlers = {
   tasks: handleTasks,
   findTasks: handleFindTasks,
   task: handleTask,
+  taskImage: handleTaskImage,
   cancelTask: handleCancelTask,
   markTask: handleMarkTask,
   retryTask: handleRetryTask,

@@ -1,6 +1,7 @@
 // GET /v1/payloads/:hash: downloads of stored payloads, with range support, wherever their bytes are.
 
 import type { OutgoingHttpHeaders } from "node:http";
+import { buffer } from "node:stream/consumers";
 import { parseRange } from "../../../payloads/parse-range.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { routes } from "../../../protocol/routes.ts";
@@ -74,6 +75,19 @@ export async function sendPayload(
       await body.write(piece);
     }
   });
+}
+
+/** Reads at most the first `length` bytes of a payload. `size` is that of the whole payload. */
+export async function readStart(
+  master: Master,
+  request: Exchange["request"],
+  { hash, length, signal }: { hash: string; length: number; signal: AbortSignal },
+): Promise<{ readonly bytes: Buffer; readonly size: number }> {
+  const size = await sizeFor(master, request, hash);
+  const range = { start: 0, end: Math.min(size, length) };
+  const pieces = await master.relay.finder.open({ hash, size }, signal, range);
+  if (!pieces) throw missing(master, `Payload ${hash} is not stored any more.`);
+  return { bytes: await buffer(pieces), size };
 }
 
 /** A peer is served only from this disk. Otherwise two masters that lack it would ask each other forever. */

@@ -100,7 +100,7 @@ export class Dashboard {
       "default-src 'none'",
       "script-src 'self'",
       "style-src 'self'",
-      "img-src 'self' data:",
+      "img-src 'self' data: blob:",
       ["connect-src 'self'", ...others].join(" "),
       "base-uri 'none'",
       "form-action 'none'",

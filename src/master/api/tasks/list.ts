@@ -37,8 +37,13 @@ export async function handleTasks(
   return { ...page, items: await withInputs(archive, number, items) };
 }
 
-export function readTasksListing(query: ListQuery, job: number, wall: number): Listing {
-  return readListing(query, { resource: "tasks", of: job, wall, place: /^\d{1,9}$/ });
+export function readTasksListing(
+  query: ListQuery & { readonly from?: number | undefined },
+  job: number,
+  wall: number,
+): Listing {
+  const listing = readListing(query, { resource: "tasks", of: job, wall, place: /^\d{1,9}$/ });
+  return { ...listing, place: listing.place ?? query.from?.toString() };
 }
 
 function pageOfJob(

@@ -39,6 +39,7 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/jobs/:job/graph": people,
   "GET /v1/jobs/:job/tasks": people,
   "GET /v1/jobs/:job/tasks/:task": people,
+  "GET /v1/jobs/:job/tasks/:task/image": people,
   "GET /v1/jobs/:job/tasks/:task/why": people,
   "GET /v1/jobs/:job/tasks/:task/logs": people,
   "GET /v1/tasks": people,
