@@ -28,7 +28,7 @@ describe("a tile", () => {
   test("survives packing, and the busiest of the default film stays below 16 KiB", () => {
     const tile = { ...DEFAULT_FILM, frame: 12, tile: 5 };
     const pixels = renderTile(scene, tile);
-    const packed = packPixels(pixels);
+    const packed = packPixels(pixels, tile.size);
     expect(unpackPixels(packed)).toEqual(pixels);
     expect(packed.length).toBeLessThan(16 * 1024 - 200);
   });
@@ -51,7 +51,8 @@ describe("the assembled film", () => {
     await expect(assembleTask([])).rejects.toThrow("at least one tile");
     await expect(assembleTask(results.slice(1))).rejects.toThrow("1 of 20 tiles missing");
     await expect(assembleTask([...results, ...results.slice(3, 4)])).rejects.toThrow("twice");
-    const cut = results.map((result, i) => (i === 2 ? { ...result, pixels: "AwA=" } : result));
+    const pixels = packPixels(new Uint8Array(), film.size);
+    const cut = results.map((result, i) => (i === 2 ? { ...result, pixels } : result));
     await expect(assembleTask(cut)).rejects.toThrow("has 0 bytes");
   });
 });

@@ -40,7 +40,7 @@ export function tilesOf(film: FilmSettings): Tile[] {
 }
 
 export function renderTask(scene: Scene, tile: Tile): RenderedTile {
-  return { tile, pixels: packPixels(renderTile(scene, tile)) };
+  return { tile, pixels: packPixels(renderTile(scene, tile), tile.size) };
 }
 
 /** Puts the tiles in place, in any order of arrival. A missing or duplicate tile is an error. */
