@@ -10,6 +10,7 @@ import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/part
 import { shownCounts } from "../../ui/states.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
 import { AskingCard } from "./asking.tsx";
+import { ContactSheet } from "./contact-sheet.tsx";
 import { Rounds } from "./job-rounds.tsx";
 import { Stream } from "./job-stream.tsx";
 
@@ -27,6 +28,7 @@ export function Summary({ job }: { readonly job: JobView }) {
     <div className="stack">
       {job.asks ? <AskingCard job={job.id} asks={job.asks} /> : null}
       <JobWhy job={job} />
+      <ContactSheet job={job} />
       {job.gang ? <Rounds key={job.id} job={job} /> : null}
       <Card
         title="Errors"

@@ -7,6 +7,7 @@ import { useTask } from "../../api/queries.ts";
 import { Card, Loading, Trouble } from "../../ui/parts.tsx";
 import { TaskDetails, TaskProgress } from "../task/task.tsx";
 import { AskingCard } from "./asking.tsx";
+import { ContactSheet } from "./contact-sheet.tsx";
 import { Reason } from "./job-summary.tsx";
 
 export function SingleTask({ job }: { readonly job: JobView }) {
@@ -26,6 +27,7 @@ export function SingleTask({ job }: { readonly job: JobView }) {
           <Reason job={job.id} task={0} />
         </Card>
       ) : null}
+      {isPast ? null : <ContactSheet job={job} />}
       <TaskDetails key={job.id} job={job.id} task={task} />
       {isPast ? null : (
         <p className="note">

@@ -21,6 +21,7 @@ import { ServiceLink } from "../../ui/service-link.tsx";
 import { Answers } from "./answers.tsx";
 import { saysMore, Why } from "./task-why.tsx";
 import { Waited } from "./waited.tsx";
+import { TaskFiles } from "./task-files.tsx";
 import { TaskSteps } from "./task-steps.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];
@@ -86,6 +87,7 @@ export function TaskDetails(props: {
         ) : null}
         {isReplica ? null : <Values task={task} />}
       </div>
+      <TaskFiles result={task.result} />
       {attempt ? (
         <>
           <Card
