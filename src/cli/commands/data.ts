@@ -111,7 +111,7 @@ function defineGet(get: Command, cli: Cli): void {
     "skein data get 4f2a frames -f",
   ]);
   get
-    .argument("<name|job[/task]>", "a name from `skein data list`, a job, or a task")
+    .argument("<name|job/task>", "a name from `skein data list`, a job, or a task")
     .argument("[path]", "where to save it; - for stdout (default: NAME, JOB, or JOB-TASK)")
     .option("-f, --follow", "save a job's files as its tasks end, until it has ended");
   clusterOptions(jsonOption(get)).action(
