@@ -22,9 +22,9 @@ const files = {
     "test/{processes,faults,operations,fleet,fuzz}/**/*.test.ts",
     "test/incidents/round.test.ts",
   ],
-  /** The simulator's longest runs. CI gives them only spare CPU time, so they must not depend on real time. */
+  /** The simulator's mutants and longest runs. CI gives them only spare CPU time, so they must not depend on real time. */
   "simulator-long": ["test/simulator/**/long-*.test.ts", "test/simulator/more-seeds.test.ts"],
-  /** Seeds, mutants, long random histories, and other work that keeps a core busy for many seconds. */
+  /** Seeds, long random histories, and other work that keeps a core busy for many seconds. */
   simulator: [
     "test/{simulator,scaling}/**/*.test.ts",
     "examples/film/film.test.ts",
@@ -99,7 +99,7 @@ export default defineConfig({
       project("processes", 20, { globalSetup: noProcessLeft }),
       // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
       project("simulator", 10, { testTimeout: 900_000 }),
-      project("simulator-long", 10, { testTimeout: 900_000 }),
+      project("simulator-long", 10, { testTimeout: 3_600_000 }),
       project("clusters", 45, { globalSetup: noProcessLeft }),
       project("browser", 45, { globalSetup: noProcessLeft }),
       // These tests depend on timing, so they get a core each.

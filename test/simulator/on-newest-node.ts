@@ -1,5 +1,5 @@
-// Runs main.ts with its arguments on the newest Node, where a seed takes a third less CPU time. A seed does the same
-// on every version, which `npm run versions` checks.
+// Runs main.ts with its arguments on the newest Node, where a seed takes a third less CPU time. Without arguments,
+// it runs the simulator's long tests. A seed does the same on every version, which `npm run versions` checks.
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -14,9 +14,21 @@ function newestNode(): string {
   }
 }
 
-const main = fileURLToPath(new URL("./main.ts", import.meta.url));
+const pathOf = (file: string) => fileURLToPath(new URL(file, import.meta.url));
 const node = newestNode();
-// The newest Node reads TypeScript itself. The code that tsx makes is slower, because it names each closure.
-const loader = node === process.execPath ? ["--import", "tsx"] : [];
-const args = ["--max-semi-space-size=64", ...loader, main, ...process.argv.slice(2)];
+// The newest Node reads TypeScript itself. The code that tsx or Vite makes is slower.
+const isNewest = node !== process.execPath;
+const seeds = [
+  "--max-semi-space-size=64",
+  ...(isNewest ? [] : ["--import", "tsx"]),
+  pathOf("./main.ts"),
+  ...process.argv.slice(2),
+];
+const tests = [
+  pathOf("../../node_modules/vitest/vitest.mjs"),
+  "run",
+  "--project=simulator-long",
+  ...(isNewest ? ["--experimental.viteModuleRunner=false"] : []),
+];
+const args = process.argv.length > 2 ? seeds : tests;
 process.exitCode = spawnSync(node, args, { stdio: "inherit" }).status ?? 1;

@@ -1,10 +1,8 @@
-// A few seeds with an app, and the mutants that they must catch.
+// A few seeds with an app.
 
 import { describe, expect, it } from "vitest";
-import { mutantTests } from "../mutant-tests.ts";
 import { failureText, runAnySeed } from "../run.ts";
 import { firstAppSeed } from "./knobs.ts";
-import { appMutants } from "./mutants.ts";
 
 /** This seed alone meets them all. */
 const first = firstAppSeed + 4;
@@ -18,9 +16,5 @@ describe("the simulator with an app", () => {
       unmet = (unmet ?? Object.keys(result.apps)).filter((name) => !result.apps[name]);
     }
     expect(unmet).toEqual([]);
-  });
-
-  describe("notices a bug in", () => {
-    mutantTests(appMutants);
   });
 });

@@ -1,10 +1,8 @@
-// Seeds with blobs, and the mutants that they must catch.
+// Seeds with blobs.
 
 import { describe, expect, it } from "vitest";
-import { mutantTests } from "../mutant-tests.ts";
 import { failureText, runSeed } from "../run.ts";
 import { firstDataSeed } from "./knobs.ts";
-import { dataMutants } from "./mutants.ts";
 
 describe("the simulator with blobs", () => {
   it("finds nothing wrong in 24 seeds, which meet every situation that it counts", () => {
@@ -26,9 +24,5 @@ describe("the simulator with blobs", () => {
 
   it("repeats a seed exactly", () => {
     expect(runSeed(firstDataSeed).traceHash).toBe(runSeed(firstDataSeed).traceHash);
-  });
-
-  describe("notices that", () => {
-    mutantTests(dataMutants);
   });
 });

@@ -1,10 +1,8 @@
-// Seeds in which pools and operators destroy machines and clocks jump, and the mutants that they must catch.
+// Seeds in which pools and operators destroy machines and clocks jump.
 
 import { describe, expect, it } from "vitest";
-import { mutantTests } from "../mutant-tests.ts";
 import { failureText, runSeed } from "../run.ts";
 import { firstPlaceSeed } from "./knobs.ts";
-import { placeMutants } from "./mutants.ts";
 
 describe("the simulator with the places of blobs", () => {
   it("loses nothing acknowledged in 4 seeds, which meet every situation that it counts", () => {
@@ -19,8 +17,4 @@ describe("the simulator with the places of blobs", () => {
     expect(totals.size).toBeGreaterThan(0);
     expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
   }, 300_000);
-
-  describe("notices that", () => {
-    mutantTests(placeMutants);
-  });
 });

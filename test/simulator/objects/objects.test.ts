@@ -1,10 +1,8 @@
-// A few seeds with a store, and the mutants that they must catch.
+// A few seeds with a store.
 
 import { describe, expect, it } from "vitest";
-import { mutantTests } from "../mutant-tests.ts";
 import { failureText, runSeed } from "../run.ts";
 import { firstObjectSeed } from "./knobs.ts";
-import { objectMutants } from "./mutants.ts";
 
 describe("the simulator with a store", () => {
   it("finds nothing wrong in ten seeds, which meet every situation that it counts", () => {
@@ -14,9 +12,5 @@ describe("the simulator with a store", () => {
       Object.keys(objects).filter((name) => objects[name]),
     );
     expect(new Set(met)).toEqual(new Set(["names", ...Object.keys(results[0]?.objects ?? {})]));
-  });
-
-  describe("notices that", () => {
-    mutantTests(objectMutants);
   });
 });

@@ -1,10 +1,8 @@
-// Seeds with services, and the mutants that they must catch. `npm run test:long` runs more of them.
+// Seeds with services. `npm run test:long` runs more of them.
 
 import { describe, expect, it } from "vitest";
-import { mutantTests } from "../mutant-tests.ts";
 import { failureText, runSeed } from "../run.ts";
 import { firstServiceSeed } from "./knobs.ts";
-import { serviceMutants } from "./mutants.ts";
 
 /** These arise in few seeds, and each change of the rules changes in which. */
 const rare = new Set(["madeRoom", "recalledCalls"]);
@@ -25,9 +23,5 @@ describe("the simulator with services", () => {
 
   it("repeats a seed exactly", () => {
     expect(runSeed(firstServiceSeed).traceHash).toBe(runSeed(firstServiceSeed).traceHash);
-  });
-
-  describe("notices that", () => {
-    mutantTests(serviceMutants);
   });
 });

@@ -1,10 +1,8 @@
-// The seeds with flows, rates, gangs and schedules, and the mutants that they must catch.
+// The seeds with flows, rates, gangs and schedules.
 
 import { describe, expect, it } from "vitest";
-import { mutantTests } from "../mutant-tests.ts";
 import { failureText, runSeed } from "../run.ts";
 import { firstWorkSeed } from "./knobs.ts";
-import { workMutants } from "./mutants.ts";
 
 describe("the simulator with flows, rates, gangs and schedules", () => {
   it("finds nothing wrong in 37 more seeds, which meet the situations that it counts", () => {
@@ -18,9 +16,5 @@ describe("the simulator with flows, rates, gangs and schedules", () => {
     }
     expect(totals.get("children")).toBeGreaterThan(500);
     expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
-  });
-
-  describe("notices that", () => {
-    mutantTests(workMutants);
   });
 });

@@ -1,0 +1,48 @@
+// The mutation gate: the simulator must notice bugs that were put in by hand.
+
+import { describe, expect, it } from "vitest";
+import { appMutants } from "./apps/mutants.ts";
+import { dataMutants, placeMutants } from "./data/mutants.ts";
+import { masterMutants } from "./master-mutants.ts";
+import { mutants } from "./mutants.ts";
+import { huntMutant } from "./mutate.ts";
+import { objectMutants } from "./objects/mutants.ts";
+import { serviceMutants } from "./services/mutants.ts";
+import { sharingMutants } from "./sharing/mutants.ts";
+import { workMutants } from "./work/mutants.ts";
+
+const seedsMax = 250;
+const limitMs = 120_000;
+
+describe.each(
+  Object.entries({
+    tasks: mutants,
+    masters: masterMutants,
+    data: dataMutants,
+    "the places of copies": placeMutants,
+    "the store": objectMutants,
+    services: serviceMutants,
+    "flows, rates, gangs and schedules": workMutants,
+    "shared slots": sharingMutants,
+    apps: appMutants,
+  }),
+)("the simulator notices a bug in %s", (_, bugs) => {
+  for (const mutant of bugs) {
+    it(mutant.name, async () => {
+      expect(await huntMutant(mutant, seedsMax, limitMs)).toHaveProperty("caught.message");
+    });
+  }
+});
+
+describe("the simulator notices", () => {
+  it("nothing when nothing was changed", async () => {
+    // A few seeds are enough to show that the hunt itself raises no false alarm.
+    const { caught, seeds } = await huntMutant({ name: "none", patches: [] }, 3, 60_000);
+    expect([caught, seeds]).toEqual([undefined, 3]);
+  });
+
+  it("and a mutant whose text is gone is a failure", async () => {
+    const patches = [{ file: "src/core/tasks.ts", find: "no such text", replace: "" }];
+    await expect(huntMutant({ name: "stale", patches }, 1, 10_000)).rejects.toThrow("up to date");
+  });
+});
