@@ -97,6 +97,17 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
     await page.unrouteAll();
   });
 
+  test("an image that cannot be read now is marked, and shows once it can", async () => {
+    const json = { status: 503, code: "unavailable", detail: "Its worker is away." };
+    await page.route(/\/4\/image/, (route) =>
+      route.fulfill({ status: 503, json, contentType: "application/problem+json" }),
+    );
+    await open(job);
+    await expect.poll(cells).toEqual(["no image", "failed", 200, "damaged", "unavailable"]);
+    await page.unrouteAll();
+    await expect.poll(cells).toEqual(["no image", "failed", 200, "damaged", 200]);
+  });
+
   test("the files of a result that is too large for the journal are listed too", async () => {
     const { id } = await dashboard.job(
       'for n in $(seq 100 249); do printf hi > "$SKEIN_OUT/$n.html"; done',
