@@ -106,6 +106,7 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
     await expect.poll(cells).toEqual(["no image", "failed", 200, "damaged", "unavailable"]);
     await page.unrouteAll();
     await expect.poll(cells).toEqual(["no image", "failed", 200, "damaged", 200]);
+    for (const complaint of await dashboard.complained()) expect(complaint).toContain(json.detail);
   });
 
   test("the files of a result that is too large for the journal are listed too", async () => {

@@ -50,7 +50,7 @@ export const workMutants: readonly Mutant[] = [
     "src/core/gangs/verdict.ts",
     "failures.some(isNobodysFault)",
     "failures.every(isNobodysFault)",
-    3_000_022,
+    3_000_032,
   ),
   one(
     "the other members of a broken round are not told to stop",
