@@ -1801,6 +1801,10 @@ export const limits = {
    * @user
    */
   gangContactMs: 60_000,
+  /** How long the build of a layer may take, unless `--prepare-timeout` is given. */
+  prepareMs: 1_800_000,
+  /** The room for a worker's layers, unless `--environments-max` is given. */
+  environmentsBytesMax: 20 * 2 ** 30,
   /**
    * How long after a broken connection the waits for that rank reject. The leader gets time to cancel the
    * neighbours of a failed member, so that only the first failure is shown.

@@ -5,6 +5,7 @@
 // last frame that the sender received (W4), and `messages` are applied in order. Columns and values are
 // embedded as blocks of bytes. A ping is a frame without messages.
 
+import type { JobEnvironment } from "./compute/environment.ts";
 import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
 import type { Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
@@ -266,6 +267,7 @@ export interface JobKind {
   readonly attemptsMax: number;
   /** Names of errors that are never retried: the slot reports them as final (see `Retry`). */
   readonly finalErrors: readonly string[];
+  readonly environment?: JobEnvironment;
   /** One copy of each result is enough. */
   readonly scratch?: boolean;
   /** Set if the attempts share slots. `depth` is then that of a child, because each depth has its own slots. */

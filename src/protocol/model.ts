@@ -501,6 +501,7 @@ export const endReasons = {
   startsOver: end(71, "starts_over", "cancelled", true, false, "a child's inputs had changed"),
   roundOver: end(72, "round_over", "cancelled", true, false, "another member of its gang ended"),
   slotDied: end(73, "slot_died", "failed", true, false, "the process that it shared died"),
+  noEnvironment: end(75, "no_environment", "failed", true, false, "its environment was not built"),
   retryLater: end(80, "retry_later", "failed", true, false, "it was told to retry later"),
   suspended: end(74, "suspended", "cancelled", true, false, "it was suspended"),
 } as const satisfies Record<string, EndReason>;

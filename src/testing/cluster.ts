@@ -12,6 +12,7 @@ import type { Added } from "../protocol/added.ts";
 import { defer } from "../sdk/deferred.ts";
 import { connect, type Skein } from "../sdk/index.ts";
 import { appFailed, type WorkerApp } from "../worker/apps/app-options.ts";
+import type { PrepareOptions } from "../worker/environments/environments.ts";
 import type { RunningWorker } from "../worker/lives.ts";
 import { startWorker } from "../worker/worker.ts";
 
@@ -26,7 +27,7 @@ export interface TestClusterOptions {
   readonly log?: Log | undefined;
 }
 
-export interface TestWorker {
+export interface TestWorker extends PrepareOptions {
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -60,7 +61,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   const workers: RunningWorker[] = [];
   const app = typeof options.app === "string" ? { file: options.app } : options.app;
   const each = typeof wanted === "number" ? Array<TestWorker>(wanted).fill({}) : wanted;
-  for (const [i, { labels = {} }] of each.entries()) {
+  for (const [i, { labels = {}, ...prepare }] of each.entries()) {
     const id = `worker-${i + 1}`;
     const amounts = { cpu: (options.cpus ?? 2) * 1000 };
     const masters = [master.url];
@@ -68,7 +69,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
     const dataDir = join(dir, id);
     const registered = defer<undefined>();
     const onConnected = () => registered.resolve(undefined);
-    const offer = { id, amounts, labels, app };
+    const offer = { ...prepare, id, amounts, labels, app };
     const worker = await startWorker({
       ...offer,
       dataDir,

@@ -21,7 +21,7 @@ const doubtsMax = 2;
 const trialMs = { first: 1_000, max: 5_000 };
 
 /** This cannot collide with a real job, because those are numbered from 1. */
-const trialJob: JobDescriptor = {
+export const trialJob: JobDescriptor = {
   number: 0,
   id: "0".repeat(16),
   task: "trial",

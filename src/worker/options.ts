@@ -16,10 +16,11 @@ import {
 } from "../protocol/model.ts";
 import { checkApp, type WorkerApp } from "./apps/app-options.ts";
 import type { DataOptions } from "./data/worker-data.ts";
+import type { PrepareOptions } from "./environments/environments.ts";
 import { originOf } from "./sessions/sessions.ts";
 import { checkSandbox, sandboxLabel, type SandboxOptions } from "./slots/parent/sandbox.ts";
 
-export interface WorkerOptions extends DataOptions {
+export interface WorkerOptions extends DataOptions, PrepareOptions {
   /** http://host:port of at least one master. */
   readonly masters: readonly string[];
   /** Opens all connections to masters. The default trusts the pin in the token. */

@@ -16,6 +16,7 @@ import { Agent, type AgentPorts } from "./agent/agent.ts";
 import { AppLoader, type LoadedApp } from "./apps/app-loader.ts";
 import { AppSlots } from "./apps/app-slots.ts";
 import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
+import { Environments } from "./environments/environments.ts";
 import { Health } from "./health.ts";
 import { infoOf, slotsMaxOf } from "./info.ts";
 import { type Life, Lives, type RunningWorker, type WorkerExit } from "./lives.ts";
@@ -37,6 +38,7 @@ import { Seen } from "./sessions/seen.ts";
 import type { SessionNumber, SessionRefusal, WorkerIdentity } from "./sessions/session.ts";
 import { MasterConnections } from "./sessions/sessions.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
+import { buildOnlyNames } from "./slots/shared/kept-environment.ts";
 import { lockDataDir } from "./worker-lock.ts";
 
 /** How long a stop waits for killed attempts to be reported and recorded. */
@@ -55,6 +57,7 @@ const appIgnored =
 /** Resolves once the worker starts connecting. Rejects if the data directory already has a worker, or the app fails. */
 export async function startWorker(options: WorkerOptions): Promise<RunningWorker> {
   checkOptions(options);
+  for (const name of options.prepareEnv ?? []) buildOnlyNames.add(name);
   const { dataDir, log } = options;
   const onWait = (by: string): void =>
     log.warn("waiting for an earlier worker of this directory, which is ending", { by });
@@ -134,6 +137,7 @@ class WorkerProcess implements Life {
   readonly #executor: SlotExecutor;
   readonly #replicas: ReplicaExecutor;
   readonly #app: AppSlots | undefined;
+  readonly #environments: Environments;
   readonly #logs: LogRequests;
   readonly #logPush: LogPush;
   readonly #shipper: LogShipper;
@@ -178,9 +182,15 @@ class WorkerProcess implements Life {
     this.#executor = this.#createExecutor();
     this.#replicas = this.#createReplicas();
     this.#app = this.#createApp();
+    this.#environments = new Environments(options, {
+      executor: this.#app ?? this.#replicas,
+      tasks: this.#executor,
+      retentionClock: this.#retentionClock,
+      onChange: () => this.agent.loadChanged(),
+    });
     this.#health = new Health({
       clock: systemClock,
-      executor: this.#app ?? this.#replicas,
+      executor: this.#environments,
       log,
       onChange: () => this.#sayAiling(),
     });
@@ -199,6 +209,7 @@ class WorkerProcess implements Life {
     parts.identity.seen = () => ({ position: parts.seen.position, term: this.agent.term });
     warnWithoutInit(this.#o.log);
     this.#executor.killLeftovers();
+    this.#environments.open();
     this.#removeBundles();
     void this.#shipper.start();
     void this.#machine.start();
@@ -260,6 +271,7 @@ class WorkerProcess implements Life {
   }
 
   #checkDisk(): void {
+    void this.#environments.sweep();
     if (this.#data.blobs.isShortOfRoom) void this.#executor.removeIdleInputs();
     const isFull = this.#data.blobs.stopsTasks;
     if (isFull === this.#isDiskFull) return;
@@ -286,6 +298,7 @@ class WorkerProcess implements Life {
       log,
       sandbox: this.#o.sandbox,
       app: () => this.#app?.launch,
+      environmentOf: (job) => this.#environments.of(job),
       retentionClock: this.#retentionClock,
       bundlePath: (hash) => this.#bundles.path(hash),
       fetchPieces: (pieces, file) => fetchPieces(this.#http, pieces, file, this.#ending.signal),
@@ -429,6 +442,7 @@ class WorkerProcess implements Life {
     this.#machine.stop();
     this.#health.stop();
     try {
+      await this.#environments.close();
       await this.#app?.close();
       await this.#replicas.close();
       await this.#executor.close();

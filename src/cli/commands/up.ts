@@ -36,6 +36,7 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { limitOptions, limitWords, type LimitFlags } from "../daemon/limit-flags.ts";
+import { prepareOptions, prepareWords, type PrepareFlags } from "../daemon/prepare-flags.ts";
 import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.ts";
 import {
   journalKeys,
@@ -52,7 +53,15 @@ import { defaultMasterId, isOnPostgres } from "../daemon/master-id.ts";
 import { givenJournal, withListenVariables } from "../daemon/variables.ts";
 
 interface UpOptions
-  extends ListenFlags, ProxyFlag, SandboxFlags, LimitFlags, SpaceFlags, StoreFlags, AppFlags {
+  extends
+    ListenFlags,
+    ProxyFlag,
+    SandboxFlags,
+    LimitFlags,
+    SpaceFlags,
+    StoreFlags,
+    AppFlags,
+    PrepareFlags {
   readonly logLevel: string;
   readonly allowHost?: readonly string[];
   readonly data?: string;
@@ -116,7 +125,7 @@ export function defineUp(up: Command, cli: Cli): void {
         .argParser(wholeNumber(3))
         .hideHelp(),
     );
-  limitOptions(sandboxOptions(spaceOptions(listenOptions(appOptions(up)))));
+  prepareOptions(limitOptions(sandboxOptions(spaceOptions(listenOptions(appOptions(up))))));
   storeOptions(up);
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     runUp(options, cli),
@@ -159,6 +168,7 @@ function wordsForWorkers(options: UpOptions): string[] {
     ...grace,
     ...sandboxWords(options),
     ...limitWords(options),
+    ...prepareWords(options),
     ...appWords(options),
     ...listen,
   ];

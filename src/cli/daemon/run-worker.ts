@@ -21,11 +21,13 @@ import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from 
 import type { LogFlags } from "./daemon.ts";
 import { graceMsOf, withGrace } from "./grace-flag.ts";
 import { dataLimitsOf, limitOptions, type LimitFlags } from "./limit-flags.ts";
+import { prepareOf, prepareOptions, type PrepareFlags } from "./prepare-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { takesOf, takesOptions, type TakesFlags } from "./takes-flags.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
 
-export interface WorkerFlags extends LogFlags, SandboxFlags, LimitFlags, AppFlags, TakesFlags {
+export interface WorkerFlags
+  extends LogFlags, SandboxFlags, LimitFlags, AppFlags, TakesFlags, PrepareFlags {
   readonly data?: string | undefined;
   readonly json?: boolean | undefined;
   readonly id?: string;
@@ -58,7 +60,7 @@ export function workerOptions(command: Command): Command {
     logOptions(
       limitOptions(
         sandboxOptions(
-          appOptions(takesOptions(command)).option(
+          appOptions(prepareOptions(takesOptions(command))).option(
             "--watch",
             "reload the app when its files change",
           ),
@@ -164,6 +166,7 @@ function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
     listenHost: options.listen === true ? undefined : options.listen,
     advertise: options.advertise,
     ...dataLimitsOf(options),
+    ...prepareOf(options),
     slotsMax: options.slotsMax,
     takes: takesOf(options),
   } satisfies Partial<WorkerOptions>;
@@ -176,6 +179,7 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   const sandbox = sandboxOf(options, cli.io.env);
   dataLimitsOf(options);
   takesOf(options);
+  prepareOf(options);
   graceMsOf(withGrace(options, cli.io.env));
   checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox, app: appOf(options) });
 }

@@ -384,6 +384,11 @@ export class Agent {
     return this.#leader;
   }
 
+  /** Sends the load soon, because a part of it has changed. */
+  loadChanged(): void {
+    this.#hints.loadChanged();
+  }
+
   get draining(): boolean {
     return this.#leaving.draining;
   }

@@ -223,7 +223,7 @@ export function endOutcome(
   given: SlotAttempt,
   code: number,
   message?: string,
-  more?: Pick<TaskError, "hash">,
+  more?: Pick<TaskError, "hash" | "tail">,
 ): SlotOutcome {
   return { ...endItem(given, code, message, more), given };
 }
@@ -248,7 +248,7 @@ export function endItem(
   { task, attempt }: AttemptKey,
   code: number,
   message?: string,
-  more?: Pick<TaskError, "hash">,
+  more?: Pick<TaskError, "hash" | "tail">,
 ): OutcomeItem {
   const reason = endReason(code);
   const error: TaskError = { name: reason.name, message: message ?? reason.text, ...more };

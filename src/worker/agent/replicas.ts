@@ -93,19 +93,24 @@ export class WorkerReplicas {
   }
 
   #start(replica: Replica): void {
-    const { clock, executor, room, pool } = this.#o;
+    const { executor, room, pool } = this.#o;
     const { descriptor, needs } = replica.job;
     replica.phase = "starting";
     this.#waiting--;
     pool.makeRoom(needs);
     room.take(needs);
-    replica.startTimer = clock.after(descriptor.serves?.startMs ?? 0, () =>
-      this.#cancel(replica, endReasons.notReady.code, false),
-    );
+    this.#timeStart(replica);
     replica.slot = executor.start(descriptor, pool.newSlotId(), this.#handlersOf(replica));
     this.#give(replica);
     // The leader can check this worker's port while the replica starts.
     this.#changed();
+  }
+
+  #timeStart(replica: Replica): void {
+    replica.startTimer?.();
+    replica.startTimer = this.#o.clock.after(replica.job.descriptor.serves?.startMs ?? 0, () =>
+      this.#cancel(replica, endReasons.notReady.code, false),
+    );
   }
 
   #give(replica: Replica): void {
@@ -125,6 +130,7 @@ export class WorkerReplicas {
         replica.isSlotReady = true;
         this.#give(replica);
       },
+      onPreparing: (on) => (on ? replica.startTimer?.() : this.#timeStart(replica)),
       onServing: (serving) => {
         if (replica.cancelCode !== undefined || replica.outcome) return;
         replica.startTimer?.();

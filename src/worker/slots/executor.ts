@@ -52,6 +52,8 @@ export interface SlotHandlers {
   readonly onProgress: (given: SlotAttempt, percent: number, message?: string) => void;
   /** A shared slot retires or is blocked, and must get no attempts. A block may end. */
   readonly onTaking?: (isTaking: boolean) => void;
+  /** The slot begins or ends its wait for the job's environment. */
+  readonly onPreparing?: (on: boolean) => void;
   /** A replica has become ready, or its health has changed. */
   readonly onServing?: (serving: Serving) => void;
   /** The cores that a replica has used lately, in thousandths. */

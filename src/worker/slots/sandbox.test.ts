@@ -1,4 +1,3 @@
-import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,10 +5,9 @@ import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
 import { checkSandbox } from "./parent/sandbox.ts";
+import { maySandbox } from "./sandbox.fixture.ts";
 import { Trial, type TrialOptions } from "./slot-trial.fixture.ts";
 
-const probe = ["--dev-bind", "/", "/", "--unshare-pid", "--proc", "/proc", "true"];
-const maySandbox = process.env["CI"] === "true" || spawnSync("bwrap", probe).status === 0;
 const folder = mkdtempSync(join(tmpdir(), "skein-sandbox-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 afterEach(() => void vi.unstubAllEnvs());

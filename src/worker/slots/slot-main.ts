@@ -89,6 +89,7 @@ else {
 function take(message: ToSlot): void {
   switch (message.kind) {
     case "job":
+      if (message.code.kind === "function") Object.assign(process.env, message.variables);
       return runner.serve(message);
     case "give":
       return runner.give(message);

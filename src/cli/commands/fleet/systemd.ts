@@ -158,7 +158,9 @@ function* warnings(name: Service, flags: WorkerFlags, dataDir: string, { io }: C
   const passed = flags.passEnv ?? io.env["SKEIN_PASS_ENV"]?.split(",") ?? [];
   const harmless = new Set([...copiedNames, ...Object.keys(withoutSecrets(io.env))]);
   const ofCluster = Object.keys(io.env).filter((one) => !harmless.has(one));
-  const secrets = [...ofCluster, "SKEIN_JOIN", ...passed].filter((one) => io.env[one]);
+  const secrets = [...ofCluster, "SKEIN_JOIN", ...passed, ...(flags.prepareEnv ?? [])].filter(
+    (one) => io.env[one],
+  );
   if (secrets.length > 0) {
     yield `Every user can read a unit, so it leaves out ${secrets.join(", ")}. If needed, add an EnvironmentFile= of mode 0600.`;
   }

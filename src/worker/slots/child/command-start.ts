@@ -4,12 +4,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { passUrlName } from "../../../protocol/access/token.ts";
 import type { Labels } from "../../../protocol/model.ts";
-import { keptEnvironment, namesCluster } from "../shared/kept-environment.ts";
+import { defaultPath, keptEnvironment, namesCluster } from "../shared/kept-environment.ts";
 import { cookieName } from "../shared/process-tree.ts";
 import { shortPathTo } from "../shared/short-folder.ts";
 import type { RunnerAttempt } from "./slot-attempt.ts";
-
-const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /**
  * Builds a command's environment.
@@ -72,6 +70,7 @@ export function startFailure(
   program: string,
   error: NodeJS.ErrnoException,
   folder?: string,
+  path = process.env["PATH"] ?? "",
 ): StartFailure {
   const failed = `the command "${program}" could not be started`;
   if (folder !== undefined && !existsSync(folder)) {
@@ -83,12 +82,11 @@ export function startFailure(
       error.code === "EACCES" ? "it is not a program, or may not be executed" : error.message;
     return { message: `${failed}: ${why}. Look at its permissions (chmod +x)`, exitCode: 126 };
   }
-  return { message: `${failed}: ${whyMissing(program, folder)}`, exitCode: 127 };
+  return { message: `${failed}: ${whyMissing(program, folder, path)}`, exitCode: 127 };
 }
 
-function whyMissing(program: string, folder: string | undefined): string {
+function whyMissing(program: string, folder: string | undefined, path: string): string {
   if (!program.includes("/")) {
-    const { PATH: path = "" } = process.env;
     const shown = path.length > pathCharsMax ? `${path.slice(0, pathCharsMax)}…` : path;
     const hint = `Install it on this worker, or name it by its path (PATH is ${shown})`;
     return `there is no such program. ${hint}`;

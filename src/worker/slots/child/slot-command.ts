@@ -79,8 +79,9 @@ export class CommandPerformer implements AttemptPerformer {
   async #startWithFiles(attempt: RunnerAttempt, folder: string): Promise<void> {
     const runner = this.#runner;
     const { placeFiles } = await import("./command-inputs.ts");
-    const { files = [] } = this.#code;
-    const placed = await placeFiles(runner.files, join(folder, "work"), files, attempt.input);
+    const { files = [], isBuild, cwd } = this.#code;
+    const work = isBuild && cwd ? cwd : join(folder, "work");
+    const placed = await placeFiles(runner.files, work, files, attempt.input);
     if (runner.endsUnstarted(attempt)) return removeFolder(folder);
     runner.begin(attempt);
     if (placed.kind === "placed") {
@@ -120,6 +121,7 @@ class CommandRun {
   #percent = 0;
   /** The job's working directory. If undefined, the command starts in an empty folder. */
   #cwd: string | undefined;
+  #path: string | undefined;
   #hasFiles = false;
   #ended = false;
 
@@ -136,6 +138,8 @@ class CommandRun {
 
   start(job: SlotJob, code: Command, plainInput: string): void {
     const [program = "", ...args] = commandArguments(code, plainInput);
+    const env = { ...job.variables, ...code.env };
+    this.#path = env["PATH"];
     this.#cwd = code.cwd;
     this.#hasFiles = code.files !== undefined;
     // Stdin is a file, as with `<` in a shell. It can be reopened as /dev/stdin and needs no writer.
@@ -148,7 +152,7 @@ class CommandRun {
       piped = this.#options.pipes.spawn(program, args, {
         folder: this.#folder,
         cwd: code.cwd ?? join(this.#folder, "work"),
-        env: commandEnvironment(job.job, code.env, this.#attempt, this.#folder),
+        env: commandEnvironment(job.job, env, this.#attempt, this.#folder),
         detached: true,
         stdin,
       });
@@ -268,7 +272,7 @@ class CommandRun {
       return this.#options.onBroken(`the machine can start no more processes: ${error.message}`);
     }
     const work = this.#hasFiles ? join(this.#folder, "work") : undefined;
-    const { message, exitCode } = startFailure(program, error, this.#cwd ?? work);
+    const { message, exitCode } = startFailure(program, error, this.#cwd ?? work, this.#path);
     this.fail(endReasons.load, message, { exitCode });
   }
 

@@ -245,3 +245,10 @@ describe("a gang of one", () => {
     await expect(send(0, Buffer.of(1))).rejects.toThrow("Receive them before you send more");
   });
 });
+
+it("the wait for first contact grows by the time that a build may take", async () => {
+  using round = new TestRound({ ...(await freeRound(near)), prepareMs: 30_000 });
+  const { gang } = await round.join(0, { clock: hasty });
+  const seconds = limits.gangContactMs / 1_000 + 30;
+  await expect(gang.receive(1)).rejects.toThrow(`did not start within ${seconds} s`);
+});

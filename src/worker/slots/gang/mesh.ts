@@ -10,12 +10,13 @@ import { asError } from "../../../lib/as-error.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Round } from "../../../protocol/messages.ts";
+import type { SlotRound } from "../shared/wire.ts";
 import { GangError, type GangNetwork, loopback, type Message } from "./gang.ts";
 import { encryptAsCaller, encryptAsListener, greet, identify, isPlain, take } from "./handshake.ts";
 import { Link } from "./link.ts";
 
 export interface MeshOptions {
-  readonly round: Round;
+  readonly round: Round & Pick<SlotRound, "prepareMs">;
   readonly rank: number;
   readonly key: Buffer;
   /** It listens on this rank's port, and the mesh closes it. */
@@ -124,10 +125,14 @@ export class Mesh implements GangNetwork {
 
   // ── calling ────────────────────────────────────────────────────────────────────────────
 
+  get #contactMs(): number {
+    return limits.gangContactMs + (this.#haveAllStarted ? 0 : (this.#o.round.prepareMs ?? 0));
+  }
+
   /** Tries until the link has a connection from either side. Never rejects. */
   async #call(rank: number, link: Link): Promise<void> {
     const { clock } = this.#o;
-    const patienceMs = () => (this.#haveAllStarted ? limits.gangBrokenMs : limits.gangContactMs);
+    const patienceMs = () => (this.#haveAllStarted ? limits.gangBrokenMs : this.#contactMs);
     let waitedMs = 0;
     for (let retryMs = retryMsFirst; this.#isOpen && link.isWaiting;) {
       const began = clock.now();
@@ -135,7 +140,7 @@ export class Mesh implements GangNetwork {
         return await this.#tryCall(rank, link);
       } catch (error) {
         const isRefused = (error as NodeJS.ErrnoException).code === "ECONNREFUSED";
-        const isOver = waitedMs >= (isRefused ? patienceMs() : limits.gangContactMs);
+        const isOver = waitedMs >= (isRefused ? patienceMs() : this.#contactMs);
         if (!this.#isOpen || !link.isWaiting) return;
         if (isOver) return link.fail(this.#unreachable(rank, asError(error)));
       }
@@ -175,7 +180,7 @@ export class Mesh implements GangNetwork {
     const what = `Rank ${rank} cannot be reached on port ${port + rank} of ${hosts[rank]} (${cause.message}).`;
     const why = this.#haveAllStarted
       ? "It has ended, or a firewall blocks the port."
-      : `It has ended, it did not start within ${limits.gangContactMs / 1_000} s, or a firewall blocks the port.`;
+      : `It has ended, it did not start within ${this.#contactMs / 1_000} s, or a firewall blocks the port.`;
     return new GangError(`${what} ${why}`, { cause });
   }
 

@@ -1,17 +1,31 @@
 // Builds the messages that tell a slot's process what to run.
 
+import { limits } from "../../../protocol/limits.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { GivenJob, SlotCode, SlotGive, SlotJob } from "../shared/wire.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
-import type { Passes } from "./slot-support.ts";
+import type { Passes, SlotSupport } from "./slot-support.ts";
 
 /** Up to this size, a loop copies an input faster than the native calls do. */
 const shortInputBytes = 64;
 
-export function jobMessage(job: JobDescriptor, code: SlotCode, worker: string): SlotJob {
+export function jobMessage(job: JobDescriptor, code: SlotCode, support: SlotSupport): SlotJob {
+  const { workerId: worker, environmentOf } = support;
+  const variables = environmentOf(job)?.variables;
   const { id, task: name, labels, finalErrors, traceparent } = job;
   const trace = traceparent === undefined ? {} : { traceparent };
-  return { kind: "job", job: id, name, code, labels, finalErrors, worker, answers: true, ...trace };
+  return {
+    kind: "job",
+    job: id,
+    name,
+    code,
+    labels,
+    finalErrors,
+    worker,
+    answers: true,
+    ...trace,
+    ...(variables && { variables }),
+  };
 }
 
 /** The attempts of a function may belong to any jobs. Those of a command belong to the last `jobMessage`. */
@@ -30,8 +44,20 @@ export function giveMessage(
     ...(sent.some(({ given }) => given.attempt > 1) && { failures: sent.map(failuresOf) }),
     ...(job.code.kind !== "command" && { jobs: JSON.stringify(jobsAmong(sent)) }),
     ...(passes && job.passes && { passes: sent.map((entry) => passOf(entry, passes)) }),
-    ...(round && { round: { ...round, amounts: job.needs.amounts, attemptsMax: job.attemptsMax } }),
+    ...(round && {
+      round: {
+        ...round,
+        amounts: job.needs.amounts,
+        attemptsMax: job.attemptsMax,
+        prepareMs: prepareMsOf(job),
+      },
+    }),
   };
+}
+
+function prepareMsOf({ environment }: JobDescriptor): number {
+  const layers = environment?.layers ?? [];
+  return layers.reduce((sum, { timeoutMs = limits.prepareMs }) => sum + timeoutMs, 0);
 }
 
 /** An older master does not say. Then every earlier attempt is taken for a failure. */

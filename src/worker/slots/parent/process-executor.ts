@@ -51,6 +51,7 @@ export interface ExecutorOptions {
   readonly retentionClock?: Pick<Clock, "wall">;
   readonly sandbox?: SandboxOptions | undefined;
   readonly app?: SlotSupport["app"];
+  readonly environmentOf?: SlotSupport["environmentOf"];
   /** Whether the worker is draining. Tasks hit by the same signal are then not at fault. */
   readonly isLeaving?: () => boolean;
   /** Attempts after which a slot is replaced. */
@@ -65,6 +66,8 @@ export interface SlotExecutor extends Executor {
   readonly logs: AttemptLogs;
   /** What the slots share with those of replicas. */
   readonly support: SlotSupport;
+  /** Starts the slot that builds a layer. `own` replaces what it does not share with other slots. */
+  startBuild(job: JobDescriptor, handlers: SlotHandlers, own: Partial<SlotSupport>): Slot;
   /** From now on all slots run at a low priority, also those that exist (V11). */
   yieldToReplicas(): void;
   /** Kills processes left by a predecessor in this data directory. Call it before the first `start`. */
@@ -114,6 +117,7 @@ class ProcessExecutor implements SlotExecutor {
       onUnstored,
       sandbox,
       app: options.app,
+      environmentOf: options.environmentOf ?? (() => undefined),
       openFiles: options.openFiles ?? noFiles,
       issuePass: options.issuePass ?? (async () => ({})),
       openPasses: async () =>
@@ -153,6 +157,14 @@ class ProcessExecutor implements SlotExecutor {
   }
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
+    return this.#start(job, id, handlers, this.#support);
+  }
+
+  startBuild(job: JobDescriptor, handlers: SlotHandlers, own: Partial<SlotSupport>): Slot {
+    return this.#start(job, 0, handlers, { ...this.#support, ...own });
+  }
+
+  #start(job: JobDescriptor, id: number, handlers: SlotHandlers, support: SlotSupport): Slot {
     let slot: ProcessSlot | SharedSlot | undefined;
     // By now the slot has started all its threads, and it has not run a task yet.
     const onReady = () => {
@@ -166,7 +178,7 @@ class ProcessExecutor implements SlotExecutor {
     };
     try {
       const Kind = job.perSlot === undefined ? ProcessSlot : SharedSlot;
-      slot = new Kind(job, id, { ...handlers, onReady, onExit }, this.#support);
+      slot = new Kind(job, id, { ...handlers, onReady, onExit }, support);
       this.#slots.add(slot);
       return slot;
     } catch (error) {

@@ -108,7 +108,7 @@ export class ProcessSlot implements Slot {
       this.#killer.kill();
       return;
     }
-    this.#process.child.send(jobMessage(job, this.#code, this.#support.workerId));
+    this.#process.child.send(jobMessage(job, this.#code, this.#support));
     this.#feed();
   }
 
@@ -145,7 +145,7 @@ export class ProcessSlot implements Slot {
     // A job with a stdin file does not share slots, so no other command needs to be prepared.
     if (first.job.code.kind === "command" && first.job.id !== this.#job.id) {
       this.#job = first.job;
-      this.#process.child.send(jobMessage(first.job, first.job.code, this.#support.workerId));
+      this.#process.child.send(jobMessage(first.job, first.job.code, this.#support));
     }
     this.#process.child.send(giveMessage(first, sent, this.#passes));
   }

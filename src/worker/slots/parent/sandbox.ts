@@ -14,11 +14,13 @@ import { fileURLToPath } from "node:url";
 import { statFields } from "../../../lib/proc.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { listPids } from "../shared/process-tree.ts";
-import { inputsFolder } from "./slot-folder.ts";
+import { environmentsFolder, inputsFolder } from "./slot-folder.ts";
 
 export interface SandboxOptions {
   /** Directories and files that tasks must not see. The worker's own folder is always hidden. */
   readonly hidden: readonly string[];
+  /** The folders of the layer that the slot builds. */
+  readonly writable?: readonly string[];
 }
 
 /** The label of a worker whose slots run in a sandbox. */
@@ -36,11 +38,16 @@ export function sandboxCommand(
   folder: string,
   cwd = folder,
 ): string[] {
-  const readOnly = [...codeFolders.map((name) => join(dataDir, name)), inputsFolder(dataDir)];
+  const readOnly = [
+    ...codeFolders.map((name) => join(dataDir, name)),
+    inputsFolder(dataDir),
+    environmentsFolder(dataDir),
+  ];
   for (const path of readOnly) mkdirSync(path, { recursive: true });
   return [
     ...bubblewrap([...sandbox.hidden, dataDir]),
     ...readOnly.flatMap((path) => ["--ro-bind", path, path]),
+    ...(sandbox.writable ?? []).flatMap((path) => ["--bind", path, path]),
     ...["--bind", folder, folder, "--chdir", cwd, "--"],
   ];
 }

@@ -119,7 +119,7 @@ export class SharedSlot implements Slot {
   async #prepare(job: JobDescriptor): Promise<void> {
     const { child, folder } = this.#process;
     try {
-      child.send(jobMessage(job, await this.#support.codeOf(job, folder), this.#support.workerId));
+      child.send(jobMessage(job, await this.#support.codeOf(job, folder), this.#support));
     } catch (error) {
       const message = `its code could not be fetched: ${(error as Error).message}`;
       return this.#kill({ reason: endReasons.slotDied, message });

@@ -7,7 +7,7 @@ import { runnableFile } from "../../../lib/thread.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { appEnvName, type AppLaunch, folderEnvName } from "../shared/app-launch.ts";
 import { encodeSlotFrame, SlotFrameReader } from "../shared/frames.ts";
-import { passEnvName } from "../shared/kept-environment.ts";
+import { buildOnlyNames, passEnvName } from "../shared/kept-environment.ts";
 import { cookieName, killGroup, tryKill } from "../shared/process-tree.ts";
 import type { Piped, RealPipes } from "../shared/real-pipes.ts";
 import type { FromSlot, SlotWithdraw, ToSlot } from "../shared/wire.ts";
@@ -237,7 +237,9 @@ function startProcess(options: SlotChildOptions): Piped {
 /** The worker's environment without Skein's variables, so that a task cannot read the token there. */
 function slotEnvironment(cookie: string): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env).filter(
-    ([name]) => name === passEnvName || (!name.startsWith("SKEIN_") && name !== "NODE_CHANNEL_FD"),
+    ([name]) =>
+      name === passEnvName ||
+      (!name.startsWith("SKEIN_") && name !== "NODE_CHANNEL_FD" && !buildOnlyNames.has(name)),
   );
   return { ...Object.fromEntries(entries), [cookieName]: cookie };
 }

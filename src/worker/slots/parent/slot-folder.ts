@@ -38,6 +38,10 @@ export function makeSlotFolder(dataDir: string, id: number, cookie: string): str
   return folder;
 }
 
+export function environmentsFolder(dataDir: string): string {
+  return join(dataDir, "environments");
+}
+
 export function inputsFolder(dataDir: string): string {
   return join(dataDir, "slots", "inputs");
 }

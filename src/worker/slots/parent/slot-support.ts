@@ -10,6 +10,7 @@ import type { StoreResultOptions } from "../../payloads/results.ts";
 import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import type { ResultSource } from "../../payloads/upload.ts";
 import type { AppLaunch } from "../shared/app-launch.ts";
+import type { PreparedEnvironment } from "../shared/prepared-environment.ts";
 import type { RealPipes } from "../shared/real-pipes.ts";
 import type { SlotCode } from "../shared/wire.ts";
 import type { LocalInputs } from "./local-inputs.ts";
@@ -64,6 +65,10 @@ export interface SlotSupport {
   /** Resolves to undefined if commands must do without passes. Never rejects. */
   readonly openPasses: () => Promise<Passes | undefined>;
   readonly inputs: LocalInputs;
+  /** The job's environment, if it has one. It is ready before a slot starts, and stays until the slot exits. */
+  readonly environmentOf: (job: JobDescriptor) => PreparedEnvironment | undefined;
+  /** Takes the output of a build, which has no log of its own. */
+  readonly divert?: (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
   /**
    * Fetches a job's code, and writes a command's stdin file into the slot's folder. Rejects if either is
    * unavailable, which is not the task's fault.

@@ -4,6 +4,11 @@
 /** A comma-separated list of extra variables. `skein worker --pass-env` sets it, and `skein up` forwards it. */
 export const passEnvName = "SKEIN_PASS_ENV";
 
+export const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/** The variables that no slot inherits. The workers of a process share this list, as they share the variables. */
+export const buildOnlyNames = new Set<string>();
+
 /** These choose the GPUs that a program sees. */
 export const gpuNames: readonly string[] = [
   "CUDA_VISIBLE_DEVICES",

@@ -14,6 +14,8 @@ export type SlotCode =
   | (Omit<CommandCode, "pieces"> & {
       /** A file that every attempt reads from the start as its stdin. It overrides `stdin`. */
       readonly stdinFile?: string | undefined;
+      /** The command builds a layer, so its files go into `cwd`. */
+      readonly isBuild?: boolean;
     });
 
 /** The job of the attempts that follow, unless they name their own. It is always sent first. */
@@ -31,6 +33,8 @@ export interface SlotJob {
   readonly traceparent?: string | undefined;
   /** The worker answers questions about files. One that has kept running through an upgrade may not. */
   readonly answers?: true;
+  /** Those of the job's environment. The process does not start with them, or they would reach its sandbox's programs. */
+  readonly variables?: Labels;
 }
 
 /** Attempts first … first + tasks.length - 1, to run in this order. */
@@ -90,6 +94,8 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
 }
 
 export interface SlotRound extends Round {
+  /** How long another member's worker may take to prepare the environment. */
+  readonly prepareMs?: number;
   /** What each member needs. */
   readonly amounts: Amounts;
   readonly attemptsMax?: number;

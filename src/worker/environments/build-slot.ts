@@ -1,0 +1,100 @@
+// Runs a layer's build as a command in a slot of its own. So its processes end as those of any task do, also when
+// the worker is killed.
+
+import type { Layer } from "../../protocol/compute/environment.ts";
+import { endReasons, type Labels, type TaskError } from "../../protocol/model.ts";
+import { trialJob } from "../health.ts";
+import type { SlotAttempt } from "../slots/executor.ts";
+import type { SlotExecutor } from "../slots/parent/process-executor.ts";
+import { activate } from "./layer-files.ts";
+import { downloadsOf, type StoredLayer } from "./layer-store.ts";
+import { SecretMask } from "./secret-mask.ts";
+
+export interface BuildOrder {
+  /** The first attempt that has asked for the layer. */
+  readonly attempt: SlotAttempt;
+  readonly layer: Layer;
+  readonly folder: string;
+  readonly earlier: readonly StoredLayer[];
+}
+
+export interface BuildMeans {
+  readonly tasks: SlotExecutor;
+  readonly secrets: Labels;
+  readonly print: (bytes: Uint8Array) => void;
+  /** Kills the build. */
+  readonly signal: AbortSignal;
+}
+
+export interface BuildFailure extends Omit<TaskError, "name"> {
+  /** The reason with which the waiting attempts end. */
+  readonly code: number;
+}
+
+/** These say nothing about the layer, and the leader has a remedy for each. */
+const passedOn: number[] = [endReasons.noInput, endReasons.payloadGone, endReasons.drained].map(
+  ({ code }) => code,
+);
+
+export function buildFailure(message: string): BuildFailure {
+  return { code: endReasons.noEnvironment.code, message };
+}
+
+/** Resolves when no process of the build is left. */
+export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFailure | undefined> {
+  const { tasks, secrets, print, signal } = means;
+  const { sandbox } = tasks.support;
+  const given = attemptOf(order, secrets);
+  const values = Object.values(secrets);
+  const masks = { stdout: new SecretMask(values), stderr: new SecretMask(values) };
+  return new Promise((resolve) => {
+    signal.throwIfAborted();
+    let ended: { readonly failure: BuildFailure | undefined } | undefined;
+    const stop = () => slot.stop(true);
+    const slot = tasks.startBuild(
+      given.job,
+      {
+        onReady: () => slot.give([given]),
+        onOutcomes: ([item]) => {
+          if (item)
+            ended = { failure: item.code === 0 ? undefined : failureOf(item.code, item.value) };
+          stop();
+        },
+        onDropped: () => {},
+        onStarted: () => {},
+        onProgress: () => {},
+        onExit: (reason) => {
+          signal.removeEventListener("abort", stop);
+          for (const mask of Object.values(masks)) print(mask.push(new Uint8Array(), true));
+          resolve(ended ? ended.failure : buildFailure(`its slot ended: ${reason}`));
+        },
+      },
+      {
+        sandbox: sandbox && { ...sandbox, writable: [order.folder, downloadsOf(order.folder)] },
+        environmentOf: () => activate(order.earlier),
+        codeOf: async () => ({ ...given.job.code, isBuild: true }),
+        openPasses: async () => undefined,
+        divert: (stream, bytes) => print(masks[stream].push(bytes)),
+      },
+    );
+    signal.addEventListener("abort", stop);
+  });
+}
+
+function attemptOf(
+  { attempt: { job, task, attempt }, layer, folder }: BuildOrder,
+  secrets: Labels,
+) {
+  const { prepare: argv = ["/bin/sh", "-c", ":"] } = layer;
+  const files = layer.files.map((file) => ({ ...file, shared: false }));
+  const env = { ...secrets, SKEIN_LAYER: folder, SKEIN_DOWNLOADS: downloadsOf(folder) };
+  const code = { kind: "command", argv, env, stdin: "none", cwd: folder, files } as const;
+  const build = { ...trialJob, number: job.number, id: job.id, task: "prepare", code };
+  return { job: build, task, attempt, fence: 0, input: Buffer.from("null") };
+}
+
+function failureOf(code: number, value: Uint8Array): BuildFailure {
+  // The slot wrote this text. Its tail is left out, because it is not masked.
+  const { message, hash } = JSON.parse(Buffer.from(value).toString()) as TaskError;
+  return passedOn.includes(code) ? { code, message, ...(hash && { hash }) } : buildFailure(message);
+}

@@ -1,0 +1,128 @@
+// Gives the slots and replicas of jobs with an environment their layers. All other jobs pass straight through.
+
+import { existsSync } from "node:fs";
+import type { Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { Executor, Slot, SlotHandlers } from "../slots/executor.ts";
+import type { SlotExecutor } from "../slots/parent/process-executor.ts";
+import type { PreparedEnvironment } from "../slots/shared/prepared-environment.ts";
+import { Builds, type Waiter } from "./builds.ts";
+import { EnvironmentSlot } from "./environment-slot.ts";
+import { activate } from "./layer-files.ts";
+import { LayerRoom } from "./layer-room.ts";
+import { LayerStore, type StoredLayer } from "./layer-store.ts";
+
+export interface PrepareOptions {
+  /** With `false`, the worker takes no jobs with environments. */
+  readonly prepare?: boolean | undefined;
+  /** The variables of this process that builds get, and tasks do not. */
+  readonly prepareEnv?: readonly string[] | undefined;
+  readonly environmentsBytesMax?: number | undefined;
+}
+
+export interface EnvironmentsParts {
+  /** Starts the real slots. */
+  readonly executor: Executor;
+  /** Runs the builds. */
+  readonly tasks: SlotExecutor;
+  readonly retentionClock: Pick<Clock, "wall">;
+  /** Called when `preparing` has changed. */
+  readonly onChange: () => void;
+}
+
+export class Environments implements Executor {
+  readonly #parts: EnvironmentsParts;
+  readonly #store: LayerStore;
+  readonly #room: LayerRoom;
+  readonly #builds: Builds;
+  #sweeping: Promise<void> | undefined;
+  #isOpen = false;
+
+  constructor(options: PrepareOptions, parts: EnvironmentsParts) {
+    const { prepareEnv = [], environmentsBytesMax = limits.environmentsBytesMax } = options;
+    const { dataDir, log } = parts.tasks.support;
+    const secrets: Record<string, string> = {};
+    for (const name of prepareEnv) {
+      const value = process.env[name];
+      if (value === undefined) log.warn("a variable of --prepare-env is not set", { name });
+      else secrets[name] = value;
+    }
+    this.#parts = parts;
+    this.#store = new LayerStore(dataDir, log);
+    this.#room = new LayerRoom(this.#store, environmentsBytesMax);
+    this.#builds = new Builds({ ...parts, store: this.#store, room: this.#room, secrets });
+  }
+
+  /** Call this once the processes of an earlier worker are dead. */
+  open(): void {
+    this.#store.open();
+    this.#isOpen = true;
+  }
+
+  start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
+    const { executor, tasks } = this.#parts;
+    if (!job.environment) return executor.start(job, id, handlers);
+    const folders = job.environment.layers.map(({ hash }) => this.#store.folderOf(hash));
+    const onExit = (reason: string) => {
+      this.#useLayers(job);
+      release();
+      handlers.onExit(reason);
+    };
+    const slot = new EnvironmentSlot(
+      id,
+      { ...handlers, onExit },
+      {
+        support: tasks.support,
+        isPrepared: this.#useLayers(job).length === folders.length,
+        isIntact: () => folders.every(existsSync),
+        awaitLayer: (waiter) => this.#awaitLayer(waiter),
+        start: (inner) => executor.start(job, id, inner),
+      },
+    );
+    const release = this.#room.hold({ folders, slot });
+    return slot;
+  }
+
+  /** For a real slot, whose layers are ready and held. */
+  of(job: JobDescriptor): PreparedEnvironment | undefined {
+    return job.environment && activate(this.#useLayers(job));
+  }
+
+  /** Returns the job's layers up to the first that is missing. */
+  #useLayers({ environment }: JobDescriptor): StoredLayer[] {
+    const wall = this.#parts.tasks.support.clock.wall();
+    const ready: StoredLayer[] = [];
+    for (const { hash } of environment?.layers ?? []) {
+      const layer = this.#store.use(this.#store.folderOf(hash), wall);
+      if (!layer) break;
+      ready.push(layer);
+    }
+    return ready;
+  }
+
+  #awaitLayer(waiter: Waiter): (() => void) | undefined {
+    const attempt = waiter.given;
+    const earlier = this.#useLayers(attempt.job);
+    const layer = attempt.job.environment?.layers[earlier.length];
+    if (!layer) return undefined;
+    return this.#builds.join(
+      { attempt, layer, folder: this.#store.folderOf(layer.hash), earlier },
+      waiter,
+    );
+  }
+
+  /** Removes unused layers that are old, or whose room the disk needs. Never rejects. */
+  async sweep(): Promise<void> {
+    if (!this.#isOpen) return;
+    await (this.#sweeping ??= this.#room.sweep(this.#parts.retentionClock.wall()));
+    this.#sweeping = undefined;
+  }
+
+  /** Kills the builds, and removes their folders. Call it after all slots were told to stop. */
+  async close(): Promise<void> {
+    this.#isOpen = false;
+    await Promise.all([this.#builds.close(), this.#sweeping]);
+    await this.#store.settled();
+  }
+}

@@ -1,0 +1,7 @@
+// Finds out whether tests can use bubblewrap here.
+
+import { spawnSync } from "node:child_process";
+
+const probe = ["--dev-bind", "/", "/", "--unshare-pid", "--proc", "/proc", "true"];
+export const maySandbox: boolean =
+  process.env["CI"] === "true" || spawnSync("bwrap", probe).status === 0;
