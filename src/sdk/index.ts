@@ -23,6 +23,7 @@ export { defineCommand, defineTask } from "./define-task.ts";
 export { isTask } from "./task.ts";
 export type { CommandOptions, TaskOptions } from "./define-task.ts";
 export type {
+  EnvironmentOptions,
   TaskConcurrency,
   TaskNeeds,
   TaskPolicy,

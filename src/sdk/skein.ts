@@ -451,7 +451,7 @@ export class Skein implements AsyncDisposable {
     return !job.skipped && (job.isNew !== false || !mayExist);
   }
 
-  /** Returns a promise only until the task's code is bundled. */
+  /** Returns a promise only until the task's code is bundled, or if the job has an environment. */
   #plan(task: AnyTask, options: SubmitOptions<Cores>, more: MorePlan): JobPlan | Promise<JobPlan> {
     const found = codeOf(task, this.#parent);
     if (!(found instanceof Promise)) return this.#planWith(found, task, options, more);
@@ -459,16 +459,22 @@ export class Skein implements AsyncDisposable {
   }
 
   #planWith(
-    { code, bundle }: TaskCode,
+    { code, bundle, layers }: TaskCode,
     task: AnyTask,
     options: SubmitOptions<Cores>,
     more: MorePlan,
-  ): JobPlan {
+  ): JobPlan | Promise<JobPlan> {
     const spec = toSpec(task, code, options);
     if (spec.delayMs) this.#onLater?.("A job has a delay");
     const { dependencies = [], onJob, traceparent } = more;
     const mayBeClaimed = this.#mayBeClaimed(options);
-    return { spec, options, bundle, dependencies, onJob, traceparent, mayBeClaimed };
+    const plan = { spec, options, bundle, dependencies, onJob, traceparent, mayBeClaimed };
+    const parent = this.#parent;
+    if (!(options.environment ?? task.policy.environment ?? layers ?? parent?.environment))
+      return plan;
+    return import("./submit/job-environment.ts").then(({ withEnvironment }) =>
+      withEnvironment(plan, { client: this.client, task, layers, parent }),
+    );
   }
 
   async #cancel(id: string): Promise<void> {

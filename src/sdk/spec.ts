@@ -3,7 +3,13 @@
 import type { JobSpecInput } from "../protocol/job-spec.ts";
 import type { Dependency, Overlap } from "../protocol/model.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
-import { checkNames, givenSpec, policyNames, policySpec } from "../protocol/policy/policy-spec.ts";
+import {
+  checkNames,
+  checkNoEnvironment,
+  givenSpec,
+  policyNames,
+  policySpec,
+} from "../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
@@ -68,7 +74,7 @@ export function toSpec(
   }
   const policy = withOlderNames(task.policy);
   const options = withOlderNames(submitted);
-  checkNames("", policy, policyNames);
+  checkNames("", policy, definitionNames);
   // A new option fails here until it is in `plainNames` or `submitNames`.
   checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
   return Object.assign(
@@ -84,6 +90,7 @@ export function toNamedSpec(
   submitted: SubmitOptions<Cores>,
 ): PolicySpec & { readonly task: string } {
   const options = withOlderNames(submitted);
+  checkNoEnvironment(options);
   checkNames("", options, submitNames, ["outlive"]);
   return Object.assign({ task }, givenSpec(options), plainOptions(options));
 }
@@ -117,8 +124,10 @@ export function allDependencies(
   return [...all.values()];
 }
 
+const definitionNames = [...policyNames, "environment" as const];
+
 const submitNames = [
-  ...policyNames,
+  ...definitionNames,
   "key",
   "labels",
   "delay",

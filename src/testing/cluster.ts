@@ -72,6 +72,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
     const offer = { ...prepare, id, amounts, labels, app };
     const worker = await startWorker({
       ...offer,
+      toolsPath: process.env["PATH"],
       dataDir,
       masters,
       token,

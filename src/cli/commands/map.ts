@@ -7,6 +7,7 @@ import type { Task } from "../../sdk/task.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
+import { checkEnvironment } from "../submit/environment-options.ts";
 import { checkAmountNames } from "../submit/amount-names.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -93,6 +94,7 @@ export function defineMap(map: Command, cli: Cli): void {
         "Use --input 'photos/*.jpg' without --cwd. Lines and cells are passed on as text.";
       throw usageError(`--send has nothing to send, because ${why}.`, hint);
     }
+    await checkEnvironment(options, cli, task.policy.environment);
     const skein = new Skein(await cli.client(options), async () => {});
     await checkAmountNames(options, skein.client);
     // Most maps have no files, and do not load the code for them.

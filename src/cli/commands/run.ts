@@ -14,6 +14,7 @@ import type { SubmitOptions } from "../../sdk/spec.ts";
 import type { Cores } from "../../protocol/policy/units.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
+import { checkEnvironment } from "../submit/environment-options.ts";
 import { checkAmountNames } from "../submit/amount-names.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -82,6 +83,7 @@ export function defineRun(run: Command, cli: Cli): void {
       const hint = `To start ${argv[0]} copies together, use --gang ${argv[0]}.`;
       throw usageError("-n means --no-stdin, and takes no number.", hint);
     }
+    await checkEnvironment(options, cli);
     const skein = new Skein(await cli.client(options), async () => {});
     await checkAmountNames(options, skein.client);
     const result = await runCommand(skein, argv, options, cli);

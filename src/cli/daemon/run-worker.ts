@@ -128,6 +128,7 @@ export async function runWorker(
     id,
     dataDir: join(workersDir, id),
     ...settingsOf(options, cli, log),
+    toolsPath: cli.io.env["PATH"],
     ownsProcess: true,
     onConnected: connect,
     onMasters,

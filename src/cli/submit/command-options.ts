@@ -13,6 +13,7 @@ import type { FileFlags } from "../data/command-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected, excludeOption, variable } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
+import { environmentOptions } from "./environment-options.ts";
 
 export interface CommandFlags extends FileFlags {
   readonly name?: string;
@@ -24,7 +25,7 @@ export function commandFlags(command: Command): Command {
   command
     .option("--in <path>", "send a file or folder along; may be repeated", collected)
     .option("--dir <dir>", "run in a copy of this folder, without its .git");
-  return excludeOption(command)
+  return environmentOptions(excludeOption(command))
     .option("--cwd <dir>", "working folder on the worker (default: a new, empty one)")
     .option(
       "--env <name=value>",
@@ -71,6 +72,7 @@ const flagsOfFields: Readonly<Record<string, string>> = {
   fill: "placeholders such as {.}",
   pieces: "a command's stdin",
   files: "--in and --dir",
+  environment: "environments",
   overlap: "--unique",
   on: "--after-end",
 };

@@ -9,11 +9,12 @@ import type { TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts
 import { plainOptions, type PlainOptions, type SubmitOptions } from "../../sdk/spec.ts";
 import { amountOf, parseDuration, type Cores } from "../../protocol/policy/units.ts";
 import { meantAmount, ownPrefix } from "./amount-names.ts";
+import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, oneOf, orOlder, pairs, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 
-export interface JobOptions extends PlainOptions {
+export interface JobOptions extends PlainOptions, EnvironmentFlags {
   readonly queue?: string;
   readonly priority?: number;
   readonly key?: string;
@@ -120,7 +121,9 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
     ...(options.after ?? []).map(jobArgument),
     ...(options.afterEnd ?? []).map((text) => ({ id: jobArgument(text), on: "ended" as const })),
   ];
+  const environment = environmentOf(options);
   return {
+    ...(environment && { environment }),
     queue,
     priority,
     key,

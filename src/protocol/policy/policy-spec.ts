@@ -83,6 +83,15 @@ export function givenSpec(options: Options): PolicySpec {
   return Object.assign(spec, defined({ scratch, gang, perSlot }));
 }
 
+/** For the definition or the options of a named task. @throws SkeinError `invalid` */
+export function checkNoEnvironment({ environment }: { readonly environment?: unknown }): void {
+  if (environment === undefined) return;
+  const message = "A named task has no environment, because it runs in its app's own installation.";
+  throw new SkeinError("invalid", message, {
+    hint: "Install what it needs with the app, or let it submit a command that has the environment.",
+  });
+}
+
 function checkPerSlot(perSlot: number): number {
   if (Number.isInteger(perSlot) && perSlot > 1 && perSlot <= limits.perSlotMax) return perSlot;
   const given = typeof perSlot === "string" ? JSON.stringify(perSlot) : String(perSlot);

@@ -57,6 +57,22 @@ export interface TaskConcurrency {
   readonly rate?: string | undefined;
 }
 
+/** The programs and packages that each worker installs once. A relative path starts in the current folder. */
+export interface EnvironmentOptions {
+  /** conda packages, such as ["ffmpeg", "python=3.12"], or one file that lists them. */
+  readonly conda?: string | readonly string[] | undefined;
+  /** A requirements file or a uv.lock, which uv installs. */
+  readonly python?: string | undefined;
+  /** A shell command. What it puts into `bin` is on the PATH of the tasks. */
+  readonly prepare?: string | undefined;
+  /** The files and folders that `prepare` finds in its working folder. */
+  readonly prepareIn?: string | readonly string[] | undefined;
+  /** Any text. Change it to build anew. */
+  readonly revision?: string | undefined;
+  /** The time limit for each build. Defaults to "30m". */
+  readonly timeout?: Duration | undefined;
+}
+
 /** Programs from before rates read the limit as a number. `TaskConcurrency` still checks what is written. */
 interface LimitAsNumber {
   // oxlint-disable-next-line typescript/no-explicit-any -- No other type takes undefined and reads as a number.
@@ -74,6 +90,8 @@ export interface TaskPolicy<Cpu = number> {
   readonly priority?: number | undefined;
   /** The cpu, memory and other resources of one attempt, and the labels of its worker. */
   readonly needs?: TaskNeeds<Cpu> | undefined;
+  /** What a worker installs before it runs the task. A child inherits it. Named tasks cannot have it. */
+  readonly environment?: EnvironmentOptions | undefined;
   /** How long a task may wait, run, or be idle. */
   readonly timeouts?: TaskTimeouts | undefined;
   /** How often and how soon a failed task runs again. By default it does not. */

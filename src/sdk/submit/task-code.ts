@@ -2,6 +2,7 @@
 
 import type { JobSpecInput } from "../../client/index.ts";
 import { bundleTask } from "../bundling/bundle.ts";
+import type { LayerPlan } from "../environments/layer-plan.ts";
 import type { Task } from "../task.ts";
 import type { Parent } from "./parent.ts";
 import type { Payloads } from "./uploads.ts";
@@ -10,6 +11,8 @@ export interface TaskCode {
   /** Undefined for a task of an app, which goes by its name. */
   readonly code: JobSpecInput["code"] | undefined;
   readonly bundle: Payloads;
+  /** The layers that the bundle needs. */
+  readonly layers?: readonly LayerPlan[] | undefined;
 }
 
 const noBundle: Payloads = new Map();

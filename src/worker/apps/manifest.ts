@@ -8,7 +8,13 @@ import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest, ManifestTask } from "../../protocol/model.ts";
 import { withOlderNames } from "../../protocol/policy/older-names.ts";
-import { checkNames, defined, policyNames, policySpec } from "../../protocol/policy/policy-spec.ts";
+import {
+  checkNames,
+  checkNoEnvironment,
+  defined,
+  policyNames,
+  policySpec,
+} from "../../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
 import { count, sizeText } from "../../protocol/text.ts";
@@ -74,6 +80,7 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   if (!task.hasRun) throw invalid("It has no run(input, ctx).", "Give it one.");
   // The next lines check the names and the values.
   const policy = withOlderNames((task.policy ?? {}) as TaskPolicy);
+  checkNoEnvironment(policy);
   checkNames("", policy, policyNames);
   const parsed = manifestTaskSchema.safeParse({
     ...policySpec(policy),

@@ -17,6 +17,7 @@ import {
 } from "../../invocation/options.ts";
 import { parseDatedTime } from "../../past/moment-flag.ts";
 import { commandFiles, commandFlags, commandTask } from "../../submit/command-options.ts";
+import { checkEnvironment } from "../../submit/environment-options.ts";
 import { checkAmountNames } from "../../submit/amount-names.ts";
 import type { CommandFlags } from "../../submit/command-options.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../../submit/job-options.ts";
@@ -97,6 +98,7 @@ export function defineSet(set: Command, cli: Cli): void {
       };
       const input = options.input === undefined ? undefined : oneInput(options.input, reading);
       const { Skein } = await import("../../../sdk/skein.ts");
+      await checkEnvironment(options, cli, module?.policy.environment);
       const skein = new Skein(await cli.client(options), async () => {});
       await checkAmountNames(options, skein.client);
       const files = await commandFiles(cli, skein.client, options, { shared: false });

@@ -17,7 +17,12 @@ import { limits } from "../../../protocol/limits.ts";
 import type { GivenOptions } from "../../../protocol/model.ts";
 import { withOlderNames } from "../../../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
-import { checkNames, givenSpec, policyNames } from "../../../protocol/policy/policy-spec.ts";
+import {
+  checkNames,
+  checkNoEnvironment,
+  givenSpec,
+  policyNames,
+} from "../../../protocol/policy/policy-spec.ts";
 import { parseDuration, type Duration } from "../../../protocol/policy/units.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import { decodeJson, isDeeper, isObject, parseBody, refuseTags } from "../http/validation.ts";
@@ -118,7 +123,10 @@ function readMember(member: unknown, exact: unknown, { wall, policies }: Reading
   let policy: Record<string, unknown> | undefined;
   let own: Record<string, unknown> | undefined;
   for (const name of Object.keys(member)) {
-    if (!knownNames.has(name)) checkNames("", member, fieldNames);
+    if (!knownNames.has(name)) {
+      checkNoEnvironment(member);
+      checkNames("", member, fieldNames);
+    }
     // Many languages write an option that is not set as null.
     if (member[name] === null) continue;
     if (kindNames.has(name)) (policy ??= {})[name] = member[name];

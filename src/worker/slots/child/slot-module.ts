@@ -53,6 +53,7 @@ export interface TaskDefinition {
   /** For a job, the submit has read it. Only a replica reads it here. */
   readonly policy?: {
     readonly timeouts?: { readonly run?: number | string };
+    readonly environment?: unknown;
     readonly retry?: { readonly attempts?: number };
   };
   readonly [codecMark]?: ValueCodec;
@@ -126,7 +127,7 @@ export function loadedTask(name: string): TaskDefinition {
   return taskNamed(name, found.length > 0 ? found : exportedTasks);
 }
 
-function foundByName(name: string): TaskDefinition[] {
+export function foundByName(name: string): TaskDefinition[] {
   const named = (tasks: readonly TaskDefinition[]) => tasks.filter((task) => task.name === name);
   const exported = named(exportedTasks);
   return [...new Set(exported.length > 0 ? exported : named(definedTasks))];

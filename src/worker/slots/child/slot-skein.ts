@@ -14,9 +14,10 @@ import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
 import type { AttemptFiles } from "./slot-files.ts";
-import { checkInBundle, slotApp } from "./slot-module.ts";
+import { checkInBundle, foundByName, slotApp } from "./slot-module.ts";
 import { standIn } from "./stand-in.ts";
 import type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
+import type { Parent } from "../../../sdk/submit/parent.ts";
 import type { StepLink } from "../../../sdk/flows/step-link.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
 import { never, type StepPort, type StepRequest } from "../steps/step-port.ts";
@@ -177,13 +178,16 @@ export class SlotSkein {
     return (this.#opening ??= this.#open());
   }
 
-  async #access(): Promise<AttemptAccess & { readonly bundle: string }> {
+  async #access(): Promise<
+    AttemptAccess & Pick<Parent, "environment"> & { readonly bundle: string }
+  > {
     const { files } = this.#o;
-    const { url, token, bundle = "" } = await files.ask({ kind: "pass" });
+    const { url, token, bundle = "", environment } = await files.ask({ kind: "pass" });
     return {
       url,
       token,
       bundle,
+      environment,
       over: this.#over.signal,
       onGivenUp: (error) => void (this.#givenUp ??= error),
       // If the worker refuses, only the silence timeout goes on.
@@ -206,6 +210,7 @@ export class SlotSkein {
         checkInBundle(task, name);
         return slotApp() ? undefined : bundle;
       },
+      definedEnvironment: foundByName(name)[0]?.policy?.environment,
       makeFile: files.makeFile,
       hasPut: (hash) => files.hasPut(hash),
     });

@@ -185,7 +185,8 @@ export class FileAnswers {
       isAccepted && (await this.#support.issuePass({ job: job.number, task, attempt }));
     const { SKEIN_URL: url, SKEIN_TOKEN: token } = issued || {};
     const bundle = job.code.kind === "function" ? job.code.bundle : undefined;
-    if (url !== undefined && token !== undefined) return { url, token, bundle };
+    if (url !== undefined && token !== undefined)
+      return { url, token, bundle, environment: job.environment };
     throw new SkeinError(
       "not_yet",
       "The masters of this cluster do not take calls from tasks yet.",

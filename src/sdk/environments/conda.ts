@@ -1,0 +1,76 @@
+// The recipe for conda packages. Any change to the script makes every worker build such layers anew.
+
+import { invalid, readText, type LayerPlan } from "./layer-plan.ts";
+
+/** Prints the variables as members of a JSON object, without those of the shell and the installer. */
+const printVariables = String.raw`BEGIN {
+  for (i = 1; i < 93; i++) if (i < 32 || i == 34 || i == 92) code[sprintf("%c", i)] = sprintf("\\u%04x", i)
+  for (name in ENVIRON) {
+    if (name !~ /^[A-Za-z][A-Za-z0-9_]*$/ || name ~ /^(PATH|PWD|OLDPWD|PS1|SHLVL|MAMBA_.*)$/) continue
+    text = ""
+    for (i = 1; i <= length(ENVIRON[name]); i++) { c = substr(ENVIRON[name], i, 1); text = text (c in code ? code[c] : c) }
+    print "\"" name "\":\"" text "\""
+  }
+}`;
+
+// The layer has files already, which `create` refuses. An empty history makes it a prefix for `install`.
+const script = `set -e
+export XDG_CACHE_HOME="\${XDG_CACHE_HOME:-$SKEIN_DOWNLOADS}" CONDA_REGISTER_ENVS=false MAMBA_REGISTER_ENVS=false
+install="install -y" settings="config list"
+if ! tool=$(command -v micromamba); then
+  tool=conda settings="config --show-sources"
+  case "$2" in *.yml) install="env update" ;; esac
+fi
+"$tool" $settings | grep -q '^pkgs_dirs' || export CONDA_PKGS_DIRS="\${CONDA_PKGS_DIRS:-$SKEIN_DOWNLOADS/pkgs}"
+mkdir conda-meta
+: > conda-meta/history
+"$tool" $install -q -p "$SKEIN_LAYER" "$@"
+cd "$SKEIN_DOWNLOADS"
+printf %s '${printVariables}' > print.awk
+awk -f print.awk > before
+"$tool" run -p "$SKEIN_LAYER" sh -c 'awk -f print.awk > after'
+awk 'BEGIN { print "{" } NR == FNR { old[$0]; next } !($0 in old) { print comma $0; comma = "," } END { print "}" }' before after > "$SKEIN_LAYER/variables.json"`;
+
+const run = ["sh", "-c", script, "conda"];
+
+export function condaLayer(given: readonly string[]): LayerPlan {
+  const file = given.find((one) => /^\.{0,2}\/|\.(ya?ml|txt|lock)$/i.test(one));
+  if (file !== undefined && given.length > 1)
+    throw invalid("conda takes either one file or packages.", `List all packages in ${file}.`);
+  if (file !== undefined) return fromFile(file);
+  const specs = [...new Set(given.map((spec) => checkSpec(spec.trim())))].sort();
+  return { name: "conda", files: [], prepare: [...run, ...specs], unpinned: unpinned(specs) };
+}
+
+function checkSpec(spec: string): string {
+  const shown = JSON.stringify(spec);
+  if (spec.startsWith("-")) {
+    const hint = "Options are not passed on. To choose a channel, write CHANNEL::PACKAGE.";
+    throw invalid(`The conda package ${shown} begins with a dash.`, hint);
+  }
+  if (!/^[\w.:-]+([=<>][^\s,]+)?[\s,]+[a-z]/i.test(spec)) return spec;
+  const hint = 'Name each by itself: --conda python --conda numpy, or conda: ["python", "numpy"].';
+  throw invalid(`${shown} is more than one conda package.`, hint);
+}
+
+function fromFile(path: string): LayerPlan {
+  const text = readText(path);
+  const bare = text.replace(/(^|[ \t]+)#.*/gm, "");
+  if (/^[ \t]*- +["']?(-[rec] |\.{1,2}(\/|$))/m.test(bare)) {
+    const hint = "Put local packages and includes into a requirements file, for --python.";
+    throw invalid(`${path} names other local files, which would not be sent.`, hint);
+  }
+  // The installers tell the formats apart by the ends of their names.
+  const isYaml = /\.ya?ml$/i.test(path) || /^dependencies:/m.test(bare);
+  const name = `packages${/-lock\.ya?ml$/.test(path) ? "-lock" : ""}.${isYaml ? "yml" : "txt"}`;
+  const listed = isYaml ? (/^dependencies:(.*(\n([ -].*)?)*)/m.exec(bare)?.[1] ?? "") : bare;
+  const specs = listed.split(/\n|,\s*(?=[a-z])/).map((one) => one.replace(/^[\s[-]+|["'\]]/g, ""));
+  const files = [{ name, source: text }];
+  return { name: "conda", files, prepare: [...run, "--file", name], unpinned: unpinned(specs) };
+}
+
+/** For conda, `=3.12` means any 3.12.x. */
+function unpinned(specs: readonly string[]): string[] {
+  const pinned = /:\/\/|:$|==[^*]+$|\w[= ](\d+\.\d+\.\w[^*|]*|[\w.]+[= ]\w+)$/;
+  return specs.filter((spec) => /^\w/.test(spec) && !pinned.test(spec.trim()));
+}

@@ -1,0 +1,72 @@
+// What a recipe returns, and how recipes read the files of users.
+
+import { isUtf8 } from "node:buffer";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import type { PutSource } from "../../files/source.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { CommandFile } from "../../protocol/model.ts";
+
+/** A layer whose files may not be uploaded yet. */
+export interface LayerPlan {
+  readonly name: string;
+  readonly files: readonly (PlannedFile | CommandFile)[];
+  readonly prepare?: readonly string[] | undefined;
+  /** The packages whose version the installer chooses. */
+  readonly unpinned?: readonly string[] | undefined;
+}
+
+export interface PlannedFile {
+  /** The path inside the layer. */
+  readonly name: string;
+  readonly source: PutSource;
+  readonly without?: readonly string[] | undefined;
+}
+
+export function invalid(message: string, hint: string): SkeinError {
+  return new SkeinError("invalid", message, { hint });
+}
+
+export function checkExists(path: string, namedBy = "The environment"): void {
+  if (existsSync(path)) return;
+  const hint =
+    Symbol.for("skein.slot") in globalThis
+      ? "A task does not see the submitter's files. Give the environment to the parent, whose children inherit it."
+      : "Give a path on this machine. A relative one starts in the current folder.";
+  throw invalid(`${namedBy} names ${path}, which does not exist.`, hint);
+}
+
+/** Returns the same text, and so the same hash, however an editor has saved it. It refuses passwords. */
+export function readText(path: string, namedBy?: string): string {
+  checkExists(path, namedBy);
+  const text = statSync(path).isDirectory() ? undefined : decode(readFileSync(path));
+  if (text === undefined || text.includes("\0"))
+    throw invalid(`${path} is not a text file.`, "Name a file that lists packages.");
+  const plain = text.replace(/\r\n?/g, "\n").replace(/\n*$/, "\n");
+  checkNoPassword(plain, path);
+  return plain;
+}
+
+/** A list of packages begins with ASCII, so UTF-16 without a mark shows in a zero. */
+function decode(bytes: Buffer): string {
+  if (bytes[0] === 0xff || bytes[1] === 0) return new TextDecoder("utf-16le").decode(bytes);
+  if (bytes[0] === 0xfe || bytes[0] === 0) return new TextDecoder("utf-16be").decode(bytes);
+  return new TextDecoder(isUtf8(bytes) ? "utf-8" : "windows-1252").decode(bytes);
+}
+
+/** A password that is not a variable, a token in place of a user, and the token of a conda channel. */
+const secrets = [
+  /:\/\/[^\s/:"]*:(?!\$\{?[A-Z_][A-Z\d_]*\}?@)[^\s/"]+@/,
+  /https?:\/\/[\w-]{20,}:?@/,
+  /:\/\/[^\s/]+\/t\/[\w-]{20,}/,
+];
+
+/** The error never repeats the address. @throws SkeinError `invalid` */
+export function checkNoPassword(text: string, where: string): void {
+  const lines = text.split("\n");
+  const at = lines.findIndex((line) => secrets.some((secret) => secret.test(line)));
+  if (at < 0) return;
+  throw invalid(
+    `${where} has an address with a password${lines.length > 1 ? ` in line ${at + 1}` : ""}. Every viewer of the cluster could read it.`,
+    "Keep the password on the workers: in the installer's own settings, or in a variable that `skein worker --prepare-env NAME` names.",
+  );
+}

@@ -1,0 +1,66 @@
+// Turns the `environment` that users write into layers. It finds every mistake that it can before any upload.
+
+import { basename, resolve } from "node:path";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import { checkNames, checkObject, ms } from "../../protocol/policy/policy-spec.ts";
+import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
+import { condaLayer } from "./conda.ts";
+import { checkExists, checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
+import { pythonLayer } from "./python.ts";
+
+/** The user's own command comes last, so that it can use all other layers. @throws SkeinError `invalid`, `too_large` */
+export function planLayers(
+  options: EnvironmentOptions,
+  more: readonly LayerPlan[] = [],
+): LayerPlan[] {
+  checkEnvironmentNames(options);
+  ms(options.timeout, "environment.timeout");
+  const conda = texts("conda", [options.conda ?? []].flat());
+  const [python] = texts("python", [options.python]);
+  const [prepare] = texts("prepare", [options.prepare]);
+  const paths = texts("prepareIn", [options.prepareIn ?? []].flat());
+  if (prepare === undefined && paths.length > 0) {
+    const hint = "Add --prepare COMMAND. To send a file to the task itself, use --in.";
+    throw invalid("The environment has files to prepare, but no command.", hint);
+  }
+  const layers = [
+    ...(conda.length === 0 ? [] : [condaLayer(conda)]),
+    ...(python === undefined ? [] : [pythonLayer(python)]),
+    ...more,
+    ...(prepare === undefined ? [] : [ownLayer(prepare, paths)]),
+  ];
+  const large = layers.find(({ files }) => files.length > limits.commandFilesMax);
+  if (!large) return layers;
+  const message = `The layer ${large.name} has ${large.files.length} files, and the limit is ${limits.commandFilesMax}.`;
+  throw new SkeinError("too_large", message, { hint: "Name their folder instead." });
+}
+
+export function checkEnvironmentNames(options: EnvironmentOptions | undefined): void {
+  checkObject("environment", options, '{ conda: "ffmpeg" }');
+  const names = ["conda", "python", "prepare", "prepareIn", "revision", "timeout"];
+  checkNames("environment.", options ?? {}, names);
+}
+
+function texts(name: string, given: readonly unknown[]): string[] {
+  return given.flatMap((one) => {
+    if (one === undefined) return [];
+    if (typeof one !== "string" || one.trim() === "")
+      throw invalid(
+        `The environment's ${name} is empty, or not text.`,
+        "Correct it, or leave it out.",
+      );
+    checkNoPassword(one, `The environment's ${name}`);
+    return [one];
+  });
+}
+
+function ownLayer(command: string, paths: readonly string[]): LayerPlan {
+  for (const path of paths) checkExists(path);
+  const without = [".git", ".npmrc"];
+  const files = paths.map((path) => ({ name: basename(resolve(path)), source: { path }, without }));
+  const twice = files.find(({ name }, i) => files.findIndex((one) => one.name === name) < i);
+  if (twice)
+    throw invalid(`Two files to prepare are named ${twice.name}.`, "Name their folders instead.");
+  return { name: "prepare", files, prepare: ["sh", "-ec", command] };
+}

@@ -1,0 +1,90 @@
+// Uploads the files of an environment, and says which labels a worker needs to build it.
+
+import type { Client, JobSpecInput } from "../../client/index.ts";
+import { toolLabel, type Tool } from "../../protocol/compute/tools.ts";
+import type { CommandFile, Labels } from "../../protocol/model.ts";
+import { ms } from "../../protocol/policy/policy-spec.ts";
+import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
+import { put } from "../data/put.ts";
+import { invalid, type LayerPlan, type PlannedFile } from "./layer-plan.ts";
+import { planLayers } from "./plan.ts";
+
+export interface SentEnvironment {
+  readonly environment: NonNullable<JobSpecInput["environment"]>;
+  readonly required: Labels;
+}
+
+interface Sending {
+  /** The layers that the code itself needs. */
+  readonly more?: readonly LayerPlan[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Returns undefined if there is no layer. @throws SkeinError `invalid`, `too_large` */
+export async function sendEnvironment(
+  client: Client,
+  options: EnvironmentOptions = {},
+  { more, signal }: Sending = {},
+): Promise<SentEnvironment | undefined> {
+  const plans = planLayers(options, more);
+  const { revision } = options;
+  const timeoutMs = ms(options.timeout, "environment.timeout");
+  if (plans.length === 0) {
+    if ((revision ?? timeoutMs) === undefined) return undefined;
+    const hint = "Add --conda, --python or --prepare, or leave it out.";
+    throw invalid("The environment has a revision or a timeout, but nothing to build.", hint);
+  }
+  const layers = await Promise.all(
+    plans.map(async ({ name, files, prepare }) => ({
+      name,
+      files: await Promise.all(files.map((file) => send(client, file, signal))),
+      ...(prepare && { prepare: [...prepare], ...(timeoutMs !== undefined && { timeoutMs }) }),
+    })),
+  );
+  const environment = { layers, ...(revision !== undefined && { revision }) };
+  return { environment, required: labelsFor(plans) };
+}
+
+/** Much less than the hour for which the cluster keeps an unused upload. */
+const rememberMs = 60_000;
+const lately = new WeakMap<Client, { at: number; files: Map<unknown, Promise<CommandFile>> }>();
+
+/** Many small submits share the uploads of texts and of a bundle's files. Other paths are read each time. */
+async function send(
+  client: Client,
+  file: PlannedFile | CommandFile,
+  signal?: AbortSignal,
+): Promise<CommandFile> {
+  if ("hash" in file) return file;
+  let known = lately.get(client);
+  if (!known || Math.abs(Date.now() - known.at) > rememberMs)
+    lately.set(client, (known = { at: Date.now(), files: new Map() }));
+  const key = typeof file.source === "string" ? `${file.name}\n${file.source}` : file;
+  const { files } = known;
+  const own = () => {
+    const sending = upload(client, file, signal);
+    files.set(key, sending);
+    return sending;
+  };
+  // The other caller may have aborted its upload.
+  return files.get(key)?.catch(own) ?? own();
+}
+
+async function upload(
+  client: Client,
+  { name, source, without }: PlannedFile,
+  signal?: AbortSignal,
+) {
+  const { hash, size, encoding, mode = 0 } = await put(client, source, { without, signal });
+  return { hash, size, encoding, name, ...((mode & 0o100) !== 0 && { executable: true }) };
+}
+
+const toolsOfLayers: Readonly<Record<string, Tool>> = { conda: "conda", python: "uv", npm: "npm" };
+
+function labelsFor(plans: readonly LayerPlan[]): Labels {
+  const conda = plans.find(({ name }) => name === "conda");
+  const bringsUv = conda?.prepare?.some((spec) => /^([\w-]+::)?uv($|[ =<>])/.test(spec));
+  const tools = plans.flatMap(({ name }) => toolsOfLayers[name] ?? []);
+  const labels = tools.filter((tool) => !(tool === "uv" && bringsUv)).map(toolLabel);
+  return Object.fromEntries(labels.map(({ name, value }) => [name, value]));
+}
