@@ -6,7 +6,7 @@ import { invalid, readText, type LayerPlan } from "./layer-plan.ts";
 const printVariables = String.raw`BEGIN {
   for (i = 1; i < 93; i++) if (i < 32 || i == 34 || i == 92) code[sprintf("%c", i)] = sprintf("\\u%04x", i)
   for (name in ENVIRON) {
-    if (name !~ /^[A-Za-z][A-Za-z0-9_]*$/ || name ~ /^(PATH|PWD|OLDPWD|PS1|SHLVL|MAMBA_.*)$/) continue
+    if (name !~ /^[A-Za-z][A-Za-z0-9_]*$/ || name ~ /^(PATH|PWD|OLDPWD|PS1|LC_ALL|SHLVL|MAMBA_.*)$/) continue
     text = ""
     for (i = 1; i <= length(ENVIRON[name]); i++) { c = substr(ENVIRON[name], i, 1); text = text (c in code ? code[c] : c) }
     print "\"" name "\":\"" text "\""
@@ -14,6 +14,7 @@ const printVariables = String.raw`BEGIN {
 }`;
 
 // The layer has files already, which `create` refuses. An empty history makes it a prefix for `install`.
+// With --quiet, micromamba would not say why it fails.
 const script = `set -e
 export XDG_CACHE_HOME="\${XDG_CACHE_HOME:-$SKEIN_DOWNLOADS}" CONDA_REGISTER_ENVS=false MAMBA_REGISTER_ENVS=false
 install="install -y" settings="config list"
@@ -24,7 +25,7 @@ fi
 "$tool" $settings | grep -q '^pkgs_dirs' || export CONDA_PKGS_DIRS="\${CONDA_PKGS_DIRS:-$SKEIN_DOWNLOADS/pkgs}"
 mkdir conda-meta
 : > conda-meta/history
-"$tool" $install -q -p "$SKEIN_LAYER" "$@"
+"$tool" $install -p "$SKEIN_LAYER" "$@"
 cd "$SKEIN_DOWNLOADS"
 printf %s '${printVariables}' > print.awk
 awk -f print.awk > before
