@@ -6,6 +6,11 @@ import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { unlessCi } from "./frameworks.ts";
 
+const cache = process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache");
+
+/** The tests that install packages share this cache. */
+export const condaDownloads: string = join(cache, "skein-tests", "downloads");
+
 export interface CondaProgram {
   /** Undefined if the program is missing. */
   readonly path: string | undefined;
@@ -15,7 +20,6 @@ export interface CondaProgram {
 
 /** Looks in the cache, and then on PATH. With CI=true, a missing program is an error. */
 export function findConda(program: string, condaPackage = program): CondaProgram {
-  const cache = process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache");
   const prefix = join(cache, "skein-tests", condaPackage);
   const path = [join(prefix, "bin"), ...(process.env["PATH"] ?? "").split(delimiter)]
     .map((folder) => join(folder, program))
