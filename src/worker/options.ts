@@ -3,6 +3,7 @@
 import { isIP } from "node:net";
 import type { Clock } from "../lib/clock.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
+import { toolLabel } from "../protocol/compute/tools.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
@@ -19,6 +20,7 @@ import type { DataOptions } from "./data/worker-data.ts";
 import type { PrepareOptions } from "./environments/environments.ts";
 import { originOf } from "./sessions/sessions.ts";
 import { checkSandbox, sandboxLabel, type SandboxOptions } from "./slots/parent/sandbox.ts";
+import { findTools } from "./tools.ts";
 
 export interface WorkerOptions extends DataOptions, PrepareOptions {
   /** http://host:port of at least one master. */
@@ -33,6 +35,8 @@ export interface WorkerOptions extends DataOptions, PrepareOptions {
   /** Amounts in thousandths that extend or override the detected ones. */
   readonly amounts?: Amounts;
   readonly labels?: Labels;
+  /** The PATH on which the worker looks for installers. Without it, the worker announces none. */
+  readonly toolsPath?: string | undefined;
   readonly pool?: string;
   readonly namespace?: string;
   readonly by?: string;
@@ -82,7 +86,10 @@ export function checkAdvertise(address: string | undefined): void {
   });
 }
 
-type Offer = Pick<WorkerOptions, "id" | "pool" | "amounts" | "labels" | "sandbox" | "app">;
+type Offer = Pick<
+  WorkerOptions,
+  "id" | "pool" | "amounts" | "labels" | "sandbox" | "app" | "toolsPath"
+>;
 
 /** Checks what the worker says about itself. @throws SkeinError `usage` */
 export function checkOffer(offer: Offer): void {
@@ -109,12 +116,15 @@ export function checkOffer(offer: Offer): void {
 }
 
 /** The user's labels, and those that the worker sets itself. */
-export function labelsOf({ labels, sandbox }: Offer): Labels {
+export function labelsOf({ labels, sandbox, toolsPath }: Offer): Labels {
   const boxed = sandbox && { [sandboxLabel.name]: sandboxLabel.value };
   const all = { ...labels, ...boxed, [commandsLabel.name]: commandsLabel.value };
   // A worker whose labels reach the limit must still be able to register.
   const room = Math.max(0, limits.labelsMax - Object.keys(all).length);
-  const more = [filesLabel, sharingLabel].slice(0, room);
+  const tools = findTools(toolsPath)
+    .map(toolLabel)
+    .filter(({ name }) => !(name in all));
+  const more = [filesLabel, sharingLabel, ...tools].slice(0, room);
   return { ...all, ...Object.fromEntries(more.map(({ name, value }) => [name, value])) };
 }
 

@@ -20,6 +20,8 @@ test("a worker announces only the tools that it can run", () => {
 test("the user's labels win over those of tools, also at the limit", () => {
   const off = { "tool.conda": "off" };
   expect(labelsOf({ id: "w", toolsPath, labels: off })).toMatchObject(off);
-  const labels = Object.fromEntries(Array.from({ length: limits.labelsMax - 1 }, (_, i) => [`l${i}`, "x"]));
+  const labels = Object.fromEntries(
+    Array.from({ length: limits.labelsMax - 1 }, (_, i) => [`l${i}`, "x"]),
+  );
   expect(Object.keys(labelsOf({ id: "w", toolsPath, labels }))).toHaveLength(limits.labelsMax);
 });

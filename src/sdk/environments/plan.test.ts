@@ -52,7 +52,8 @@ test("requirements take along what they name, once, and keep no path of this mac
   );
   expect(filesOf({ python })).toEqual({
     "sent/requirements-0.txt": `--requirement=requirements-1.txt\n./4/a-1-py3-none-any.whl --hash=sha256:00\na @ ./4/a-1-py3-none-any.whl ; os_name == "posix"\n${remote}`,
-    "sent/requirements-1.txt": "-r requirements-0.txt\n--find-links ./2/my_wheels\n-e ./3/lib[fast]\n",
+    "sent/requirements-1.txt":
+      "-r requirements-0.txt\n--find-links ./2/my_wheels\n-e ./3/lib[fast]\n",
     "sent/2/my_wheels": { path: dirname(wheel) },
     "sent/3/lib": { path: project },
     "sent/4/a-1-py3-none-any.whl": { path: wheel },
@@ -61,8 +62,13 @@ test("requirements take along what they name, once, and keep no path of this mac
 
 test("packages without an exact version count as unpinned", () => {
   const loose = (options: EnvironmentOptions) => planLayers(options)[0]?.unpinned;
-  expect(loose({ conda: ["a", "b=3.12", "c=3.12.1", "d==2", "e>=1.2.3", "f=1=h0_0"] })).toEqual(["a", "b=3.12", "e>=1.2.3"]);
-  const yaml = "dependencies:\n  - a # why\n\n  - b==1\n  - pip:\n    - c\nchannels:\n  - conda-forge";
+  expect(loose({ conda: ["a", "b=3.12", "c=3.12.1", "d==2", "e>=1.2.3", "f=1=h0_0"] })).toEqual([
+    "a",
+    "b=3.12",
+    "e>=1.2.3",
+  ]);
+  const yaml =
+    "dependencies:\n  - a # why\n\n  - b==1\n  - pip:\n    - c\nchannels:\n  - conda-forge";
   expect(loose({ conda: file("environment.yaml", yaml) })).toEqual(["a", "c"]);
   const python = file("loose.txt", 'a==1\nb==1.*\nc; os_name == "nt"\nd[x]==2\n--pre');
   expect(loose({ python })).toEqual(["b==1.*", "c"]);
@@ -83,13 +89,19 @@ test.each<[string, unknown]>([
   ["names gone.whl", { python: file("wheel.txt", "gone.whl") }],
   ["pyproject.toml, which does not exist", { python: file("alone/uv.lock") }],
   ["a path of this machine", { python: file("absolute/uv.lock", 'source = { path = "/a.whl" }') }],
-  ["secret.txt has an address with a password in line 2.", { python: file("outer.txt", "-r secret.txt") }],
+  [
+    "secret.txt has an address with a password in line 2.",
+    { python: file("outer.txt", "-r secret.txt") },
+  ],
   ["conda has an address with a password.", { conda: `${secret}::a` }],
   ["prepare has an address with a password.", { prepare: `curl ${secret}` }],
   ["empty, or not text", { prepare: "" }],
   ["but no command", { prepareIn: root }],
   ["are named x", { prepare: "make", prepareIn: [file("a/x"), file("b/x")] }],
-  ["has 257 files", { prepare: "make", prepareIn: Array.from({ length: 257 }, (_, i) => file(`many/${i}`)) }],
+  [
+    "has 257 files",
+    { prepare: "make", prepareIn: Array.from({ length: 257 }, (_, i) => file(`many/${i}`)) },
+  ],
   ["environment.timeout", { conda: "a", timeout: "soon" }],
   ["no environment.DEBUG", { DEBUG: "1" }],
   ["must be an object", "ffmpeg"],
@@ -101,8 +113,16 @@ test.each<[string, unknown]>([
 
 test("tokens count as passwords, and variables, users and ports do not", () => {
   const token = "0123456789".repeat(3);
-  for (const address of [`https://${token}@host/a`, `https://host/t/${token}/a`, "http://a@b:c@host"])
+  for (const address of [
+    `https://${token}@host/a`,
+    `https://host/t/${token}/a`,
+    "http://a@b:c@host",
+  ])
     expect(() => checkNoPassword(address, "It")).toThrow("password");
-  for (const address of ["https://${USER}:${TOKEN}@host", "git+ssh://git@host:me/a@v1", "http://host:80/@scope/a"])
+  for (const address of [
+    "https://${USER}:${TOKEN}@host",
+    "git+ssh://git@host:me/a@v1",
+    "http://host:80/@scope/a",
+  ])
     expect(() => checkNoPassword(address, "It")).not.toThrow();
 });

@@ -1,6 +1,7 @@
 // Uploads the files of an environment, and says which labels a worker needs to build it.
 
-import type { Client, JobSpecInput } from "../../client/index.ts";
+import type { Client } from "../../client/index.ts";
+import type { Layer } from "../../protocol/compute/environment.ts";
 import { toolLabel, type Tool } from "../../protocol/compute/tools.ts";
 import type { CommandFile, Labels } from "../../protocol/model.ts";
 import { ms } from "../../protocol/policy/policy-spec.ts";
@@ -9,8 +10,10 @@ import { put } from "../data/put.ts";
 import { invalid, type LayerPlan, type PlannedFile } from "./layer-plan.ts";
 import { planLayers } from "./plan.ts";
 
+type SentLayer = Pick<Layer, "name" | "timeoutMs"> & { files: CommandFile[]; prepare?: string[] };
+
 export interface SentEnvironment {
-  readonly environment: NonNullable<JobSpecInput["environment"]>;
+  readonly environment: { layers: SentLayer[]; revision?: string };
   readonly required: Labels;
 }
 

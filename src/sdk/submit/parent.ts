@@ -2,7 +2,7 @@
 
 import type { Client } from "../../client/index.ts";
 import type { StoredFile } from "../../files/stored-file.ts";
-import type { Environment } from "../../protocol/compute/environment.ts";
+import type { JobEnvironment } from "../../protocol/compute/environment.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import type { Task } from "../task.ts";
 
@@ -25,7 +25,7 @@ export interface Parent {
   /** Returns the hash of the parent's bundle, or undefined if the task is one of its app. @throws SkeinError `unknown_task` */
   readonly bundleOf: (task: Task<never, unknown>) => string | undefined;
   /** The environment of the attempt's job, and what the definition of its task says about it. */
-  readonly environment?: Environment | undefined;
+  readonly environment?: JobEnvironment | undefined;
   readonly definedEnvironment?: unknown;
   /** Makes files that are read through the worker, as those of the task's own input are. */
   readonly makeFile: (ref: FileRef) => StoredFile;

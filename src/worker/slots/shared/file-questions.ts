@@ -3,7 +3,7 @@
 // A task can write to that pipe too. So the worker checks every question, and chooses every path that it
 // writes to by itself.
 
-import type { Environment } from "../../../protocol/compute/environment.ts";
+import type { JobEnvironment } from "../../../protocol/compute/environment.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
 
 export interface Questions {
@@ -37,7 +37,7 @@ export interface Answers {
 /** What an attempt needs to talk to the masters itself. */
 export interface AttemptPass {
   /** Its children inherit this. */
-  readonly environment?: Environment | undefined;
+  readonly environment?: JobEnvironment | undefined;
   /** An address on this machine that leads to the leader. */
   readonly url: string;
   readonly token: string;
