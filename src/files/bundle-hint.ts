@@ -25,20 +25,20 @@ export function bundleHint(error: unknown, bundle: string): string | undefined {
   const isStarting = /at (?:__require|__init|ModuleJob)/.test(caller);
   const name = frames.map(bundledPackageAt).find((one) => one !== undefined && !loaders.test(one));
   if (name !== undefined && (isKnown || isStarting)) {
-    return `The package ${name} seems to need native code or files of its own, which a bundle lacks. ${externalHint(name)}`;
+    return `The package ${name} seems to need native code or files of its own, which a bundle lacks. ${installHint(name)}`;
   }
   if (isModule) {
-    return 'Workers get only what a module imports with `import`. Install other packages on each worker, and list them in package.json as "skein": { "external": […] }.';
+    return 'Workers get only what a module imports with `import`. List other packages in package.json as "skein": { "install": […] }, or under "external" if each worker has them.';
   }
   return isBeside ? filesHint : undefined;
 }
 
-export function externalHint(name: string): string {
-  return `Add it to skein.external in package.json, as "skein": { "external": ["${name}"] }, and install it on each worker.`;
+export function installHint(name: string): string {
+  return `Write "skein": { "install": ["${name}"] } in package.json, and workers install it. If they have it already, use skein.external.`;
 }
 
 export const filesHint =
-  "Files beside a module do not travel with it. Import the file, pass it as an input with skein.put, or give a path that the workers have.";
+  'Files beside a module travel with it only if package.json lists them, as in "skein": { "files": ["templates"] }.';
 
 /** A package that is installed, and not bundled, has its frames in files that exist. */
 function bundledPackageAt(frame: string): string | undefined {

@@ -6,9 +6,11 @@
 // the name instead, from a folder that has a link to the package.
 
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, readSync } from "node:fs";
-import { rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import type { Labels } from "../protocol/model.ts";
+import { linkToLayer, replaceLink } from "./bundle-layers.ts";
 
 export interface PackageImport {
   /** As the source has it, such as "sharp" or "pkg/sub". */
@@ -19,11 +21,14 @@ export interface PackageImport {
   readonly path?: string;
 }
 
+/** A string is a path that the bundle needs from its layers. */
+type Listed = PackageImport | string;
+
 const start = "/* skein packages ";
 const end = " */";
 
 /** The list shares the first line, so that the source map stays right. */
-export function withPackages(code: string, imports: readonly PackageImport[]): string {
+export function withPackages(code: string, imports: readonly Listed[]): string {
   if (imports.length === 0) return code;
   const sorted = [...new Set(imports.map((one) => JSON.stringify(one)))].sort();
   return `${start}[${sorted.join().replaceAll("*/", "*\\/")}]${end}${code}`;
@@ -33,25 +38,23 @@ export function packageOf(specifier: string): string {
   return specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
 }
 
-/** Returns the file to import: the bundle itself, or a copy in `folder`. */
-export function withFoundPackages(bundle: string, folder: string): string {
+/** Returns the file to import: the bundle itself, or a copy in `folder`. `links` stand in for layers. */
+export function withFoundPackages(bundle: string, folder: string, links?: Labels): string {
   if (!hasList(bundle)) return bundle;
   let code = readFileSync(bundle, "utf8");
-  const imports: PackageImport[] = JSON.parse(
+  const listed: Listed[] = JSON.parse(
     code.slice(start.length, code.indexOf(end + "import")),
   );
+  const imports = listed.filter((one) => typeof one !== "string");
+  const layered = listed.filter((one) => typeof one === "string");
   const missing = imports.filter(({ path }) => path === undefined || !existsSync(path));
-  if (missing.length === 0) return bundle;
+  if (missing.length + layered.length === 0) return bundle;
   mkdirSync(folder, { recursive: true });
+  for (const path of layered) linkToLayer(folder, path, links);
   for (const { specifier, from, path } of missing) {
     const name = packageOf(specifier);
     const found = [from, ...ownProjects()].map((place) => findPackage(name, place)).find(Boolean);
-    const link = join(folder, "node_modules", name);
-    if (found !== undefined) {
-      mkdirSync(dirname(link), { recursive: true });
-      rmSync(link, { force: true });
-      symlinkSync(found, link);
-    }
+    if (found !== undefined) replaceLink(found, join(folder, "node_modules", name));
     for (const spelled of path === undefined ? [] : [path, pathToFileURL(path).href])
       code = code.replaceAll(JSON.stringify(spelled), () => JSON.stringify(specifier));
   }

@@ -11,7 +11,8 @@ import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { BuildFailure, BuildOptions, Message, Plugin, PluginBuild } from "esbuild";
-import { externalHint } from "../../files/bundle-hint.ts";
+import { installHint } from "../../files/bundle-hint.ts";
+import { filesFolder, packageLinks } from "../../files/bundle-layers.ts";
 import {
   findPackage,
   packageOf,
@@ -20,9 +21,13 @@ import {
 } from "../../files/bundle-packages.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
+import type { Labels } from "../../protocol/model.ts";
+import type { LayerPlan } from "../environments/layer-plan.ts";
 import { withClassNames } from "./class-names.ts";
 import { differencesIn, nearestConfig } from "./differences.ts";
-import { externals, externalsOf } from "./externals.ts";
+import { externals, settingsOf } from "./externals.ts";
+import { type Importers, leaveOut, nativeAmong, packagesLayer } from "./native-packages.ts";
+import { filesLayer, metaMark, withOwnPlaces } from "./project-files.ts";
 import { moduleOf, type Task } from "../task.ts";
 
 export interface Bundle {
@@ -30,6 +35,10 @@ export interface Bundle {
   readonly hash: string;
   readonly bytes: Uint8Array;
   readonly exports: readonly string[];
+  /** They bring what `skein.files` and `skein.install` name. */
+  readonly layers: readonly LayerPlan[];
+  /** Where this machine has the same. */
+  readonly links: Labels;
 }
 
 /**
@@ -50,6 +59,11 @@ export function bundleTask(task: Task<never, unknown>): Promise<Bundle> {
 
 /** A task keeps its first bundle, because later edits to the file do not change the loaded definition. */
 const ofTask = new WeakMap<Task<never, unknown>, Promise<Bundle>>();
+
+/** For a task that could be loaded only from this bundle. */
+export function keepBundle(task: Task<never, unknown>, bundle: Bundle): void {
+  ofTask.set(task, Promise.resolve(bundle));
+}
 
 async function bundleModule(task: Task<never, unknown>): Promise<Bundle> {
   const module = moduleOf(task);
@@ -90,28 +104,65 @@ export async function bundleFile(file: string): Promise<Bundle> {
   if (built?.isCurrent()) return built.bundle;
   // Another caller may have noticed the change first.
   const newer = bundles.get(file);
-  const building = newer && newer !== known ? newer : build(file);
+  const building = newer && newer !== known ? newer : build(file).catch((error: unknown) => withoutNatives(file, error, async (second) => second));
   bundles.set(file, building);
   building.catch(() => bundles.delete(file));
   return (await building).bundle;
 }
 
-async function build(file: string): Promise<Built> {
+/**
+ * Tries once more without the native packages, after `first` was thrown. They are never left out sooner, because one
+ * may work in a bundle, and a changed bundle would break idempotency keys.
+ */
+export async function withoutNatives<T>(file: string, first: unknown, use: (built: Built) => Promise<T>): Promise<T> {
+  if (!(first instanceof SkeinError && first.code === "bundle_failed")) throw first;
+  try {
+    const loaded: string[] = [];
+    // A failed build has no list of inputs, so a plugin notes them.
+    await build(file, [], loaded).catch(() => {});
+    const natives = nativeAmong(loaded);
+    if (natives.length === 0) throw first;
+    const built = await build(file, natives);
+    const result = await use(built);
+    const names = built.bundle.layers.flatMap(({ local }) => Object.keys(local?.packages ?? {}));
+    warnOnce(
+      `Native code cannot be bundled, so workers install ${names.join(", ")}. To say so yourself, write "skein": { "install": ${JSON.stringify(names)} } in ${join(projectOf(file), "package.json")}.`,
+    );
+    return result;
+  } catch (second) {
+    if (!(second instanceof SkeinError && second.code === "invalid")) throw first;
+    const hint = `Workers cannot install its native packages either. ${second.message} ${second.hint}`;
+    throw new SkeinError(first.code, first.message, { cause: first, hint });
+  }
+}
+
+async function build(file: string, natives: readonly string[] = [], loaded?: string[]): Promise<Built> {
   const began = Date.now();
   // Loaded when first needed: most programs that import the SDK never bundle.
   const esbuild = await import("esbuild");
   const project = projectOf(file);
-  const names = externalsOf(project);
+  const settings = settingsOf(project);
+  const { external, install, files } = settings;
   const imports: PackageImport[] = [];
-  const built = await esbuild
-    .build(optionsFor(file, externals(names, imports)))
-    .catch((error: unknown) => {
-      throw failure(file, error);
-    });
-  const code = built.outputFiles[0]?.text ?? "";
-  const { warnings, required } = differencesIn(code, project, names);
+  const importers: Importers = new Map();
+  const plugins = [externals(external, imports), leaveOut([...install, ...natives], importers)];
+  if (loaded) plugins.push(noteLoads(loaded));
+  const built = await esbuild.build(optionsFor(file, plugins, files.length > 0)).catch((error: unknown) => {
+    throw failure(file, error);
+  });
+  const text = built.outputFiles[0]?.text ?? "";
+  const unmarked = text.replaceAll(metaMark, "import.meta");
+  const { warnings, required } = differencesIn(unmarked, project, settings);
   for (const warning of warnings) warnOnce(warning);
-  const bytes = Buffer.from(withPackages(withClassNames(code), [...imports, ...required]));
+  const { code, modules } = files.length > 0 ? withOwnPlaces(text, built.metafile.inputs) : { code: text, modules: [] };
+  // A mention counts too, because `require(driver)` is no import that esbuild sees.
+  const names = [...new Set([...install, ...importers.keys()])];
+  const isUsed = names.some((name) => text.includes(`"${name}"`) || text.includes(`"${name}/`));
+  const packages = isUsed ? packagesLayer(project, names, importers) : undefined;
+  const own = modules.length > 0 ? filesLayer(project, files, modules) : undefined;
+  const links = { ...packageLinks(packages?.local?.packages), ...(own && { [filesFolder]: project }) };
+  const listed = [...imports, ...required, ...Object.keys(links)];
+  const bytes = Buffer.from(withPackages(withClassNames(code), listed));
   const [output] = Object.values(built.metafile.outputs);
   if (bytes.length > limits.bundleBytesMax) {
     const size = (bytes.length / 2 ** 20).toFixed(1);
@@ -127,11 +178,21 @@ async function build(file: string): Promise<Built> {
   const sources = [
     ...Object.keys(built.metafile.inputs).map((input) => resolve(project, input)),
     ...imports.flatMap(({ path }) => path ?? []),
-    join(project, "package.json"),
+    ...[project, ...Object.values(links)].map((folder) => join(folder, "package.json")),
+    join(project, "package-lock.json"),
     nearestConfig(dirname(file)) ?? file,
   ];
-  const bundle = { hash, bytes, exports: output?.exports ?? [] };
+  // The packages come first, so that an edited file does not install them again.
+  const layers = [packages ?? [], own ?? []].flat();
+  const bundle = { hash, bytes, exports: output?.exports ?? [], layers, links };
   return { bundle, isCurrent: watch(sources, began) };
+}
+
+function noteLoads(loaded: string[]): Plugin {
+  return {
+    name: "skein-loads",
+    setup: (build) => build.onLoad({ filter: /./ }, ({ path }) => void loaded.push(path)),
+  };
 }
 
 /** Unlike the time of a file's contents, that of its last change cannot be set back, as by `cp -p`. */
@@ -168,7 +229,7 @@ function projectOf(file: string): string {
   }
 }
 
-function optionsFor(file: string, external: Plugin) {
+function optionsFor(file: string, plugins: readonly Plugin[], hasFiles: boolean) {
   const folder = projectOf(file);
   return {
     entryPoints: [file],
@@ -188,8 +249,8 @@ function optionsFor(file: string, external: Plugin) {
     outfile: join(folder, "skein-bundle.mjs"),
     loader: { ".wasm": "binary" },
     banner: { js: banner },
-    define: { __filename: "skeinFilename", __dirname: "skeinDirname" },
-    plugins: [packageRoot, external, barePackages, nativeAddons],
+    define: { __filename: "skeinFilename", __dirname: "skeinDirname", ...(hasFiles && { "import.meta": metaMark }) },
+    plugins: [packageRoot, ...plugins, barePackages, nativeAddons],
   } as const satisfies BuildOptions;
 }
 
@@ -300,8 +361,8 @@ function hintFor(first: Message | undefined): string | undefined {
   const [, inside] = /.*node_modules\/(.*)/.exec(location?.file ?? "") ?? [];
   const [, missing] = /^Could not resolve "([^./].*)"/.exec(text) ?? [];
   if (inside !== undefined) {
-    const optional = missing && ` If it never uses ${missing}, listing that name is enough.`;
-    return `The package ${packageOf(inside)} cannot be bundled. ${externalHint(packageOf(inside))}${optional ?? ""}`;
+    const optional = missing && ` If it never uses ${missing}, listing that name there is enough.`;
+    return `The package ${packageOf(inside)} cannot be bundled. ${installHint(packageOf(inside))}${optional ?? ""}`;
   }
   if (text.startsWith("Could not resolve")) {
     return "Install the package that it names, or correct the path of the import.";

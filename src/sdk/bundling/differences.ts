@@ -6,6 +6,7 @@ import { createRequire, isBuiltin } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { filesHint } from "../../files/bundle-hint.ts";
 import { packageOf, type PackageImport } from "../../files/bundle-packages.ts";
+import type { Settings } from "./externals.ts";
 
 export interface Differences {
   readonly warnings: readonly string[];
@@ -20,7 +21,7 @@ const makesRequire = String.raw`createRequire\d*\((?:import\.meta\.url|skeinFile
 export function differencesIn(
   code: string,
   project: string,
-  externals: readonly string[],
+  { external, install, files }: Settings,
 ): Differences {
   const warnings = new Set<string>();
   const required: PackageImport[] = [];
@@ -33,13 +34,14 @@ export function differencesIn(
     const isFile = (specifier: string) => specifier.startsWith(".");
     const near =
       nearFile.exec(text)?.[0].replace("skeinDirname", "__dirname") ?? specifiers.find(isFile);
-    if (near !== undefined)
+    if (near !== undefined && (files.length === 0 || path.startsWith("../")))
       warnings.add(`${file} looks for a file beside itself (${near}). ${filesHint}`);
     for (const specifier of specifiers.filter((one) => !/^[./]/.test(one))) {
+      if (install.includes(packageOf(specifier))) continue;
       required.push({ specifier, from: dirname(file) });
-      if (externals.includes(packageOf(specifier))) continue;
+      if (external.includes(packageOf(specifier))) continue;
       warnings.add(
-        `${file} loads "${specifier}" with createRequire, so it is not bundled. Use \`import\`, or install it on each worker and list it in skein.external.`,
+        `${file} loads "${specifier}" with createRequire, so it is not bundled. Use \`import\`, or list it in skein.install.`,
       );
     }
     const config = text.includes("__decorateClass(") ? nearestConfig(dirname(file)) : undefined;

@@ -5,28 +5,39 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Plugin } from "esbuild";
 import type { PackageImport } from "../../files/bundle-packages.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { invalid } from "../environments/layer-plan.ts";
 
-/** Reads "skein": { "external": [...] } from the project's package.json. */
-export function externalsOf(folder: string): readonly string[] {
+export type Settings = Readonly<Record<"external" | "install" | "files", readonly string[]>>;
+
+/** Reads "skein": { … } from the project's package.json. */
+export function settingsOf(folder: string): Settings {
   const file = join(folder, "package.json");
-  if (!existsSync(file)) return [];
-  const { skein } = JSON.parse(readFileSync(file, "utf8")) as { skein?: { external?: unknown } };
-  const names = skein?.external ?? [];
-  if (Array.isArray(names) && names.every((name) => typeof name === "string")) return names;
-  throw new SkeinError("invalid", `${file}: skein.external is not a list of packages.`, {
-    hint: 'Write "skein": { "external": ["sharp"] }.',
-  });
+  const { skein } = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : { skein: {} };
+  const list = (key: string, pattern = /^/): string[] => {
+    const names: unknown = skein?.[key] ?? [];
+    const isValid = (name: unknown) => typeof name === "string" && pattern.test(name);
+    if (Array.isArray(names) && names.every(isValid)) return names;
+    const [what, example] = key === "files" ? ["paths", "templates"] : ["packages", "sharp"];
+    const hint = `Write "skein": { "${key}": ["${example}"] }.`;
+    throw invalid(`${file}: skein.${key} is not a list of ${what}.`, hint);
+  };
+  const [external, install] = [list("external"), list("install", /^(?:@[\w.-]+\/)?\w[\w.-]*$/)];
+  const both = install.find((name) => external.includes(name));
+  if (both === undefined) return { external, install, files: list("files") };
+  throw invalid(`${file} has ${both} in skein.install and skein.external.`, "Remove one of them.");
+}
+
+export function filterFor(names: readonly string[]): RegExp {
+  return new RegExp(`^(${names.map((name) => name.replace(/[^\w@/-]/g, "\\$&")).join("|")})(/|$)`);
 }
 
 /** Adds each import of these packages to `imports`. A package that is not installed here keeps its name. */
 export function externals(names: readonly string[], imports: PackageImport[]): Plugin {
-  const escaped = names.map((name) => name.replace(/[^\w@/-]/g, "\\$&"));
   return {
     name: "skein-external",
     setup(build) {
       if (names.length === 0) return;
-      const filter = new RegExp(`^(${escaped.join("|")})(/|$)`);
+      const filter = filterFor(names);
       build.onResolve({ filter }, async ({ path: specifier, pluginData, ...at }) => {
         // Ignore the recursive call from `build.resolve` below.
         if (pluginData === externals) return undefined;

@@ -1,5 +1,6 @@
 // Loads tasks from a file that this process cannot import directly, such as TypeScript under plain Node.
 
+import { rmSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -7,7 +8,7 @@ import { pathToFileURL } from "node:url";
 import { bundleHint } from "../../files/bundle-hint.ts";
 import { withFoundPackages } from "../../files/bundle-packages.ts";
 import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
-import { bundleFile } from "./bundle.ts";
+import { type Bundle, bundleFile, keepBundle, withoutNatives } from "./bundle.ts";
 import { isTask, withModule, type Task } from "../task.ts";
 
 /**
@@ -23,8 +24,13 @@ export async function loadTasks(
   path: string,
 ): Promise<ReadonlyMap<string, Task<unknown, unknown>>> {
   const file = resolve(path);
-  const { bytes } = await bundleFile(file);
-  const exported = await importBytes(file, bytes);
+  const exported = await importBundle(file, await bundleFile(file)).catch((error: unknown) =>
+    withoutNatives(file, error, async ({ bundle }) => {
+      const found = await importBundle(file, bundle);
+      for (const value of Object.values(flat(found))) if (isTask(value)) keepBundle(value, bundle);
+      return found;
+    }),
+  );
   const tasks = new Map<string, Task<unknown, unknown>>();
   for (const [name, value] of Object.entries(flat(exported))) {
     // The input type is unknown at run time, so only the task's schema can check it.
@@ -55,13 +61,21 @@ function checkNames(file: string, tasks: ReadonlySet<Task<unknown, unknown>>): v
   });
 }
 
-async function importBytes(file: string, bytes: Uint8Array): Promise<Record<string, unknown>> {
+/** A loaded module may follow its links at any time, as when a schema reads a file. */
+const linked: string[] = [];
+
+function removeAtExit(folder: string): void {
+  if (linked.push(folder) > 1) return;
+  process.once("exit", () => linked.forEach((one) => rmSync(one, { recursive: true, force: true })));
+}
+
+async function importBundle(file: string, { bytes, layers, links }: Bundle): Promise<Record<string, unknown>> {
   const folder = await mkdtemp(join(tmpdir(), "skein-load-"));
   const copy = join(folder, "bundle.mjs");
   const hadMaps = process.sourceMapsEnabled;
   try {
     await writeFile(copy, bytes);
-    withFoundPackages(copy, folder);
+    withFoundPackages(copy, folder, links);
     // The stack of an error then tells which package has thrown it.
     process.setSourceMapsEnabled(true);
     return (await import(pathToFileURL(copy).href)) as Record<string, unknown>;
@@ -83,6 +97,7 @@ async function importBytes(file: string, bytes: Uint8Array): Promise<Record<stri
     });
   } finally {
     process.setSourceMapsEnabled(hadMaps);
-    await rm(folder, { recursive: true, force: true });
+    if (layers.length > 0) removeAtExit(folder);
+    else await rm(folder, { recursive: true, force: true });
   }
 }

@@ -40,10 +40,11 @@ export function codeOf(
 }
 
 async function bundle(task: Task<never, unknown>): Promise<TaskCode> {
-  const { hash, bytes } = await bundleTask(task);
+  const { hash, bytes, layers } = await bundleTask(task);
   const found: TaskCode = {
     code: { kind: "function", bundle: hash },
     bundle: new Map([[hash, bytes]]),
+    ...(layers.length > 0 && { layers }),
   };
   bundled.set(task, found);
   return found;

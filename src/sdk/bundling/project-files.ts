@@ -1,0 +1,60 @@
+// Plans the layer of `skein.files`, and makes `import.meta` and `__dirname` of the project's modules lead into it.
+
+import { basename, dirname, join, relative, resolve } from "node:path";
+import { filesFolder } from "../../files/bundle-layers.ts";
+import { checkExists, invalid, type LayerPlan } from "../environments/layer-plan.ts";
+
+/** esbuild writes this for `import.meta`, so that the same words in a string stay as they are. */
+export const metaMark = "skeinImportMeta";
+
+const marks = new RegExp(`\\b(?:${metaMark}|skeinDirname|skeinFilename)\\b`, "g");
+const fields: Record<string, string> = { skeinDirname: ".dirname", skeinFilename: ".filename" };
+const helper = `function skeinMetaOf(path) {
+  const filename = skeinDirname + "/${filesFolder}/" + path, url = require("node:url").pathToFileURL(filename).href;
+  const resolve = (name) => name.startsWith(".") ? new URL(name, url).href : import.meta.resolve(name);
+  return { url, filename, dirname: require("node:path").dirname(filename), resolve };
+}`;
+const neverSent = [".git", ".npmrc", ".skein", "node_modules"];
+
+/** Also returns the modules that ask where they are. `inputs` has the paths of all modules as its keys. */
+export function withOwnPlaces(marked: string, inputs: object): { code: string; modules: string[] } {
+  const modules = new Set<string>();
+  let own: string | undefined;
+  // esbuild starts each module with a comment that holds its path. A template may have such a line too.
+  const parts = marked.split(/^(?=\/\/ )/m).map((text) => {
+    const path = text.slice("// ".length, text.indexOf("\n"));
+    if (Object.hasOwn(inputs, path))
+      own = /^\.\.\/|^skein:|(?:^|\/)node_modules\//.test(path) ? undefined : path;
+    return text.replace(marks, (mark) => {
+      if (own === undefined) return mark === metaMark ? "import.meta" : mark;
+      modules.add(own);
+      return `skeinMetaOf(${JSON.stringify(own)})${fields[mark] ?? ""}`;
+    });
+  });
+  // The helper shares the first line, so that the source map stays right.
+  const code = parts.join("").replace("\n", modules.size > 0 ? `${helper.replaceAll("\n", "")}\n` : "\n");
+  return { code, modules: [...modules] };
+}
+
+/** @throws SkeinError `invalid` */
+export function filesLayer(project: string, listed: readonly string[], modules: readonly string[]): LayerPlan {
+  const paths = [...new Set(listed.map((one) => checkedPath(project, one)))].sort();
+  const isInside = (path: string) => paths.some((other) => path.startsWith(`${other}/`));
+  const files = paths.map((name) => ({ name, source: { path: join(project, name) }, without: neverSent }));
+  // A path such as `${__dirname}/../templates` works only if the module's own folder exists.
+  const keepers = new Set(modules.map((module) => join(dirname(module), ".skein-keep")));
+  const all = [...files, ...[...keepers].map((name) => ({ name, source: "\n" }))];
+  const needed = all.filter(({ name }) => !isInside(name));
+  return { name: "files", files: needed.map((one) => ({ ...one, name: join(filesFolder, one.name) })) };
+}
+
+function checkedPath(project: string, given: string): string {
+  const path = relative(project, resolve(project, given));
+  const hint = 'List files and folders beside package.json, as in "files": ["templates"].';
+  const refuse = (why: string) => invalid(`skein.files names "${given}", which ${why}.`, hint);
+  if (/^$|^\.\.(?:\/|$)/.test(path)) throw refuse("is not inside the project");
+  if (neverSent.includes(basename(path))) throw refuse("is never sent");
+  if (path.includes("*")) throw refuse("is a pattern");
+  checkExists(join(project, path), "skein.files");
+  return path;
+}

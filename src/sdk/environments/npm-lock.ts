@@ -1,0 +1,84 @@
+// Cuts a package-lock.json down to what some packages need, on every platform.
+//
+// The wanted packages move to the top, wherever a workspace or another package had them. Each entry then asks for
+// exactly the versions that it had, so npm needs neither the project's overrides nor its settings for peers.
+
+import { posix } from "node:path";
+import { type Manifest, needsOf } from "../../files/installed-packages.ts";
+import type { Labels } from "../../protocol/model.ts";
+import { invalid } from "./layer-plan.ts";
+
+export interface Locked extends Manifest {
+  readonly resolved?: string;
+  readonly link?: boolean;
+}
+
+/** The entries by their paths, such as "node_modules/sharp". */
+export type Lock = Readonly<Record<string, Locked>>;
+
+/** Only a circle of conflicting versions nests this deep. */
+const pathLengthMax = 2_000;
+
+/** Looks where Node would. */
+export function pathIn(lock: object, from: string, name: string): string | undefined {
+  return foldersAbove(from)
+    .map((folder) => posix.join(folder, "node_modules", name))
+    .find((path) => path in lock);
+}
+
+function foldersAbove(path: string): string[] {
+  return path === "." ? [path] : [path, ...foldersAbove(posix.dirname(path))];
+}
+
+/** `roots` maps names to paths. `check` sees each entry that is kept, or that is missing. */
+export function cutLock(
+  lock: Lock,
+  roots: Labels,
+  project: Manifest,
+  check: (name: string, path: string | undefined) => void,
+): Lock {
+  const origins: Record<string, string> = {};
+  const packages: Record<string, Locked> = {};
+  const queue = [""];
+  for (const at of queue) {
+    const origin = origins[at];
+    const entry = origin === undefined ? project : (lock[origin] ?? {});
+    const dependencies: Record<string, string> = {};
+    const optionalDependencies: Record<string, string> = {};
+    for (const name of Object.keys(origin === undefined ? roots : needsOf(entry))) {
+      const path = origin === undefined ? roots[name] : pathIn(lock, origin, name);
+      const isOptional = entry.optionalDependencies?.[name] !== undefined;
+      if (path !== undefined || (!isOptional && entry.dependencies?.[name])) check(name, path);
+      if (path === undefined) continue;
+      (isOptional ? optionalDependencies : dependencies)[name] = exactly(name, lock[path] ?? {});
+      const place = placeFor(origins, at, name, path);
+      if (!(place in origins)) queue.push(place);
+      origins[place] = path;
+    }
+    const kept = Object.entries(entry).filter(([key]) => at && !/^(dev|peer|optional)/.test(key));
+    packages[at] = { ...Object.fromEntries(kept), dependencies, optionalDependencies };
+  }
+  const required = new Set([""]);
+  for (const at of required)
+    for (const name of Object.keys(packages[at]?.dependencies ?? {}))
+      required.add(pathIn(packages, at, name) ?? "");
+  return Object.fromEntries(
+    queue.map((at) => [at, { ...packages[at], ...(!required.has(at) && { optional: true }) }]),
+  );
+}
+
+export function exactly(alias: string, { name = alias, version = "" }: Manifest): string {
+  return name === alias ? version : `npm:${name}@${version}`;
+}
+
+/** A package stays inside the one that had it, so that those which shared a copy still do. */
+function placeFor(origins: Labels, at: string, name: string, path: string): string {
+  const inside = (folder: string) => posix.join(folder, "node_modules", name);
+  const seen = pathIn(origins, at, name);
+  if (seen !== undefined && origins[seen] === path) return seen;
+  const owner = foldersAbove(at).find((one) => origins[one] && inside(origins[one]) === path);
+  const usual = inside(owner ?? "");
+  if (seen === undefined || seen.length < usual.length) return usual;
+  if (at.length < pathLengthMax) return inside(at);
+  throw invalid(`The versions of ${name} need each other in a circle.`, "Run `npm dedupe`.");
+}

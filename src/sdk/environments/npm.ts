@@ -1,0 +1,139 @@
+// The recipe that installs some packages of a project with npm. It sends only files that it has written itself, so
+// neither the project's scripts nor its .npmrc reach a worker.
+
+import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { findPackage } from "../../files/bundle-packages.ts";
+import { installedWith, type Manifest, manifestIn, needsOf } from "../../files/installed-packages.ts";
+import type { Labels } from "../../protocol/model.ts";
+import { checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
+import { cutLock, exactly, type Lock, pathIn } from "./npm-lock.ts";
+
+/** npm succeeds when the download of an optional package fails, although that may be all of the native code. */
+const checkPlatform = `const isMusl = process.platform === "linux" && !process.report.getReport().header.glibcVersionRuntime;
+for (const [path, one] of Object.entries(require("./package-lock.json").packages)) {
+  const fits = one.os?.includes(process.platform) && one.cpu?.includes(process.arch) && /musl/.test(path + one.libc) === isMusl;
+  if (!fits || one.hasInstallScript || fs.existsSync(path)) continue;
+  console.error("npm has left out " + path + ", which this platform needs. Check the registry and the version of Node.");
+  process.exitCode = 1;
+}`;
+
+const script = `export XDG_CACHE_HOME="$SKEIN_DOWNLOADS" npm_config_cache="\${npm_config_cache:-$SKEIN_DOWNLOADS}"
+npm "$0" --prefix "$SKEIN_LAYER" --package-lock --include=optional --legacy-peer-deps --no-audit --no-fund --no-update-notifier
+node -e '${checkPlatform}
+fs.symlinkSync("node_modules/.bin", "bin")'`;
+
+/**
+ * `names` defaults to all production packages. `folders` has the real paths of those that the project itself may
+ * not see, because only another package imports them.
+ *
+ * @throws SkeinError `invalid`
+ */
+export function npmLayer(folder: string, names?: readonly string[], folders: Labels = {}): LayerPlan {
+  const project = realpathSync(folder);
+  const manifest = manifestIn(project);
+  const sorted = (names ?? Object.keys(needsOf(manifest))).toSorted();
+  const wanted = { project, manifest, names: sorted, folders };
+  const lockfile = lockfileOf(project, project);
+  const packages = lockfile && lockedPart(wanted, lockfile);
+  const { allowScripts } = lockfile ? manifestIn(dirname(lockfile.file)) : manifest;
+  const contents = {
+    "package.json": { ...(packages?.[""] ?? pinned(wanted)), allowScripts },
+    ...(packages && { "package-lock.json": { lockfileVersion: 3, packages } }),
+  };
+  const files = Object.entries(contents).map(([name, value]) => ({ name, source: JSON.stringify(value) }));
+  for (const { name, source } of files) checkNoPassword(source, `The ${name} of ${project}`);
+  return { name: "npm", files, prepare: ["sh", "-ec", script, packages ? "ci" : "install"] };
+}
+
+interface Wanted {
+  readonly project: string;
+  readonly manifest: Manifest;
+  readonly names: readonly string[];
+  readonly folders: Labels;
+}
+
+interface Lockfile {
+  readonly file: string;
+  readonly lock: Lock;
+}
+
+/** A lockfile further up counts only if the project is one of its workspaces. */
+function lockfileOf(project: string, folder: string): Lockfile | undefined {
+  const names = ["npm-shrinkwrap.json", "package-lock.json"];
+  const file = names.map((name) => join(folder, name)).find(existsSync);
+  if (!file) return folder === dirname(folder) ? undefined : lockfileOf(project, dirname(folder));
+  try {
+    const lock: Lock = JSON.parse(readFileSync(file, "utf8").trimStart()).packages ?? {};
+    return relative(folder, project) in lock ? { file, lock } : undefined;
+  } catch {
+    // The parser's message quotes the text, which may hold a password.
+    throw invalid(`${file} cannot be read as JSON.`, "Run `npm install` to repair it.");
+  }
+}
+
+function lockedPart({ project, manifest, names, folders }: Wanted, { file, lock }: Lockfile): Lock {
+  const top = dirname(file);
+  const own = relative(top, project);
+  const hint = "Run `npm install`. If the project uses another installer, delete this lockfile.";
+  const disagrees = (how: string) => invalid(`${file} disagrees with the project: ${how}.`, hint);
+  const roots = names.map((name) => {
+    if (rangeOf(manifest, name) !== rangeOf(lock[own] ?? {}, name))
+      throw disagrees(`package.json asks for another version of ${name}`);
+    const folder = folders[name] ?? "";
+    // The folder node_modules may itself be a link.
+    const isInside = folder.startsWith(`${top}/`) && folder.includes("/node_modules/");
+    const path = isInside ? relative(top, folder) : pathIn(lock, own, name);
+    return [name, path ?? join("node_modules", name)];
+  });
+  return cutLock(lock, Object.fromEntries(roots), manifest, (name, path) => {
+    const entry = path && lock[path];
+    if (!entry) throw disagrees(`it lacks ${name}`);
+    if (entry.link || localRange.test(entry.resolved ?? "")) throw fromLocalPath(name);
+    const { version = entry.version } = manifestIn(join(top, path));
+    if (plain(version) === plain(entry.version)) return;
+    throw disagrees(`it has ${name} ${entry.version}, but ${version} is installed`);
+  });
+}
+
+const plain = (version = "") => version.replace(/^v|\+.*/g, "");
+const localRange = /^(?:(?:git\+)?file:|link:|workspace:|portal:|patch:|[./]|~\/)/;
+
+function rangeOf(manifest: Manifest, name: string): string | undefined {
+  return manifest.devDependencies?.[name] ?? needsOf(manifest)[name];
+}
+
+function fromLocalPath(name: string): Error {
+  return invalid(
+    `The package ${name} comes from a local path or has a local patch, so a worker cannot install it.`,
+    "Publish it to a registry, or install it on each worker and list it in skein.external.",
+  );
+}
+
+/** Without a lockfile of npm, the installed versions are the best record. */
+function pinned({ project, manifest: own, names, folders }: Wanted): object {
+  const roots = names.flatMap((name) => {
+    const folder = folders[name] ?? findPackage(name, project);
+    if (folder !== undefined) return [[name, folder]];
+    if (own.optionalDependencies?.[name] !== undefined) return [];
+    throw invalid(`The package ${name} is not installed in ${project}.`, "Install it first.");
+  });
+  const all = installedWith(Object.fromEntries(roots));
+  const dependencies: Record<string, string> = {};
+  const optionalDependencies: Record<string, string> = {};
+  const overrides: Record<string, string> = {};
+  for (const { name, folder, manifest, parent } of all) {
+    const range = (parent ? needsOf(parent)[name] : rangeOf(own, name)) ?? "";
+    const isAddress = /^(?!npm:|catalog:).*[:/]/.test(range);
+    // A registry may have a stranger's package of this name. pnpm notes other sources in the folder's name.
+    const isForeign = /\/\.pnpm\/[^/]+(?:@[a-z]+\+|patch_hash)/.test(folder) && !isAddress;
+    if (isForeign || localRange.test(range) || !folder.includes("/node_modules/")) throw fromLocalPath(name);
+    const pin = isAddress ? range : exactly(name, manifest);
+    if (!parent && own.optionalDependencies?.[name]) optionalDependencies[name] = pin;
+    else if (!parent || parent.peerDependencies?.[name]) dependencies[name] ??= pin;
+    const isOnly = all.every((other) => other.name !== name || other.folder === folder);
+    if (isOnly) overrides[name] = pin;
+    else if (pin === manifest.version) overrides[`${name}@${pin}`] = pin;
+  }
+  return { dependencies, optionalDependencies, overrides };
+}
