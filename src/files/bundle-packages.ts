@@ -42,9 +42,7 @@ export function packageOf(specifier: string): string {
 export function withFoundPackages(bundle: string, folder: string, links?: Labels): string {
   if (!hasList(bundle)) return bundle;
   let code = readFileSync(bundle, "utf8");
-  const listed: Listed[] = JSON.parse(
-    code.slice(start.length, code.indexOf(end + "import")),
-  );
+  const listed: Listed[] = JSON.parse(code.slice(start.length, code.indexOf(end + "import")));
   const imports = listed.filter((one) => typeof one !== "string");
   const layered = listed.filter((one) => typeof one === "string");
   const missing = imports.filter(({ path }) => path === undefined || !existsSync(path));

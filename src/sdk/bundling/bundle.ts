@@ -104,7 +104,12 @@ export async function bundleFile(file: string): Promise<Bundle> {
   if (built?.isCurrent()) return built.bundle;
   // Another caller may have noticed the change first.
   const newer = bundles.get(file);
-  const building = newer && newer !== known ? newer : build(file).catch((error: unknown) => withoutNatives(file, error, async (second) => second));
+  const building =
+    newer && newer !== known
+      ? newer
+      : build(file).catch((error: unknown) =>
+          withoutNatives(file, error, async (second) => second),
+        );
   bundles.set(file, building);
   building.catch(() => bundles.delete(file));
   return (await building).bundle;
@@ -114,7 +119,11 @@ export async function bundleFile(file: string): Promise<Bundle> {
  * Tries once more without the native packages, after `first` was thrown. They are never left out sooner, because one
  * may work in a bundle, and a changed bundle would break idempotency keys.
  */
-export async function withoutNatives<T>(file: string, first: unknown, use: (built: Built) => Promise<T>): Promise<T> {
+export async function withoutNatives<T>(
+  file: string,
+  first: unknown,
+  use: (built: Built) => Promise<T>,
+): Promise<T> {
   if (!(first instanceof SkeinError && first.code === "bundle_failed")) throw first;
   try {
     const loaded: string[] = [];
@@ -136,7 +145,11 @@ export async function withoutNatives<T>(file: string, first: unknown, use: (buil
   }
 }
 
-async function build(file: string, natives: readonly string[] = [], loaded?: string[]): Promise<Built> {
+async function build(
+  file: string,
+  natives: readonly string[] = [],
+  loaded?: string[],
+): Promise<Built> {
   const began = Date.now();
   // Loaded when first needed: most programs that import the SDK never bundle.
   const esbuild = await import("esbuild");
@@ -147,20 +160,26 @@ async function build(file: string, natives: readonly string[] = [], loaded?: str
   const importers: Importers = new Map();
   const plugins = [externals(external, imports), leaveOut([...install, ...natives], importers)];
   if (loaded) plugins.push(noteLoads(loaded));
-  const built = await esbuild.build(optionsFor(file, plugins, files.length > 0)).catch((error: unknown) => {
-    throw failure(file, error);
-  });
+  const built = await esbuild
+    .build(optionsFor(file, plugins, files.length > 0))
+    .catch((error: unknown) => {
+      throw failure(file, error);
+    });
   const text = built.outputFiles[0]?.text ?? "";
   const unmarked = text.replaceAll(metaMark, "import.meta");
   const { warnings, required } = differencesIn(unmarked, project, settings);
   for (const warning of warnings) warnOnce(warning);
-  const { code, modules } = files.length > 0 ? withOwnPlaces(text, built.metafile.inputs) : { code: text, modules: [] };
+  const { code, modules } =
+    files.length > 0 ? withOwnPlaces(text, built.metafile.inputs) : { code: text, modules: [] };
   // A mention counts too, because `require(driver)` is no import that esbuild sees.
   const names = [...new Set([...install, ...importers.keys()])];
   const isUsed = names.some((name) => text.includes(`"${name}"`) || text.includes(`"${name}/`));
   const packages = isUsed ? packagesLayer(project, names, importers) : undefined;
   const own = modules.length > 0 ? filesLayer(project, files, modules) : undefined;
-  const links = { ...packageLinks(packages?.local?.packages), ...(own && { [filesFolder]: project }) };
+  const links = {
+    ...packageLinks(packages?.local?.packages),
+    ...(own && { [filesFolder]: project }),
+  };
   const listed = [...imports, ...required, ...Object.keys(links)];
   const bytes = Buffer.from(withPackages(withClassNames(code), listed));
   const [output] = Object.values(built.metafile.outputs);
@@ -249,7 +268,11 @@ function optionsFor(file: string, plugins: readonly Plugin[], hasFiles: boolean)
     outfile: join(folder, "skein-bundle.mjs"),
     loader: { ".wasm": "binary" },
     banner: { js: banner },
-    define: { __filename: "skeinFilename", __dirname: "skeinDirname", ...(hasFiles && { "import.meta": metaMark }) },
+    define: {
+      __filename: "skeinFilename",
+      __dirname: "skeinDirname",
+      ...(hasFiles && { "import.meta": metaMark }),
+    },
     plugins: [packageRoot, ...plugins, barePackages, nativeAddons],
   } as const satisfies BuildOptions;
 }

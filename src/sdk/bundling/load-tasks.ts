@@ -66,10 +66,15 @@ const linked: string[] = [];
 
 function removeAtExit(folder: string): void {
   if (linked.push(folder) > 1) return;
-  process.once("exit", () => linked.forEach((one) => rmSync(one, { recursive: true, force: true })));
+  process.once("exit", () =>
+    linked.forEach((one) => rmSync(one, { recursive: true, force: true })),
+  );
 }
 
-async function importBundle(file: string, { bytes, layers, links }: Bundle): Promise<Record<string, unknown>> {
+async function importBundle(
+  file: string,
+  { bytes, layers, links }: Bundle,
+): Promise<Record<string, unknown>> {
   const folder = await mkdtemp(join(tmpdir(), "skein-load-"));
   const copy = join(folder, "bundle.mjs");
   const hadMaps = process.sourceMapsEnabled;

@@ -27,7 +27,11 @@ export function leaveOut(names: readonly string[], importers: Importers): Plugin
 }
 
 /** @throws SkeinError `invalid` */
-export function packagesLayer(project: string, names: readonly string[], importers: Importers): LayerPlan {
+export function packagesLayer(
+  project: string,
+  names: readonly string[],
+  importers: Importers,
+): LayerPlan {
   const packages: Record<string, string> = {};
   for (const name of names.toSorted()) {
     const found = (importers.get(name) ?? [project]).flatMap((at) => findPackage(name, at) ?? []);
@@ -38,12 +42,16 @@ export function packagesLayer(project: string, names: readonly string[], importe
       throw invalid(`skein.install names ${name}, which is not installed in ${project}.`, hint);
     }
     if (versions.length > 1) {
-      const hint = "Use one version, or also list the package that imports the other in skein.install.";
+      const hint =
+        "Use one version, or also list the package that imports the other in skein.install.";
       throw invalid(`The bundle imports ${name} ${versions.join(" and ")}.`, hint);
     }
     packages[name] = folders[0];
   }
-  return { ...npmLayer(project, names, packages), local: { packages, digest: versionsDigest(packages) } };
+  return {
+    ...npmLayer(project, names, packages),
+    local: { packages, digest: versionsDigest(packages) },
+  };
 }
 
 /** The names of the packages with native code to which these files belong. */

@@ -32,20 +32,33 @@ export function withOwnPlaces(marked: string, inputs: object): { code: string; m
     });
   });
   // The helper shares the first line, so that the source map stays right.
-  const code = parts.join("").replace("\n", modules.size > 0 ? `${helper.replaceAll("\n", "")}\n` : "\n");
+  const code = parts
+    .join("")
+    .replace("\n", modules.size > 0 ? `${helper.replaceAll("\n", "")}\n` : "\n");
   return { code, modules: [...modules] };
 }
 
 /** @throws SkeinError `invalid` */
-export function filesLayer(project: string, listed: readonly string[], modules: readonly string[]): LayerPlan {
+export function filesLayer(
+  project: string,
+  listed: readonly string[],
+  modules: readonly string[],
+): LayerPlan {
   const paths = [...new Set(listed.map((one) => checkedPath(project, one)))].sort();
   const isInside = (path: string) => paths.some((other) => path.startsWith(`${other}/`));
-  const files = paths.map((name) => ({ name, source: { path: join(project, name) }, without: neverSent }));
+  const files = paths.map((name) => ({
+    name,
+    source: { path: join(project, name) },
+    without: neverSent,
+  }));
   // A path such as `${__dirname}/../templates` works only if the module's own folder exists.
   const keepers = new Set(modules.map((module) => join(dirname(module), ".skein-keep")));
   const all = [...files, ...[...keepers].map((name) => ({ name, source: "\n" }))];
   const needed = all.filter(({ name }) => !isInside(name));
-  return { name: "files", files: needed.map((one) => ({ ...one, name: join(filesFolder, one.name) })) };
+  return {
+    name: "files",
+    files: needed.map((one) => ({ ...one, name: join(filesFolder, one.name) })),
+  };
 }
 
 function checkedPath(project: string, given: string): string {

@@ -3,6 +3,7 @@
 import { isUtf8 } from "node:buffer";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import type { PutSource } from "../../files/source.ts";
+import type { Layer } from "../../protocol/compute/environment.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { CommandFile } from "../../protocol/model.ts";
 
@@ -11,6 +12,7 @@ export interface LayerPlan {
   readonly name: string;
   readonly files: readonly (PlannedFile | CommandFile)[];
   readonly prepare?: readonly string[] | undefined;
+  readonly local?: Layer["local"];
   /** The packages whose version the installer chooses. */
   readonly unpinned?: readonly string[] | undefined;
 }

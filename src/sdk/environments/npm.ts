@@ -4,7 +4,12 @@
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { findPackage } from "../../files/bundle-packages.ts";
-import { installedWith, type Manifest, manifestIn, needsOf } from "../../files/installed-packages.ts";
+import {
+  installedWith,
+  type Manifest,
+  manifestIn,
+  needsOf,
+} from "../../files/installed-packages.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
 import { cutLock, exactly, type Lock, pathIn } from "./npm-lock.ts";
@@ -29,7 +34,11 @@ fs.symlinkSync("node_modules/.bin", "bin")'`;
  *
  * @throws SkeinError `invalid`
  */
-export function npmLayer(folder: string, names?: readonly string[], folders: Labels = {}): LayerPlan {
+export function npmLayer(
+  folder: string,
+  names?: readonly string[],
+  folders: Labels = {},
+): LayerPlan {
   const project = realpathSync(folder);
   const manifest = manifestIn(project);
   const sorted = (names ?? Object.keys(needsOf(manifest))).toSorted();
@@ -41,7 +50,10 @@ export function npmLayer(folder: string, names?: readonly string[], folders: Lab
     "package.json": { ...(packages?.[""] ?? pinned(wanted)), allowScripts },
     ...(packages && { "package-lock.json": { lockfileVersion: 3, packages } }),
   };
-  const files = Object.entries(contents).map(([name, value]) => ({ name, source: JSON.stringify(value) }));
+  const files = Object.entries(contents).map(([name, value]) => ({
+    name,
+    source: JSON.stringify(value),
+  }));
   for (const { name, source } of files) checkNoPassword(source, `The ${name} of ${project}`);
   return { name: "npm", files, prepare: ["sh", "-ec", script, packages ? "ci" : "install"] };
 }
@@ -127,7 +139,8 @@ function pinned({ project, manifest: own, names, folders }: Wanted): object {
     const isAddress = /^(?!npm:|catalog:).*[:/]/.test(range);
     // A registry may have a stranger's package of this name. pnpm notes other sources in the folder's name.
     const isForeign = /\/\.pnpm\/[^/]+(?:@[a-z]+\+|patch_hash)/.test(folder) && !isAddress;
-    if (isForeign || localRange.test(range) || !folder.includes("/node_modules/")) throw fromLocalPath(name);
+    if (isForeign || localRange.test(range) || !folder.includes("/node_modules/"))
+      throw fromLocalPath(name);
     const pin = isAddress ? range : exactly(name, manifest);
     if (!parent && own.optionalDependencies?.[name]) optionalDependencies[name] = pin;
     else if (!parent || parent.peerDependencies?.[name]) dependencies[name] ??= pin;

@@ -38,9 +38,10 @@ export async function sendEnvironment(
     throw invalid("The environment has a revision or a timeout, but nothing to build.", hint);
   }
   const layers = await Promise.all(
-    plans.map(async ({ name, files, prepare }) => ({
+    plans.map(async ({ name, files, prepare, local }) => ({
       name,
       files: await Promise.all(files.map((file) => send(client, file, signal))),
+      ...(local && { local }),
       ...(prepare && { prepare: [...prepare], ...(timeoutMs !== undefined && { timeoutMs }) }),
     })),
   );

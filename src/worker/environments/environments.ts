@@ -12,6 +12,7 @@ import { EnvironmentSlot } from "./environment-slot.ts";
 import { activate } from "./layer-files.ts";
 import { LayerRoom } from "./layer-room.ts";
 import { LayerStore, type StoredLayer } from "./layer-store.ts";
+import { shortened, withOwnPackages } from "./own-packages.ts";
 
 export interface PrepareOptions {
   /** With `false`, the worker takes no jobs with environments. */
@@ -60,9 +61,12 @@ export class Environments implements Executor {
     this.#isOpen = true;
   }
 
-  start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
+  start(asked: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
     const { executor, tasks } = this.#parts;
-    if (!job.environment) return executor.start(job, id, handlers);
+    if (!asked.environment) return executor.start(asked, id, handlers);
+    // A sandbox hides the submitter's folder from the slot.
+    const environment = tasks.support.sandbox ? asked.environment : shortened(asked.environment);
+    const job = { ...asked, environment };
     const folders = job.environment.layers.map(({ hash }) => this.#store.folderOf(hash));
     const onExit = (reason: string) => {
       this.#useLayers(job);
@@ -76,7 +80,7 @@ export class Environments implements Executor {
         support: tasks.support,
         isPrepared: this.#useLayers(job).length === folders.length,
         isIntact: () => folders.every(existsSync),
-        awaitLayer: (waiter) => this.#awaitLayer(waiter),
+        awaitLayer: (waiter) => this.#awaitLayer(waiter, job),
         start: (inner) => executor.start(job, id, inner),
       },
     );
@@ -86,7 +90,7 @@ export class Environments implements Executor {
 
   /** For a real slot, whose layers are ready and held. */
   of(job: JobDescriptor): PreparedEnvironment | undefined {
-    return job.environment && activate(this.#useLayers(job));
+    return job.environment && withOwnPackages(activate(this.#useLayers(job)), job.environment);
   }
 
   /** Returns the job's layers up to the first that is missing. */
@@ -101,10 +105,12 @@ export class Environments implements Executor {
     return ready;
   }
 
-  #awaitLayer(waiter: Waiter): (() => void) | undefined {
+  #awaitLayer(waiter: Waiter, job: JobDescriptor): (() => void) | undefined {
     const attempt = waiter.given;
-    const earlier = this.#useLayers(attempt.job);
-    const layer = attempt.job.environment?.layers[earlier.length];
+    const earlier = this.#useLayers(job);
+    const next = job.environment?.layers[earlier.length];
+    // The attempt's own job may allow the build more time than the slot's first job.
+    const layer = attempt.job.environment?.layers.find(({ hash }) => hash === next?.hash);
     if (!layer) return undefined;
     return this.#builds.join(
       { attempt, layer, folder: this.#store.folderOf(layer.hash), earlier },
