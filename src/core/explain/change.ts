@@ -1,6 +1,7 @@
 // Finds the smallest change that would let a ready task run, or none if waiting is enough. Each step takes
 // one command. All steps are needed, and once they are done, placement assigns the task (a test checks this).
 
+import { toolWords } from "../../protocol/compute/tools.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Amounts, Labels } from "../../protocol/model.ts";
 import { fitByAmounts } from "../accounting.ts";
@@ -124,10 +125,12 @@ function changeOfWorkers(job: Job, all: readonly Refused[]): Change {
   const unlabelled = idle.find(({ by }) => by.length === 1 && by[0] === "labels");
   if (unlabelled) {
     const { info } = unlabelled.worker;
+    // A worker finds its tools again by itself.
+    const given = Object.entries(info.labels).filter((label) => !toolWords(...label));
     return {
       kind: "label",
       worker: info.id,
-      labels: { ...info.labels, ...job.spec.needs.required },
+      labels: { ...Object.fromEntries(given), ...job.spec.needs.required },
     };
   }
   return { kind: "worker", ...needsOf(job) };

@@ -14,7 +14,7 @@ const printVariables = String.raw`BEGIN {
 }`;
 
 // The layer has files already, which `create` refuses. An empty history makes it a prefix for `install`.
-// With --quiet, micromamba would not say why it fails.
+// With --quiet, micromamba would not say why it fails. Its `run` goes on after a failed activation.
 const script = `set -e
 export XDG_CACHE_HOME="\${XDG_CACHE_HOME:-$SKEIN_DOWNLOADS}" CONDA_REGISTER_ENVS=false MAMBA_REGISTER_ENVS=false
 install="install -y" settings="config list"
@@ -30,6 +30,7 @@ cd "$SKEIN_DOWNLOADS"
 printf %s '${printVariables}' > print.awk
 awk -f print.awk > before
 "$tool" run -p "$SKEIN_LAYER" sh -c 'awk -f print.awk > after'
+grep -q '^"CONDA_PREFIX"' after || { echo "$tool could not activate the environment." >&2; exit 1; }
 awk 'BEGIN { print "{" } NR == FNR { old[$0]; next } !($0 in old) { print comma $0; comma = "," } END { print "}" }' before after > "$SKEIN_LAYER/variables.json"`;
 
 const run = ["sh", "-c", script, "conda"];

@@ -9,6 +9,7 @@ import { isStuck } from "../../../core/explain/stuck.ts";
 import { quantity, words } from "../../../core/placement/filters.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
+import { toolWords } from "../../../protocol/compute/tools.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
@@ -26,6 +27,7 @@ import { taskCommand } from "./command-line.ts";
 import { isRunning, noSuchTask, ownLabels } from "./view.ts";
 import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
+import { toolReasons } from "./why-tools.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
@@ -77,6 +79,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       });
       const held = master.troubles.held.reason(state, found.number, task);
       const fetches = [
+        ...(known.state === "ready" ? toolReasons(state, found) : []),
         ...(held === undefined ? [] : [{ rule: "held", text: held, workers: [] }]),
         ...fetchReasons(master, { state, job: found, task }),
       ];
@@ -251,7 +254,9 @@ function needWords(amounts: Amounts, labels: Labels): string {
 
 function labelWords(labels: Labels): string {
   return Object.entries(ownLabels(labels))
-    .map(([name, value]) => `label ${name}=${value}`)
+    .map(
+      ([name, value]) => toolWords(name, value)?.concat(" on its PATH") ?? `label ${name}=${value}`,
+    )
     .join(", ");
 }
 
@@ -268,6 +273,7 @@ function amountOptions(amounts: Amounts): string {
 
 function labelOptions(labels: Labels): string {
   return Object.entries(ownLabels(labels))
+    .filter((label) => !toolWords(...label))
     .map(([name, value]) => ` --label ${shellWord(`${name}=${value}`)}`)
     .join("");
 }

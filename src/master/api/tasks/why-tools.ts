@@ -1,0 +1,19 @@
+// Explains that a task waits for an installer, which no --label can replace.
+
+import type { Reason } from "../../../core/explain/explain.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { toolWords } from "../../../protocol/compute/tools.ts";
+
+export function toolReasons(state: State, job: Job): Reason[] {
+  return Object.entries(job.spec.needs.required).flatMap(([name, value]) => {
+    const programs = toolWords(name, value);
+    if (programs === undefined) return [];
+    const present = [...state.workers.values()].filter(
+      (one) => !["lost", "gone"].includes(one.state),
+    );
+    if (present.length === 0 || present.some(({ info }) => info.labels[name] === value)) return [];
+    const which = programs.includes(" ") ? "one of them" : "it";
+    const text = `No worker has ${programs}. Put ${which} on a worker's PATH, and restart that worker.`;
+    return [{ rule: "tools", text, workers: [] }];
+  });
+}
