@@ -5,7 +5,7 @@
 // parents that a worker has enough of (F8). So they are set apart, in a class that lasts while any of them is ready.
 
 import type { WorkerNumber } from "../protocol/ids.ts";
-import { drillQueue, taskState, type Needs } from "../protocol/model.ts";
+import { drillQueue, taskState, type Needs, environmentHash } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { byAge, insertJob, jobsIn, makeLine, removeJob } from "./job-line.ts";
 import { isCrowded } from "./flows/crowds.ts";
@@ -42,6 +42,8 @@ function needsOf(spec: JobSettings) {
   const all: unknown[] = [sortedAmounts(needs), pairs(needs.required), pairs(needs.preferred)];
   // Only some workers offer a name.
   if (spec.code.kind === "app") all.push({ task: spec.task });
+  // A worker may be paused for one environment, and a slot serves only one.
+  if (spec.environment) all.push({ environment: environmentHash(spec) });
   // An open place in a shared slot is room only for attempts that can share it.
   if (perSlot) return [...all, sharingOf(spec)];
   // Gangs are placed in another way, and only on workers that know them.

@@ -38,11 +38,34 @@ const commandFileSchema = z.strictObject({
   shared: z.boolean().optional(),
 });
 
+const argvSchema = z.array(z.string().max(65_536)).min(1).max(4_096);
+
+/** The master adds each layer's hash, and checks the limits. */
+export const environmentSchema = z.strictObject({
+  layers: z
+    .array(
+      z.strictObject({
+        name,
+        files: z.array(commandFileSchema).default([]),
+        prepare: argvSchema.optional(),
+        timeoutMs: milliseconds.min(1).optional(),
+        local: z
+          .strictObject({
+            packages: z.record(z.string().max(214), z.string().max(4_096)),
+            digest: z.string().max(128),
+          })
+          .optional(),
+      }),
+    )
+    .min(1),
+  revision: z.string().min(1).max(255).optional(),
+});
+
 export const codeSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("function"), bundle: hash }),
   z.strictObject({
     kind: z.literal("command"),
-    argv: z.array(z.string().max(65_536)).min(1).max(4_096),
+    argv: argvSchema,
     env: z.record(z.string(), z.string()).default({}),
     stdin: z.enum(["none", "input"]).default("none"),
     fill: z.literal("fields").optional(),
@@ -60,6 +83,11 @@ export const retryFields = {
   backoffMs: milliseconds,
   backoffMaxMs: milliseconds,
   finalErrors: z.array(z.string().max(128)).max(64),
+  memoryMax: z
+    .int()
+    .min(1)
+    .max(10 ** 12)
+    .optional(),
 };
 
 /** In its result, `backoffMs` is never above `backoffMaxMs`. */
@@ -72,10 +100,11 @@ const retrySchema = z
       description: "The longest backoff. If it is left out, it is at least backoffMs.",
     }),
     finalErrors: retryFields.finalErrors.default([]),
+    memoryMax: retryFields.memoryMax,
   })
-  .transform(({ attempts, backoffMs, backoffMaxMs: given, finalErrors }) => {
+  .transform(({ attempts, backoffMs, backoffMaxMs: given, ...rest }) => {
     const backoffMaxMs = given ?? Math.max(backoffMs, backoffMaxDefaultMs);
-    return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, finalErrors };
+    return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, ...rest };
   });
 
 /** Each field must also be in `JobSpec`, and thus has a feature level. */
@@ -155,6 +184,10 @@ export const jobSpecSchema = z.strictObject({
   perSlot: z.int().min(2, "at least 2; leave it out for 1").max(limits.perSlotMax).optional(),
   /** The tenants of one queue and priority take turns. A child inherits the tenant of its parent. */
   tenant: z.string().min(1).max(255).optional(),
+  /** The layers that a worker prepares, once, before it runs a task. */
+  environment: environmentSchema.optional(),
+  /** A task reuses the result of an equal one that was computed at most `ageMs` ago. */
+  cache: z.strictObject({ ageMs: z.int().min(0) }).optional(),
 } satisfies Partial<Record<keyof JobSpec, z.ZodType>>);
 
 const priority = jobSpecSchema.shape.priority.unwrap().optional();

@@ -1801,6 +1801,12 @@ export const limits = {
    * @user
    */
   gangContactMs: 60_000,
+  /**
+   * The layers of an environment. Each has at most `commandFilesMax` files or folders.
+   * @reached `too_large`.
+   * @user
+   */
+  layersMax: 8,
   /** How long the build of a layer may take, unless `--prepare-timeout` is given. */
   prepareMs: 1_800_000,
   /** The room for a worker's layers, unless `--environments-max` is given. */

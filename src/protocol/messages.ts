@@ -268,6 +268,7 @@ export interface JobKind {
   /** Names of errors that are never retried: the slot reports them as final (see `Retry`). */
   readonly finalErrors: readonly string[];
   readonly environment?: JobEnvironment;
+  readonly cache?: { readonly ageMs: number };
   /** One copy of each result is enough. */
   readonly scratch?: boolean;
   /** Set if the attempts share slots. `depth` is then that of a child, because each depth has its own slots. */

@@ -32,6 +32,8 @@ export interface Retry {
   readonly backoffMaxMs: number;
   /** Names of errors that are never retried. */
   readonly finalErrors: readonly string[];
+  /** After an `out_of_memory`, the job's memory doubles up to this amount. */
+  readonly memoryMax?: number | undefined;
 }
 
 /** At most `limit` attempts with this key run at once, over all jobs that use it. */
@@ -123,6 +125,35 @@ export interface CommandFile {
   readonly shared?: boolean | undefined;
 }
 
+export interface Layer {
+  /** A word for people, such as "conda". */
+  readonly name: string;
+  readonly files: readonly CommandFile[];
+  /** The command that runs in the layer's folder, once the files are there. */
+  readonly prepare?: readonly string[] | undefined;
+  readonly timeoutMs?: number | undefined;
+  /** The submitter's folders of the same npm packages, and a digest of their versions. No hash covers this. */
+  readonly local?: { readonly packages: Labels; readonly digest: string } | undefined;
+  /** Covers the files, the command, the revision and the layer before. */
+  readonly hash: string;
+}
+
+export interface JobEnvironment {
+  readonly layers: readonly Layer[];
+  readonly revision?: string | undefined;
+}
+
+/** The last layer's hash covers the whole environment. */
+export function environmentHash(spec: Pick<JobSpec, "environment">): string | undefined {
+  return spec.environment?.layers.at(-1)?.hash;
+}
+
+/** The stored files that a job's settings name: those of its command, and those of its layers. */
+export function sentFiles(spec: Some<Pick<JobSpec, "code" | "environment">>): CommandFile[] {
+  const own = (spec.code?.kind === "command" && spec.code.files) || [];
+  return [...own, ...(spec.environment?.layers.flatMap(({ files }) => files) ?? [])];
+}
+
 export interface StdinPiece {
   readonly hash: PayloadHash;
   readonly size: number;
@@ -134,9 +165,15 @@ export const commandsLabel = { name: "skein.commands", value: "2" } as const;
 export const filesLabel = { name: "skein.files", value: "1" } as const;
 /** A hidden label that marks workers that have shared slots. Each job with `perSlot` requires it. */
 export const sharingLabel = { name: "skein.sharing", value: "1" } as const;
+/** A hidden label that marks workers that know environments, the cache and `retry.memoryMax`. */
+export const computeLabel = { name: "skein.compute", value: "1" } as const;
+/** A hidden label that marks workers that build environments. `--no-prepare` leaves it out. */
+export const prepareLabel = { name: "skein.prepare", value: "1" } as const;
+
+const hiddenLabels = [commandsLabel, filesLabel, sharingLabel, computeLabel, prepareLabel];
 
 export function isHiddenLabel(name: string): boolean {
-  return name === commandsLabel.name || name === filesLabel.name || name === sharingLabel.name;
+  return hiddenLabels.some((label) => label.name === name);
 }
 
 /** The longest backoff of a job that names no maximum, unless its first backoff is longer. */
@@ -202,6 +239,9 @@ export interface JobSpec {
   readonly perSlot?: number | undefined;
   /** The tenants of one queue and priority take turns. */
   readonly tenant?: string | undefined;
+  readonly environment?: JobEnvironment | undefined;
+  /** A task reuses the result of an equal one that was computed at most `ageMs` ago. */
+  readonly cache?: { readonly ageMs: number } | undefined;
 }
 
 // ── apps ─────────────────────────────────────────────────────────────────────────────────
@@ -483,6 +523,14 @@ export const endReasons = {
   poison: end(14, "poison", "failed", false, false, "workers died while running it"),
   payloadGone: end(15, "payload_gone", "failed", false, false, "a payload it needs is gone"),
   markedFailed: end(16, "marked_failed", "failed", false, false, "an operator marked it as failed"),
+  environmentFailed: end(
+    17,
+    "environment_failed",
+    "failed",
+    true,
+    true,
+    "no worker could build its environment",
+  ),
   cancelled: end(32, "cancelled", "cancelled", false, false, "it was cancelled"),
   upstream: end(33, "upstream", "cancelled", false, false, "a task it needs did not succeed"),
   stopped: end(34, "stopped", "cancelled", false, false, "another task of its job failed"),

@@ -14,6 +14,8 @@ import {
   type Amounts,
   type Labels,
   type Takes,
+  computeLabel,
+  prepareLabel,
 } from "../protocol/model.ts";
 import { checkApp, type WorkerApp } from "./apps/app-options.ts";
 import type { DataOptions } from "./data/worker-data.ts";
@@ -88,7 +90,7 @@ export function checkAdvertise(address: string | undefined): void {
 
 type Offer = Pick<
   WorkerOptions,
-  "id" | "pool" | "amounts" | "labels" | "sandbox" | "app" | "toolsPath"
+  "id" | "pool" | "amounts" | "labels" | "sandbox" | "app" | "toolsPath" | "prepare"
 >;
 
 /** Checks what the worker says about itself. @throws SkeinError `usage` */
@@ -116,7 +118,7 @@ export function checkOffer(offer: Offer): void {
 }
 
 /** The user's labels, and those that the worker sets itself. */
-export function labelsOf({ labels, sandbox, toolsPath }: Offer): Labels {
+export function labelsOf({ labels, sandbox, toolsPath, prepare }: Offer): Labels {
   const boxed = sandbox && { [sandboxLabel.name]: sandboxLabel.value };
   const all = { ...labels, ...boxed, [commandsLabel.name]: commandsLabel.value };
   // A worker whose labels reach the limit must still be able to register.
@@ -124,7 +126,8 @@ export function labelsOf({ labels, sandbox, toolsPath }: Offer): Labels {
   const tools = findTools(toolsPath)
     .map(toolLabel)
     .filter(({ name }) => !(name in all));
-  const more = [filesLabel, sharingLabel, ...tools].slice(0, room);
+  const builds = prepare === false ? [] : [prepareLabel, ...tools];
+  const more = [filesLabel, sharingLabel, computeLabel, ...builds].slice(0, room);
   return { ...all, ...Object.fromEntries(more.map(({ name, value }) => [name, value])) };
 }
 

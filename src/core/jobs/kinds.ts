@@ -60,6 +60,8 @@ const commonNames = Object.keys({
   hook: 0,
   gang: 0,
   perSlot: 0,
+  environment: 0,
+  cache: 0,
 } satisfies Record<
   Exclude<keyof JobSettings, keyof RareFields | "concurrency">,
   0

@@ -122,7 +122,7 @@ const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) =
   priority: 1,
   needs: 1,
   timeouts: 1,
-  retry: 1,
+  retry: ({ retry }) => (retry.memoryMax === undefined ? 1 : 7),
   onFailure: ({ onFailure }) => (onFailure === "ask" ? 5 : 1),
   concurrency: ({ concurrency }) => (concurrency?.rate === undefined ? 1 : 5),
   fenced: 1,
@@ -147,6 +147,8 @@ const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) =
   hook: 7,
   perSlot: 7,
   tenant: 7,
+  environment: 7,
+  cache: 7,
 };
 
 /** The level from which on this version of an entry may be written. */

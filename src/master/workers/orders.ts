@@ -192,6 +192,8 @@ export function describeKind({ spec }: Job, unseal = cannotOpen, policy: Policy 
     killGraceMs: limits.killGraceMs,
     attemptsMax: policy.retry.attempts,
     finalErrors: policy.retry.finalErrors,
+    ...(spec.environment && { environment: spec.environment }),
+    ...(spec.cache && { cache: spec.cache }),
     ...(spec.scratch && { scratch: true }),
     ...(spec.perSlot && { perSlot: spec.perSlot, depth: spec.childOf?.depth ?? 0 }),
     ...(spec.serves && opened(spec.serves, unseal)),

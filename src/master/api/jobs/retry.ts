@@ -124,8 +124,8 @@ async function submitRetry(
 ): Promise<JobView> {
   const { master } = context;
   const { code } = source.spec;
-  const pieces = piecesOf(code);
-  await securePayloads(master, code.kind === "function" ? [code.bundle] : pieces, {
+  const pieces = piecesOf(source.spec);
+  await securePayloads(master, code.kind === "function" ? [code.bundle, ...pieces] : pieces, {
     code,
     retryOf: source.id,
   });

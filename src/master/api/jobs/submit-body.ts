@@ -14,11 +14,13 @@ import {
   type Code,
   type GivenOptions,
   type JobSpec,
+  sentFiles,
 } from "../../../protocol/model.ts";
 import { sharedNeeds } from "../../../protocol/sharing.ts";
 import { splitSpec, type ownFieldNames } from "../../../protocol/own-fields.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
 import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";
+import { computeNeeds, hashLayers } from "./environment.ts";
 
 export interface SubmitHead {
   /** `spec.after` may still contain id prefixes. */
@@ -43,7 +45,7 @@ type Common = Pick<SubmitHead, "spec" | "given" | "inherits">;
 
 const newline = 10;
 const headSchema = submitSchema.omit({ inputs: true });
-const defaultsSchema = jobSpecSchema.omit({ code: true });
+const defaultsSchema = jobSpecSchema.omit({ code: true, environment: true });
 const namedHeadSchema = headSchema.extend({ spec: namedSpecSchema });
 const { labels, delayMs, after, concurrency, unique, tenant } = jobSpecSchema.shape;
 /** A head whose spec has only own fields. They get no defaults, because the common part has those. */
@@ -91,7 +93,7 @@ export function toMemberBody(
 function withLines(head: SubmitHead, lines: Uint8Array): SubmitBody {
   const body = { head, lines };
   // The first part keeps a command's files from being freed, so there must be one.
-  if (body.head.open && body.lines.length === 0 && piecesOf(body.head.spec.code).length > 0) {
+  if (body.head.open && body.lines.length === 0 && piecesOf(body.head.spec).length > 0) {
     throw new SkeinError(
       "invalid",
       "An open job with files must be submitted with its first input.",
@@ -169,10 +171,12 @@ function parseNamedHead(value: unknown, by: string): SubmitHead {
 function parseHead(value: unknown, by: string): SubmitHead {
   if (isNamed(value)) return parseNamedHead(value, by);
   const parsed = parseBody(headSchema, value);
-  const { spec, key, open, outlive = false } = parsed;
+  const { key, open, outlive = false } = parsed;
+  const { environment, ...plain } = parsed.spec;
+  const spec = { ...plain, ...(environment && { environment: hashLayers(environment) }) };
   // The schema has filled in defaults. The cast is safe, because it has also found a spec there.
   const { spec: given } = value as { readonly spec: Partial<JobSpec> };
-  const pieces = piecesOf(spec.code);
+  const pieces = piecesOf(spec);
   const command = spec.code.kind === "command" ? spec.code : undefined;
   checkWorkingDirectory(spec.code);
   if (open && command?.pieces?.length) {
@@ -180,7 +184,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
   }
   const payloads = [...parsed.payloads, ...pieces];
   return {
-    spec: { ...spec, by, retryOf: null, needs: needsOf(spec) },
+    spec: { ...spec, by, retryOf: null, needs: computeNeeds(needsOf(spec), spec) },
     given: undefined,
     key,
     open,
@@ -197,9 +201,12 @@ export function checkWorkingDirectory(code: Code): void {
   });
 }
 
-/** Returns the payloads that the job's commands read: stdin and files. They stay as long as its inputs. */
-export function piecesOf(code: Code): readonly string[] {
-  const pieces = code.kind === "command" ? [...(code.pieces ?? []), ...(code.files ?? [])] : [];
+/** Returns the payloads that the job's settings name: stdin and files. They stay as long as its inputs. */
+export function piecesOf(spec: Pick<JobSpec, "code" | "environment">): readonly string[] {
+  const pieces = [
+    ...((spec.code.kind === "command" && spec.code.pieces) || []),
+    ...sentFiles(spec),
+  ];
   return [...new Set(pieces.map(({ hash }) => hash))];
 }
 
@@ -216,7 +223,7 @@ function needsOf(spec: Pick<JobSpec, "code" | "needs" | "gang" | "perSlot">): Jo
 /** A later spec with the same name has the same own fields, so it replaces all that this one had. */
 function remember(name: string, head: SubmitHead): SubmitHead {
   const { spec, given, inherits } = head;
-  if (name.length > limits.groupSpecCharsMax || piecesOf(spec.code).length > 0) return head;
+  if (name.length > limits.groupSpecCharsMax || piecesOf(spec).length > 0) return head;
   if (commons.size >= commonsMax) commons.clear();
   // V8 keeps zod's result as a dictionary. Parsed JSON has one shape for all tasks, and is copied ten times faster.
   commons.set(name, { spec: JSON.parse(JSON.stringify(spec)) as JobSpec, given, inherits });

@@ -1,0 +1,43 @@
+// Completes a submitted environment. Workers trust a layer's hash, so only the master computes it.
+
+import { hash } from "node:crypto";
+import type { z } from "zod";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { environmentSchema } from "../../../protocol/job-spec.ts";
+import { limits } from "../../../protocol/limits.ts";
+import {
+  computeLabel,
+  prepareLabel,
+  type JobEnvironment,
+  type JobSpec,
+  type Needs,
+} from "../../../protocol/model.ts";
+
+/** @throws SkeinError `too_large` */
+export function hashLayers(sent: z.output<typeof environmentSchema>): JobEnvironment {
+  if (sent.layers.length > limits.layersMax) {
+    const message = `An environment has at most ${limits.layersMax} layers, not ${sent.layers.length}.`;
+    throw new SkeinError("too_large", message, { hint: "Join some of them." });
+  }
+  let before = "";
+  const layers = sent.layers.map((layer) => {
+    if (layer.files.length > limits.commandFilesMax) {
+      const message = `Layer ${layer.name} has more than ${limits.commandFilesMax} files or folders.`;
+      throw new SkeinError("too_large", message, { hint: "Send their folder, which counts once." });
+    }
+    const files = layer.files.map((one) => [one.name, one.hash, one.encoding, !!one.executable]);
+    before = hash("sha256", JSON.stringify([before, files, layer.prepare, sent.revision]));
+    return { ...layer, hash: before };
+  });
+  return { ...sent, layers };
+}
+
+/** Adds the hidden label that these options need. An older worker would silently ignore them. */
+export function computeNeeds(
+  needs: Needs,
+  { environment, cache, retry }: Partial<Pick<JobSpec, "environment" | "cache" | "retry">>,
+): Needs {
+  if ((environment ?? cache ?? retry?.memoryMax) === undefined) return needs;
+  const { name, value } = environment ? prepareLabel : computeLabel;
+  return { ...needs, required: { ...needs.required, [name]: value } };
+}
