@@ -15,6 +15,7 @@ const foreign: ReadonlySet<string> = new Set([
   "src/journal/etcd/end.ts", // a stored mark with a fixed format
   "src/journal/etcd/errors.ts", // etcd
   "src/journal/postgres/errors.ts", // PgBouncer and pg
+  "src/lib/files/no-space.ts", // the operating system
   "src/master/api/http/validation.ts", // zod
   "src/protocol/data/values.ts", // V8
   "src/sdk/bundling/bundle.ts", // esbuild

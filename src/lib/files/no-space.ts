@@ -16,3 +16,8 @@ export function systemCode(error: unknown): string {
   const isQuota = "errno" in error && error.errno === -constants.errno.EDQUOT;
   return isQuota ? "EDQUOT" : String(error.code);
 }
+
+/** Checks another program's output for the system's words. Its exit code does not tell. */
+export function saysNoSpace(output: string): boolean {
+  return /ENOSPC|No space left on device|quota exceeded/i.test(output);
+}

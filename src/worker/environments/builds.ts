@@ -2,6 +2,7 @@
 
 import { delimiter } from "node:path";
 import type { CancelTimer } from "../../lib/clock.ts";
+import { isNoSpace, saysNoSpace } from "../../lib/files/no-space.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { duration, shortId } from "../../protocol/text.ts";
@@ -45,8 +46,6 @@ const abandonMs = 60_000;
 const failureMs = 5_000;
 const tailBytes = 2_048;
 const abandoned = new Error("no task waits for it");
-/** An installer has no other way to say this, and it may have freed the room again before its exit. */
-const noSpace = /ENOSPC|No space left on device|quota exceeded/i;
 
 export class Builds {
   readonly #o: BuildsOptions;
@@ -136,11 +135,16 @@ export class Builds {
   async #try(build: Build): Promise<{ why: BuildFailure; isFull: boolean } | undefined> {
     const { signal } = build.ending;
     const output = new OutputTail(tailBytes);
-    const thrown = (error: Error) => buildFailure(error.message);
+    let isFull = false;
+    const thrown = (error: Error) => {
+      isFull ||= isNoSpace(error);
+      return buildFailure(error.message);
+    };
     const failure = await this.#make(build, output).catch(thrown);
     if (!failure) return undefined;
     const tail = output.toString();
-    const isFull = noSpace.test(failure.message + tail) || (await this.#o.room.isDiskFull());
+    // An installer may have freed the room again before its exit.
+    isFull ||= saysNoSpace(tail) || (await this.#o.room.isDiskFull());
     await this.#o.store.remove(build.folder);
     return { why: { ...(signal.aborted ? thrown(signal.reason) : failure), tail }, isFull };
   }
