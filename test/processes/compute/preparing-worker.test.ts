@@ -62,9 +62,6 @@ test("a worker that is killed in a build leaves no process and no half layer", a
     )
   ).stdout.trim();
   await expect.poll(() => existsSync(pids) && readFileSync(pids, "utf8")).toMatch(/\n/);
-  await expect
-    .poll(async () => (await skein("why", job)).stdout)
-    .toMatch(/preparing\s+its\s+environment/);
   await cluster.killWorker("w1");
   cluster.startWorker("w1");
   await skein("job", "wait", job);
@@ -72,6 +69,16 @@ test("a worker that is killed in a build leaves no process and no half layer", a
   expect(readdirSync(join(cluster.workerDir("w1"), "environments")).join()).not.toContain(
     "downloads",
   );
+});
+
+test("why says that a worker is in a build", async () => {
+  const job = (
+    await skein("run", "--detach", "--prepare", "sleep 600", "--", "true")
+  ).stdout.trim();
+  await expect
+    .poll(async () => (await skein("why", job)).stdout)
+    .toMatch(/preparing\s+its\s+environment/);
+  await skein("job", "cancel", job);
 });
 
 test("a worker with --no-prepare runs only jobs without an environment", async () => {
