@@ -64,7 +64,7 @@ test("a worker that is killed in a build leaves no process and no half layer", a
   await expect.poll(() => existsSync(pids) && readFileSync(pids, "utf8")).toMatch(/\n/);
   await cluster.killWorker("w1");
   cluster.startWorker("w1");
-  await skein("job", "wait", job);
+  await skein("job", "get", job, "--wait");
   expect(readFileSync(pids, "utf8").split(" ").map(Number).filter(isAlive)).toEqual([]);
   expect(readdirSync(join(cluster.workerDir("w1"), "environments")).join()).not.toContain(
     "downloads",
