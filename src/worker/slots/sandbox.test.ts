@@ -74,7 +74,7 @@ describe.skipIf(!maySandbox)("in a sandbox (needs bubblewrap)", () => {
     writeFileSync(join(trial.dataDir, "spool.skein"), "");
     writeFileSync(at("late"), "late\n");
     trial.start();
-    expect((await trial.one()).value.stdout).toBe("bundles\nmodules\nslots\nopen\n");
+    expect((await trial.one()).value.stdout).toBe("bundles\nenvironments\nmodules\nslots\nopen\n");
   });
 
   test("a command has no capabilities, and ignores no signal", async () => {
