@@ -1,6 +1,7 @@
 // Applies one entry to the state. `apply` is the only writer of the state: a pure, synchronous fold that
 // never refuses an entry, never makes a decision, and never reads a clock.
 
+import { applyEnvironmentFailed, applyEnvironmentResumed } from "./environments/pauses.ts";
 import { applyBraked } from "./workers/brake.ts";
 import { applyAsked } from "./audit.ts";
 import { applyKeyed } from "./masters/cluster-key.ts";
@@ -106,6 +107,10 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyWorkerForgotten(state, entry);
     case "braked":
       return applyBraked(state, entry, effects);
+    case "environmentFailed":
+      return applyEnvironmentFailed(state, entry);
+    case "environmentResumed":
+      return applyEnvironmentResumed(state, entry);
     case "reserved":
       return applyReserved(state, entry);
     case "queueSet":

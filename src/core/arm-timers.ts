@@ -2,6 +2,7 @@
 
 import { taskState } from "../protocol/model.ts";
 import { freeAt } from "./data/payload-uses.ts";
+import { armBuilds } from "./environments/pauses.ts";
 import { isAsking } from "./flows/asks.ts";
 import { armPauses } from "./rates/key-pauses.ts";
 import { armRates } from "./rates/rates.ts";
@@ -50,6 +51,7 @@ export function armTimers(state: State): void {
   for (const { nextTime: at } of state.hooks.values())
     if (at > state.time) addTimer(timers, { at, kind: "hook" });
   armPauses(state);
+  armBuilds(state);
   for (const [key, { expires }] of state.userKeys)
     addTimer(timers, { at: expires, kind: "key", key });
   for (const client of state.clients.keys())

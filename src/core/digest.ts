@@ -233,6 +233,7 @@ function describeWorker(worker: Worker): string {
     [...worker.active].toSorted(([x], [y]) => x - y),
     worker.ahead,
     ...(worker.holdsData ? ["holds data"] : []),
+    ...(worker.failedBuilds ?? []).map((one) => [one.hash, one.until, one.count, one.isPaused]),
   ]);
 }
 

@@ -327,6 +327,25 @@ export interface Braked {
   readonly until: number;
   readonly silent: number;
 }
+
+/** The worker gets no task with this environment for a while (S13). */
+export interface EnvironmentFailed {
+  readonly kind: "environmentFailed";
+  readonly v: 1;
+  readonly worker: number;
+  readonly hash: string;
+  readonly until: number;
+  /** The builds that have failed in a row. */
+  readonly count: number;
+  readonly why: string;
+}
+
+export interface EnvironmentResumed {
+  readonly kind: "environmentResumed";
+  readonly v: 1;
+  readonly worker: number;
+  readonly hash: string;
+}
 export interface Reserved {
   readonly kind: "reserved";
   readonly v: 1;
@@ -539,6 +558,8 @@ export type Entry =
   | AppSet
   | WorkerForgotten
   | Braked
+  | EnvironmentFailed
+  | EnvironmentResumed
   | Reserved
   | TokenMade
   | TokenEnded

@@ -210,6 +210,8 @@ function versionFor(state: State): number {
   if (state.kinds.next > 1) needs(levelOf("kindAdded"));
   if (isWallDoubted(state)) needs(levelOf("delayEnded"));
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
+  for (const one of state.workers.values())
+    if (one.failedBuilds) needs(levelOf("environmentFailed"));
   for (const { info } of state.workers.values()) if (info.takes) needs(safetyLevel);
   for (const { settings } of state.schedules.values()) needs(scheduleLevel(settings));
   for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {

@@ -479,6 +479,8 @@ export interface Worker {
   cordoned: boolean;
   /** It has blobs, or had some that are not replaced yet. Ask `mayHoldData`. */
   holdsData?: true;
+  /** The oldest comes first. Absent until a build of this incarnation has failed. */
+  failedBuilds?: readonly FailedBuild[];
   /** The highest recorded report number of this incarnation. */
   reports: number;
   /** The times of recent changes of incarnation. */
@@ -680,4 +682,13 @@ function createDerived() {
       schedules: new Set(),
     },
   } satisfies Partial<State>;
+}
+
+/** An environment that a worker could not build. */
+export interface FailedBuild {
+  readonly hash: string;
+  readonly until: number;
+  readonly count: number;
+  readonly why: string;
+  readonly isPaused: boolean;
 }

@@ -2,6 +2,7 @@
 // names and payloads. It also advances work that is done in slices (K7). The leader calls `expire` once per
 // turn. Each step is bounded, and the remainder is left for the next turn.
 
+import { resumeBuilds } from "./environments/pauses.ts";
 import { outboxClient } from "./ids/outbox.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
@@ -92,6 +93,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "step") endWaitsAt(turn, timer);
   else if (timer.kind === "rate") fireRate(turn, timer);
   else if (timer.kind === "pause") resumeKey(turn, timer.key);
+  else if (timer.kind === "build") resumeBuilds(turn, timer.worker);
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
   // A "hook" timer only brings about a turn.
 }

@@ -1807,6 +1807,16 @@ export const limits = {
    * @user
    */
   layersMax: 8,
+  /** After a failed build, a worker gets no task with that environment for this long. Each further failure doubles it. */
+  buildPauseMs: 30_000,
+  /** The longest such pause. */
+  buildPauseMaxMs: 600_000,
+  /**
+   * The workers of each platform that may fail to build the environment of a job that has not run yet.
+   * @reached The attempt fails with `environment_failed`.
+   * @user
+   */
+  failedBuildsMax: 3,
   /** How long the build of a layer may take, unless `--prepare-timeout` is given. */
   prepareMs: 1_800_000,
   /** The room for a worker's layers, unless `--environments-max` is given. */

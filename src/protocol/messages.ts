@@ -111,6 +111,8 @@ export interface WorkerLoad {
   readonly ailing?: string;
   /** The first few results that a master has declined to store. */
   readonly unstored?: readonly UnstoredResult[];
+  /** The layers that attempts wait for, each with the time since the first one asked for it. */
+  readonly preparing?: readonly { readonly hash: string; readonly ms: number }[];
   /** Some attempts that have run, and whose results are not secured yet. Those that the leader has lent are left out. */
   readonly copying?: readonly Omit<UnstoredResult, "why">[];
   /** What the replicas have used lately. A worker with replicas sends its load about once a second. */

@@ -85,6 +85,12 @@ export const jobSchema = z.object({
   progress: z.object({ percent: z.number(), message: z.string().optional() }).optional(),
   /** The most attempts that share one process. Absent if each has its own. */
   perSlot: z.int().optional(),
+  environment: z
+    .object({
+      layers: z.array(z.object({ name: z.string(), hash: z.string() })),
+      revision: z.string().optional(),
+    })
+    .optional(),
   /** The schedule that made this job. */
   schedule: z.string().optional(),
   /** Set for a gang. `round` is 0 until it has started. */

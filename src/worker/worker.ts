@@ -390,10 +390,12 @@ class WorkerProcess implements Life {
   #condition(): ReturnType<AgentPorts["machine"]> {
     const ailing = this.#ailing;
     const unstored = this.#unstored.first();
+    const { preparing } = this.#environments;
     return {
       ...this.#machine.free(),
       ...(ailing === undefined ? {} : { ailing }),
       ...(unstored.length === 0 ? {} : { unstored }),
+      ...(preparing.length === 0 ? {} : { preparing }),
     };
   }
 

@@ -70,6 +70,14 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   for (const key of ["stripe", "mail"])
     add(term, { kind: "keyPaused", v: 1, key, until: state.time + 60_000, by: "4f2a" });
   add(term, { kind: "keyResumed", v: 1, key: "mail" });
+  const built = {
+    v: 1,
+    worker: [...state.workers.values()].find((one) => one !== lost)?.number ?? 0,
+  } as const;
+  const failure = { until: state.time + 30_000, count: 1, why: "conda: exit code 1" };
+  for (const hash of ["a", "b"])
+    add(term, { kind: "environmentFailed", ...built, hash, ...failure });
+  add(term, { kind: "environmentResumed", ...built, hash: "b" });
   tellOfStore((entry) => add(term, entry));
   const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
   add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });

@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
 import { commandLine } from "../../protocol/command-line.ts";
+import { environmentText } from "../../protocol/compute/environment.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import type { Cli, ReadOptions, Reader } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -170,6 +171,7 @@ function jobPage(job: JobView, failure: readonly PageField[], stepsText: string,
       ["held", asks && `${heldText(asks.tasks)}, until ${asks.until}`],
       ["attempts", `${count(job.attempts)} assigned${lost}`],
       ["per slot", job.perSlot === undefined ? undefined : `up to ${count(job.perSlot)} attempts`],
+      ["environment", job.environment && environmentText(job.environment)],
       ["run time", `${duration(job.runMs)} across all attempts`],
       ["created", `${job.created} (${ago(job.created, now)})`],
       ["delay", job.delayMs === undefined ? undefined : duration(job.delayMs)],

@@ -274,14 +274,16 @@ function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[
   }
   // Room for one of its tasks does not make a gang the next in line.
   const isNext = !reasons.some(({ rule }) => rule === "gang");
-  const refusals = byWorkers(state, job, said).filter(({ rule }) => isNext || rule !== "order");
+  const refusals = byWorkers(state, job, time, said).filter(
+    ({ rule }) => isNext || rule !== "order",
+  );
   // The limit of a queue or key passes, so it is not what matters if no worker could ever run the task.
   const isHopeless = !queue.paused && !job.gang && refusals.every(({ rule }) => rankOf(rule) === 2);
   return isHopeless ? [...refusals, ...reasons] : [...reasons, ...refusals];
 }
 
 /** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */
-function byWorkers(state: State, job: Job, said: WorkerFacts): Reason[] {
+function byWorkers(state: State, job: Job, time: number, said: WorkerFacts): Reason[] {
   const { ailing = new Map<number, string>(), isWorkerComing } = said;
   const unoffered = unofferedText(state, job, said.wall);
   if (unoffered !== undefined) return [reason("offers", unoffered)];
@@ -301,7 +303,7 @@ function byWorkers(state: State, job: Job, said: WorkerFacts): Reason[] {
     const filters = workerFilters.filter(({ name }) => ails === undefined || rankOf(name) > 0);
     const filter = filters.find((one) => one.refuses(state, job, own, worker) !== undefined);
     const why =
-      filter?.refuses(state, job, own, worker) ??
+      filter?.refuses(state, job, own, worker, time) ??
       (ails === undefined ? undefined : ailingText(ails));
     if (why === undefined) {
       takers++;
@@ -323,7 +325,7 @@ function byWorkers(state: State, job: Job, said: WorkerFacts): Reason[] {
 
 /** 0 if such a worker is only busy, 1 if it takes no work now, and 2 if it could never run the task. */
 function rankOf(rule: string): number {
-  if (rule === "state" || rule === "ailing") return 1;
+  if (rule === "state" || rule === "ailing" || rule === "environment") return 1;
   if (rule === "offers") return 2;
   return workerFilters.some(({ name, passing }) => name === rule && !passing) ? 2 : 0;
 }

@@ -32,7 +32,13 @@ function judge(turn: Turn, job: Job): RoundVerdict {
   if (ends.every(isSuccess)) return { kind: "succeeded" };
   const poison = ends.find((end) => isPoison(job, end));
   if (poison) return failed({ ...poison, code: endReasons.poison.code });
-  const failures = ends.filter((end) => !isSuccess(end) && end.code !== endReasons.roundOver.code);
+  // The builds that failed before the last one are no excuse (S14).
+  const isUnbuilt = ends.some(({ code }) => code === endReasons.environmentFailed.code);
+  const ignored = [
+    endReasons.roundOver.code,
+    ...(isUnbuilt ? [endReasons.noEnvironment.code] : []),
+  ];
+  const failures = ends.filter((end) => !isSuccess(end) && !ignored.includes(end.code));
   if (failures.length === 0 || failures.some(isNobodysFault)) return setback(turn, job);
   const cause = present(failures.toSorted((a, b) => doubtOf(a) - doubtOf(b))[0], "first failure");
   const count = (job.tasks.run?.failures[0] ?? 0) + 1;
@@ -65,7 +71,7 @@ function isNobodysFault(end: MemberEnd): boolean {
  * out of memory, whereas a broken connection only says that something else went wrong.
  */
 function doubtOf({ code, value }: MemberEnd): number {
-  if (code === endReasons.outOfMemory.code) return 0;
+  if (code === endReasons.outOfMemory.code || code === endReasons.environmentFailed.code) return 0;
   return parseError(value).name === gangBrokenName ? 2 : 1;
 }
 

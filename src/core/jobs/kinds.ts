@@ -130,6 +130,8 @@ const runsMax = 1_024;
 
 /** Adds attempts that have ended to the measures of a job and its kind. */
 export function noteRuns(job: Job, micros: number, count: number): void {
+  // These attempts ended while they waited for a build.
+  if (micros === 0 && job.spec.environment) return;
   job.runMicros += micros;
   job.runCount += count;
   noteKindRuns(job.kind, micros, count);

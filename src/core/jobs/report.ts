@@ -24,6 +24,8 @@ import { checkData, delayAfter, type CheckedItem } from "../data/absent.ts";
 import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
+import { noteBuilt } from "../environments/pauses.ts";
+import { heedFailedBuild } from "../environments/verdict.ts";
 import { present, jobNumbered } from "../invariants.ts";
 import { mustStartOver } from "../flows/families.ts";
 import { isSuccess } from "../gangs/ends.ts";
@@ -217,7 +219,9 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
         ? heedRetryAfter(turn, job, said, (retries) =>
             backoff(job, task, attempt, retries, policyOf(turn.state, job.spec).retry),
           )
-        : said;
+        : code === endReasons.noEnvironment.code
+          ? heedFailedBuild(turn, job, worker, said)
+          : said;
     const verdict = judge(turn, job, worker, item);
     if (verdict === "nothing") continue;
     taken.add(item.task);
@@ -234,6 +238,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
       final.push(item);
       const failed = endReason(item.code & ~storedBit).state === "failed";
       if (failed && job.spec.onFailure === "stop") stop = true;
+      if (item.code === endReasons.environmentFailed.code) stop = true;
     }
   }
   if (released.length > 0) {
@@ -367,6 +372,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
   if (over > 0 && worker) {
     unbook(state, worker, job, over);
     noteEnds(worker, state.time, over);
+    if (worker.failedBuilds && micros > 0) noteBuilt(state, job, worker);
     touch(state, job, worker);
   }
   effects.push({ kind: "outcomes", job: job.number, worker: entry.worker, block: entry.block });

@@ -64,6 +64,8 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   workerHolds: { 1: 7 },
   appSet: { 1: 7 },
   workerForgotten: { 1: 1 },
+  environmentFailed: { 1: 7 },
+  environmentResumed: { 1: 7 },
   braked: { 1: 1 },
   reserved: { 1: 1 },
 

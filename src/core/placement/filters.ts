@@ -1,8 +1,11 @@
 // The ordered filters that decide whether a worker may take a task. Each gives its reason when it refuses
 // (S5). `place` and `explain` use the same filters, so an explanation always matches the decision.
 
+import { limits } from "../../protocol/limits.ts";
+import { lasting } from "../../protocol/text.ts";
 import { fitByAmounts } from "../accounting.ts";
 import { classFor } from "../classes.ts";
+import { failedBuildOf, isPausedFor } from "../environments/failed-builds.ts";
 import { firstOf } from "../job-line.ts";
 import {
   drillQueue,
@@ -12,6 +15,8 @@ import {
   sharingLabel,
   replicasProtocol,
   servicesQueue,
+  computeLabel,
+  prepareLabel,
 } from "../../protocol/model.ts";
 import { asleepOn, hasEnoughAsleep } from "../flows/crowds.ts";
 import { keyPaceOf } from "../rates/rates.ts";
@@ -24,7 +29,13 @@ import { isTaken, notTakenText } from "./takes.ts";
 export interface WorkerFilter {
   readonly name: string;
   /** Returns the reason, such as "no gpu (1 needed)", or undefined if the worker may take the job's tasks. */
-  readonly refuses: (state: State, job: Job, own: TaskClass, worker: Worker) => string | undefined;
+  readonly refuses: (
+    state: State,
+    job: Job,
+    own: TaskClass,
+    worker: Worker,
+    time?: number,
+  ) => string | undefined;
   /** Whether the refusal is temporary: it can clear without anyone adding or changing workers. */
   readonly passing: boolean;
 }
@@ -59,11 +70,21 @@ export const workerFilters: readonly WorkerFilter[] = [
     refuses(_state, job, _own, worker) {
       if (hasLabels(job, worker)) return undefined;
       if (isTooOld(job, worker)) return `too old to run ${job.gang ? "gangs" : "replicas"}`;
-      for (const name of Object.keys(job.spec.needs.required)) {
+      // A worker that builds nothing announces no tools either.
+      const first = job.spec.environment
+        ? [prepareLabel.name].filter((name) => name in job.spec.needs.required)
+        : [];
+      for (const name of [...first, ...Object.keys(job.spec.needs.required)]) {
         const wanted = job.spec.needs.required[name];
         if (worker.info.labels[name] === wanted) continue;
+        if (isHiddenLabel(name) && Object.keys(worker.info.labels).length >= limits.labelsMax)
+          return "has so many labels that Skein's own do not fit";
         if (job.spec.code.kind === "webhook") return "too old to call webhooks";
         if (name === sharingLabel.name) return "too old to share slots (perSlot)";
+        if (name === prepareLabel.name && computeLabel.name in worker.info.labels)
+          return "builds no environments (--no-prepare)";
+        if (name === prepareLabel.name || name === computeLabel.name)
+          return "too old for environments, the cache and --memory-max";
         if (isHiddenLabel(name)) return "too old for what this command asks for";
         const has = worker.info.labels[name];
         return `${has === undefined ? `no label ${name}` : `${name}=${has}`} (${name}=${wanted} needed)`;
@@ -93,6 +114,16 @@ export const workerFilters: readonly WorkerFilter[] = [
       if (worker.state === "draining" || worker.state === "drained") return "takes nothing new";
       if (worker.state !== "active") return worker.state;
       return "not registered with the new leader yet";
+    },
+  },
+  {
+    name: "environment",
+    passing: true,
+    refuses(state, job, _own, worker, time = state.time) {
+      const failed = failedBuildOf(job, worker);
+      if (!failed?.isPaused) return undefined;
+      const left = lasting(Math.max(1_000, failed.until - time));
+      return `could not prepare the environment on ${worker.info.platform} (${failed.why}), and tries again in ${left}`;
     },
   },
   {
@@ -152,10 +183,11 @@ export function isEligible(state: State, job: Job, own: TaskClass, worker: Worke
   return !isKept(state, own, worker);
 }
 
-/** Checks state, labels, size, drills and apps. The result is the same for all classes of one shape. */
+/** Checks state, labels, size, drills, apps and builds. The result is the same for all classes of one shape. */
 export function isSuitable(state: State, job: Job, worker: Worker): boolean {
   const fits = isOpen(state, worker) && isLargeEnough(job, worker) && hasLabels(job, worker);
   if (!isTaken(worker.info.takes, job.spec)) return false;
+  if (isPausedFor(job, worker)) return false;
   return fits && isOnSameSide(job, worker) && hasCode(state, job, worker);
 }
 
@@ -197,6 +229,8 @@ export function isKept(state: State, own: TaskClass, worker: Worker): boolean {
   if (own.queue === servicesQueue) return false;
   // The other class may wait for what a task above this one keeps, or for sleepers, which can take days (F8).
   if (own.belowKeeper || waitsForSleepers(state, other, worker)) return false;
+  const waiting = worker.failedBuilds && state.jobs.get(firstOf(other));
+  if (waiting && isPausedFor(waiting, worker)) return false;
   return keeps(state, other);
 }
 

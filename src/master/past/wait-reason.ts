@@ -1,6 +1,7 @@
 // Names the one thing that a task waits for at a moment. `explain` chooses the rule. Its sentences have numbers
 // that change every second, so the texts here are phrases without them, which follow "It waited 8 min".
 
+import { isPausedFor } from "../../core/environments/failed-builds.ts";
 import { explain, type Reason } from "../../core/explain/explain.ts";
 import { inLine } from "../../core/explain/in-line.ts";
 import { nextStartAt } from "../../core/rates/pace.ts";
@@ -66,6 +67,8 @@ function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reaso
     return { rule: "needs", text: `for a worker whose app has the task ${job.spec.task}` };
   const suitable = all.filter((worker) => isSuitable(state, job, worker));
   if (suitable.length === 0) {
+    if (all.some((worker) => isPausedFor(job, worker)))
+      return { rule: "state", text: "for a worker to build its environment again" };
     return all.some((worker) => couldEverRun(state, job, worker))
       ? { rule: "state", text: "for a worker that takes work" }
       : { rule: "needs", text: `for a worker with ${needsOf(job, all)}` };

@@ -22,7 +22,7 @@ import { limits } from "../../protocol/limits.ts";
 import { RefusalLog } from "../access/refusal-log.ts";
 import { unseal } from "../access/sealing.ts";
 import { newJobId } from "../api/jobs/submit.ts";
-import { Pools } from "../controllers/scaling/pools.ts";
+import { Pools, type PoolsPorts } from "../controllers/scaling/pools.ts";
 import { ReplicaScaler } from "../controllers/scaling/replica-scaler.ts";
 import { Planner } from "../controllers/schedules/planner.ts";
 import { Services } from "../controllers/services/services.ts";
@@ -594,7 +594,9 @@ function wireServices(wiring: Wiring): Pick<Master, "services" | "pools"> {
   services.watch(() => scaler.changed());
   const isStopped = () => parts().usage().share >= limits.stopDispatchAt;
   const lastCopiesOn = (worker: number) => parts().blobs.lastCopiesOn(worker);
-  return { services, pools: new Pools({ loop, times, isStopped, lastCopiesOn }) };
+  const isBuilding: PoolsPorts["isBuilding"] = (job, worker) =>
+    parts().sessions.conditions.preparing(job, worker) !== undefined;
+  return { services, pools: new Pools({ loop, times, isStopped, lastCopiesOn, isBuilding }) };
 }
 
 function wirePlanner({ usage, loop }: Wiring): Planner {

@@ -5,7 +5,7 @@
 //   long outlive its worker, its session or the term.
 // - A worker that cannot start tasks gets none, because it would return them at once.
 
-import type { State } from "../../core/state.ts";
+import type { State, Job, Worker } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { copyingMax, type UnstoredResult, type WorkerLoad } from "../../protocol/messages.ts";
 import type { SessionsPorts } from "./session-ports.ts";
@@ -15,6 +15,7 @@ interface Condition {
   readonly incarnation: string;
   readonly ailing: string | undefined;
   readonly unstored: readonly UnstoredResult[];
+  readonly preparing: WorkerLoad["preparing"];
 }
 
 export interface WaitingResult extends UnstoredResult {
@@ -33,10 +34,21 @@ export class Conditions {
   }
 
   /** Returns true if the worker has recovered, so that the caller can wake placement. */
-  take(worker: number, incarnation: string, { ailing, unstored = [] }: WorkerLoad): boolean {
+  take(
+    worker: number,
+    incarnation: string,
+    { ailing, unstored = [], preparing }: WorkerLoad,
+  ): boolean {
     const wasAiling = this.#all.get(worker)?.ailing !== undefined;
-    if (ailing === undefined && unstored.length === 0) this.#all.delete(worker);
-    else this.#all.set(worker, { saidAt: this.#clock.now(), incarnation, ailing, unstored });
+    if (ailing === undefined && unstored.length === 0 && !preparing) this.#all.delete(worker);
+    else
+      this.#all.set(worker, {
+        saidAt: this.#clock.now(),
+        incarnation,
+        ailing,
+        unstored,
+        preparing,
+      });
     return wasAiling && ailing === undefined;
   }
 
@@ -61,6 +73,18 @@ export class Conditions {
     return this.#current(state).flatMap(([worker, { unstored }]) =>
       unstored.map((one) => ({ ...one, worker })),
     );
+  }
+
+  /** The layer of the job's environment that the worker is building. `number` counts from 1. */
+  preparing({ spec }: Job, worker: Worker) {
+    const said = this.#all.get(worker.number);
+    if (said?.incarnation !== worker.info.incarnation) return undefined;
+    const ageMs = this.#clock.now() - said.saidAt;
+    for (const [i, { name, hash }] of spec.environment?.layers.entries() ?? []) {
+      const build = said.preparing?.find((one) => one.hash === hash);
+      if (build && ageMs <= wordMs) return { name, number: i + 1, ms: build.ms + ageMs };
+    }
+    return undefined;
   }
 
   /** The fresh reports from each worker's current incarnation. */

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { JobDescriptor, WorkerLoad } from "../../protocol/messages.ts";
 import type { Executor, Slot, SlotHandlers } from "../slots/executor.ts";
 import type { SlotExecutor } from "../slots/parent/process-executor.ts";
 import type { PreparedEnvironment } from "../slots/shared/prepared-environment.ts";
@@ -86,6 +86,14 @@ export class Environments implements Executor {
     );
     const release = this.#room.hold({ folders, slot });
     return slot;
+  }
+
+  get preparing(): NonNullable<WorkerLoad["preparing"]> {
+    const now = this.#parts.tasks.support.clock.now();
+    return this.#builds.all.map(({ layer, since }) => ({
+      hash: layer.hash,
+      ms: Math.round(now - since),
+    }));
   }
 
   /** For a real slot, whose layers are ready and held. */

@@ -4,6 +4,7 @@ import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router"
 import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
+import { environmentText } from "../../../../src/protocol/compute/environment.ts";
 import { isSingle } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
@@ -228,6 +229,9 @@ function JobHead({ job }: { readonly job: JobView }) {
         {job.perSlot === undefined ? null : (
           <Fact name="Per slot">up to {count(job.perSlot)} attempts</Fact>
         )}
+        {job.environment ? (
+          <Fact name="Environment">{environmentText(job.environment)}</Fact>
+        ) : null}
         <Fact name="Submitted">
           <Ago at={job.created} /> by <Name text={whom(job.by)} />
         </Fact>

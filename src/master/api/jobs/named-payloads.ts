@@ -5,7 +5,7 @@ import type { PartInput } from "../../../core/jobs/create.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
-import type { Code } from "../../../protocol/model.ts";
+import { type Code, sentFiles, type JobEnvironment } from "../../../protocol/model.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { notListedYet } from "../../data/relay/finder.ts";
 import { listsKnown } from "../../data/relay/relay-parts.ts";
@@ -16,6 +16,7 @@ export interface Naming {
   /** The input lines, which have the names of their files. */
   readonly lines?: Uint8Array;
   readonly code?: Code;
+  readonly environment?: JobEnvironment | undefined;
   /** The id of the job whose inputs are used again. */
   readonly retryOf?: string;
   /** A scratch job leaves the scratch data that it reads as it is. */
@@ -93,14 +94,11 @@ async function takeBundle({ payloads, blobs, relay }: Master, hash: string): Pro
 function missingError(
   { blobs }: Master,
   missing: readonly string[],
-  { lines, code, retryOf }: Naming,
+  { lines, code, environment, retryOf }: Naming,
 ): SkeinError {
   const fields = missing.slice(0, 20).map((hash) => ({ pointer: "", detail: hash }));
   const lacks = new Set(missing);
-  const files = [
-    ...(lines ? filesIn(lines) : []),
-    ...((code?.kind === "command" && code.files) || []),
-  ];
+  const files = [...(lines ? filesIn(lines) : []), ...sentFiles({ code, environment })];
   const file = files.find(({ hash }) => lacks.has(hash));
   const isCode = code?.kind === "function" && lacks.has(code.bundle);
   if (retryOf !== undefined && !isCode) {

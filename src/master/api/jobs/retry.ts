@@ -127,6 +127,7 @@ async function submitRetry(
   const pieces = piecesOf(source.spec);
   await securePayloads(master, code.kind === "function" ? [code.bundle, ...pieces] : pieces, {
     code,
+    environment: source.spec.environment,
     retryOf: source.id,
   });
   const tasks = enqueued ? Uint32Array.of(0) : await failedTasks(master.archive, number);

@@ -12,7 +12,7 @@ import type { Request } from "../../../core/machine.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { JobSpec } from "../../../protocol/model.ts";
+import { type JobSpec, environmentHash } from "../../../protocol/model.ts";
 import { age, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
@@ -73,7 +73,12 @@ export async function submit<Answer>(
   const named = withFiles(listed, lines);
   // The usual submit awaits nothing, so the members of a group are decided in their order.
   if (!master.copies.areSecure(named))
-    await securePayloads(master, named, { lines, code, scratch: spec.scratch });
+    await securePayloads(master, named, {
+      lines,
+      code,
+      environment: spec.environment,
+      scratch: spec.scratch,
+    });
   const source = { own: head.key, scope: spec.namespace, content: bytes };
   const key = keyOf(bearer, submission.idempotencyKey, source);
   // A repeat gets its job, also if a job that it waited for has been deleted since.
@@ -244,6 +249,7 @@ function difference(known: JobSpec, spec: JobSpec): string {
   const program = ({ code }: JobSpec) => JSON.stringify({ ...code, files: undefined });
   if (program(known) !== program(spec)) return "other code";
   if (JSON.stringify(known.code) !== JSON.stringify(spec.code)) return "other files";
+  if (environmentHash(known) !== environmentHash(spec)) return "another environment";
   const options = (one: JobSpec): unknown =>
     JSON.parse(JSON.stringify({ ...one, traceparent: undefined, by: undefined }));
   return isDeepStrictEqual(options(known), options(spec)) ? "other inputs" : "other options";

@@ -63,6 +63,7 @@ function optionsOf({
   scheduled,
   tenant,
   perSlot,
+  environment,
 }: Job["spec"]): Partial<JobView> {
   const view: Partial<JobView> = {};
   if (code.kind === "app") view.app = code.app;
@@ -71,6 +72,10 @@ function optionsOf({
   if (tenant !== undefined) view.tenant = tenant;
   if (scheduled) view.schedule = scheduled.name;
   if (perSlot !== undefined) view.perSlot = perSlot;
+  if (environment) {
+    const layers = environment.layers.map(({ name, hash }) => ({ name, hash }));
+    view.environment = { ...environment, layers };
+  }
   return view;
 }
 

@@ -41,7 +41,7 @@ export async function handleSetSchedule(
     throw new SkeinError("unknown_queue", `There is no queue "${queue}".`);
   }
   const named = code.kind === "function" ? [code.bundle, ...payloads] : payloads;
-  await securePayloads(master, named, { lines, code });
+  await securePayloads(master, named, { lines, code, environment: settings.spec.environment });
   const request = { kind: "setSchedule", ...askedBy(call), settings, calendar } as const;
   const { changed } = await propose(master, request, call.bytes.length + 1_024);
   return { ...(await handleSchedule(context, call)), changed };

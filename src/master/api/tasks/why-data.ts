@@ -6,7 +6,7 @@ import { isSuitable } from "../../../core/placement/filters.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { FetchProgress } from "../../../protocol/data/blob-messages.ts";
 import { filesIn } from "../../../protocol/lines.ts";
-import { taskState } from "../../../protocol/model.ts";
+import { taskState, sentFiles } from "../../../protocol/model.ts";
 import { shortId, sizeText } from "../../../protocol/text.ts";
 import type { HolderFacts } from "../../data/blobs/blobs.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -101,7 +101,7 @@ function inputName({ state, job, task }: TaskInState, hash: string): string | un
   if (code.kind === "function" && code.bundle === hash) return "its code";
   if (code.kind === "command" && code.pieces?.some((one) => one.hash === hash)) return "its stdin";
   const line = Buffer.from(inputLine(job, task));
-  const files = [...filesIn(line), ...((code.kind === "command" && code.files) || [])];
+  const files = [...filesIn(line), ...sentFiles(job.spec)];
   const name = files.find((file) => file.hash === hash)?.name;
   if (name === ".") return "its folder";
   // The line of a stored input lists its files without their names.

@@ -27,6 +27,7 @@ import { taskCommand } from "./command-line.ts";
 import { isRunning, noSuchTask, ownLabels } from "./view.ts";
 import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
+import { preparingReasons } from "./why-preparing.ts";
 import { toolReasons } from "./why-tools.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
@@ -82,6 +83,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         ...(known.state === "ready" ? toolReasons(state, found) : []),
         ...(held === undefined ? [] : [{ rule: "held", text: held, workers: [] }]),
         ...fetchReasons(master, { state, job: found, task }),
+        ...preparingReasons(conditions, state, found, task),
       ];
       const pools = known.state === "ready" ? master.pools.newsFor(state, found) : [];
       const said = withPools(known, fetches, pools);

@@ -4,6 +4,7 @@
 import type { Demand } from "../../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../../autoscaler/times.ts";
 import { awakeOn } from "../../../core/accounting.ts";
+import { failedBuildOf, isPausedFor } from "../../../core/environments/failed-builds.ts";
 import { isTooLarge, liveWorkers, roomEver } from "../../../core/explain/gangs.ts";
 import { nextStartAt } from "../../../core/rates/pace.ts";
 import { frontOf, jobsIn } from "../../../core/job-line.ts";
@@ -25,6 +26,7 @@ import { replicasOf } from "../../../core/services/replicas.ts";
 import { mayStart } from "../../../core/services/stop-first.ts";
 import type { Job, State, TaskClass, Worker } from "../../../core/state.ts";
 import type { Pace } from "../../../core/rates/pace-state.ts";
+import { limits } from "../../../protocol/limits.ts";
 import {
   flowsProtocol,
   isHiddenLabel,
@@ -53,6 +55,7 @@ export interface DemandQuery {
   readonly max: number;
   readonly time: number;
   readonly times: ScalingTimes;
+  readonly isBuilding?: ((job: Job, worker: Worker) => boolean) | undefined;
 }
 
 /** The work of one class, in slots. A slot is the room for one task during the whole horizon. */
@@ -80,14 +83,33 @@ export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" 
     if (!first || !fits(state, first, query.shape)) continue;
     const slots = slotsOf(running, first, query.shape);
     const { work, room } = waitingSlots(state, own, rooms, query);
+    if (failsToBuild(first, query)) {
+      // More machines of this kind would fail too. Those that stay try again.
+      slots.work = Math.max(slots.work, Math.min(room, first.gang ? first.tasks.count : 1));
+      continue;
+    }
     const wanted = Math.max(0, work - slots.elsewhere);
     slots.work = Math.min(slots.work + wanted, slots.running + room);
     // A class that waits for its rate is not starved, however long ago its last start was.
     const isStarved = query.time - own.headSince >= query.times.poolHorizonMs && keeps(state, own);
-    if (first.spec.serves || isStarved) blocked += Math.min(work, room) * slots.share;
+    if (first.spec.serves || (isStarved && !awaitsBuild(first, query)))
+      blocked += Math.min(work, room) * slots.share;
   }
   const work = [...running.values()].reduce((sum, slots) => sum + slots.work * slots.share, 0);
   return { work, blocked };
+}
+
+/** Whether three of a pool's workers, or all if they are fewer, could not build the job's environment. */
+export function failsToBuild(
+  job: Job,
+  { up, isBuilding }: Pick<DemandQuery, "up" | "isBuilding">,
+): boolean {
+  if (!job.spec.environment || up.size === 0) return false;
+  const failed = [...up].filter(
+    (worker) =>
+      isPausedFor(job, worker) || (isBuilding?.(job, worker) && failedBuildOf(job, worker)),
+  );
+  return failed.length >= Math.min(up.size, limits.failedBuildsMax);
 }
 
 export function shapeOf({ total, slotsMax, info }: Worker): Shape {
@@ -154,11 +176,19 @@ function weightOf(state: State, job: Job, query: DemandQuery): number {
   return Math.min(1, runMsOf(state, job, query) / query.times.poolHorizonMs);
 }
 
-function runMsOf(state: State, job: Job, { time, times }: DemandQuery): number {
+function runMsOf(state: State, job: Job, query: DemandQuery): number {
+  const { time, times } = query;
   const wall = state.wall + time - state.time;
-  const ranMs = job.startedWall === 0 ? 0 : wall - job.startedWall;
+  const ranMs = job.startedWall === 0 || awaitsBuild(job, query) ? 0 : wall - job.startedWall;
   if (job.runCount > 0) return averageMicros(job) / 1_000;
   return Math.max(goesByKind(job) ? averageMicros(job) / 1_000 : times.poolRunUnknownMs, ranMs);
+}
+
+/** A build says nothing about how long tasks run, and a new machine would have to build too. */
+function awaitsBuild(job: Job, { up, isBuilding }: DemandQuery): boolean {
+  if (!job.spec.environment || job.runCount > 0) return false;
+  const own = [...up].filter(({ active }) => active.has(job.number));
+  return own.length > 0 && own.every((worker) => isBuilding?.(job, worker));
 }
 
 /** What the classes before this one have left of each limit. */

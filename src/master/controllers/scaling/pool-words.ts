@@ -5,7 +5,7 @@ import { isAllowed } from "../../../core/placement/gang-room.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { machineName, type PoolBeat } from "../../../protocol/services/pool-routes.ts";
 import { listed, plural } from "../../../protocol/text.ts";
-import { fits, roomWithPool } from "./pool-demand.ts";
+import { fits, roomWithPool, failsToBuild } from "./pool-demand.ts";
 import { keptText, type Pool } from "./pool.ts";
 
 export interface PoolNews {
@@ -32,6 +32,8 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: Asked): Poo
   if (!isServed)
     return [bad(`Pool ${name} adds no machines: its \`skein autoscale\` has stopped.`)];
   const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
+  if (failsToBuild(job, { up }))
+    return [bad(`Pool ${name} adds no machines for it while its builds fail.`)];
   const room = job.gang && roomWithPool(state, job, { shape: pool.shape, up, max: beat.max });
   if (room !== undefined && room < job.tasks.count) {
     const most = plural(beat.max, "machine");

@@ -12,7 +12,7 @@ import { words } from "../../../core/placement/filters.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import type { PoolBeat, PoolOrders } from "../../../protocol/services/pool-routes.ts";
 import { listed } from "../../../protocol/text.ts";
-import { demandOf, shapeOf, type Shape } from "./pool-demand.ts";
+import { demandOf, shapeOf, type Shape, type DemandQuery } from "./pool-demand.ts";
 import { canLeave, drainReason, membersOf, type PoolMember } from "./pool-members.ts";
 
 export interface Look {
@@ -25,6 +25,7 @@ export interface Look {
 }
 
 export interface PoolPorts {
+  readonly isBuilding?: DemandQuery["isBuilding"];
   readonly times: ScalingTimes;
   /** Undefined while the leader does not know. */
   readonly lastCopiesOn: (worker: number) => number | undefined;
@@ -37,6 +38,7 @@ export class Pool {
   shape: Shape;
   readonly #times: ScalingTimes;
   readonly #lastCopiesOn: PoolPorts["lastCopiesOn"];
+  readonly #isBuilding: PoolPorts["isBuilding"];
   /** When each machine was last kept for its data. */
   readonly #keptAt = new Map<number, number>();
   readonly #policy: MachinePolicy;
@@ -47,6 +49,7 @@ export class Pool {
   constructor(name: string, beat: PoolBeat, time: number, ports: PoolPorts) {
     const { times, lastCopiesOn } = ports;
     this.#lastCopiesOn = lastCopiesOn;
+    this.#isBuilding = ports.isBuilding;
     this.name = name;
     this.beat = beat;
     const total = new Map(Object.entries({ memory: Infinity, ...beat.amounts }));
@@ -95,7 +98,9 @@ export class Pool {
       max: beat.max,
       members,
       coming: this.coming(members).length,
-      ...(look.isStopped ? { work: 0, blocked: 0 } : demandOf(state, query)),
+      ...(look.isStopped
+        ? { work: 0, blocked: 0 }
+        : demandOf(state, { ...query, isBuilding: this.#isBuilding })),
       isUsed: this.#hasReported(members),
       isBraked: state.brakeUntil > time,
       canLeave: (machine) =>

@@ -16,7 +16,7 @@ import { ofSchedules, ofTokens } from "./of-owners.ts";
 import { ofSelf } from "./of-self.ts";
 import { ofStandbys } from "./of-standbys.ts";
 import { ofStore } from "./of-store.ts";
-import { ofQueues, ofStuck } from "./of-tasks.ts";
+import { ofQueues, ofStuck, ofBuilds } from "./of-tasks.ts";
 import { ofAiling, ofWorkers } from "./of-workers.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 import { blobProblems, unreadableBlobs } from "./of-data.ts";
@@ -119,7 +119,7 @@ function findWatched(master: Master, state: State, time: number) {
     results: ofResults(master, state),
     data: unreadableBlobs(master),
     held: master.troubles.held.problems(state),
-    stuck: ofStuck(state, time, ailing, isScaled),
+    stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
     failures: ofFailures(state, evidence.attempts.failing(state), systemClock.now()),
     queues: ofQueues(state, evidence.pauses),
   };

@@ -1,8 +1,10 @@
 // Finds tasks that wait for something other than a busy worker: for a worker that does not exist, or in a paused
 // queue. Waiting for busy workers is normal, however long it takes (X13).
 
+import { isPausedFor } from "../../../core/environments/failed-builds.ts";
 import { explain } from "../../../core/explain/explain.ts";
 import { isStuck, stuckTasks, type StuckTasks } from "../../../core/explain/stuck.ts";
+import { frontOf } from "../../../core/job-line.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Queue, State } from "../../../core/state.ts";
@@ -10,7 +12,7 @@ import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { servicesQueue, taskState, type Facts } from "../../../protocol/model.ts";
 import { retellOldTrouble } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
-import { plural, shortId } from "../../../protocol/text.ts";
+import { plural, shortId, listed } from "../../../protocol/text.ts";
 import { asTrouble, tasksWait, warn, type Problem } from "./problem.ts";
 import { pausedQueueText } from "./sentences.ts";
 
@@ -48,6 +50,22 @@ export function ofStuck(
         patienceMs,
       });
     });
+}
+
+/** Reports workers that are paused for an environment while tasks with it wait (S13). */
+export function ofBuilds(state: State): Problem[] {
+  const failing = regularWorkers(state).filter(
+    (one) => one.state === "active" && one.failedBuilds?.some(({ isPaused }) => isPaused),
+  );
+  if (failing.length === 0) return [];
+  return [...state.classes.values()].flatMap((own) => {
+    const job = frontOf(own);
+    if (!job?.spec.environment) return [];
+    const ids = failing.filter((one) => isPausedFor(job, one)).map(({ info }) => info.id);
+    if (ids.length === 0) return [];
+    const text = `The environment of job ${shortId(job.id)} (${job.spec.task}) could not be built on ${listed(ids)}.`;
+    return [warn(text, `skein why ${shortId(job.id)}`, `/jobs/${job.id}`)];
+  });
 }
 
 function waitsText({ job, jobs, tasks }: StuckTasks): string {

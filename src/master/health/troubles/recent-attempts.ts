@@ -14,6 +14,7 @@ import { drillQueue, endReason, type Code } from "../../../protocol/model.ts";
 import { countEnds, decodeOutcomes, storedBit } from "../../../protocol/outcome-block.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { Ends } from "./failing-worker.ts";
+import { tellsOfWorker } from "./worker-ends.ts";
 
 export interface Streak extends Ends {
   readonly firstAt: number;
@@ -84,7 +85,7 @@ export class RecentAttempts {
     if (effect.kind === "jobEnded") {
       if (job.ended === "succeeded") this.#worked(job);
     } else if (effect.kind === "attempt") {
-      if (effect.charged) this.#failed(state, { ...effect, job });
+      if (effect.charged && tellsOfWorker(effect.reason)) this.#failed(state, { ...effect, job });
     } else if (effect.worker !== 0) this.#outcomes(state, job, effect.worker, effect.block);
   }
 
@@ -116,7 +117,7 @@ export class RecentAttempts {
     let [at, succeeded] = [0, 0];
     countEnds(block, (code, micros, times) => {
       if (code === 0 || code === storedBit) succeeded += times;
-      else if (endReason(code & ~storedBit).charged) {
+      else if (endReason(code & ~storedBit).charged && tellsOfWorker(code)) {
         this.#succeeded(state, job, worker, succeeded);
         succeeded = 0;
         tasks ??= decodeOutcomes(block).tasks;

@@ -8,7 +8,7 @@ import type { Effect } from "../../../core/effect.ts";
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { JobNumber, WorkerNumber } from "../../../protocol/ids.ts";
-import { endReason } from "../../../protocol/model.ts";
+import { endReason, endReasons } from "../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
 import { BoundedNames } from "../metrics/bounded-names.ts";
 import { failsMoreThanOthers } from "./failing-worker.ts";
@@ -58,7 +58,7 @@ export class WorkerEnds {
   /** Counts the attempts that a durable batch ended, except canceled and returned ones. */
   performed(state: State, effects: readonly Effect[]): void {
     for (const effect of effects) {
-      if (effect.kind === "attempt" && effect.charged) {
+      if (effect.kind === "attempt" && effect.charged && tellsOfWorker(effect.reason)) {
         const ends = this.#endsOf(state, effect.job, effect.worker);
         ends.ended++;
         ends.failed++;
@@ -66,7 +66,7 @@ export class WorkerEnds {
         const ends = this.#endsOf(state, effect.job, effect.worker);
         countEnds(effect.block, (code, _micros, times) => {
           const reason = endReason(code & ~storedBit);
-          if (reason.state === "cancelled") return;
+          if (reason.state === "cancelled" || !tellsOfWorker(code)) return;
           ends.ended += times;
           if (reason.charged) ends.failed += times;
         });
@@ -169,4 +169,9 @@ function faultOf({ own, elsewhere, expected }: Compared): string | null {
 
 function split({ ended, failed }: Ends) {
   return { succeeded: ended - failed, failed };
+}
+
+/** `environment_failed` falls on the worker that happened to fail last, and no task has run. */
+export function tellsOfWorker(code: number): boolean {
+  return code !== endReasons.environmentFailed.code;
 }
