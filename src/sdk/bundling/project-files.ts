@@ -10,7 +10,8 @@ export const metaMark = "skeinImportMeta";
 const marks = new RegExp(`\\b(?:${metaMark}|skeinDirname|skeinFilename)\\b`, "g");
 const fields: Record<string, string> = { skeinDirname: ".dirname", skeinFilename: ".filename" };
 const helper = `function skeinMetaOf(path) {
-  const filename = skeinDirname + "/${filesFolder}/" + path, url = require("node:url").pathToFileURL(filename).href;
+  const filename = require("node:path").join(skeinFilename, "../${filesFolder}", path);
+  const url = require("node:url").pathToFileURL(filename).href;
   const resolve = (name) => name.startsWith(".") ? new URL(name, url).href : import.meta.resolve(name);
   return { url, filename, dirname: require("node:path").dirname(filename), resolve };
 }`;

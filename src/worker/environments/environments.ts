@@ -12,7 +12,7 @@ import { EnvironmentSlot } from "./environment-slot.ts";
 import { activate } from "./layer-files.ts";
 import { LayerRoom } from "./layer-room.ts";
 import { LayerStore, type StoredLayer } from "./layer-store.ts";
-import { shortened, withOwnPackages } from "./own-packages.ts";
+import { layersToBuild, shortened, withOwnPackages } from "./own-packages.ts";
 
 export interface PrepareOptions {
   /** With `false`, the worker takes no jobs with environments. */
@@ -64,10 +64,11 @@ export class Environments implements Executor {
   start(asked: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
     const { executor, tasks } = this.#parts;
     if (!asked.environment) return executor.start(asked, id, handlers);
-    // A sandbox hides the submitter's folder from the slot.
-    const environment = tasks.support.sandbox ? asked.environment : shortened(asked.environment);
+    // A sandbox hides the submitter's folder from the slot, and a command has no links to it.
+    const mayLink = !tasks.support.sandbox && asked.code.kind === "function";
+    const environment = mayLink ? shortened(asked.environment) : asked.environment;
     const job = { ...asked, environment };
-    const folders = job.environment.layers.map(({ hash }) => this.#store.folderOf(hash));
+    const folders = layersToBuild(environment).map(({ hash }) => this.#store.folderOf(hash));
     const onExit = (reason: string) => {
       this.#useLayers(job);
       release();
@@ -105,7 +106,7 @@ export class Environments implements Executor {
   #useLayers({ environment }: JobDescriptor): StoredLayer[] {
     const wall = this.#parts.tasks.support.clock.wall();
     const ready: StoredLayer[] = [];
-    for (const { hash } of environment?.layers ?? []) {
+    for (const { hash } of layersToBuild(environment)) {
       const layer = this.#store.use(this.#store.folderOf(hash), wall);
       if (!layer) break;
       ready.push(layer);
@@ -116,7 +117,7 @@ export class Environments implements Executor {
   #awaitLayer(waiter: Waiter, job: JobDescriptor): (() => void) | undefined {
     const attempt = waiter.given;
     const earlier = this.#useLayers(job);
-    const next = job.environment?.layers[earlier.length];
+    const next = layersToBuild(job.environment)[earlier.length];
     // The attempt's own job may allow the build more time than the slot's first job.
     const layer = attempt.job.environment?.layers.find(({ hash }) => hash === next?.hash);
     if (!layer) return undefined;

@@ -4,12 +4,12 @@
 import { delimiter } from "node:path";
 import { linksName, packageLinks } from "../../files/bundle-layers.ts";
 import { versionsDigest } from "../../files/installed-packages.ts";
-import type { JobEnvironment } from "../../protocol/compute/environment.ts";
-import type { Labels } from "../../protocol/model.ts";
+import type { JobEnvironment, Layer } from "../../protocol/compute/environment.ts";
 import type { PreparedEnvironment } from "../slots/shared/prepared-environment.ts";
 
+/** `layers` stays whole, because the children of a task inherit it. */
 export interface Shortened extends JobEnvironment {
-  readonly ownPackages?: Labels;
+  readonly skipped?: Layer;
 }
 
 export function shortened(environment: JobEnvironment): Shortened {
@@ -22,13 +22,18 @@ export function shortened(environment: JobEnvironment): Shortened {
   } catch {
     return environment; // The folders are on another machine, or belong to another user.
   }
-  return { layers: layers.filter((layer) => layer !== last), ownPackages: last.local.packages };
+  return { ...environment, skipped: last };
+}
+
+export function layersToBuild(environment: Shortened | undefined): Layer[] {
+  return environment?.layers.filter((layer) => layer !== environment.skipped) ?? [];
 }
 
 export function withOwnPackages(
   prepared: PreparedEnvironment,
-  { ownPackages }: Shortened,
+  { skipped }: Shortened,
 ): PreparedEnvironment {
+  const ownPackages = skipped?.local?.packages;
   if (!ownPackages) return prepared;
   const bins = Object.values(ownPackages).map((folder) =>
     folder.replace(/(?<=\/node_modules\/).*/, ".bin"),

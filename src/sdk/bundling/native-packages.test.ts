@@ -1,0 +1,182 @@
+// Which packages and files leave a bundle, and what their layers hold.
+
+import { symlinkSync } from "node:fs";
+import { expect, test, vi } from "vitest";
+import { folderWith } from "../../files/folder.fixture.ts";
+import type { LayerPlan } from "../environments/layer-plan.ts";
+import { npmLayer } from "../environments/npm.ts";
+import { bundleFile, bundleTask } from "./bundle.ts";
+import { loadTasks } from "./load-tasks.ts";
+
+type Files = Record<string, string | object>;
+
+const dependencies = { pic: "^1" };
+const setting = (skein: object) => ({ "package.json": { dependencies, skein } });
+const listed = setting({ install: ["pic"] });
+const locked = (pic: object, more = {}) => ({
+  "package-lock.json": {
+    packages: { "": { dependencies }, "node_modules/pic": { version: "1.0.0", ...pic }, ...more },
+  },
+});
+const gyp = { "node_modules/pic/binding.gyp": "" };
+const failsInBundle = {
+  "node_modules/pic/index.js": 'require("fs").statSync(__dirname + "/index.js");',
+};
+
+function project(files: Files) {
+  const all = Object.entries({
+    ...setting({}),
+    "main.ts":
+      'import "pic"; import { defineTask } from "skein"; export const t = defineTask({ name: "t", run: () => 1 });',
+    "node_modules/pic/package.json": { version: "1.0.0" },
+    "node_modules/pic/index.js": "exports.a = 1;",
+    ...files,
+  });
+  return folderWith(
+    Object.fromEntries(
+      all.map(([name, one]) => [name, typeof one === "string" ? one : JSON.stringify(one)]),
+    ),
+  );
+}
+
+const bundleOf = async (files: Files) => bundleFile((await project(files))("main.ts"));
+const loaded = async (files: Files) =>
+  Promise.all([...(await loadTasks((await project(files))("main.ts"))).values()].map(bundleTask));
+const sent = (layer?: LayerPlan) =>
+  layer?.files.map((file) =>
+    "source" in file && typeof file.source === "string" ? JSON.parse(file.source) : file,
+  );
+
+test("a native package that works in a bundle stays there, and unused settings change no byte", async () => {
+  const files = {
+    ...gyp,
+    "main.ts": 'export { a } from "pic";',
+    "node_modules/pic/index.js": "exports.a = __dirname;",
+  };
+  // The bundler gave this hash before it knew layers.
+  const before = { hash: "5b56c60463947e5bbf0990a3392c62d0e62bdf14a973234bd74398e76e89f735", layers: [] };
+  expect(await bundleOf(files)).toMatchObject(before);
+  expect(
+    await bundleOf({ ...files, ...setting({ install: ["other"], files: ["main.ts"] }) }),
+  ).toMatchObject(before);
+  expect(await loaded(gyp)).toMatchObject([{ layers: [] }]);
+});
+
+test.each<[string, Files]>([
+  ["binding.gyp", gyp],
+  ["an addon", { "node_modules/pic/build/a.node": "" }],
+  [
+    "platforms",
+    {
+      "node_modules/pic/package.json": {
+        version: "1.0.0",
+        optionalDependencies: { "pic-linux-x64": "1" },
+      },
+    },
+  ],
+  [
+    "code that cannot be bundled",
+    { ...gyp, "node_modules/pic/index.js": 'exports.f = () => require("absent");' },
+  ],
+])(
+  "the second try gives the bundle of the setting that it prints, for a package with %s",
+  async (_, files) => {
+    using warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+    const { hash } = await bundleOf(listed);
+    expect(await loaded({ ...failsInBundle, ...files })).toMatchObject([
+      { hash, layers: [{ name: "npm" }] },
+    ]);
+    expect(warn.mock.calls[0]?.[0]).toContain('"skein": { "install": ["pic"] }');
+  },
+);
+
+test("the first error stands if the second try fails too, or is refused", async () => {
+  const message = expect.stringContaining("ENOENT");
+  const files = { ...gyp, ...failsInBundle };
+  await expect(
+    loaded({ ...files, "main.ts": 'import "pic"; throw new Error("second");' }),
+  ).rejects.toMatchObject({ message });
+  await expect(loaded({ ...files, ...locked({ version: "1.1.0" }) })).rejects.toMatchObject({
+    message,
+    hint: expect.stringContaining("disagrees"),
+  });
+});
+
+const withFiles = (path: string) => ({
+  ...setting({ files: [path] }),
+  "main.ts": "export default __dirname;",
+});
+const address = "https://me:sesame@registry.invalid/pic.tgz";
+const asking = (pic: string) => ({
+  "package.json": { ...listed["package.json"], dependencies: { pic } },
+});
+test.each<[string, Files]>([
+  ["it has pic 1.1.0, but 1.0.0 is installed", locked({ version: "1.1.0" })],
+  ["asks for another version of pic", { ...locked({}), ...asking("^2") }],
+  ["it lacks gone", locked({ dependencies: { gone: "1" } })],
+  ["cannot be read as JSON", { "package-lock.json": "<<< sesame" }],
+  ["local path", locked({ link: true })],
+  ["local path", locked({ resolved: "file:pic.tgz" })],
+  ["local path", asking("workspace:*")],
+  ["password", locked({ resolved: address })],
+  ["password", asking(address)],
+  ["names pci, which is not installed", setting({ install: ["pic", "pci"] })],
+  ["not a list of packages", setting({ install: ["../pic"] })],
+  ["skein.install and skein.external", setting({ install: ["pic"], external: ["pic"] })],
+  [
+    "imports pic 1.0.0 and 2.0.0",
+    {
+      "main.ts": 'import "pic"; import "wrap";',
+      "node_modules/wrap/index.js": 'require("pic");',
+      "node_modules/wrap/node_modules/pic/package.json": { version: "2.0.0" },
+    },
+  ],
+  ["does not exist", withFiles("absent")],
+  ["not inside the project", withFiles("..")],
+  ["is a pattern", withFiles("*.html")],
+  ["never sent", withFiles(".npmrc")],
+])("a project is refused before any upload: %s", async (text, files) => {
+  const bundle = bundleOf({ ...listed, ...files });
+  await expect(bundle).rejects.toMatchObject({
+    code: "invalid",
+    message: expect.stringContaining(text),
+  });
+  await expect(bundle).rejects.not.toThrow("sesame");
+});
+
+test("the cut lockfile keeps other platforms, and nothing else of the project", async () => {
+  const lock = locked(
+    { dev: true, optionalDependencies: { mac: "^2" } },
+    {
+      "node_modules/mac": { version: "2.1.0", os: ["darwin"], integrity: "sha512-a" },
+      "node_modules/other": { resolved: address },
+    },
+  );
+  const files = sent(npmLayer((await project({ ...lock, ".npmrc": "sesame" }))()));
+  const root = { dependencies: { pic: "1.0.0" }, optionalDependencies: {} };
+  const packages = {
+    "": root,
+    "node_modules/pic": {
+      version: "1.0.0",
+      dependencies: {},
+      optionalDependencies: { mac: "2.1.0" },
+    },
+    "node_modules/mac": expect.objectContaining({ optional: true, integrity: "sha512-a" }),
+  };
+  expect(files).toEqual([root, { lockfileVersion: 3, packages }]);
+});
+
+test("under pnpm, a package that only another one imports is pinned with all that it needs", async () => {
+  const store = "node_modules/.pnpm/wrap@1/node_modules";
+  const at = await project({
+    ...setting({ install: ["deep"] }),
+    "main.ts": 'import "wrap";',
+    [`${store}/wrap/index.js`]: 'require("deep");',
+    [`${store}/wrap/package.json`]: {},
+    [`${store}/deep/package.json`]: { name: "real", version: "3.0.0", dependencies },
+  });
+  symlinkSync(at(`${store}/wrap`), at("node_modules/wrap"));
+  expect(sent((await bundleFile(at("main.ts"))).layers[0])).toMatchObject([
+    { dependencies: { deep: "npm:real@3.0.0" }, overrides: { pic: "1.0.0" } },
+  ]);
+});
