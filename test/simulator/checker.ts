@@ -122,6 +122,7 @@ export class Checker {
       if (shadow.index !== batch.index) openBatch(shadow, batch);
       this.#before(entry);
       this.#world.tokens.before(entry);
+      this.#world.builds?.before(entry);
       this.#world.data?.places?.before(entry);
       this.#world.services?.checker.before(entry, entries);
       this.#world.work?.checker.before(entry, entries);

@@ -277,6 +277,12 @@ export class SimSlot implements Slot {
       this.#noticedAt = process.clock.now();
       this.#handlers.onStarted(next);
     }
+    if (world.builds?.fails(this.job, plan.id)) {
+      this.#cancelEnd = process.clock.after(input.run, () =>
+        this.#end(endReasons.noEnvironment.code),
+      );
+      return;
+    }
     if (input.kill) {
       process.later(5, "killed by its task", () => world.killWorker(plan.id));
       return;

@@ -13,6 +13,7 @@ import { patched, staleText } from "./patch.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
 import { firstSharingSeed } from "./sharing/sharing.ts";
 import { firstStreamSeed } from "./stream.ts";
+import { firstBuildSeed } from "./work/builds.ts";
 import { firstWorkSeed } from "./work/knobs.ts";
 import { workedMs } from "./worked.ts";
 
@@ -38,6 +39,7 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
       firstObjectSeed,
       firstAppSeed,
       firstSharingSeed,
+      firstBuildSeed,
       firstWorkSeed,
       firstServiceSeed,
       firstPlaceSeed,

@@ -38,6 +38,7 @@ import { Timeline } from "./timeline.ts";
 import { Tokens } from "./tokens.ts";
 import { Watchdog } from "./watchdog.ts";
 import { firstTroubleSeed, TroubleChecker } from "./troubles.ts";
+import { firstBuildSeed, SimBuilds } from "./work/builds.ts";
 import { drawWorkKnobs, firstWorkSeed, withLicenses, withWork } from "./work/knobs.ts";
 import { SimWork } from "./work/work.ts";
 import { drawWorkers } from "./worker-plan.ts";
@@ -102,6 +103,8 @@ export class World {
   readonly work: SimWork | undefined;
   /** Set in the seeds with work that also have shared slots. */
   readonly sharing: SimSharing | undefined;
+  /** Set in the seeds with work whose builds fail. */
+  readonly builds: SimBuilds | undefined;
   /** Set in the seeds that have an app. */
   readonly apps: SimApps | undefined;
   /** Set in the seeds that have a store. */
@@ -164,6 +167,8 @@ export class World {
     this.services = serving && new SimServices(this, serving);
     this.work = working && new SimWork(this, working);
     this.sharing = shares ? new SimSharing(this) : undefined;
+    const hasBuilds = seed >= firstBuildSeed && seed < firstBuildSeed + 100_000;
+    this.builds = hasBuilds ? new SimBuilds(this) : undefined;
     this.apps = hasApp ? new SimApps(this) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
   }

@@ -66,4 +66,18 @@ export const workMutants: readonly Mutant[] = [
     "",
     3_000_015,
   ),
+  one(
+    "a worker whose build has failed is not paused",
+    "src/core/placement/filters.ts",
+    "if (isPausedFor(job, worker)) return false;",
+    "",
+    3_800_002,
+  ),
+  one(
+    "a job that has run is charged when a build has failed",
+    "src/core/environments/verdict.ts",
+    "job.runMicros > 0 || ",
+    "",
+    3_800_003,
+  ),
 ];
