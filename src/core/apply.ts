@@ -50,6 +50,7 @@ import { applyHookChanged } from "./hooks/change.ts";
 import { applyHookFired } from "./hooks/fire.ts";
 import { applyStepsAdded } from "./steps/append.ts";
 import { applyStore } from "./store/change.ts";
+import { applyMemoryRaised } from "./memory/raise.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -57,6 +58,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyKindAdded(state, entry);
     case "jobAdded":
       return applyJobAdded(state, entry, effects);
+    case "memoryRaised":
+      return applyMemoryRaised(state, entry);
     case "jobChanged":
       return applyJobChanged(state, entry);
     case "jobRetried":

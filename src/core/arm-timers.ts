@@ -11,6 +11,7 @@ import { addTimer } from "./timers.ts";
 import { armWallWaits } from "./wall-waits.ts";
 import { armSteps } from "./steps/snapshot.ts";
 import { isSuspended } from "./steps/steps.ts";
+import { hasOutgrown } from "./memory/outgrown.ts";
 
 /** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
@@ -66,7 +67,7 @@ function armTasks(state: State, job: Job): void {
   if (run === null || (job.tasks.counts[taskState.backoff] ?? 0) === 0) return;
   for (let task = 0; task < job.tasks.count; task++) {
     if (job.tasks.state[task] !== taskState.backoff || isAsking(job, task)) continue;
-    if (isSuspended(job, task)) continue;
+    if (isSuspended(job, task) || hasOutgrown(job, task)) continue;
     const at = job.createdTime + (run.since[task] ?? 0);
     addTimer(state.timers, { at, kind: "backoff", job: job.number, task });
   }

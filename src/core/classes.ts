@@ -13,6 +13,7 @@ import { closeJob, openJob } from "./open-jobs.ts";
 import { sharingOf } from "./sharing.ts";
 import type { Amount, Job, JobSettings, State, TaskClass } from "./state.ts";
 import { dropTicket, extendTicket, noteServed, takeTicket } from "./tenants.ts";
+import { raisedSpec } from "./memory/outgrown.ts";
 
 /** Compares strings by code unit, so the order is the same on every machine and in every locale. */
 export function byText(a: string, b: string): number {
@@ -67,7 +68,7 @@ function makeClass(job: Job): TaskClass {
     depth: job.spec.childOf?.depth ?? 0,
     belowKeeper: job.spec.childOf?.keeps ?? false,
     // Classes of one shape share their candidate workers, which a drill shares with nobody.
-    shape: job.spec.queue === drillQueue ? job.classKey : JSON.stringify(needsOf(job.spec)),
+    shape: job.spec.queue === drillQueue ? job.classKey : JSON.stringify(needsOf(raisedSpec(job))),
     ...makeLine(),
     open: makeLine(),
     ready: 0,

@@ -135,7 +135,14 @@ function addHash(sums: State["sums"], hash: readonly [number, number], sign: 1 |
 /** A small job has the same facts as in `describeJob`, but mixing its numbers is ten times faster than a text. */
 function hashJob(job: Job): readonly [number, number] {
   const { tasks } = job;
-  const isRare = job.stopping ?? job.gang ?? job.saves ?? job.data ?? job.flow;
+  const isRare =
+    job.stopping ??
+    job.gang ??
+    job.saves ??
+    job.data ??
+    job.flow ??
+    job.outgrown ??
+    job.raisedMemory;
   const lists = job.waitsFor.size + job.pairedWith.length + job.deaths.size;
   if (!isLean(job) || isRare || lists > 0) return hashOf(describeJob(job));
   let [a, b] = hashOf(job.callerId === "" ? job.id : job.id + describeEnqueued(job));
@@ -206,6 +213,7 @@ function describeJob(job: Job): string {
     job.runCount,
     [...job.deaths].toSorted(([x], [y]) => x - y),
     ...(job.ticket > 0 ? [job.ticket] : []),
+    ...(job.outgrown ? [job.outgrown.tasks.size, job.outgrown.halts] : []),
     ...(job.gang ? [describeGang(job.gang)] : []),
     ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),

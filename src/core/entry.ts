@@ -534,6 +534,7 @@ export type Entry =
   | KindAdded
   | JobAdded
   | JobChanged
+  | MemoryRaised
   | JobRetried
   | JobCreated
   | PartAdded
@@ -589,3 +590,11 @@ export type Entry =
   | Trimmed;
 
 export type EntryKind = Entry["kind"];
+
+/** Sets the memory of a job's attempts, and wakes the tasks that waited for that. The amount may stay the same. */
+export interface MemoryRaised {
+  readonly kind: "memoryRaised";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly amount: number;
+}

@@ -1,11 +1,13 @@
 // Maintains the jobs of a class that placement considers: all jobs without a concurrency key, and the first
 // job of each key that has room. Jobs that wait for a full key therefore never block other jobs.
+// A job that halts until it gets more memory is left out too.
 
 import { byTicket, frontOf, insertJob, removeJob } from "./job-line.ts";
 import type { Job, KeyLine, State, TaskClass } from "./state.ts";
 
 /** Called when the job gets its first ready task. */
 export function openJob(state: State, own: TaskClass, job: Job): void {
+  if (job.outgrown?.halts) return;
   if (job.spec.concurrency === null) return insertJob(own.open, job, byTicket);
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key);
@@ -15,6 +17,7 @@ export function openJob(state: State, own: TaskClass, job: Job): void {
 
 /** Called when the job has no ready tasks left. */
 export function closeJob(state: State, own: TaskClass, job: Job): void {
+  if (job.outgrown?.halts) return;
   if (job.spec.concurrency === null) return removeJob(own.open, job, byTicket);
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key);

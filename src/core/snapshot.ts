@@ -97,6 +97,7 @@ export function encodeState(state: State): Plain {
     copiesWanted: _copiesWanted,
     unsettled: _unsettled,
     underway: _underway,
+    outgrown: _outgrown,
     sweeping: _sweeping,
     retirable: _retirable,
     classesOf: _classesOf,
@@ -222,6 +223,7 @@ function versionFor(state: State): number {
     if (job.data !== null) needs(levelOf("partAdded", 2));
     if (job.flow !== null) needs(levelOf("childAdded"));
     if (job.laterRetries) needs(levelOf("keyPaused"));
+    if (job.outgrown ?? job.raisedMemory) needs(levelOf("memoryRaised"));
     if (job.steps) needs(levelOf("stepsAdded"));
     if (job.saves) needs(levelOf("stepSaved"));
     if (job.ignoresWall ?? job.backoffWalls) needs(levelOf("delayEnded"));
@@ -384,6 +386,7 @@ function derive(state: State, job: Job): void {
   if (ready > 0) readyChanged(state, job, ready, ready);
   if (job.ended !== "") return;
   addReader(state, job);
+  if (job.outgrown) state.outgrown.add(job);
   if (job.stopping !== null) state.sweeping.add(job.number);
   // A delayed job is looked at when its timer fires.
   else if ((job.tasks.counts[taskState.waiting] ?? 0) > 0 && !onlyWaitsForTime(state, job))

@@ -95,6 +95,8 @@ export interface State {
   readonly unsettled: Map<JobNumber, number>;
   /** Derived: unfinished jobs that are open or have run columns. No other job runs, backs off or asks. */
   readonly underway: Set<Job>;
+  /** Derived: the unfinished jobs that have `outgrown`. */
+  readonly outgrown: Set<Job>;
   /** Derived: jobs whose sweep is under way. */
   readonly sweeping: Set<JobNumber>;
   /** Derived: finished jobs that nothing needs anymore, in the order they became retirable. */
@@ -277,6 +279,10 @@ export interface Job {
   suspects?: Map<number, Suspect>;
   /** By task. Absent until an attempt was told to retry later. */
   laterRetries?: Map<number, LaterRetries>;
+  /** The tasks that wait for more memory. With `halts`, no other task starts either (see memory/raise.ts). */
+  outgrown?: { readonly tasks: Set<number>; halts: boolean };
+  /** It replaces the memory of the spec, also in `amounts` and the keys. */
+  raisedMemory?: number;
   attempts: number;
   attemptsLost: number;
   /** The total run time of the `runCount` attempts that have ended. */
@@ -660,6 +666,7 @@ function createDerived() {
     copiesWanted: 0,
     unsettled: new Map(),
     underway: new Set(),
+    outgrown: new Set(),
     sweeping: new Set(),
     retirable: new Set(),
     classesOf: new Map(),

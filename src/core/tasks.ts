@@ -169,6 +169,11 @@ export function suspend(state: State, job: Job, task: number): void {
   enterSuspension(state, job, task);
 }
 
+/** Moves an assigned task to a backoff that a raise of its job's memory ends. */
+export function awaitMemory(state: State, job: Job, task: number): void {
+  takeBack(state, job, { first: task, count: 1, to: taskState.backoff, since: state.time });
+}
+
 /** Makes a range of assigned tasks ready again. The range can be very large when a worker is lost. */
 export function unassignRange(state: State, job: Job, first: number, many: number): void {
   takeBack(state, job, { first, count: many, to: taskState.ready, since: state.time });

@@ -30,6 +30,8 @@ import { finishDeletions } from "./deletion/delete.ts";
 import { fireHooks } from "./hooks/fire.ts";
 import { endWaitsAt, endWaitsAtWall } from "./steps/deadlines.ts";
 import { isSuspended } from "./steps/steps.ts";
+import { hasOutgrown } from "./memory/outgrown.ts";
+import { raiseMemory } from "./memory/raise.ts";
 
 const timersPerTurn = 5_000;
 
@@ -51,6 +53,7 @@ export function expire(turn: Turn): boolean {
   }
   settleSome(turn);
   if (turn.state.orphans.size > 0) releaseOrphans(turn);
+  if (turn.state.outgrown.size > 0) raiseMemory(turn);
   noteHolders(turn);
   finishDrains(turn);
   forgetWorkers(turn);
@@ -79,6 +82,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
     const job = state.jobs.get(timer.job);
     if (!job || stateOf(job.tasks, timer.task) !== taskState.backoff) return;
     if (isAsking(job, timer.task) || isSuspended(job, timer.task)) return;
+    if (hasOutgrown(job, timer.task)) return;
     if (dueOf(job, timer.task) <= turn.time) {
       emit(turn, { kind: "woken", v: 1, job: timer.job, ...wholeIfGang(job, timer.task, 1) });
     }

@@ -51,6 +51,7 @@ export function beginBackoff(state: State, job: Job, task: number, until: number
 
 /** Called when a task leaves its backoff. */
 export function endBackoff(job: Job, task: number): void {
+  job.outgrown?.tasks.delete(task);
   if (job.backoffWalls?.delete(task) && job.backoffWalls.size === 0) delete job.backoffWalls;
 }
 

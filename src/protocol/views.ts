@@ -91,6 +91,8 @@ export const jobSchema = z.object({
       revision: z.string().optional(),
     })
     .optional(),
+  /** The memory that each attempt gets, once `retry.memoryMax` has raised it. */
+  memoryRaisedMiB: z.number().optional(),
   /** The schedule that made this job. */
   schedule: z.string().optional(),
   /** Set for a gang. `round` is 0 until it has started. */

@@ -4,6 +4,7 @@ import type { JobSpecInput } from "../protocol/job-spec.ts";
 import type { Dependency, Overlap } from "../protocol/model.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
 import {
+  checkMemoryMax,
   checkNames,
   checkNoEnvironment,
   givenSpec,
@@ -77,11 +78,9 @@ export function toSpec(
   checkNames("", policy, definitionNames);
   // A new option fails here until it is in `plainNames` or `submitNames`.
   checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
-  return Object.assign(
-    { task: task.name, code },
-    policySpec(policy, options),
-    plainOptions(options),
-  );
+  const spec = policySpec(policy, options);
+  checkMemoryMax(spec);
+  return Object.assign({ task: task.name, code }, spec, plainOptions(options));
 }
 
 /** Like `toSpec`, for a task by name. The master adds what the options leave out. */

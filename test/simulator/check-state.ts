@@ -217,7 +217,8 @@ function checkClasses(state: State, counted: Counted): void {
     const jobs = Array.from(jobsIn(own), ({ number }) => number);
     same(jobs.join(), (expected?.jobs ?? []).toSorted((a, b) => a - b).join(), `class ${key} jobs`);
     const open = Array.from(jobsIn(own.open), ({ number }) => number);
-    same(open.join(), openOf(state, jobs).join(), `class ${key} open jobs`);
+    const going = jobs.filter((number) => !state.jobs.get(number)?.outgrown?.halts);
+    same(open.join(), openOf(state, going).join(), `class ${key} open jobs`);
     // A parent that must wait for sleepers would hold back the other tasks of its class (F8).
     for (const job of jobs.flatMap((number) => state.jobs.get(number) ?? [])) {
       const isHeld = [...state.workers.values()].some((one) => hasEnoughAsleep(state, job, one));
@@ -379,6 +380,7 @@ function checkProgress(state: State, job: Job): void {
   const { heap } = state.timers;
   for (let task = 0; task < job.tasks.count; task++) {
     if (stateOf(job.tasks, task) !== taskState.backoff || isSuspended(job, task)) continue;
+    if (job.outgrown?.tasks.has(task) && state.outgrown.has(job)) continue;
     if (isAsking(job, task)) {
       const isArmed = heap.some((timer) => timer.kind === "asks" && timer.job === job.number);
       holds(isArmed, `task ${job.number}/${task} asks without a timer`);

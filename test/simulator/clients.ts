@@ -211,7 +211,7 @@ export function submitRequest(
     kind: "submit",
     // Every request has an id of its own; it is used only if the key is new.
     id: taken ? world.submitted(world.random.ids.hex(16), plan) : id,
-    spec: (world.sharing ?? world.builds)?.specOf(plan.spec) ?? plan.spec,
+    spec: (world.sharing ?? world.memory ?? world.builds)?.specOf(plan.spec) ?? plan.spec,
     open: plan.open,
     key,
     parts: plan.open ? [] : plan.parts.map(partInput),

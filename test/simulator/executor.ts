@@ -359,7 +359,9 @@ export class SimSlot implements Slot {
     const { process } = this.#executor;
     const { runMs } = this.job.timeouts;
     const late = runMs > 0 && input.run > runMs;
-    const code = late ? endReasons.runTimeout.code : codeOf(input, next.attempt);
+    const outgrows = this.#executor.world.memory?.outgrows(this.job, next.task);
+    const own = outgrows ? endReasons.outOfMemory.code : codeOf(input, next.attempt);
+    const code = late ? endReasons.runTimeout.code : own;
     this.#cancelEnd = process.clock.after(late ? runMs : input.run, () => this.#end(code));
   }
 

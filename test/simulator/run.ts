@@ -88,7 +88,7 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
     blobs: world.data?.counts ?? {},
     places: world.data?.places?.counts ?? {},
     services: world.services?.counts ?? {},
-    work: { ...world.work?.counts, ...world.builds?.counts },
+    work: { ...world.work?.counts, ...world.builds?.counts, ...world.memory?.counts },
     sharing: world.sharing?.counts ?? {},
     apps: world.apps?.counts ?? {},
     objects: world.objects?.counts ?? {},

@@ -43,6 +43,7 @@ import { drawWorkKnobs, firstWorkSeed, withLicenses, withWork } from "./work/kno
 import { SimWork } from "./work/work.ts";
 import { drawWorkers } from "./worker-plan.ts";
 import { SimWorker } from "./worker.ts";
+import { firstMemorySeed, SimMemory } from "./work/memory.ts";
 
 export type { SimApps, SimData, SimObjects, SimServices, SimSharing, SimWork };
 
@@ -101,6 +102,8 @@ export class World {
   readonly services: SimServices | undefined;
   /** Set in the seeds that have flows, rates, gangs and schedules. */
   readonly work: SimWork | undefined;
+  /** Set in the seeds with work whose tasks run out of memory. */
+  readonly memory: SimMemory | undefined;
   /** Set in the seeds with work that also have shared slots. */
   readonly sharing: SimSharing | undefined;
   /** Set in the seeds with work whose builds fail. */
@@ -166,6 +169,7 @@ export class World {
     this.data = hasData ? new SimData(this, hasPlaces) : undefined;
     this.services = serving && new SimServices(this, serving);
     this.work = working && new SimWork(this, working);
+    this.memory = seed >= firstMemorySeed && seed < firstTroubleSeed ? new SimMemory() : undefined;
     this.sharing = shares ? new SimSharing(this) : undefined;
     const hasBuilds = seed >= firstBuildSeed && seed < firstBuildSeed + 100_000;
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;

@@ -56,7 +56,15 @@ const slotSkein = "src/worker/slots/child/slot-skein.ts";
 /** The basic modules of `protocol`. They import only each other. */
 const words = ["ids", "model", "limits"];
 /** The pure modules of `protocol` that the core may import. */
-const coreMayUse = [...words, "outcome-block", "lines", "text", "varint", "compute/tools"];
+const coreMayUse = [
+  ...words,
+  "outcome-block",
+  "lines",
+  "text",
+  "varint",
+  "compute/memory-max",
+  "compute/tools",
+];
 
 export const checkLayers: Rule = (sources) =>
   sources.flatMap((source) => {

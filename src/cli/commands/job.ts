@@ -20,6 +20,7 @@ import {
   plural,
   shortId,
   sizeText,
+  sizeText,
 } from "../../protocol/text.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { bulkOptions } from "../invocation/lists.ts";
@@ -150,7 +151,7 @@ function jobPage(job: JobView, failure: readonly PageField[], stepsText: string,
   const after = job.after
     .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, however it ends` : mode})`)
     .join(", ");
-  const { asks, childOf, children } = job;
+  const { asks, childOf, children, memoryRaisedMiB: raised } = job;
   const page = fieldList(
     [
       ["job", job.id],
@@ -170,6 +171,7 @@ function jobPage(job: JobView, failure: readonly PageField[], stepsText: string,
       ["waits for", job.suspended && waitsText(job.suspended.waits, now)],
       ["held", asks && `${heldText(asks.tasks)}, until ${asks.until}`],
       ["attempts", `${count(job.attempts)} assigned${lost}`],
+      ["raised to", raised === undefined ? undefined : `${sizeText(raised * 2 ** 20)} of memory`],
       ["per slot", job.perSlot === undefined ? undefined : `up to ${count(job.perSlot)} attempts`],
       ["environment", job.environment && environmentText(job.environment)],
       ["run time", `${duration(job.runMs)} across all attempts`],

@@ -14,6 +14,8 @@ import type { Cli } from "../invocation/cli.ts";
 import { collected, excludeOption, variable } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { environmentOptions } from "./environment-options.ts";
+import { checkMemoryMax, defined, policySpec } from "../../protocol/policy/policy-spec.ts";
+import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 
 export interface CommandFlags extends FileFlags {
   readonly name?: string;
@@ -39,7 +41,7 @@ export function commandFlags(command: Command): Command {
 export async function commandFiles(
   cli: Cli,
   client: Client,
-  flags: CommandFlags,
+  flags: CommandFlags & Pick<JobOptions, "needs" | "memoryMax"> & { readonly gang?: unknown },
   { shared }: { readonly shared: boolean },
 ): Promise<CommandCode["files"]> {
   const sends = flags.in !== undefined || flags.dir !== undefined;
@@ -50,6 +52,11 @@ export async function commandFiles(
     );
   }
   if (!sends && flags.out === undefined) return undefined;
+  const { needs, retry } = toSubmitOptions({
+    needs: flags.needs ?? {},
+    ...defined({ memoryMax: flags.memoryMax }),
+  });
+  checkMemoryMax(policySpec({ needs, retry, gang: Boolean(flags.gang) }));
   const files = await (
     await import("../data/command-files.ts")
   ).sendFiles(cli, client, flags, shared);

@@ -27,6 +27,7 @@ export interface JobOptions extends PlainOptions, EnvironmentFlags {
   readonly attempts?: number;
   readonly backoff?: string;
   readonly backoffMax?: string;
+  readonly memoryMax?: string;
   readonly timeout?: string;
   readonly idleTimeout?: string;
   readonly silence?: string;
@@ -75,6 +76,7 @@ export function jobOptions(command: Command): Command {
     )
     .addOption(option("--backoff <time>", "delay before the first retry (default: 1s)"))
     .addOption(option("--backoff-max <time>", "it doubles up to this (default: 1m, or --backoff)"))
+    .addOption(option("--memory-max <size>", "if a task runs out of memory, double it up to this"))
     .addOption(option("--timeout <time>", "time limit for one attempt: 90s, 10m"))
     .addOption(option("--idle-timeout <time>", "time limit without output or progress"))
     .addOption(option("--silence <time>", "the older name of --idle-timeout").hideHelp())
@@ -145,6 +147,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
       attempts: options.attempts,
       backoff: options.backoff,
       backoffMax: options.backoffMax,
+      memoryMax: memoryOf(options.memoryMax),
     }),
   };
 }
@@ -194,12 +197,16 @@ export function needsOf({
   }
   return set({
     cpu: cpu === undefined ? undefined : number("cpu", cpu),
-    // A number without a unit means MiB.
-    memory: memory === undefined || !/^\d+$/.test(memory) ? memory : Number(memory),
+    memory: memoryOf(memory),
     gpu: gpu === undefined ? undefined : number("gpu", gpu),
     custom: Object.keys(custom).length > 0 ? custom : undefined,
     labels: set({ required: require, preferred: prefer }),
   });
+}
+
+/** A number without a unit means MiB. */
+function memoryOf(text: string | undefined): string | number | undefined {
+  return text === undefined || !/^\d+$/.test(text) ? text : Number(text);
 }
 
 function number(name: string, text: string): number {

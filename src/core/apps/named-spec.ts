@@ -8,6 +8,7 @@ import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
 import type { Definition } from "./app.ts";
+import { memoryMaxFault } from "../../protocol/compute/memory-max.ts";
 
 /** What the spec has in place of the policy that `policyOf` reads, so that a deploy makes no new kind. */
 const noRetry: Retry = { attempts: 1, backoffMs: 1_000, backoffMaxMs: 60_000, finalErrors: [] };
@@ -24,7 +25,7 @@ export function namedSpec(
   const definition = state.definitions.get(name);
   if (!definition?.isOffered) return unknownTask(state, name);
   const { task } = definition;
-  const { needs, timeouts, retry: _retry, scratch, gang, perSlot, ...plain } = given;
+  const { needs, timeouts, retry, scratch, gang, perSlot, ...plain } = given;
   const queuedMs = timeouts?.queuedMs;
   const spec: { -readonly [Field in keyof JobSpec]: JobSpec[Field] } = {
     task: name,
@@ -56,6 +57,11 @@ export function namedSpec(
   }
   if (scratch ?? task.scratch) spec.scratch = true;
   if (gang ?? task.gang) spec.gang = true;
+  const memoryMax = retry?.memoryMax ?? task.retry.memoryMax;
+  if (memoryMax !== undefined) {
+    const fault = memoryMaxFault({ ...spec, retry: { memoryMax }, perSlot });
+    return fault ? refuse("invalid", fault.message, { hint: fault.hint }) : { ok: true, spec };
+  }
   const places = perSlot ?? task.perSlot ?? 1;
   if (places === 1) return { ok: true, spec };
   const obstacle = needs || spec.gang || perSlot ? cannotShare(spec) : undefined;

@@ -28,7 +28,9 @@ function retryWith(defined: Retry, given: Some<Retry>): Retry {
   const { attempts = defined.attempts, finalErrors = defined.finalErrors } = given;
   const { backoffMs = defined.backoffMs } = given;
   const { backoffMaxMs = Math.max(backoffMs, defined.backoffMaxMs) } = given;
-  return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, finalErrors };
+  const { memoryMax = defined.memoryMax } = given;
+  const first = Math.min(backoffMs, backoffMaxMs);
+  return { attempts, backoffMs: first, backoffMaxMs, finalErrors, memoryMax };
 }
 
 /**

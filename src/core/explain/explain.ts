@@ -20,6 +20,7 @@ import type { Job, State, Worker } from "../state.ts";
 import { askText, sleepText } from "./flows.ts";
 import { allowanceTexts, brokenText, heldBackText, memberText } from "./gangs.ts";
 import { pauseText, roomText } from "./gangs.ts";
+import { awaitsRaise, raiseText } from "./memory.ts";
 import { rateSentences } from "./rates.ts";
 import { brakeText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
@@ -94,6 +95,7 @@ function reasonsFor(
   if (isAsking(job, task)) return [reason("asks", askText(job, task, time))];
   if (isSuspended(job, task))
     return waitTexts(state, job, task, said).map((text) => reason("suspended", text));
+  if (awaitsRaise(job, task)) return [reason("memory", raiseText(state, job, task))];
   if (byte === taskState.ready) return ready(state, job, time, said);
   const left = waitLeft(state, job, task, { time, wall });
   return byte === taskState.backoff

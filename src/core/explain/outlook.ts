@@ -16,6 +16,7 @@ import { rateForecast } from "./rates.ts";
 import { waitLeft } from "./wait-left.ts";
 import { pauseForecast } from "./retry-later.ts";
 import { isSuspended } from "../steps/steps.ts";
+import { awaitsRaise } from "./memory.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
@@ -37,6 +38,7 @@ export function outlook(
 ): Outlook {
   const byte = stateOf(job.tasks, task);
   if (job.stopping !== null || isAsking(job, task) || isSuspended(job, task)) return nothing;
+  if (awaitsRaise(job, task)) return nothing;
   if (byte === taskState.backoff || (byte === taskState.waiting && job.waitsFor.size === 0)) {
     const left = waitLeft(state, job, task, { time, wall });
     if (left === "unconfirmed" || (left === 0 && byte === taskState.waiting)) return nothing;

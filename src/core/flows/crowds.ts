@@ -5,6 +5,7 @@ import type { WorkerNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
+import { memoryOf } from "../memory/outgrown.ts";
 
 /** Equal for jobs that are alike. It begins with the class key and a line break, which no class key has. */
 export function parentKeyOf({ classKey, spec }: Pick<Job, "classKey" | "spec">): string {
@@ -39,7 +40,7 @@ export function hasEnoughAsleep(state: State, job: Job, worker: Worker): boolean
 
 /** Those that fill `asleepMax` slots, and no more once the slots need a quarter of the worker's memory. */
 export function asleepMaxOn(job: Job, worker: Worker): number {
-  const memory = job.spec.needs.amounts["memory"] ?? 0;
+  const memory = memoryOf(job);
   const byMemory = memory === 0 ? Infinity : (worker.total.get("memory") ?? 0) / (4 * memory);
   return Math.min(limits.asleepMax, Math.ceil(byMemory)) * perSlotOf(job);
 }

@@ -7,7 +7,14 @@ import type { RequestKey } from "../entry.ts";
 import { isAsking } from "../flows/asks.ts";
 import { jobNumbered } from "../invariants.ts";
 import { findKey, rememberKey } from "../jobs/keys.ts";
-import { ensureKind, holdKind, keysOf, kindNumbered, releaseKind } from "../jobs/kind-table.ts";
+import {
+  ensureKind,
+  holdKind,
+  keyByMemory,
+  keysOf,
+  kindNumbered,
+  releaseKind,
+} from "../jobs/kind-table.ts";
 import { rareOf, wholeSpec, withRare } from "../jobs/kinds.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, Kind, State } from "../state.ts";
@@ -83,8 +90,9 @@ function setKind(state: State, job: Job, kind: Kind): void {
   const spec = withRare(kind.spec, job.spec === before.spec ? null : rareOf(job.spec));
   readyChanged(state, job, -ready, 0);
   if (job.payloads === before.payloads) job.payloads = kind.payloads;
-  // Nothing else writes these fields, so they stay read-only.
+  // Only a raise of memory also writes these fields, so they stay read-only.
   Object.assign(job, { kind, spec, amounts: kind.amounts }, keysOf(kind, spec));
+  keyByMemory(job);
   holdKind(state, kind);
   releaseKind(state, before);
   readyChanged(state, job, ready, ready);

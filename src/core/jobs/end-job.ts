@@ -46,6 +46,7 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   state.finishedTasks += job.tasks.count;
   state.unsettled.delete(job.number);
   state.sweeping.delete(job.number);
+  if (job.outgrown) state.outgrown.delete(job);
   present(state.queues.get(job.spec.queue), "queue").jobs--;
   for (const dependent of job.dependents) state.unsettled.set(dependent, 0);
   for (const upstream of [...job.waitsFor, ...job.pairedWith]) {

@@ -8,7 +8,7 @@ import { decodeFlow, encodeFlow } from "../flows/snapshot.ts";
 import { noDeaths, noJobs, noNumbers, setOf } from "../lean.ts";
 import { plain, pairs, type Loose, type Plain } from "../plain.ts";
 import type { Columns, Job, Part, State } from "../state.ts";
-import { kindNumbered, takeApart } from "./kind-table.ts";
+import { keyByMemory, kindNumbered, takeApart } from "./kind-table.ts";
 import { rareOf, wholeSpec } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
 import { newJob, type HeldSpec } from "./new-job.ts";
@@ -93,7 +93,7 @@ function isUntouched(job: Job, part: Part): boolean {
   if (!job.tasks.shared || job.open || job.stopping !== null || job.parts.length > 1) return false;
   if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
-  if ((job.suspects ?? job.laterRetries) || job.deaths.size > 0) return false;
+  if ((job.suspects ?? job.laterRetries ?? job.raisedMemory) || job.deaths.size > 0) return false;
   if (job.steps && !isParked(job)) return false;
   const isAtOnce = part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
   return isAtOnce && job.wakeTime === job.createdTime + job.delayMs;
@@ -160,13 +160,13 @@ function decodeWhole(state: State, item: Loose): Job {
       ? takeApart(state, spec as JobSpec)
       : ({ kind: kindNumbered(state, of as number), labels, delayMs, rare } as HeldSpec);
   const job = newJob(0, "", split, state);
-  const { data, saves, flow, pairedWith } = item as Record<string, Loose | undefined>;
+  const { data, saves, flow, pairedWith, outgrown } = item as Record<string, Loose | undefined>;
   const [payloads, deaths] = [pairs<string, number>(item["payloads"]), pairs(item["deaths"])];
   const isUsual = ([hash, uses]: [string, number]) => job.payloads.get(hash) === uses;
   const hasUsual = payloads.length === job.payloads.size && payloads.every(isUsual);
   if (steps) restoreSteps(job, steps);
   const { tasks } = item;
-  return Object.assign(job, rest, {
+  Object.assign(job, rest, {
     waitsFor: setOf(item["waitsFor"] as number[]),
     pairedWith: pairs(pairedWith).length === 0 ? noNumbers : pairedWith,
     dependents: setOf(item["dependents"] as number[]),
@@ -178,12 +178,15 @@ function decodeWhole(state: State, item: Loose): Job {
     ...("backoffWalls" in item && { backoffWalls: new Map(pairs(item["backoffWalls"])) }),
     ...("laterRetries" in item && { laterRetries: new Map(pairs(item["laterRetries"])) }),
     ...("suspects" in item && { suspects: new Map(pairs(item["suspects"])) }),
+    ...(outgrown && { outgrown: { ...outgrown, tasks: new Set(outgrown["tasks"] as number[]) } }),
     deaths: deaths.length === 0 ? noDeaths : new Map(deaths),
     parts: (item["parts"] as Loose[]).map(decodePart),
     tasks: Array.isArray(tasks)
       ? parkedColumns(...(tasks as [number, number]))
       : decodeColumns(tasks as Loose),
   });
+  keyByMemory(job);
+  return job;
 }
 
 function decodePart({ first, count, createdTime, sum, bytes, offsets, left }: Loose): Part {

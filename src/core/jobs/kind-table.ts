@@ -10,9 +10,10 @@ import { parentKeyOf } from "../flows/crowds.ts";
 import { broken } from "../invariants.ts";
 import { specVersion } from "../masters/level-table.ts";
 import { shareKeyOf } from "../sharing.ts";
-import type { JobKeys, JobSettings, Kind, State } from "../state.ts";
+import type { Job, JobKeys, JobSettings, Kind, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { commonOf, labelsText, rareOf, isCopyOf } from "./kinds.ts";
+import { raisedSpec } from "../memory/outgrown.ts";
 
 /** A larger kind, such as a long command line, is seldom used twice. It leaves with its last job. Replays depend on this. */
 const unusedCharsMax = 4_096;
@@ -86,6 +87,13 @@ export function keysOf(kind: Kind, spec: JobSettings): JobKeys {
   const { childOf } = spec;
   if (!childOf) return kind.keys;
   return (kind.childKeys[2 * childOf.depth + Number(childOf.keeps)] ??= createKeys(spec));
+}
+
+/** A job whose memory was raised has amounts and keys of its own. It must be in no class while they change. */
+export function keyByMemory(job: Job): void {
+  if (job.raisedMemory === undefined) return;
+  const spec = raisedSpec(job);
+  Object.assign(job, { amounts: sortedAmounts(spec.needs) }, createKeys(spec));
 }
 
 export function holdKind({ kinds }: State, kind: Kind): void {

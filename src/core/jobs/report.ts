@@ -60,6 +60,7 @@ import type { Retry } from "../../protocol/model.ts";
 import { limits } from "../../protocol/limits.ts";
 import { suspensionMs } from "../steps/deadlines.ts";
 import { stepsOf } from "../steps/steps.ts";
+import { earnsRaise, outgrow } from "../memory/raise.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -264,6 +265,7 @@ function judge(
   if (isCurrent(job, task, attempt, worker.number)) {
     if (mustStartOver(job, task, attempt)) return "startsOver";
     if (reason.state === "succeeded") return "final";
+    if (earnsRaise(turn.state, job, reason, worker)) return "retry";
     if (mayRetry(turn, job, task, reason)) return "retry";
     return reason.state === "failed" && mayAsk(job) ? "ask" : "final";
   }
@@ -293,7 +295,7 @@ function mayRetry(turn: Turn, job: Job, task: number, reason: EndReason): boolea
 function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void {
   const reason = endReason(item.code & ~storedBit);
   const isDeploying = mayFitOtherVersion(turn, job, reason.code);
-  const charged = reason.charged && !isDeploying;
+  const charged = reason.charged && !isDeploying && !earnsRaise(turn.state, job, reason, worker);
   const failures = (job.tasks.run?.failures[item.task] ?? 0) + (charged ? 1 : 0);
   const { retry } = policyOf(turn.state, job.spec);
   const usual =
@@ -402,6 +404,8 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
     noteRetryLater(state, job, entry.task, entry.attempt);
   if (entry.reason === endReasons.suspended.code && entry.until > state.time)
     suspend(state, job, entry.task);
+  else if (entry.reason === endReasons.outOfMemory.code && !entry.charged)
+    outgrow(state, job, entry.task);
   else unassign(state, job, entry.task, entry.until);
   unbook(state, worker, job, 1);
   noteEnds(worker, state.time, 1);

@@ -32,6 +32,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   kindAdded: { 1: 7 },
   jobAdded: { 1: 7 },
   jobChanged: { 1: 7 },
+  memoryRaised: { 1: 7 },
   jobRetried: { 1: 7 },
   partAdded: { 1: 1, 2: 3 },
   jobClosed: { 1: 1 },

@@ -16,6 +16,7 @@ import type { Code, Serves } from "../../protocol/model.ts";
 import { upstreamResults, type RecentBlocks } from "./upstream-results.ts";
 import type { Definition } from "../../core/apps/app.ts";
 import { policyOf, type Policy } from "../../core/apps/policy.ts";
+import { raisedSpec } from "../../core/memory/outgrown.ts";
 
 export interface AssignedRange {
   readonly job: number;
@@ -160,7 +161,7 @@ function rangeBytes(inputs: Uint8Array, round: Round | undefined): number {
 
 function kindText(state: State, job: Job, unseal: Unseal): string {
   const passes = state.featureLevel >= workLevel;
-  const isLasting = passes && !job.spec.scheduled && !job.spec.serves;
+  const isLasting = passes && !job.spec.scheduled && !job.spec.serves && !job.raisedMemory;
   const isNamed = job.spec.code.kind === "app";
   const definition = isNamed ? state.definitions.get(job.spec.task) : undefined;
   const kept = isLasting ? kindTexts.get(job.kind) : undefined;
@@ -183,7 +184,8 @@ function extrasOf(job: Job, start: AssignedRange, clusterToken: string): RunExtr
   return { ...(traceparent !== undefined && { traceparent }), ...(round && { round }) };
 }
 
-export function describeKind({ spec }: Job, unseal = cannotOpen, policy: Policy = spec): JobKind {
+export function describeKind(job: Job, unseal = cannotOpen, policy: Policy = job.spec): JobKind {
+  const spec = raisedSpec(job);
   return {
     task: spec.task,
     code: spec.scheduled ? withScheduled(spec.code, spec.scheduled.wall) : spec.code,

@@ -37,6 +37,7 @@ const taskSchema = z.object({
     backoffMs: z.int(),
     backoffMaxMs: z.int(),
     finalErrors: z.array(z.string()),
+    memoryMax: z.int().optional(),
   }),
   concurrency: z
     .object({

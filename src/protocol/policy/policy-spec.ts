@@ -7,6 +7,7 @@ import { limits } from "../limits.ts";
 import type { Concurrency, Labels } from "../model.ts";
 import type { TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
+import { memoryMaxFault } from "../compute/memory-max.ts";
 
 type Policy = TaskPolicy<Cores> & Pick<TaskPolicy, "onFailure">;
 type Options = Policy & {
@@ -35,7 +36,7 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   const retry = merged(policy.retry, options.retry);
   const needs = merged(policy.needs, options.needs);
   checkNames("timeouts.", timeouts, ["queued", "run", "idle"], ["silence"]);
-  checkNames("retry.", retry, ["attempts", "backoff", "backoffMax", "finalErrors"]);
+  checkNames("retry.", retry, ["attempts", "backoff", "backoffMax", "finalErrors", "memoryMax"]);
   const concurrency = options.concurrency ?? policy.concurrency;
   const onFailure = options.onFailure ?? policy.onFailure;
   const fenced = options.fenced ?? policy.fenced;
@@ -59,6 +60,8 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
       backoffMs: ms(retry.backoff, "retry.backoff"),
       backoffMaxMs: ms(retry.backoffMax, "retry.backoffMax"),
       finalErrors: retry.finalErrors && [...retry.finalErrors],
+      memoryMax:
+        retry.memoryMax === undefined ? undefined : memory(retry.memoryMax, "retry.memoryMax"),
     });
   }
   if (concurrency !== undefined) spec.concurrency = toConcurrency(concurrency);
@@ -90,6 +93,12 @@ export function checkNoEnvironment({ environment }: { readonly environment?: unk
   throw new SkeinError("invalid", message, {
     hint: "Install what it needs with the app, or let it submit a command that has the environment.",
   });
+}
+
+/** @throws SkeinError `invalid` */
+export function checkMemoryMax(spec: Parameters<typeof memoryMaxFault>[0]): void {
+  const fault = memoryMaxFault(spec);
+  if (fault) throw new SkeinError("invalid", fault.message, { hint: fault.hint });
 }
 
 function checkPerSlot(perSlot: number): number {
@@ -174,15 +183,16 @@ export function amountsOf(needs: TaskNeeds<Cores>): Record<string, number> {
   checkNames("needs.labels.", needs.labels ?? {}, ["required", "preferred"]);
   const amounts: Record<string, number> = {};
   if (needs.cpu !== undefined) amounts["cpu"] = thousandths(parseCores(needs.cpu), "needs.cpu");
-  if (needs.memory !== undefined) {
-    const mib = parseMemoryMiB(needs.memory, "needs.memory");
-    amounts["memory"] = thousandths(mib, "needs.memory");
-  }
+  if (needs.memory !== undefined) amounts["memory"] = memory(needs.memory, "needs.memory");
   if (needs.gpu !== undefined) amounts["gpu"] = thousandths(needs.gpu, "needs.gpu");
   for (const [name, amount] of Object.entries(needs.custom ?? {})) {
     amounts[name] = thousandths(amount, `needs.custom.${name}`);
   }
   return amounts;
+}
+
+function memory(size: string | number, what: string): number {
+  return thousandths(parseMemoryMiB(size, what), what);
 }
 
 /** Amounts travel as whole thousandths, rounded up: a task never gets less than it asked for. */

@@ -45,6 +45,8 @@ export interface TaskRetry {
   readonly backoffMax?: Duration | undefined;
   /** Names of errors that are never retried. */
   readonly finalErrors?: readonly string[] | undefined;
+  /** A task that outgrows `needs.memory` runs again with twice as much, up to this. A number means MiB. */
+  readonly memoryMax?: Size | number | undefined;
 }
 
 /** A limit that all jobs with the same key share. */

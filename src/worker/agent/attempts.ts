@@ -177,7 +177,7 @@ export class WorkerAttempts {
    * but a verdict does not.
    */
   cancel(range: AttemptRange, code: number, answerUnknown: boolean): void {
-    const job = this.#jobs.get(range.job);
+    const latest = this.#jobs.get(range.job);
     const known = this.#jobs.known(range.job);
     const { first, count, attempt } = range;
     const unstarted: AttemptKey[] = [];
@@ -185,7 +185,7 @@ export class WorkerAttempts {
       if (known.add(attempt, task)) unstarted.push({ task, attempt });
     }
     this.#jobs.settle(range.job);
-    if (job) {
+    for (let job = latest; job; job = job.before) {
       this.#orders.remove(job, range, (task) => unstarted.push({ task, attempt }));
       if (job.descriptor.perSlot === undefined) this.#lanes.cancel(job, range, code);
       else this.#shared.cancel(range, code);

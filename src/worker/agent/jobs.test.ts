@@ -39,3 +39,13 @@ test("a job is forgotten with its last attempt, and the measure of its kind stay
   jobs.describe(jobOf(2));
   expect(jobs.get(2)?.profile).toBe(profile);
 });
+
+test("a known job that comes with more memory gets other slots", () => {
+  const jobs = new Jobs();
+  jobs.describe(same);
+  const first = jobs.get(2);
+  jobs.describe(jobOf(2, { ...amounts, memory: 10_000 }));
+  expect(jobs.get(2)?.needs).toContainEqual(["memory", 10_000]);
+  expect(jobs.get(2)?.slotKey).not.toBe(first?.slotKey);
+  expect(jobs.get(2)?.before).toBe(first);
+});

@@ -29,6 +29,8 @@ export class WorkerJob {
   readonly profile: Profile;
   /** Attempts that wait in the agent's queue. */
   queued = 0;
+  /** The same job before its memory was raised. Attempts that the leader has given up may still belong to it. */
+  before: WorkerJob | undefined;
 
   constructor(descriptor: JobDescriptor, { needs, slotKey, profile }: Derived) {
     this.number = descriptor.number;
@@ -55,13 +57,15 @@ export class Jobs {
   describe(descriptor: JobDescriptor): void {
     const { number } = descriptor;
     const described = this.#jobs.get(number);
-    if (described) {
+    const memory = descriptor.needs.amounts["memory"];
+    if (described && described.descriptor.needs.amounts["memory"] === memory) {
       described.descriptor = descriptor;
       return;
     }
     const model = this.#models.get(descriptor.task);
     const isAlike = model && runsAlike(model.descriptor, descriptor);
     const job = new WorkerJob(descriptor, isAlike ? model : this.#derive(descriptor));
+    job.before = described;
     this.#jobs.set(number, job);
     if (isAlike) return;
     if (this.#models.size >= profilesMax) this.#models.clear();

@@ -80,3 +80,10 @@ test("a manifest tells a default that a task states from one that it leaves out"
   const stated = manifestSchema.parse(manifest).tasks.map((one) => one.statedDefaults);
   expect(stated).toEqual([["queue"], ["priority"], undefined, undefined]);
 });
+
+test("a task with retry.memoryMax does not take the app's perSlot, and cannot have its own", () => {
+  const policy = { needs: { memory: 100 }, retry: { memoryMax: 400 } };
+  const { tasks } = read({ apps: [{ name: "shop", perSlot: 50 }], tasks: [task("fit", policy)] });
+  expect([tasks[0]?.perSlot, tasks[0]?.retry.memoryMax]).toEqual([undefined, 400_000]);
+  expect(() => read({ tasks: [task("fit", { ...policy, perSlot: 2 })] })).toThrow("perSlot");
+});

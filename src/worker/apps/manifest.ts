@@ -9,8 +9,9 @@ import { limits } from "../../protocol/limits.ts";
 import type { Manifest, ManifestTask } from "../../protocol/model.ts";
 import { withOlderNames } from "../../protocol/policy/older-names.ts";
 import {
-  checkNames,
   checkNoEnvironment,
+  checkMemoryMax,
+  checkNames,
   defined,
   policyNames,
   policySpec,
@@ -90,9 +91,10 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
     const issues = parsed.error.issues.map(({ path, message }) => `${path.join(".")}: ${message}`);
     throw invalid(`${issues.join("; ")}.`, "Correct the named setting.");
   }
+  checkMemoryMax(parsed.data);
   const { scratch, gang, perSlot: own, ...fields } = parsed.data;
   const shared = { code: { kind: "app", app }, gang, needs: fields.needs } as const;
-  const takesDefault = policy.perSlot === undefined && canShare(shared);
+  const takesDefault = (policy.perSlot ?? fields.retry.memoryMax) === undefined && canShare(shared);
   const perSlot = takesDefault ? appPerSlot : own;
   const needs = perSlot === undefined ? fields.needs : sharedNeeds(shared);
   const stated = [

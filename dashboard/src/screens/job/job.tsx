@@ -226,6 +226,9 @@ function JobHead({ job }: { readonly job: JobView }) {
           </Link>
         </Fact>
         <Fact name="Priority">{job.priority}</Fact>
+        {job.memoryRaisedMiB === undefined ? null : (
+          <Fact name="Memory">raised to {count(job.memoryRaisedMiB)} MiB</Fact>
+        )}
         {job.perSlot === undefined ? null : (
           <Fact name="Per slot">up to {count(job.perSlot)} attempts</Fact>
         )}

@@ -1,6 +1,6 @@
 // skein serve FILE, skein serve --name NAME -- CMD…: creates a service, or deploys its next version.
 
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import type { Client } from "../../../client/index.ts";
 import { commandLine, shellWord } from "../../../protocol/command-line.ts";
 import { checkServiceName } from "../../../protocol/services/names.ts";
@@ -45,7 +45,8 @@ export function defineServe(serve: Command, cli: Cli): void {
     .option(
       "--dir <dir>",
       "run the command in a copy of this folder, without .git and Skein's data",
-    );
+    )
+    .addOption(new Option("--memory-max <size>").hideHelp().argParser(refuseMemoryMax));
   changeOptions(serviceOptions(excludeOption(serve))).action(
     async (words: readonly string[], options: ServeOptions) => {
       const served = servedOf(words, options, cli.flags.behindDashes ?? []);
@@ -58,6 +59,11 @@ export function defineServe(serve: Command, cli: Cli): void {
       await followChange(client, { name, change: { ...change, code }, ...uploads }, options, cli);
     },
   );
+}
+
+function refuseMemoryMax(): never {
+  const hint = "Give each replica all that it may use, as in --needs memory=2GiB.";
+  throw usageError("--memory-max is for tasks, not for a service.", hint);
 }
 
 function servedOf(

@@ -232,6 +232,7 @@ function isCancel({ spec }: JobLoad, reason: number): boolean {
 function unfollowedJob(entry: Entry): number | undefined {
   const isUnfollowed =
     entry.kind === "jobChanged" ||
+    entry.kind === "memoryRaised" ||
     (entry.kind === "stepsAdded" && !entry.records.every(isFinished)) ||
     (entry.kind === "swept" && markCodes.has(entry.reason));
   return isUnfollowed ? entry.job : undefined;

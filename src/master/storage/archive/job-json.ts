@@ -34,7 +34,8 @@ type Progress = readonly [
   waiting: number, ready: number, backoff: number, assigned: number,
   succeeded: number, failed: number, cancelled: number,
   attempts: number, attemptsLost: number, runMs: number, started: number | null, ended: number | null,
-  rare?: { readonly reason: string | null; readonly round?: number | undefined; readonly children: number },
+  rare?: { readonly reason: string | null; readonly round?: number | undefined; readonly children: number;
+    readonly memory?: number | undefined },
 ];
 
 export interface JobRecord {
@@ -68,6 +69,7 @@ export interface JobRecord {
   /** The number of children that its tasks have submitted. Absent without any. */
   readonly children?: number;
   readonly gang?: { readonly size: number; readonly round: number };
+  readonly memoryRaisedMiB?: number;
   readonly callerId?: string;
   readonly retriedBy?: string;
 }
@@ -137,9 +139,9 @@ function progressOf(job: Job): Progress {
     job.attempts, job.attemptsLost, Math.round(job.runMicros / 1000), since(job.startedWall), since(job.endedWall),
   ] as const;
   const children = job.flow?.children ?? 0;
-  if (!job.stopping && !job.gang && children === 0) return usual;
+  if (!job.stopping && !job.gang && children === 0 && !job.raisedMemory) return usual;
   const reason = job.stopping && stoppedText(job.stopping);
-  return [...usual, { reason, round: job.gang?.round, children }];
+  return [...usual, { reason, round: job.gang?.round, children, memory: job.raisedMemory }];
 }
 
 interface Recorded extends Pick<Job, "id" | "number" | "spec" | "createdWall" | "callerId"> {
@@ -184,6 +186,7 @@ function recordOf(
   };
   if (callerId !== "") Object.assign(record, { callerId });
   if (retriedBy !== undefined) Object.assign(record, { retriedBy });
+  if (rare?.memory) Object.assign(record, { memoryRaisedMiB: rare.memory / 1_000 });
   if (rare?.round !== undefined)
     Object.assign(record, { gang: { size: tasks, round: rare.round } });
   return rare?.children ? Object.assign(record, { children: rare.children }) : record;

@@ -1,0 +1,25 @@
+// Says which jobs cannot have `retry.memoryMax`. Submitters, workers and the core all ask here.
+
+interface Raisable {
+  readonly retry?: { readonly memoryMax?: number | undefined } | undefined;
+  readonly needs?: { readonly amounts?: Readonly<Record<string, number>> | undefined } | undefined;
+  readonly gang?: boolean | undefined;
+  readonly perSlot?: number | undefined;
+}
+
+export function memoryMaxFault({ retry, needs, gang, perSlot = 1 }: Raisable) {
+  const most = retry?.memoryMax;
+  if (most === undefined) return undefined;
+  const memory = needs?.amounts?.["memory"] ?? 0;
+  const fault = (why: string, hint = "Leave out one of the two options.") => ({
+    message: `retry.memoryMax (--memory-max) ${why}.`,
+    hint,
+  });
+  if (gang) return fault("is not for a gang, because its members fail together");
+  if (perSlot > 1) return fault("does not go with perSlot, because those tasks share their memory");
+  if (memory === 0)
+    return fault("needs a memory to begin with", "Set needs.memory, as in --needs memory=1GiB.");
+  if (most >= memory) return undefined;
+  const why = `is ${most / 1_000} MiB, which is below the ${memory / 1_000} MiB of needs.memory`;
+  return fault(why, "Raise it, or begin with less memory.");
+}

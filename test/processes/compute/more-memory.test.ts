@@ -1,0 +1,45 @@
+// `--memory-max` with processes that really use too much.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { linkSkein } from "../../tools/frameworks.ts";
+import { Terminal } from "../../tools/terminal.ts";
+
+const terminal = await Terminal.open();
+afterAll(() => terminal[Symbol.asyncDispose]());
+beforeAll(() => terminal.up());
+
+test("one outlier among 100 tasks succeeds", async () => {
+  await linkSkein(terminal.project);
+  await terminal.write(
+    "fit.mjs",
+    `import { defineTask } from "skein";
+    export const fit = defineTask({
+      name: "fit",
+      async run(n, ctx) {
+        if (n !== 17) return 0;
+        const held = Buffer.alloc(300 * 2 ** 20, 1);
+        // However slow the worker's watch is, the first attempt lasts until it is seen.
+        await new Promise((done) => setTimeout(done, ctx.attempt === 1 ? 600_000 : 1_200));
+        return held.length;
+      },
+    });`,
+  );
+  const line = "skein map ./fit.mjs --range 0..99 --needs memory=256MiB --memory-max 2GiB";
+  const { stdout } = await terminal.ok(line);
+  expect(stdout).toContain(String(300 * 2 ** 20));
+  const [job] = JSON.parse((await terminal.ok("skein job list --json")).stdout).items;
+  expect(job).toMatchObject({ counts: { succeeded: 100 }, memoryRaisedMiB: 512 });
+  expect((await terminal.ok(`skein job get ${job.id}`)).stdout).toMatch(/raised to +512 MiB/);
+});
+
+test.each([
+  ["run --memory-max 1GiB -- true", "--needs memory="],
+  ["run --needs memory=2GiB --memory-max 1024 -- true", "below the 2048 MiB"],
+  ["run --needs memory=1GiB --memory-max lots -- true", "retry.memoryMax"],
+  ["run --needs memory=1GiB --memory-max 2GiB --gang 2 -- true", "not for a gang"],
+  ["serve --name web --memory-max 2GiB -- true", "--needs memory="],
+])("`skein %s` is refused", async (line, words) => {
+  const { code, stderr } = await terminal.type(`skein ${line}`);
+  expect(stderr).toContain(words);
+  expect(code).not.toBe(0);
+});
