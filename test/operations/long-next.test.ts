@@ -3,7 +3,7 @@
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { installApp, linkSkein } from "../tools/frameworks.ts";
+import { installApp, linkSkein, registryEnv } from "../tools/frameworks.ts";
 import { Terminal } from "../tools/terminal.ts";
 
 const terminal = await Terminal.open();
@@ -23,8 +23,9 @@ test.skipIf(!installed)(
     const app = join(terminal.home, "app");
     await cp(join(root, "test", "frameworks", "producers"), app, { recursive: true });
     await linkSkein(app);
-    await terminal.up(`--app ${join(app, "jobs.js")}`);
-    const line = "skein serve --name shop --route / --dir . -- npm start";
+    await terminal.up(`--app ${join(app, "jobs.js")}`, registryEnv);
+    const line =
+      "skein serve --name shop --route / --env NEXT_TELEMETRY_DISABLED=1 --dir . --npm -- npm start";
     const url = await terminal.serve(line);
 
     const page = await (await fetch(`${url}?name=Ana`)).text();
@@ -48,5 +49,15 @@ test.skipIf(!installed)(
     }
 
     expect((await terminal.ok(line)).stderr).toContain("Nothing differs");
+
+    const stored = async () => {
+      const { stdout } = await terminal.ok("du -sb --exclude slots .skein");
+      return Number.parseInt(stdout);
+    };
+    const before = await stored();
+    await terminal.write("news.txt", "one small change");
+    expect((await terminal.ok(line)).stderr).toContain("v2 is ready");
+    expect((await stored()) - before).toBeLessThan(72e6);
+    expect(await (await fetch(`${url}?name=Bo`)).text()).toContain("<h1>Hello, Bo</h1>");
   },
 );

@@ -103,8 +103,8 @@ export class Terminal implements AsyncDisposable {
     return url;
   }
 
-  async up(flags = ""): Promise<Typed & { readonly url: string }> {
-    const up = this.start(`skein up --port 0 ${flags}`);
+  async up(flags = "", env: Env = {}): Promise<Typed & { readonly url: string }> {
+    const up = this.start(`skein up --port 0 ${flags}`, env);
     await up.prints(/First job/);
     return { ...up, url: (await up.prints(/http:\/\/\S+/))[0] };
   }

@@ -20,7 +20,6 @@ import {
   plural,
   shortId,
   sizeText,
-  sizeText,
 } from "../../protocol/text.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { bulkOptions } from "../invocation/lists.ts";

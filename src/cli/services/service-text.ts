@@ -132,6 +132,7 @@ function settingsText(version: ServiceVersionView): string {
     `start ${duration(version.startMs)}`,
     `drain ${duration(version.drainMs)}`,
     ...(version.health === "" ? [] : [`health ${version.health}`]),
+    ...(version.layers ? [`environment ${version.layers.join(" + ")}`] : []),
     ...(version.stopFirst ? ["stop first"] : []),
   ].join(", ");
 }

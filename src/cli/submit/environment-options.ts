@@ -64,8 +64,8 @@ export function environmentOf(flags: EnvironmentFlags): EnvironmentOptions | und
 }
 
 interface Checked extends EnvironmentFlags {
-  readonly dir?: string;
-  readonly exclude?: readonly string[];
+  readonly dir?: string | undefined;
+  readonly exclude?: readonly string[] | undefined;
   readonly cache?: boolean;
   readonly cacheAge?: unknown;
 }

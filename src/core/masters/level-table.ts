@@ -28,7 +28,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   troubleSet: { 1: 6, 2: 7 },
 
   // Jobs. Each level in `specLevels` has a version of `jobCreated` or, from level 7 on, of `kindAdded`.
-  jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5 },
+  jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5, 5: 7 },
   kindAdded: { 1: 7 },
   jobAdded: { 1: 7 },
   jobChanged: { 1: 7 },

@@ -9,7 +9,7 @@ import type { MemoryRaised } from "../entry.ts";
 import { assert, jobNumbered } from "../invariants.ts";
 import { keyByMemory } from "../jobs/kind-table.ts";
 import { closeJob } from "../open-jobs.ts";
-import { workerFilters } from "../placement/filters.ts";
+import { couldEverRun } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { awaitMemory, wake } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -33,14 +33,11 @@ export function nextMemory(state: State, job: Job, reporter?: Worker): number {
   const { memoryMax = 0 } = policyOf(state, job.spec).retry;
   // A named job may be older than the definition that has the option.
   if (memoryMax <= now || job.gang || job.spec.perSlot !== undefined) return now;
-  const own = classFor(state, job);
   let largest = now;
   for (const worker of state.workers.values()) {
     const total = worker.total.get("memory") ?? 0;
     const isThere = worker.state === "active" || worker.state === "suspect" || worker === reporter;
-    if (!isThere || total <= largest) continue;
-    if (workerFilters.every((one) => one.passing || !one.refuses(state, job, own, worker)))
-      largest = total;
+    if (isThere && total > largest && couldEverRun(state, job, worker)) largest = total;
   }
   return Math.min(2 * now, memoryMax, largest);
 }

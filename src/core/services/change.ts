@@ -5,7 +5,7 @@ import type { JobSpec, ServiceRoute } from "../../protocol/model.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { wholeSpec } from "../jobs/kinds.ts";
-import { specVersion, levelOf } from "../masters/level-table.ts";
+import { specLevel, specVersion, levelOf } from "../masters/level-table.ts";
 import { findKey } from "../jobs/keys.ts";
 import { ensureQueue } from "../jobs/queue.ts";
 import { noNext, promoteNext, setRecord, withoutNext } from "./service-record.ts";
@@ -19,7 +19,13 @@ import { functionConflict, routeConflict, unknownService } from "./names.ts";
 import { replicaInputs } from "./numbers.ts";
 import { jobOf, targetOf, versionOf } from "./replicas.ts";
 import { renameHint } from "./status.ts";
-import { filesOf, settingsText, versionSpec, type VersionChange } from "./versions.ts";
+import {
+  environmentOf,
+  filesOf,
+  settingsText,
+  versionSpec,
+  type VersionChange,
+} from "./versions.ts";
 
 interface ServiceRequest {
   readonly name: string;
@@ -120,7 +126,11 @@ function newSpec(
   const version = (newest?.number ?? 0) + 1;
   // Replicas act in the name of their job (D12). An operator who restarts a service must not lend it theirs.
   const owner = service?.record.by ?? by;
-  const spec = versionSpec({ name, version, namespace, by: owner }, base, { ...change, code });
+  const spec = versionSpec({ name, version, namespace, by: owner }, base, {
+    ...change,
+    ...(!change.code && environmentOf(base)),
+    code,
+  });
   const isSame = target && base && settingsText(base) === settingsText(spec);
   return isSame && !change.restart ? undefined : spec;
 }
@@ -157,6 +167,8 @@ function checkChange(
     const hint = "Put large values into files, and deploy those with --dir.";
     return refuse("too_large", "The command and its variables are too long.", { hint });
   }
+  const early = spec && checkLevel(state, specLevel(spec), "services with environments");
+  if (early) return early;
   const conflict = routeConflict(state, name, change.routes ?? []);
   return conflict ?? (service && checkRollback(state, service, change));
 }
@@ -218,7 +230,7 @@ function withNewVersion(
   const alone = { waitsFor: [], pairedWith: [], key: null };
   const v = specVersion("jobCreated", spec);
   emit(turn, { kind: "jobCreated", v, job, id, spec, open: true, ...alone });
-  const payloads = filesOf(spec.code);
+  const payloads = filesOf(spec);
   const blobs = blobsAmong(turn.state, payloads, new Set(admitted));
   const first = { job, part: 0, ...replicaInputs(1), payloads };
   emit(turn, { kind: "partAdded", v: 1, ...first, ...(blobs.length > 0 && { v: 2, blobs }) });

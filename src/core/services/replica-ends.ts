@@ -18,12 +18,12 @@ export function replicaEnded(turn: Turn, worker: number, job: Job, item: Checked
   const service = serviceOf(turn.state, job);
   const record = service && runningRecord(service, job, task);
   const reason = reasonOf(item, record);
-  const isOwnFault = reason.charged || reason === endReasons.payloadGone;
+  const isOwnFault = reason.charged || isOfBuild(reason) || reason === endReasons.payloadGone;
   const hasServed = record && turn.time - record.readyTime >= limits.restartsForgottenMs;
   const before = service?.replicas.get(replicaKey(job.number, task))?.ends ?? 0;
   const count = (hasServed ? 0 : before) + 1;
   const error = reason.code === item.code ? item.value : noValue;
-  const last = isOwnFault ? lastWords(reason, error) : "";
+  const last = isOwnFault ? (isOfBuild(reason) ? buildWords : lastWords)(reason, error) : "";
   // This comes first, while the columns still say where the attempt ran.
   if (service && record?.state !== "leaving" && record?.state !== "stopping") {
     const ends = isOwnFault && { ends: { count, last } };
@@ -82,12 +82,28 @@ function countAgainstNext(
   const anotherIsReady = [...service.replicas.values()].some(
     (one) => one.job === job.number && one.state === "ready",
   );
+  const isLast = nextEnds >= limits.versionEndsMax || reason === endReasons.environmentFailed;
   if (reason === endReasons.notReady && !anotherIsReady) {
     failNext(turn, service, { kind: "not_ready", text: last });
-  } else if (nextEnds >= limits.versionEndsMax) {
+  } else if (isLast && isOfBuild(reason)) {
+    const text = `its environment could not be built (${last})`;
+    failNext(turn, service, { kind: "not_ready", text });
+  } else if (isLast) {
     const text = `it ended ${nextEnds} times, last with \`${last}\``;
     failNext(turn, service, { kind: "ended", text });
   } else setRecord(turn, { ...service.record, nextEnds, completeSince: -1 }, { kind: "noted" });
+}
+
+function isOfBuild(reason: EndReason): boolean {
+  return reason === endReasons.noEnvironment || reason === endReasons.environmentFailed;
+}
+
+/** An installer names the cause some lines before its end. */
+const buildLinesMax = 8;
+
+function buildWords(reason: EndReason, error: Uint8Array): string {
+  const lines = linesOf(parseError(error).tail).slice(-buildLinesMax);
+  return [lastWords(reason, error), ...lines.map(shortened)].join(" | ");
 }
 
 const wordsMax = 300;
@@ -103,6 +119,10 @@ export function lastWords(reason: EndReason, error: Uint8Array): string {
   // What a program printed last says nothing about why somebody killed it.
   const printed = /\bSIG[A-Z]+\b/.test(headline ?? "") ? undefined : lines.at(-1);
   const line = lines.findLast((one) => errorLine.test(one)) ?? printed ?? headline ?? reason.text;
+  return shortened(line);
+}
+
+function shortened(line: string): string {
   const letters = Array.from(line.replace(/\.$/, ""));
   return letters.length > wordsMax ? `${letters.slice(0, wordsMax).join("")}…` : letters.join("");
 }

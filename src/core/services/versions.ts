@@ -1,7 +1,7 @@
 // Turns a requested change into the job of a new version. Settings that are not given stay as they were.
 
 import { servicesQueue, type Code, type JobSpec, type Needs } from "../../protocol/model.ts";
-import type { Serves } from "../../protocol/model.ts";
+import { prepareLabel, sentFiles, type Labels, type Serves } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
 
 type Optional<T> = { readonly [Key in keyof T]?: T[Key] | undefined };
@@ -10,9 +10,12 @@ export interface VersionChange extends Optional<
   Pick<Serves, "concurrency" | "timeoutMs" | "startMs" | "drainMs" | "health" | "stopFirst">
 > {
   readonly code?: Code | undefined;
+  readonly environment?: JobSpec["environment"];
+  /** The labels of the installers that the environment needs. */
+  readonly tools?: Labels | undefined;
   /** The values are sealed. Null removes a variable. */
   readonly env?: Readonly<Record<string, string | null>> | undefined;
-  /** No hidden label is needed, because every worker that runs replicas supports all fields of a command. */
+  /** A command needs no hidden label, because every worker that runs replicas supports all its fields. */
   readonly needs?: Optional<Needs> | undefined;
 }
 
@@ -41,13 +44,17 @@ export function versionSpec(
   return {
     task: `${name}@${version}`,
     code: change.code,
+    ...(change.environment && { environment: change.environment }),
     queue: servicesQueue,
     priority,
     needs: {
       amounts: amounts
         ? { ...amounts, memory: amounts["memory"] || memoryDefault }
         : (base?.needs.amounts ?? { memory: memoryDefault }),
-      required: change.needs?.required ?? base?.needs.required ?? {},
+      required: {
+        ...(change.needs?.required ?? requiredBy("user", base)),
+        ...(change.environment && { ...change.tools, [prepareLabel.name]: prepareLabel.value }),
+      },
       preferred: change.needs?.preferred ?? base?.needs.preferred ?? {},
     },
     timeouts: { queuedMs: 0, runMs: 0, silenceMs: 0 },
@@ -80,16 +87,34 @@ export function versionSpec(
   };
 }
 
+/** What a change without code keeps. */
+export function environmentOf(base: JobSpec | undefined): VersionChange {
+  return { environment: base?.environment, tools: requiredBy("environment", base) };
+}
+
+/** The labels of an environment come and go with it, and `--require` replaces only the others. */
+function requiredBy(who: "user" | "environment", spec: JobSpec | undefined): Labels {
+  const ownerOf = (name: string) =>
+    spec?.environment && (name.startsWith("tool.") || name === prepareLabel.name)
+      ? "environment"
+      : "user";
+  const all = Object.entries(spec?.needs.required ?? {});
+  return Object.fromEntries(all.filter(([name]) => ownerOf(name) === who));
+}
+
 /** A text that is equal for two versions exactly if they run the same code in the same way. */
-export function settingsText({ code, needs, serves }: JobSpec): string {
-  return JSON.stringify([code, needs, { ...serves, version: 0 }], (_, value: unknown) => {
+export function settingsText({ code, needs, serves, environment }: JobSpec): string {
+  const layers = environment?.layers.map(({ hash, timeoutMs }) => [hash, timeoutMs]);
+  return JSON.stringify([code, needs, layers, { ...serves, version: 0 }], (_, value: unknown) => {
     if (value === null || typeof value !== "object" || Array.isArray(value)) return value;
     return Object.entries(value).toSorted(([a], [b]) => byText(a, b));
   });
 }
 
 /** The stored files that replicas read. The job's first part keeps them from being freed. */
-export function filesOf(code: Code | undefined): string[] {
-  if (code?.kind !== "command") return [];
-  return [...new Set([...(code.pieces ?? []), ...(code.files ?? [])].map(({ hash }) => hash))];
+export function filesOf({
+  code,
+  environment,
+}: Pick<VersionChange, "code" | "environment">): string[] {
+  return [...new Set(sentFiles({ code, environment }).map(({ hash }) => hash))];
 }

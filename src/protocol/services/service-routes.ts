@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { labels, milliseconds, name } from "../fields.ts";
-import { codeSchema } from "../job-spec.ts";
+import { codeSchema, environmentSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
 import { beatSchema, gatewaysSchema, tableSchema } from "./gateway-views.ts";
@@ -25,6 +25,8 @@ const thousandths = z
 export const serviceChangeSchema = z.strictObject({
   // Each of these makes a new version, if it differs.
   code: codeSchema.optional(),
+  /** It goes with `code`, and new code without it has none. `required` has the `tool.` labels of its installers. */
+  environment: environmentSchema.extend({ required: labels.optional() }).optional(),
   /** A value of null removes the variable. The others stay. */
   env: z.record(envName, z.string().max(32_768).nullable()).optional(),
   /** Each of the three is replaced as a whole. */

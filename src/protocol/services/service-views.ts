@@ -71,6 +71,8 @@ const versionSchema = z.object({
   drainMs: z.int(),
   health: z.string(),
   stopFirst: z.boolean(),
+  /** The names of the layers of its environment, if it has one. */
+  layers: z.array(z.string()).optional(),
 });
 export type ServiceVersionView = z.infer<typeof versionSchema>;
 

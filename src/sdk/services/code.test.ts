@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, rm, utimes, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, truncate, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
@@ -20,9 +20,9 @@ async function project(files: Readonly<Record<string, string>>): Promise<string>
   return dir;
 }
 
-async function packed(dir: string) {
+async function packed(dir: string, npm = false) {
   let text = "";
-  const { code } = await commandCode(["npm", "start"], { dir }, async (path, options) => {
+  const { code } = await commandCode(["npm", "start"], { dir, npm }, async (path, options) => {
     const bytes = await buffer((await openSource(path, options)).read());
     text = bytes.toString();
     const hash = createHash("sha256").update(bytes).digest("hex");
@@ -68,4 +68,20 @@ test("a module is bundled but not run, even if it exports nothing", async () => 
   await writeFile(file, `require("node:fs").writeFileSync(${JSON.stringify(mark)}, "");`);
   expect((await moduleCode(file)).code.kind).toBe("function");
   expect(existsSync(mark)).toBe(false);
+});
+
+test("with npm, a folder is sent without its packages and its .npmrc", async () => {
+  const files = { "node_modules/a/a.js": "LEFT", ".npmrc": "LEFT", ".next/node_modules/b": "KEPT" };
+  const { text } = await packed(await project(files), true);
+  expect(text.match(/KEPT|LEFT/g)).toEqual(["KEPT"]);
+});
+
+test.each([
+  ["node_modules/a/large", expect.stringContaining("--npm")],
+  ["film.mp4", undefined],
+])("only a large node_modules gets the hint at --npm: %s", async (path, hint) => {
+  const dir = await project({ "package.json": "{}", "node_modules/a/a.js": "", [path]: "" });
+  await truncate(join(dir, path), 60e6);
+  const put = async () => ({ hash: "", size: 60e6, encoding: "tar", name: "." }) as const;
+  expect((await commandCode(["npm"], { dir }, put)).hint).toEqual(hint);
 });

@@ -13,11 +13,19 @@ import type { ServiceChangeInput } from "../../protocol/services/service-routes.
 import { bundleFile } from "../bundling/bundle.ts";
 import { configDir, workerFile } from "../locate.ts";
 import type { Payloads } from "../submit/uploads.ts";
+import type { Client } from "../../client/index.ts";
+import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
+import type { LayerPlan } from "../environments/layer-plan.ts";
+import { sendEnvironment } from "../environments/send.ts";
+import { packagesHint, packagesOf } from "./packages.ts";
 
 export interface ServedCode {
   readonly code: NonNullable<ServiceChangeInput["code"]>;
   /** It is uploaded only if the cluster lacks it. */
   readonly bundle?: Payloads;
+  readonly layers?: readonly LayerPlan[];
+  /** Says how the next deploy could send less. */
+  readonly hint?: string | undefined;
 }
 
 export interface CommandFolder {
@@ -25,6 +33,8 @@ export interface CommandFolder {
   readonly dir?: string | undefined;
   /** The names of entries to leave out of `dir`, at any depth. */
   readonly exclude?: readonly string[] | undefined;
+  /** Each worker installs the npm packages of `dir` once, and its node_modules is not sent. */
+  readonly npm?: boolean | undefined;
 }
 
 type Put = (source: { readonly path: string }, options: SourceOptions) => Promise<FileRef>;
@@ -34,25 +44,53 @@ export function nameOfModule(file: string): string {
   return parse(file).name;
 }
 
+interface CodeOptions extends CommandFolder {
+  readonly environment?: EnvironmentOptions | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Uploads what a module or a command needs. A large folder goes last, when all else has been checked. */
+export async function sendCode(
+  client: Client,
+  what: string | readonly string[],
+  options: CodeOptions,
+  put: Put,
+) {
+  const { dir, npm, signal } = options;
+  const packages = npm ? [packagesOf(dir && resolve(dir))] : [];
+  const module = typeof what === "string" ? await moduleCode(what) : undefined;
+  const more = module?.layers ?? packages;
+  const sent = await sendEnvironment(client, options.environment, { more, signal });
+  const { code, bundle, hint } = module ?? (await commandCode([what].flat(), options, put));
+  const environment = sent && { environment: { ...sent.environment, required: sent.required } };
+  return { runs: { code, ...environment }, hint, ...(bundle && { bundle }) };
+}
+
 export async function moduleCode(file: string): Promise<ServedCode> {
-  const { hash, bytes } = await bundleFile(resolve(file));
-  return { code: { kind: "function", bundle: hash }, bundle: new Map([[hash, bytes]]) };
+  const { hash, bytes, layers } = await bundleFile(resolve(file));
+  return { code: { kind: "function", bundle: hash }, bundle: new Map([[hash, bytes]]), layers };
 }
 
 /** Stores the folder. Equal folders have equal hashes, so deploying one again changes nothing. */
 export async function commandCode(
   argv: readonly string[],
-  { dir, exclude = [] }: CommandFolder,
+  { dir, exclude = [], npm }: CommandFolder,
   put: Put,
 ): Promise<ServedCode> {
   const code = { kind: "command" as const, argv: [...argv] };
   if (dir === undefined) return { code };
   await checkFolder(dir);
+  // A build may have a node_modules of its own further down, as that of Next.js does.
+  const packages = npm ? resolve(dir, "node_modules") : undefined;
   const { hash, size } = await put(
     { path: dir },
-    { without: [".git", ...exclude], skipFolder: holdsTokens },
+    {
+      without: [".git", ...exclude, ...(npm ? [".npmrc"] : [])],
+      skipFolder: (folder) => folder === packages || holdsTokens(folder),
+    },
   );
-  return { code: { ...code, files: [{ hash, size, encoding: "tar", name: "." }] } };
+  const hint = npm || exclude.includes("node_modules") ? undefined : packagesHint(dir, size);
+  return { code: { ...code, files: [{ hash, size, encoding: "tar", name: "." }] }, hint };
 }
 
 async function checkFolder(dir: string): Promise<void> {

@@ -7,10 +7,11 @@ import { checkServiceName } from "../../protocol/services/names.ts";
 import { exposureText } from "../../protocol/services/service-words.ts";
 import { put } from "../data/put.ts";
 import { checkNames } from "../../protocol/policy/policy-spec.ts";
-import { commandCode, moduleCode, nameOfModule, type CommandFolder } from "./code.ts";
+import { nameOfModule, sendCode, type CommandFolder } from "./code.ts";
 import { informGateways, routeUrls, sendChange, untilDone } from "./deploy.ts";
 import { settingNames, toChange, type ServiceSettings } from "./settings.ts";
 import type { Cores } from "../../protocol/policy/units.ts";
+import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
 
 /** The path or URL of a module, or a program with its arguments. */
 export type Servable = string | URL | readonly [program: string, ...args: string[]];
@@ -19,6 +20,8 @@ export type Servable = string | URL | readonly [program: string, ...args: string
 export interface ServeOptions<Cpu = number> extends ServiceSettings<Cpu>, CommandFolder {
   /** A command needs a name. A module's default is the name of its file, without the extension. */
   readonly name?: string | undefined;
+  /** What each worker installs before it starts a replica. Like `dir`, it must be given with each deploy. */
+  readonly environment?: EnvironmentOptions | undefined;
   /** Aborting it ends the wait. A deploy that the cluster has stored goes on. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -42,21 +45,28 @@ export async function serve(
   what: Servable,
   options: ServeOptions<Cores>,
 ): Promise<Served> {
-  checkNames("", options, [...settingNames, "name", "dir", "exclude", "signal"]);
+  checkNames("", options, [
+    ...settingNames,
+    "name",
+    "dir",
+    "exclude",
+    "npm",
+    "environment",
+    "signal",
+  ]);
   const { signal } = options;
   const given = what instanceof URL ? fileURLToPath(what) : what;
   const name = nameOf(given, options);
   const change = toChange(options);
-  const { code, ...uploads } =
-    typeof given === "string"
-      ? await moduleCode(given)
-      : await commandCode(given, options, (dir, more) => put(client, dir, { ...more, signal }));
-  const sent = await sendChange(client, name, { ...change, code }, { ...uploads, signal });
+  const { runs, hint, ...uploads } = await sendCode(client, given, options, (dir, more) =>
+    put(client, dir, { ...more, signal }),
+  );
+  const sent = await sendChange(client, name, { ...change, ...runs }, { ...uploads, signal });
   const service = await untilDone(client, sent, { signal });
   const { version, changed, routes, functions } = service;
   const { gateways, doubt } = await informGateways(client, service, signal);
   const urls = routeUrls(routes, gateways);
-  const warnings = [exposureText(service), doubt].filter((text) => text !== undefined);
+  const warnings = [exposureText(service), doubt, hint].filter((text) => text !== undefined);
   return { name, version, changed, urls, functions, ...(warnings.length > 0 && { warnings }) };
 }
 

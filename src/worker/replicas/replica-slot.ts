@@ -135,8 +135,9 @@ export class ReplicaSlot implements Slot {
     const port = (this.#port = await ports.take());
     if (this.#isGone) return ports.release(port);
     const code = await this.#support.codeOf(job, this.#process.folder);
-    const env = await replicaEnvironment({ job, task, attempt, port }, this.#support.issuePass);
+    const own = await replicaEnvironment({ job, task, attempt, port }, this.#support.issuePass);
     if (this.#isGone || this.#end) return;
+    const env = { ...this.#support.environmentOf(job)?.variables, ...own };
     const socket = (this.#socket = this.#isModule ? this.#process.makeSocketPath() : "");
     const { service, concurrency, timeoutMs } = job.serves;
     const who = { job: job.id, task, attempt, fence, labels: job.labels, worker };

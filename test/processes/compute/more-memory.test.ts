@@ -24,7 +24,7 @@ test("one outlier among 100 tasks succeeds", async () => {
       },
     });`,
   );
-  const line = "skein map ./fit.mjs --range 0..99 --needs memory=256MiB --memory-max 2GiB";
+  const line = "skein map ./fit.mjs --input 0..99 --needs memory=256MiB --memory-max 2GiB";
   const { stdout } = await terminal.ok(line);
   expect(stdout).toContain(String(300 * 2 ** 20));
   const [job] = JSON.parse((await terminal.ok("skein job list --json")).stdout).items;

@@ -4,8 +4,8 @@ import { Option, type Command } from "commander";
 import type { Client } from "../../../client/index.ts";
 import { commandLine, shellWord } from "../../../protocol/command-line.ts";
 import { checkServiceName } from "../../../protocol/services/names.ts";
-import { commandCode, moduleCode, nameOfModule } from "../../../sdk/services/code.ts";
-import type { CommandFolder, ServedCode } from "../../../sdk/services/code.ts";
+import { nameOfModule, sendCode } from "../../../sdk/services/code.ts";
+import type { CommandFolder } from "../../../sdk/services/code.ts";
 import { Transfer } from "../../data/transfer.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, excludeOption } from "../../invocation/options.ts";
@@ -13,8 +13,14 @@ import { changeOptions, followChange, type ChangeOptions } from "../../services/
 import { changeOf, serviceOptions, type ServiceFlags } from "../../services/service-flags.ts";
 import { checkAmountNames } from "../../submit/amount-names.ts";
 import { usageError } from "../../text/errors.ts";
+import {
+  checkEnvironment,
+  environmentOf,
+  environmentOptions,
+  type EnvironmentFlags,
+} from "../../submit/environment-options.ts";
 
-interface ServeOptions extends ChangeOptions, ServiceFlags, CommandFolder {
+interface ServeOptions extends ChangeOptions, ServiceFlags, CommandFolder, EnvironmentFlags {
   readonly name?: string;
 }
 
@@ -46,17 +52,25 @@ export function defineServe(serve: Command, cli: Cli): void {
       "--dir <dir>",
       "run the command in a copy of this folder, without .git and Skein's data",
     )
+    .option("--npm", "let workers install the packages of --dir, and send no node_modules")
     .addOption(new Option("--memory-max <size>").hideHelp().argParser(refuseMemoryMax));
-  changeOptions(serviceOptions(excludeOption(serve))).action(
+  changeOptions(environmentOptions(serviceOptions(excludeOption(serve)))).action(
     async (words: readonly string[], options: ServeOptions) => {
       const served = servedOf(words, options, cli.flags.behindDashes ?? []);
       const { name } = served;
       checkServiceName(name);
       const change = changeOf(options, cli.io.env);
+      await checkEnvironment(options, cli);
       const client = await cli.client(options);
       await checkAmountNames(options, client);
-      const { code, ...uploads } = await codeOf(served, client, options, cli);
-      await followChange(client, { name, change: { ...change, code }, ...uploads }, options, cli);
+      const { runs, hint, ...uploads } = await codeOf(served, client, options, cli);
+      if (hint !== undefined) cli.say(hint);
+      await followChange(
+        client,
+        { name, change: { ...change, ...runs }, ...uploads },
+        options,
+        cli,
+      );
     },
   );
 }
@@ -107,13 +121,9 @@ function servedOf(
   return { kind: "module", name: name ?? nameOfModule(file), file };
 }
 
-async function codeOf(
-  served: Served,
-  client: Client,
-  folder: CommandFolder,
-  cli: Cli,
-): Promise<ServedCode> {
-  if (served.kind === "module") return moduleCode(served.file);
+async function codeOf(served: Served, client: Client, flags: ServeOptions, cli: Cli) {
   using transfer = new Transfer(cli, client);
-  return await commandCode(served.argv, folder, (dir, options) => transfer.put(dir, options));
+  const what = served.kind === "module" ? served.file : served.argv;
+  const options = { ...flags, environment: environmentOf(flags), signal: transfer.signal };
+  return await sendCode(client, what, options, (dir, more) => transfer.put(dir, more));
 }

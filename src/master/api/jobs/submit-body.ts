@@ -21,6 +21,7 @@ import { splitSpec, type ownFieldNames } from "../../../protocol/own-fields.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
 import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";
 import { computeNeeds, hashLayers } from "./environment.ts";
+import { checkMemoryMax } from "../../../protocol/policy/policy-spec.ts";
 
 export interface SubmitHead {
   /** `spec.after` may still contain id prefixes. */
@@ -182,6 +183,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
   if (open && command?.pieces?.length) {
     throw new SkeinError("invalid", "A job with its own stdin cannot be submitted as an open job.");
   }
+  checkMemoryMax(spec);
   const payloads = [...parsed.payloads, ...pieces];
   return {
     spec: { ...spec, by, retryOf: null, needs: computeNeeds(needsOf(spec), spec) },

@@ -7,22 +7,33 @@ import { envNamePattern, parseRoute, routeText } from "../../../protocol/service
 import { seal } from "../../access/sealing.ts";
 import type { Call } from "../http/handler.ts";
 import { checkWorkingDirectory } from "../jobs/submit-body.ts";
+import { hashLayers } from "../jobs/environment.ts";
 
 type Body = Call<"setService">["body"];
 type Change = SetServiceRequest["change"];
 
 /** @throws SkeinError `invalid` */
-export function toChange({ code, env, routes, ...rest }: Body, clusterToken: string): Change {
+export function toChange(body: Body, clusterToken: string): Change {
+  const { code, env, routes, environment, ...rest } = body;
+  if (environment && !code) {
+    const hint = "Send the code too. Without either, both stay as they are.";
+    throw new SkeinError("invalid", "An environment is deployed with its code.", { hint });
+  }
   if (code) checkCode(code);
   // The variables of a command are secrets too, so they must not reach the journal as part of the code.
   const variables = { ...(code?.kind === "command" && code.env), ...env };
   const parsed = routes?.map(parseRoute);
   return {
     ...rest,
+    ...(environment && hashed(environment)),
     ...(code && { code: code.kind === "command" ? { ...code, env: {} } : code }),
     ...(Object.keys(variables).length > 0 && { env: sealed(variables, clusterToken) }),
     ...(parsed && { routes: [...new Map(parsed.map((one) => [routeText(one), one])).values()] }),
   };
+}
+
+function hashed({ required, ...sent }: NonNullable<Body["environment"]>): Change {
+  return { environment: hashLayers(sent), tools: required };
 }
 
 function checkCode(code: Code): void {

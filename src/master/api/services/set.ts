@@ -54,9 +54,8 @@ async function decide(context: ApiContext, { bearer, params, body, bytes, reques
   if (code) {
     // A rollback or a smaller number of replicas may be the way out of trouble, so they are never refused.
     checkCapacity(master);
-    await securePayloads(master, code.kind === "function" ? [code.bundle] : filesOf(code), {
-      code,
-    });
+    const bundle = code.kind === "function" ? [code.bundle] : [];
+    await securePayloads(master, [...bundle, ...filesOf(change)], { code });
   }
   // The fingerprint is journaled. That of the plain body would let a reader try out passwords.
   const content = Buffer.from(JSON.stringify([name, change]));

@@ -13,6 +13,7 @@ import type { ReplicaView, ServiceDetailView } from "../../../protocol/services/
 import type { ServiceVersionView, ServiceView } from "../../../protocol/services/service-views.ts";
 import { explained } from "../../controllers/services/obstacles.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { isHiddenLabel } from "../../../protocol/model.ts";
 
 type Parts = Pick<Master, "services" | "sessions" | "pools">;
 
@@ -78,7 +79,8 @@ export function versionViews(state: State, service: Service): ServiceVersionView
 
 function versionView(state: State, service: Service, version: Version): ServiceVersionView {
   const job = jobOf(state, version);
-  const { code, needs } = job.spec;
+  const { code, needs, environment } = job.spec;
+  const required = Object.entries(needs.required).filter(([name]) => !isHiddenLabel(name));
   const { env, concurrency, timeoutMs, startMs, drainMs, health, stopFirst } = servesOf(job);
   return {
     number: version.number,
@@ -91,13 +93,14 @@ function versionView(state: State, service: Service, version: Version): ServiceV
     command: code.kind === "command" ? commandLine(code.argv) : null,
     bundle: code.kind === "function" ? code.bundle : null,
     env: Object.keys(env).toSorted(),
-    needs,
+    needs: { ...needs, required: Object.fromEntries(required) },
     concurrency,
     timeoutMs,
     startMs,
     drainMs,
     health,
     stopFirst,
+    ...(environment && { layers: environment.layers.map(({ name }) => name) }),
   };
 }
 

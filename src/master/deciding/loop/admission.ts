@@ -73,7 +73,7 @@ function namedBy(request: Request): readonly string[] {
   if (request.kind === "recordSteps") return request.payloads;
   if (request.kind === "part") return request.input.payloads;
   if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
-  if (request.kind === "setService") return filesOf(request.change.code);
+  if (request.kind === "setService") return filesOf(request.change);
   if (request.kind === "setSchedule") return request.settings.input.payloads;
   return request.kind === "keep" || request.kind === "save" ? request.payloads : nothing;
 }

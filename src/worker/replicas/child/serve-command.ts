@@ -4,8 +4,8 @@
 // first process exits at once, while the server behind it is still finishing its calls.
 
 import { spawn } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
 import { statFields } from "../../../lib/proc.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { commandEnvironment, startFailure } from "../../slots/child/command-start.ts";
@@ -35,10 +35,12 @@ export async function serveCommand(
     const placed = await placeFiles(await host.files(), work, code.files, "null");
     if (placed.kind === "failed") return host.fail(placed.reason, placed.error);
   }
+  linkPackages(order);
   const [program = "", ...args] = code.argv;
   const cannotStart = (error: NodeJS.ErrnoException) =>
     host.fail(endReasons.load, {
-      message: startFailure(program, error, code.cwd ?? (code.files && work)).message,
+      message: startFailure(program, error, code.cwd ?? (code.files && work), order.env["PATH"])
+        .message,
     });
   const ofTask = commandEnvironment(
     order.job,
@@ -68,6 +70,14 @@ export async function serveCommand(
   } catch (error) {
     cannotStart(error as NodeJS.ErrnoException);
   }
+}
+
+/** Node looks for packages only in node_modules, so a folder that came without one gets that of a layer. */
+function linkPackages({ env }: ReplicaOrder): void {
+  const layers = env["SKEIN_LAYERS"]?.split(delimiter) ?? [];
+  const packages = layers.map((layer) => join(layer, "node_modules")).find(existsSync);
+  const link = join(work, "node_modules");
+  if (packages !== undefined && !existsSync(link)) symlinkSync(packages, link);
 }
 
 function errorOf(exitCode: number | null, signal: NodeJS.Signals | null) {
