@@ -31,7 +31,7 @@ export function heedFailedBuild(
   }
   const item = { ...said, micros: 0 };
   // A service has its own rules for replicas that do not start.
-  if (job.runMicros > 0 || job.saves || job.spec.serves) return item;
+  if (job.runMicros > 0 || job.saves) return item;
   if (isHopeless(turn.state, job, worker))
     return { ...item, code: endReasons.environmentFailed.code };
   if (isNews) makeWayForUntried(turn, job);

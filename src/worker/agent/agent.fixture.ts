@@ -111,6 +111,10 @@ export class FakeSlot implements Slot {
     this.#handlers.onTaking?.(isTaking);
   }
 
+  prepares(on: boolean): void {
+    this.#handlers.onPreparing?.(on);
+  }
+
   /** Says that the replica of this slot is ready or sick, and what it uses. */
   serves(state: "ready" | "sick", cpu?: number): void {
     this.begin();

@@ -124,6 +124,17 @@ describe("a replica", () => {
     expect(world.cancels).toEqual([{ task: 1, attempt: 1, code: notReady.code, graceMs: 5_000 }]);
   });
 
+  test("has its whole time to start after the build of its environment", () => {
+    const world = tell(led(), startOf(1, [web()], rangeOf(9, 0, 1)));
+    world.slots[0]?.prepares(true);
+    world.clock.pass(600_000);
+    world.slots[0]?.prepares(false);
+    world.clock.pass(59_000);
+    expect(world.cancels).toEqual([]);
+    world.clock.pass(1_000);
+    expect(world.cancels).toMatchObject([{ code: notReady.code }]);
+  });
+
   test("that is cancelled before its slot is ready never starts", () => {
     const world = tell(led(), startOf(1, [web()], rangeOf(9, 0, 1)), {
       kind: "recorded",

@@ -40,7 +40,8 @@ test("a version keeps its environment, and serves on when the build of the next 
   );
   expect(await page()).toBe("built given");
   expect(await why()).toContain("no such package");
-  expect((await terminal.ok("skein logs web --version 3")).stdout).toContain("giving up");
+  const log = await terminal.ok("skein logs web --version 3");
+  expect(log.stdout + log.stderr).toContain("giving up");
 });
 
 test("--npm needs a package.json, and a .venv gets a hint", async () => {

@@ -55,7 +55,10 @@ async function decide(context: ApiContext, { bearer, params, body, bytes, reques
     // A rollback or a smaller number of replicas may be the way out of trouble, so they are never refused.
     checkCapacity(master);
     const bundle = code.kind === "function" ? [code.bundle] : [];
-    await securePayloads(master, [...bundle, ...filesOf(change)], { code });
+    await securePayloads(master, [...bundle, ...filesOf(change)], {
+      code,
+      environment: change.environment,
+    });
   }
   // The fingerprint is journaled. That of the plain body would let a reader try out passwords.
   const content = Buffer.from(JSON.stringify([name, change]));

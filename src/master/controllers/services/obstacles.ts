@@ -11,6 +11,8 @@ import type { ServiceWhyView } from "../../../protocol/services/service-views.ts
 import { listed } from "../../../protocol/text.ts";
 import { unseal } from "../../access/sealing.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { preparingReasons } from "../../workers/why-preparing.ts";
+import { toolReasons } from "../../workers/why-tools.ts";
 
 /** Something that keeps calls from a service, and the step that removes it. */
 export interface Obstacle {
@@ -25,10 +27,15 @@ export function explained(
   service: Service,
   time: number,
 ): ServiceExplanation {
-  const waits = replicasOf(state, service).findLast(needsRoom);
+  const all = replicasOf(state, service);
+  const waits = all.findLast(needsRoom);
   const machines = waits ? pools.newsFor(state, waits.job).map(({ text }) => text) : [];
-  const [first, ...more] = machines;
-  const facts = { ailing: sessions.conditions.ailing(state), isWorkerComing: first !== undefined };
+  const builds = all.flatMap(({ job, task }) =>
+    preparingReasons(sessions.conditions, state, job, task),
+  );
+  const ofEnvironment = [...(waits ? toolReasons(state, waits.job) : []), ...builds.slice(0, 1)];
+  const [first, ...more] = [...machines, ...ofEnvironment.map(({ text }) => text)];
+  const facts = { ailing: sessions.conditions.ailing(state), isWorkerComing: machines.length > 0 };
   const said = explainService(state, service, time, facts);
   if (first === undefined) return said;
   return { ...said, verdict: `${said.verdict} ${first}`, reasons: [...more, ...said.reasons] };

@@ -1,9 +1,9 @@
 // Explains that a task waits for an installer, which no --label can replace.
 
-import type { Reason } from "../../../core/explain/explain.ts";
-import type { Job, State } from "../../../core/state.ts";
-import { toolWords } from "../../../protocol/compute/tools.ts";
-import { prepareLabel } from "../../../protocol/model.ts";
+import type { Reason } from "../../core/explain/explain.ts";
+import type { Job, State } from "../../core/state.ts";
+import { toolWords } from "../../protocol/compute/tools.ts";
+import { prepareLabel } from "../../protocol/model.ts";
 
 export function toolReasons(state: State, job: Job): Reason[] {
   return Object.entries(job.spec.needs.required).flatMap(([name, value]) => {

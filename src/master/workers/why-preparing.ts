@@ -1,11 +1,11 @@
 // Explains that an attempt waits for its worker to build a layer. Only the leader's memory knows that.
 
-import { stateOf, workerOf } from "../../../core/columns.ts";
-import type { Reason } from "../../../core/explain/explain.ts";
-import type { Job, State } from "../../../core/state.ts";
-import { taskState } from "../../../protocol/model.ts";
-import { lasting, shortId } from "../../../protocol/text.ts";
-import type { Conditions } from "../../workers/conditions.ts";
+import { stateOf, workerOf } from "../../core/columns.ts";
+import type { Reason } from "../../core/explain/explain.ts";
+import type { Job, State } from "../../core/state.ts";
+import { taskState } from "../../protocol/model.ts";
+import { lasting, shortId } from "../../protocol/text.ts";
+import type { Conditions } from "./conditions.ts";
 
 export function preparingReasons(
   conditions: Conditions,
