@@ -114,6 +114,8 @@ export class MapWatch {
       `${symbols.fail} task ${name} failed${tries}: ${describeTaskError(error, reason)}`,
     );
     if (place !== undefined) this.#cli.say(dim(`  ${place.trim()}`));
+    if (String(reason) === "environment_failed" && error.tail)
+      for (const line of error.tail.trimEnd().split("\n")) this.#cli.say(`  ${line}`);
     if (error.hint !== undefined) this.#cli.say(`  ${error.hint}`);
     this.#cli.say(dim(`  logs: skein logs ${name}   why: skein why ${name}`));
   }

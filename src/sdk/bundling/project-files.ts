@@ -12,7 +12,7 @@ const fields: Record<string, string> = { skeinDirname: ".dirname", skeinFilename
 const helper = `function skeinMetaOf(path) {
   const filename = require("node:path").join(skeinFilename, "../${filesFolder}", path);
   const url = require("node:url").pathToFileURL(filename).href;
-  const resolve = (name) => name.startsWith(".") ? new URL(name, url).href : import.meta.resolve(name);
+  const resolve = (name) => name.startsWith(".") ? new globalThis.URL(name, url).href : import.meta.resolve(name);
   return { url, filename, dirname: require("node:path").dirname(filename), resolve };
 }`;
 const neverSent = [".git", ".npmrc", ".skein", "node_modules"];
