@@ -85,7 +85,12 @@ type AlwaysStored =
 
 export type { Plain };
 
-/** The result shares the memory of columns and inputs. Serialize or clone it before the state changes. */
+/**
+ * The result shares the memory of columns and inputs. Serialize or clone it before the state changes.
+ *
+ * A new field of `State` fails to compile here. Take it out of `rest`. Unless it is derived, write it while it is
+ * set, and add it to `versionFor`, `decodeState` and the digest.
+ */
 export function encodeState(state: State): Plain {
   const {
     kinds,
@@ -131,8 +136,6 @@ export function encodeState(state: State): Plain {
   const version = versionFor(state);
   const paces = storedPaces(state);
   const stored = plain({
-    // A new field of `State` fails here. Take it out of `rest`. Unless it is derived, write it below while it
-    // is set, and add it to `versionFor`, `decodeState` and the digest.
     ...(rest satisfies Record<Exclude<keyof typeof rest, AlwaysStored>, never>),
     version,
     ...(version >= 2 && { tokens, pin, moved }),

@@ -27,6 +27,7 @@ const retry: Unset<TaskRetry> = {
   backoff: undefined,
   backoffMax: undefined,
   finalErrors: undefined,
+  memoryMax: undefined,
 };
 
 describe("options that are undefined", () => {
