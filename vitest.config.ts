@@ -13,6 +13,7 @@ const files = {
     "test/chaos/rounds.test.ts",
     "test/processes/{master,worker,both}-killed.test.ts",
     "test/processes/{snapshot-restart,stopped-in-commit,commands-document}.test.ts",
+    "test/processes/compute/real-programs.test.ts",
     "test/{operations,fleet}/long-*.test.ts",
   ],
   /** The dashboard of a real cluster in Chromium. */
