@@ -28,8 +28,7 @@ export async function withEnvironment(plan: JobPlan, submit: Submit): Promise<Jo
   const sent = await sendEnvironment(submit.client, wanted, { more, signal: options.signal });
   if (!sent) return plan;
   const needs = { ...spec.needs, required: { ...spec.needs?.required, ...sent.required } };
-  const whole = { ...spec, needs, environment: sent.environment };
-  return { ...plan, spec: whole };
+  return { ...plan, spec: { ...spec, needs, environment: sent.environment } };
 }
 
 /** A worker lacks the submitter's files, so a child takes the stored layers of its parent. */

@@ -110,10 +110,10 @@ export class JobWriter {
   /** Sends a part, opening the job before the first one; resolves when there is room for the next. */
   async write(part: InputPart, jobs: ReadonlySet<string>): Promise<void> {
     this.failed.throwIfAborted();
-    const { code } = this.#plan.spec;
+    const { code, environment } = this.#plan.spec;
     const hasFiles = code.kind === "command" && code.files !== undefined;
     // The first part keeps the files of a command or a layer from being freed, so the master wants it with the job.
-    const opensJob = !this.#opening && (hasFiles || "environment" in this.#plan.spec);
+    const opensJob = !this.#opening && (hasFiles || environment !== undefined);
     this.#opening ??= this.#open(jobs, opensJob ? part : undefined);
     this.#checkKnown(jobs);
     const before = this.#last;
