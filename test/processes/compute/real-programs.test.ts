@@ -1,15 +1,7 @@
 // The commands of docs/compute.md run on a worker that has only a shell's tools and the installers.
 
 import { execFile } from "node:child_process";
-import {
-  appendFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
@@ -181,10 +173,7 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
     await typed("uv lock --offline --no-cache --directory project");
     const run = "skein run --python project/uv.lock --in fit.py -- python fit.py";
     expect((await typed(run)).stdout).toBe("100\n");
-    appendFileSync(
-      join(root, "work/project/pyproject.toml"),
-      'optional-dependencies = { more = ["units"] }\n',
-    );
+    write("project/pyproject.toml", project.replace('"units"', ""));
     expect(await shell(run)).toMatchObject({
       ok: false,
       stderr: expect.stringContaining("needs to be updated"),
