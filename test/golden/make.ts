@@ -6,7 +6,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import type { Entry } from "../../src/core/entry.ts";
-import { createState } from "../../src/core/state.ts";
+import { createState, type State } from "../../src/core/state.ts";
 import { openTurn } from "../../src/core/machine.ts";
 import { emit, type BatchPosition } from "../../src/core/turn.ts";
 import { decodeBatch, encodeBatch } from "../../src/journal/batch.ts";
@@ -70,14 +70,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   for (const key of ["stripe", "mail"])
     add(term, { kind: "keyPaused", v: 1, key, until: state.time + 60_000, by: "4f2a" });
   add(term, { kind: "keyResumed", v: 1, key: "mail" });
-  const built = {
-    v: 1,
-    worker: [...state.workers.values()].find((one) => one !== lost)?.number ?? 0,
-  } as const;
-  const failure = { until: state.time + 30_000, count: 1, why: "conda: exit code 1" };
-  for (const hash of ["a", "b"])
-    add(term, { kind: "environmentFailed", ...built, hash, ...failure });
-  add(term, { kind: "environmentResumed", ...built, hash: "b" });
+  for (const entry of failedBuilds(state)) add(term, entry);
   tellOfStore((entry) => add(term, entry));
   const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
   add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });
@@ -158,4 +151,21 @@ function tellOfStore(add: (entry: Entry) => void): void {
   add({ kind: "objectsStruck", v: 1, hashes: ["a1"] });
   add({ kind: "objectsTrashed", v: 1, place: "database", keys: ["j/c3-0", "j/d4-0"] });
   add({ kind: "objectsDeleted", v: 1, place: "database", keys: ["j/c3-0"] });
+}
+
+/** One pause that lasts, and one that has ended. */
+function failedBuilds({ workers, time }: State): Entry[] {
+  const worker = [...workers.values()].find(({ state }) => state !== "lost")?.number ?? 0;
+  const failed = {
+    v: 1,
+    worker,
+    until: time + 30_000,
+    count: 1,
+    why: "conda: exit code 1",
+  } as const;
+  return [
+    { kind: "environmentFailed", ...failed, hash: "a" },
+    { kind: "environmentFailed", ...failed, hash: "b" },
+    { kind: "environmentResumed", v: 1, worker, hash: "b" },
+  ];
 }

@@ -226,15 +226,7 @@ function JobHead({ job }: { readonly job: JobView }) {
           </Link>
         </Fact>
         <Fact name="Priority">{job.priority}</Fact>
-        {job.memoryRaisedMiB === undefined ? null : (
-          <Fact name="Memory">raised to {count(job.memoryRaisedMiB)} MiB</Fact>
-        )}
-        {job.perSlot === undefined ? null : (
-          <Fact name="Per slot">up to {count(job.perSlot)} attempts</Fact>
-        )}
-        {job.environment ? (
-          <Fact name="Environment">{environmentText(job.environment)}</Fact>
-        ) : null}
+        <SlotFacts job={job} />
         <Fact name="Submitted">
           <Ago at={job.created} /> by <Name text={whom(job.by)} />
         </Fact>
@@ -298,6 +290,20 @@ function Origin({ job: { retryOf, childOf, unique } }: { readonly job: JobView }
           </Link>
         </Fact>
       )}
+    </>
+  );
+}
+
+function SlotFacts({ job }: { readonly job: JobView }) {
+  return (
+    <>
+      {job.memoryRaisedMiB === undefined ? null : (
+        <Fact name="Memory">raised to {count(job.memoryRaisedMiB)} MiB</Fact>
+      )}
+      {job.perSlot === undefined ? null : (
+        <Fact name="Per slot">up to {count(job.perSlot)} attempts</Fact>
+      )}
+      {job.environment ? <Fact name="Environment">{environmentText(job.environment)}</Fact> : null}
     </>
   );
 }
