@@ -7,6 +7,7 @@ import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { count, duration, shortId } from "../../protocol/text.ts";
+import { visibleLines } from "../../protocol/visible-text.ts";
 import { bar } from "../text/render.ts";
 import { describeTaskError } from "../text/task-error.ts";
 
@@ -115,7 +116,7 @@ export class MapWatch {
     );
     if (place !== undefined) this.#cli.say(dim(`  ${place.trim()}`));
     if (String(reason) === "environment_failed" && error.tail)
-      for (const line of error.tail.trimEnd().split("\n")) this.#cli.say(`  ${line}`);
+      this.#cli.say(visibleLines(error.tail.trimEnd()).replace(/^/gm, "  "));
     if (error.hint !== undefined) this.#cli.say(`  ${error.hint}`);
     this.#cli.say(dim(`  logs: skein logs ${name}   why: skein why ${name}`));
   }
