@@ -142,6 +142,7 @@ function hashJob(job: Job): readonly [number, number] {
     job.data ??
     job.flow ??
     job.outgrown ??
+    job.cached ??
     job.raisedMemory;
   const lists = job.waitsFor.size + job.pairedWith.length + job.deaths.size;
   if (!isLean(job) || isRare || lists > 0) return hashOf(describeJob(job));
@@ -214,6 +215,7 @@ function describeJob(job: Job): string {
     [...job.deaths].toSorted(([x], [y]) => x - y),
     ...(job.ticket > 0 ? [job.ticket] : []),
     ...(job.outgrown ? [job.outgrown.tasks.size, job.outgrown.halts] : []),
+    ...(job.cached ? [job.cached] : []),
     ...(job.gang ? [describeGang(job.gang)] : []),
     ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),

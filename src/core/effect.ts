@@ -4,6 +4,7 @@
 import type { JobNumber, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec, StepRecord } from "../protocol/model.ts";
 import type { Note } from "./note.ts";
+import type { AttemptFacts } from "../protocol/compute/facts.ts";
 
 export type Effect =
   /** A new term has begun. Its leader is in the state. */
@@ -61,6 +62,14 @@ export type Effect =
       readonly job: JobNumber;
       readonly worker: WorkerNumber;
       readonly block: Uint8Array;
+    }
+  /** For the archive. `by` submitted the job, and `payloads` are the files inside these attempts' results. */
+  | {
+      readonly kind: "facts";
+      readonly job: JobNumber;
+      readonly by: string;
+      readonly facts: readonly AttemptFacts[];
+      readonly payloads: readonly string[];
     }
   /** An attempt that ended without being its task's outcome. */
   | {

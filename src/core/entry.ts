@@ -23,6 +23,7 @@ import type { JobChanged, JobRetried } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
 import type { StepsAdded } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
+import type { AttemptFacts } from "../protocol/compute/facts.ts";
 
 export type { RequestKey };
 
@@ -214,7 +215,7 @@ export interface Assigned {
 /** New, final task outcomes, encoded as in protocol/outcome-block.ts. */
 export interface Outcomes {
   readonly kind: "outcomes";
-  readonly v: 1 | 2;
+  readonly v: 1 | 2 | 3;
   readonly job: JobNumber;
   readonly worker: WorkerNumber;
   readonly block: Uint8Array;
@@ -222,6 +223,8 @@ export interface Outcomes {
   readonly payloads?: readonly PayloadHash[];
   /** Version 2: those of the stored values and payloads that workers keep. */
   readonly blobs?: readonly PayloadHash[];
+  /** Version 3. */
+  readonly facts?: readonly AttemptFacts[];
 }
 /** An attempt failed, and the task will be retried. It is ready again at `until` (cluster time). */
 export interface AttemptFailed {

@@ -1819,6 +1819,22 @@ export const limits = {
   failedBuildsMax: 3,
   /** How long the build of a layer may take, unless `--prepare-timeout` is given. */
   prepareMs: 1_800_000,
+  /**
+   * How long a cached result counts after it was computed, unless `--cache-age` is given.
+   * @reached The task runs again.
+   * @user
+   */
+  cacheAgeMs: 7 * 24 * 3_600_000,
+  /**
+   * How long a worker waits for the leader to find a cached result.
+   * @reached The task runs.
+   */
+  cacheAnswerMs: 2_000,
+  /**
+   * The attempts in one question to the cache. Each answer can hold an inline result.
+   * @reached The worker sends several requests.
+   */
+  cacheQuestionsMax: 128,
   /** The room for a worker's layers, unless `--environments-max` is given. */
   environmentsBytesMax: 20 * 2 ** 30,
   /**

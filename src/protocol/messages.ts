@@ -10,6 +10,7 @@ import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
 import type { Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
 import type { Manifest, ServedFunction, WorkerInfo } from "./model.ts";
+import type { AttemptFacts } from "./compute/facts.ts";
 
 export const protocolVersion = 5;
 export const protocolVersionMin = 1;
@@ -81,6 +82,7 @@ export interface OutcomeBlock {
   readonly bytes: Uint8Array;
   /** Stored payloads referenced inside the values, such as a command's outputs. Masters never parse values. */
   readonly payloads?: readonly string[];
+  readonly facts?: readonly AttemptFacts[];
 }
 
 /** Hints that are not journaled and can safely be lost. */

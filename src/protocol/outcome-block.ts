@@ -13,6 +13,7 @@
 // byte.
 
 import { ByteReader, ByteWriter } from "./varint.ts";
+import type { AttemptFacts } from "./compute/facts.ts";
 
 export const storedBit = 0x80;
 
@@ -29,6 +30,8 @@ export interface OutcomeItem {
    * worker.
    */
   readonly payloads?: readonly string[];
+  /** These travel beside the block too. */
+  readonly facts?: Omit<AttemptFacts, "task" | "attempt">;
 }
 
 export interface OutcomeColumns {

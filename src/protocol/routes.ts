@@ -44,6 +44,7 @@ import { deletedSchema } from "./apps/deleted-view.ts";
 import { hookRoutes } from "./hooks/hook-routes.ts";
 import { stepRoutes } from "./routes/step-routes.ts";
 import { appRoutes } from "./apps/app-routes.ts";
+import { cacheRoutes } from "./compute/cache-routes.ts";
 
 /** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();
@@ -521,6 +522,7 @@ export const routes = {
   ...stepRoutes,
   ...enqueueRoutes,
   ...dataRoutes,
+  ...cacheRoutes,
   ...serviceRoutes,
   ...appRoutes,
   ...scheduleRoutes,

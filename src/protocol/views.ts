@@ -93,6 +93,8 @@ export const jobSchema = z.object({
     .optional(),
   /** The memory that each attempt gets, once `retry.memoryMax` has raised it. */
   memoryRaisedMiB: z.number().optional(),
+  /** The successes of a job with `cache`. `unstored` of the computed ones cannot be reused. */
+  cache: z.object({ reused: z.int(), computed: z.int(), unstored: z.int() }).optional(),
   /** The schedule that made this job. */
   schedule: z.string().optional(),
   /** Set for a gang. `round` is 0 until it has started. */
@@ -185,6 +187,8 @@ export const taskDetailSchema = taskSchema.extend({
   command: z.string().optional(),
   /** For a command that starts in an empty folder: the names of the files that are put there. */
   sent: z.array(z.string()).optional(),
+  /** For a result from the cache: the task that computed it, and when. */
+  origin: z.object({ job: z.string(), task: z.int(), at: z.string() }).optional(),
   input: z.unknown().optional(),
   result: z.unknown().optional(),
   error: z.unknown().optional(),

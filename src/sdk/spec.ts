@@ -6,7 +6,7 @@ import { withOlderNames } from "../protocol/policy/older-names.ts";
 import {
   checkMemoryMax,
   checkNames,
-  checkNoEnvironment,
+  checkFitsNamed,
   givenSpec,
   policyNames,
   policySpec,
@@ -15,6 +15,7 @@ import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
 import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
+import { checkCache } from "../protocol/compute/cache.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
 export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
@@ -80,6 +81,7 @@ export function toSpec(
   checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
   const spec = policySpec(policy, options);
   checkMemoryMax(spec);
+  if (spec.cache) checkCache({ ...spec, code });
   return Object.assign({ task: task.name, code }, spec, plainOptions(options));
 }
 
@@ -89,7 +91,7 @@ export function toNamedSpec(
   submitted: SubmitOptions<Cores>,
 ): PolicySpec & { readonly task: string } {
   const options = withOlderNames(submitted);
-  checkNoEnvironment(options);
+  checkFitsNamed(options);
   checkNames("", options, submitNames, ["outlive"]);
   return Object.assign({ task }, givenSpec(options), plainOptions(options));
 }
@@ -123,7 +125,7 @@ export function allDependencies(
   return [...all.values()];
 }
 
-const definitionNames = [...policyNames, "environment" as const];
+const definitionNames = [...policyNames, "environment" as const, "cache" as const];
 
 const submitNames = [
   ...definitionNames,

@@ -40,6 +40,7 @@ import { MasterConnections } from "./sessions/sessions.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
 import { buildOnlyNames } from "./slots/shared/kept-environment.ts";
 import { lockDataDir } from "./worker-lock.ts";
+import { withCache } from "./cache/cache.ts";
 
 /** How long a stop waits for killed attempts to be reported and recorded. */
 const stopMs = 3_000;
@@ -364,11 +365,12 @@ class WorkerProcess implements Life {
   #createAgent(): Agent {
     const { log } = this.#o;
     const { info, found, seen, spool } = this.#parts;
+    const { support } = this.#executor;
     return new Agent(
       { info, slotsMax: slotsMaxOf(this.#o, info.amounts), predecessor: found.reports },
       {
         clock: systemClock,
-        executor: this.#health,
+        executor: withCache(this.#health, { http: this.#http, data: this.#data, support }),
         app: this.#app,
         spool,
         results: this.#data.results,

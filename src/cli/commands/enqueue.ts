@@ -11,8 +11,14 @@ import { oneInput } from "../inputs/one-input.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { parseDatedTime } from "../past/moment-flag.ts";
-import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";
+import {
+  cacheOptions,
+  jobOptions,
+  toSubmitOptions,
+  type JobOptions,
+} from "../submit/job-options.ts";
 import { usageError } from "../text/errors.ts";
+import { checkCache } from "../../protocol/compute/cache.ts";
 
 interface EnqueueFlags extends ClusterOptions, JobOptions {
   readonly id?: string;
@@ -47,6 +53,7 @@ export function defineEnqueue(enqueue: Command, cli: Cli): void {
       parseDuration(text, "--wait-timeout"),
     );
   jobOptions(jsonOption(enqueue));
+  for (const option of cacheOptions()) enqueue.addOption(option.hideHelp());
   enqueue.options.find(({ long }) => long === "--key")?.hideHelp();
   clusterOptions(enqueue).action((task: string, text: string | undefined, flags: EnqueueFlags) =>
     enqueueOne(task, text, flags, cli),
@@ -80,6 +87,7 @@ async function enqueueOne(task: string, text: string | undefined, flags: Enqueue
 }
 
 function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
+  checkCache({ cache: flags.cache, code: { kind: "app" } });
   const { key, ...settings } = toSubmitOptions(flags);
   if (key !== undefined) throw usageError("A named job has no --key.", "Use --id instead.");
   if (flags.at !== undefined && flags.delay !== undefined) {

@@ -47,6 +47,7 @@ import { defineErrors, defineList } from "./job-list.ts";
 import { usageError } from "../text/errors.ts";
 import { defineChange, defineDelete, defineSend } from "./job-named.ts";
 import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
+import { cacheText } from "../../protocol/compute/cache.ts";
 
 const waitMsMax = 25_000;
 
@@ -173,6 +174,7 @@ function jobPage(job: JobView, failure: readonly PageField[], stepsText: string,
       ["raised to", raised === undefined ? undefined : `${sizeText(raised * 2 ** 20)} of memory`],
       ["per slot", job.perSlot === undefined ? undefined : `up to ${count(job.perSlot)} attempts`],
       ["environment", job.environment && environmentText(job.environment)],
+      ["cache", job.cache && cacheText(job.cache)],
       ["run time", `${duration(job.runMs)} across all attempts`],
       ["created", `${job.created} (${ago(job.created, now)})`],
       ["delay", job.delayMs === undefined ? undefined : duration(job.delayMs)],

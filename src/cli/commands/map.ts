@@ -45,9 +45,9 @@ A command runs without a shell and can use these placeholders. If it uses none, 
   {}      the input           {.}   without its extension   {#}   its number
   {/}     its file name       {/.}  both                    {//}  its folder
   {name}  a column of --rows, also by its number: {2}
-  {out}   with --out or --send: the folder for the files that the task leaves
+  {out}   with --out, --cache or --send: the folder for the task's files
 
-With --out or --send, each file that --input names is sent to its task. A TypeScript task gets a StoredFile, and --out saves the files in its result. With --cwd, inputs stay paths.`;
+With --out, --cache or --send, each file that --input names is sent to its task. A TypeScript task gets a StoredFile, and --out saves the files in its result. With --cwd, inputs stay paths.`;
 
 export function defineMap(map: Command, cli: Cli): void {
   described(map, about, [
@@ -94,7 +94,8 @@ export function defineMap(map: Command, cli: Cli): void {
         "Use --input 'photos/*.jpg' without --cwd. Lines and cells are passed on as text.";
       throw usageError(`--send has nothing to send, because ${why}.`, hint);
     }
-    await checkEnvironment(options, cli, task.policy.environment);
+    const cache = Boolean(options.cache ?? task.policy.cache);
+    await checkEnvironment({ ...options, cache }, cli, task.policy.environment);
     const skein = new Skein(await cli.client(options), async () => {});
     await checkAmountNames(options, skein.client);
     // Most maps have no files, and do not load the code for them.
@@ -105,15 +106,15 @@ export function defineMap(map: Command, cli: Cli): void {
       options.out === undefined
         ? undefined
         : new (await import("../data/job-files.ts")).JobFiles(cli, skein.client, options.out);
-    const flags = { ...options, ...(out && { out: out.root }) };
+    const flags = { ...options, cache, ...(out && { out: out.root }) };
     const files = await commandFiles(cli, skein.client, flags, { shared: true });
     const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
     await new MapRun(cli, skein, options, { shows, out }).run(sent, sending).catch(olderMaster);
   });
 }
 
-function movesFiles({ out, send = false }: MapOptions): boolean {
-  return out !== undefined || send;
+function movesFiles({ out, send = false, cache = false }: MapOptions): boolean {
+  return out !== undefined || send || cache;
 }
 
 async function mapped(words: readonly string[], options: MapOptions, cli: Cli): Promise<Mapped> {
@@ -133,7 +134,9 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
         "Inputs come from --input. A task reads a file of `skein data put` with ctx.kept.";
       throw usageError("--in and --dir send files to a command, not to a TypeScript task.", hint);
     }
-    return { task, inputs: await inputsOf(options, false, cli), shows: "results" };
+    // The cache would not notice that the file behind a path has changed.
+    const cache = Boolean(options.cache ?? task.policy.cache);
+    return { task, inputs: await inputsOf({ ...options, cache }, false, cli), shows: "results" };
   }
   const [program, ...args] = command;
   if (program === undefined) {

@@ -133,6 +133,10 @@ async function runCommand(
       ? awaitTask(skein.client, handle, cli, signal)
       : (await import("../submit/gang-run.ts")).awaitGang(skein.client, handle, cli, signal));
     const job = "job" in handle ? handle.job : handle;
+    if (options.cache && outcome.state === "succeeded") {
+      const { reasons } = await skein.client.why(job.id, 0, { signal });
+      for (const { rule, text } of reasons) if (rule === "cache") cli.say(cli.err.dim(text));
+    }
     await conclude(skein.client, { job, outcome }, cli, signal, stop.signal.aborted);
     if (outcome.state === "failed" && isOwnExit(outcome.reason) && !isSkipped)
       (await import("../submit/unsent-files.ts")).sayUnsent(argv, options, cli);

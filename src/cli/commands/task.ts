@@ -229,6 +229,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
   const failure = failureOf(task);
   const { error } = failure;
   const at = task.progress ?? null;
+  const { origin } = task;
   const reason = task.reason === null ? "" : ` (${task.reason})`;
   const typed = task.command && placeholderText(JSON.stringify(task.input ?? null));
   const head = fieldList(
@@ -237,6 +238,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
       ["state", state(shownState(task), style) + reason],
       ["command", task.command, "verbatim"],
       ["worker", task.worker ?? undefined],
+      ["reused", origin && `from ${shortId(origin.job)}/${origin.task}, computed ${origin.at}`],
       ["progress", at === null ? undefined : `${Math.round(at.percent)} % ${at.message ?? ""}`],
       ["input", typed ?? value(task.input, cli), "verbatim"],
       ["result", value(task.result, cli), "verbatim"],

@@ -14,8 +14,9 @@ import type { Cli } from "../invocation/cli.ts";
 import { collected, excludeOption, variable } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { environmentOptions } from "./environment-options.ts";
-import { checkMemoryMax, defined, policySpec } from "../../protocol/policy/policy-spec.ts";
-import { toSubmitOptions, type JobOptions } from "./job-options.ts";
+import { checkMemoryMax, defined, ms, policySpec } from "../../protocol/policy/policy-spec.ts";
+import { cacheOptions, toSubmitOptions, type JobOptions } from "./job-options.ts";
+import { checkCache } from "../../protocol/compute/cache.ts";
 
 export interface CommandFlags extends FileFlags {
   readonly name?: string;
@@ -27,6 +28,7 @@ export function commandFlags(command: Command): Command {
   command
     .option("--in <path>", "send a file or folder along; may be repeated", collected)
     .option("--dir <dir>", "run in a copy of this folder, without its .git");
+  for (const option of cacheOptions()) command.addOption(option);
   return environmentOptions(excludeOption(command))
     .option("--cwd <dir>", "working folder on the worker (default: a new, empty one)")
     .option(
@@ -41,9 +43,12 @@ export function commandFlags(command: Command): Command {
 export async function commandFiles(
   cli: Cli,
   client: Client,
-  flags: CommandFlags & Pick<JobOptions, "needs" | "memoryMax"> & { readonly gang?: unknown },
+  flags: CommandFlags &
+    Pick<JobOptions, "needs" | "memoryMax" | "cache" | "cacheAge"> & { readonly gang?: unknown },
   { shared }: { readonly shared: boolean },
 ): Promise<CommandCode["files"]> {
+  checkCache({ ...flags, code: { kind: "command", cwd: flags.cwd } });
+  ms(flags.cacheAge, "--cache-age");
   const sends = flags.in !== undefined || flags.dir !== undefined;
   if (sends && flags.cwd !== undefined) {
     throw usageError(

@@ -67,7 +67,6 @@ interface Checked extends EnvironmentFlags {
   readonly dir?: string | undefined;
   readonly exclude?: readonly string[] | undefined;
   readonly cache?: boolean;
-  readonly cacheAge?: unknown;
 }
 
 /** Call this before any upload. `ofTask` is the environment of the task's definition. */
@@ -88,7 +87,7 @@ export async function checkEnvironment(
   const { checkEnvironmentNames, planLayers } = await import("../../sdk/environments/plan.ts");
   checkEnvironmentNames(ofTask);
   const loose = planLayers({ ...ofTask, ...own }).flatMap(({ unpinned = [] }) => unpinned);
-  if (loose.length === 0 || !(flags.cache || flags.cacheAge !== undefined)) return;
+  if (loose.length === 0 || !flags.cache) return;
   warn(
     `The cache cannot see which version a worker installs of: ${listed(loose)}. Pin each with NAME==VERSION.`,
   );

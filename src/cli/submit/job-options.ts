@@ -13,6 +13,7 @@ import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, oneOf, orOlder, pairs, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
+import { ms } from "../../protocol/policy/policy-spec.ts";
 
 export interface JobOptions extends PlainOptions, EnvironmentFlags {
   readonly queue?: string;
@@ -34,6 +35,8 @@ export interface JobOptions extends PlainOptions, EnvironmentFlags {
   readonly queuedTimeout?: string;
   readonly delay?: string;
   readonly scratch?: boolean;
+  readonly cache?: boolean;
+  readonly cacheAge?: string;
   readonly perSlot?: number;
   readonly after?: readonly string[];
   readonly afterEnd?: readonly string[];
@@ -113,6 +116,14 @@ function keyAndLimit(text: string): KeyLimit {
   throw new InvalidArgumentError("Write a key of your choice and a limit, such as db=4.");
 }
 
+export function cacheOptions(): Option[] {
+  const age = "reuse only results this new (default: 7d); 0 computes again";
+  return [
+    new Option("--cache", "reuse your earlier results for the same code and input"),
+    new Option("--cache-age <time>", age).implies({ cache: true }),
+  ];
+}
+
 export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
   const { queue, priority, key, delay, onFailure, unique, overlap } = options;
   if (overlap !== undefined && unique === undefined) {
@@ -126,6 +137,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
   const environment = environmentOf(options);
   return {
     ...(environment && { environment }),
+    ...(options.cache && { cache: { age: ms(options.cacheAge, "--cache-age") } }),
     queue,
     priority,
     key,

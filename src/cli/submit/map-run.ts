@@ -25,6 +25,7 @@ import { isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck } from "./warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
+import { cacheText } from "../../protocol/compute/cache.ts";
 
 export interface MapRunOptions extends JobOptions, CommandFlags {
   readonly detach?: boolean;
@@ -104,6 +105,7 @@ export class MapRun {
       }
       await watched.promise;
       this.#out?.conclude(job.id, { isQuiet: !cli.io.stderr.isTTY });
+      if (this.#options.cache ?? task.policy.cache) await this.#sayCached(job, signal);
       this.#conclude(job, watch, performance.now() - begin);
       await this.#sayUnsent(task, job.id, signal);
     } catch (error) {
@@ -218,6 +220,12 @@ export class MapRun {
       ["state", `skein job get ${short}`],
     ];
     cli.raw(stepsText(steps, cli.err));
+  }
+
+  async #sayCached(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
+    const { cache } = await job.view({ signal });
+    const why = cache?.unstored ? ` To see why: skein why ${shortId(job.id)}/TASK` : "";
+    if (cache) this.#cli.say(`${cacheText(cache)}.${why}`);
   }
 
   #conclude(job: JobHandle<unknown>, watch: MapWatch, spentMs: number): void {

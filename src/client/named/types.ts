@@ -14,7 +14,7 @@ export interface NamedCallOptions {
 }
 
 /** The settings of a named job. They go before those of its task's definition. */
-export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "environment"> {
+export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "environment" | "cache"> {
   /**
    * Your id for the job, which means "once": while a job of this task has it, a repeat returns that job.
    * It is random by default.

@@ -61,12 +61,14 @@ import { limits } from "../../protocol/limits.ts";
 import { suspensionMs } from "../steps/deadlines.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { earnsRaise, outgrow } from "../memory/raise.ts";
+import { applyFacts, withFacts } from "./facts.ts";
 
 export interface ReportedBlock {
   readonly job: number;
   readonly bytes: Uint8Array;
   /** Stored payloads referenced inside the values. They are listed because the master never parses values. */
   readonly payloads?: readonly string[] | undefined;
+  readonly facts?: Outcomes["facts"];
 }
 
 export interface ReportRequest extends NamesBlobs {
@@ -116,7 +118,7 @@ export function reportBlocks(
 function reportBlock(
   turn: Turn,
   worker: Worker,
-  { job: number, bytes, payloads = [] }: ReportedBlock,
+  { job: number, bytes, payloads = [], facts }: ReportedBlock,
   gone: ReadonlySet<string>,
   blobs: ReadonlySet<string>,
 ): void {
@@ -125,7 +127,7 @@ function reportBlock(
   const columns = decodeOutcomes(bytes);
   if (columns.count === 0) return;
   if (gone.size === 0 && !job.spec.serves && !job.gang && isFreshAndFinal(job, worker, columns)) {
-    recordOutcomes(turn, worker, job, { bytes, columns, payloads, blobs });
+    recordOutcomes(turn, worker, job, { bytes, columns, payloads, blobs, facts });
     return;
   }
   const files = payloads.filter((hash) => gone.has(hash));
@@ -134,7 +136,7 @@ function reportBlock(
     checkData(turn.blobs, job, outcomeItem(columns, i), missing),
   );
   const stored = payloads.filter((hash) => !gone.has(hash));
-  judgeItems(turn, worker, job, { items, payloads: stored, blobs });
+  judgeItems(turn, worker, job, { items, payloads: stored, blobs, facts });
 }
 
 /** Whether the block can be journaled verbatim: its tasks are ascending, current, and successful. */
@@ -151,18 +153,16 @@ function isFreshAndFinal(job: Job, worker: Worker, columns: OutcomeColumns): boo
   return true;
 }
 
-interface Recorded {
+interface Recorded extends Omit<Judged, "items"> {
   readonly bytes: Uint8Array;
   readonly columns: OutcomeColumns;
-  readonly payloads: readonly string[];
-  readonly blobs: ReadonlySet<string>;
 }
 
 function recordOutcomes(
   turn: Turn,
   worker: Worker,
   job: Job,
-  { bytes: block, columns, payloads, blobs: admitted }: Recorded,
+  { bytes: block, columns, payloads, blobs: admitted, facts }: Recorded,
 ): void {
   const named = payloads.length > 0 && { payloads };
   const entry: Outcomes = {
@@ -175,7 +175,8 @@ function recordOutcomes(
   };
   const blobs =
     admitted.size > 0 && blobsAmong(turn.state, [...storedHashes(block), ...payloads], admitted);
-  emit(turn, blobs && blobs.length > 0 ? { ...entry, v: 2, blobs } : entry);
+  const marked: Outcomes = blobs && blobs.length > 0 ? { ...entry, v: 2, blobs } : entry;
+  emit(turn, facts ? withFacts(turn.state, marked, columns, facts) : marked);
   if (job.paired.size === 0) return;
   const tasks = [...columns.tasks.subarray(0, columns.count)].toSorted((a, b) => a - b);
   const first = tasks[0] ?? 0;
@@ -194,7 +195,7 @@ function recordOutcomes(
 /** The most dependent tasks that a report settles immediately. Larger numbers are settled later, in slices. */
 const settledAtOnce = 1_024;
 
-interface Judged {
+interface Judged extends Pick<ReportedBlock, "facts"> {
   readonly items: readonly CheckedItem[];
   /** It is not known which item references which payload, so all are kept if any item is recorded. */
   readonly payloads: readonly string[];
@@ -370,7 +371,8 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
       useStored(state, job, decodeStored(outcomeItem(columns, i).value).hash);
   }
   for (const hash of entry.payloads ?? []) useStored(state, job, hash);
-  noteRuns(job, micros, columns.count);
+  const reused = entry.facts ? applyFacts(job, entry, effects) : 0;
+  noteRuns(job, micros, columns.count - reused);
   if (over > 0 && worker) {
     unbook(state, worker, job, over);
     noteEnds(worker, state.time, over);

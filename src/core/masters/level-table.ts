@@ -50,7 +50,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 
   // Attempts
   assigned: { 1: 1 },
-  outcomes: { 1: 1, 2: 3 },
+  outcomes: { 1: 1, 2: 3, 3: 7 },
   attemptFailed: { 1: 1, 2: 3 },
   released: { 1: 1 },
   unassigned: { 1: 1 },

@@ -89,6 +89,7 @@ import { handleAttemptSteps } from "./steps/attempt.ts";
 import { handleSendEvent } from "./steps/events.ts";
 import { handleSteps } from "./steps/list.ts";
 import { handleApps } from "./apps/list.ts";
+import { handleFindCached } from "./tasks/cached.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -142,6 +143,7 @@ const handlers = {
   tasks: handleTasks,
   findTasks: handleFindTasks,
   task: handleTask,
+  findCached: handleFindCached,
   taskImage: handleTaskImage,
   cancelTask: handleCancelTask,
   markTask: handleMarkTask,

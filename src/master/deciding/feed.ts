@@ -73,6 +73,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
       };
     }
     case "steps":
+    case "facts":
       return effect;
     case "jobEnded": {
       const job = state.jobs.get(effect.job);

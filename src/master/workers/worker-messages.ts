@@ -42,6 +42,7 @@ import {
 } from "../access/sockets/message-fields.ts";
 import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
 import { takesSchema } from "../../protocol/job-spec.ts";
+import { factsSchema } from "../../protocol/compute/facts.ts";
 
 interface Life {
   readonly id: WorkerId;
@@ -181,6 +182,9 @@ function checkBlock(block: Fields): void {
       if (typeof hash !== "string" || !hashPattern.test(hash))
         throw wrong("payloads", hash, "a hash");
     }
+  }
+  for (const facts of block["facts"] === undefined ? [] : list(block, "facts")) {
+    if (!factsSchema.safeParse(facts).success) throw wrong("facts", facts, "an attempt's facts");
   }
   const { bytes } = block;
   if (!(bytes instanceof Uint8Array)) throw wrong("a block's bytes", bytes, "bytes");

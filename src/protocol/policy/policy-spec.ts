@@ -8,6 +8,7 @@ import type { Concurrency, Labels } from "../model.ts";
 import type { TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 import { memoryMaxFault } from "../compute/memory-max.ts";
+import { checkCache } from "../compute/cache.ts";
 
 type Policy = TaskPolicy<Cores> & Pick<TaskPolicy, "onFailure">;
 type Options = Policy & {
@@ -72,7 +73,16 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   if (options.gang ?? policy.gang) spec.gang = true;
   const perSlot = options.perSlot ?? policy.perSlot ?? 1;
   if (perSlot !== 1) spec.perSlot = checkPerSlot(perSlot);
+  const cache = options.cache ?? policy.cache;
+  if (cache) spec.cache = { ageMs: ageOf(cache) ?? ageOf(policy.cache) ?? limits.cacheAgeMs };
   return spec;
+}
+
+function ageOf(cache: Policy["cache"]): number | undefined {
+  if (!cache || cache === true) return undefined;
+  checkObject("cache", cache, '{ age: "1d" }, or true');
+  checkNames("cache.", cache, ["age"]);
+  return ms(cache.age, "cache.age");
 }
 
 /**
@@ -87,7 +97,14 @@ export function givenSpec(options: Options): PolicySpec {
 }
 
 /** For the definition or the options of a named task. @throws SkeinError `invalid` */
-export function checkNoEnvironment({ environment }: { readonly environment?: unknown }): void {
+export function checkFitsNamed({
+  environment,
+  cache,
+}: {
+  readonly environment?: unknown;
+  readonly cache?: unknown;
+}): void {
+  checkCache({ cache, code: { kind: "app" } });
   if (environment === undefined) return;
   const message = "A named task has no environment, because it runs in its app's own installation.";
   throw new SkeinError("invalid", message, {

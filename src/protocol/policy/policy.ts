@@ -94,6 +94,11 @@ export interface TaskPolicy<Cpu = number> {
   readonly needs?: TaskNeeds<Cpu> | undefined;
   /** What a worker installs before it runs the task. A child inherits it. Named tasks cannot have it. */
   readonly environment?: EnvironmentOptions | undefined;
+  /**
+   * Reuses your earlier result for the same code and input, if it is at most `age` old. That defaults to "7d", and 0
+   * computes again. A child does not inherit this. Named tasks and gangs cannot have it.
+   */
+  readonly cache?: boolean | { readonly age?: Duration | undefined } | undefined;
   /** How long a task may wait, run, or be idle. */
   readonly timeouts?: TaskTimeouts | undefined;
   /** How often and how soon a failed task runs again. By default it does not. */

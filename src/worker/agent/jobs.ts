@@ -129,7 +129,7 @@ export class Jobs {
 function runsAlike(a: JobDescriptor, b: JobDescriptor): boolean {
   if (a.code.kind === "command" || a.code.kind !== b.code.kind) return false;
   if (moduleOf(a.code) !== moduleOf(b.code) || a.task !== b.task) return false;
-  if (a.perSlot !== b.perSlot || a.depth !== b.depth) return false;
+  if (a.perSlot !== b.perSlot || a.depth !== b.depth || !a.cache !== !b.cache) return false;
   if (a.environment?.layers.at(-1)?.hash !== b.environment?.layers.at(-1)?.hash) return false;
   if (a.needs === b.needs) return true;
   const isSame = (name: string) => a.needs.amounts[name] === b.needs.amounts[name];
@@ -141,12 +141,13 @@ function moduleOf(code: Code): string {
 }
 
 /** The key includes the amounts, because a slot's process limits are fixed when it starts. */
-function slotKeyOf({ id, code, needs, environment, perSlot, depth = 0 }: JobDescriptor): string {
+function slotKeyOf(job: JobDescriptor): string {
+  const { id, code, needs, environment, cache, perSlot, depth = 0 } = job;
   const amounts = Object.entries(needs.amounts).toSorted(([a], [b]) => (a < b ? -1 : 1));
   // The job's stdin file is in the slot's folder, so such a slot cannot serve another job.
   const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
   const runs = code.kind === "command" ? command : `${code.kind} ${moduleOf(code)}`;
-  const key = `${runs} ${JSON.stringify(amounts)}${environment?.layers.at(-1)?.hash ?? ""}`;
+  const key = `${cache ? "cached " : ""}${runs} ${JSON.stringify(amounts)}${environment?.layers.at(-1)?.hash ?? ""}`;
   // Children never share with their parents, which may fill all places while they wait (H1).
   return perSlot === undefined ? key : `${key} ${perSlot} at ${depth}`;
 }

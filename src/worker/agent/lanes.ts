@@ -263,6 +263,7 @@ export class SlotLanes {
       const found = lane.end(outcome.given);
       if (!found) continue;
       own.push(outcome);
+      if (outcome.facts?.cache?.origin) continue;
       if (outcome.code === 0 || outcome.micros > 0) runs.add(found.owner.profile, outcome.micros);
     }
     runs.flush();

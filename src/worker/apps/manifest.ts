@@ -9,7 +9,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { Manifest, ManifestTask } from "../../protocol/model.ts";
 import { withOlderNames } from "../../protocol/policy/older-names.ts";
 import {
-  checkNoEnvironment,
+  checkFitsNamed,
   checkMemoryMax,
   checkNames,
   defined,
@@ -81,7 +81,7 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   if (!task.hasRun) throw invalid("It has no run(input, ctx).", "Give it one.");
   // The next lines check the names and the values.
   const policy = withOlderNames((task.policy ?? {}) as TaskPolicy);
-  checkNoEnvironment(policy);
+  checkFitsNamed(policy);
   checkNames("", policy, policyNames);
   const parsed = manifestTaskSchema.safeParse({
     ...policySpec(policy),

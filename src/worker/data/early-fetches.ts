@@ -110,7 +110,8 @@ export class EarlyFetches {
       list.filter(({ hash, size }) => size > limits.blobBytesAbove && !blobs.has(hash));
     const habit = this.#habits.get(job.id) ?? 0;
     const files = missing(named.files);
-    const readsAll = habit !== "slices" && files.length <= habit;
+    // A hit in the cache needs no files.
+    const readsAll = !job.cache && habit !== "slices" && files.length <= habit;
     let room = blobs.room.bytes;
     for (const blob of [...(blobs.isOn ? missing(named.values) : []), ...(readsAll ? files : [])]) {
       if (releases.has(blob.hash) || (room -= blob.size) < 0) continue;

@@ -85,6 +85,7 @@ export class WorkerData {
   readonly port: DataPort;
   readonly reader: BlobReader;
   readonly results: ResultPlaces;
+  readonly inputs: InputResolver;
   readonly #thread: DataThread;
   readonly #services: FileServices;
   readonly #keepsBlobs: boolean;
@@ -102,7 +103,7 @@ export class WorkerData {
     thread.listener = { blobs, onReading, onDeath };
     const reader = (this.reader = new BlobReader(blobs, thread));
     this.results = new ResultPlaces({ blobs, thread, uploads, inherited, log, signal });
-    const inputs = new InputResolver(http, log, reader);
+    const inputs = (this.inputs = new InputResolver(http, log, reader));
     const early = new EarlyFetches({ clock, blobs, inputs, attempts });
     signal.addEventListener("abort", () => early.stop());
     const parts = { blobs, reader, inputs, results: this.results, uploads, early };

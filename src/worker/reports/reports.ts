@@ -24,6 +24,7 @@ export interface Spool {
 /** A block is one journal entry, and a report fits into one batch beside others. */
 const blockBytesMax = limits.partBytesMax;
 const reportBytesMax = limits.batchBytesMax / 2;
+const factsBytes = 256;
 const spoolAfterMs = 1_000;
 
 /** A report that is not recorded. */
@@ -254,8 +255,8 @@ export function reportBytes(report: WorkerReport): number {
   return bytes;
 }
 
-function blockBytes({ bytes, payloads = [] }: OutcomeBlock): number {
-  return 24 + bytes.length + 66 * payloads.length;
+function blockBytes({ bytes, payloads = [], facts }: OutcomeBlock): number {
+  return 24 + bytes.length + 66 * payloads.length + factsBytes * (facts?.length ?? 0);
 }
 
 /** The stored payloads that a report refers to, once per reference. */
@@ -267,14 +268,19 @@ function* blocksOf(job: JobNumber, items: readonly OutcomeItem[]): Generator<Dra
   let from = 0;
   let bytes = 0;
   for (let i = 0; i <= items.length; i++) {
-    const size = 24 + (items[i]?.value.length ?? 0);
+    const size = 24 + (items[i]?.value.length ?? 0) + (items[i]?.facts ? factsBytes : 0);
     const full = i - from >= limits.blockTasksMax || bytes + size > blockBytesMax;
     // A result with files has its own block, so that the leader can tell whose files are gone.
     if (i > from && (full || items[i]?.payloads || items[from]?.payloads || i === items.length)) {
       const part = items.slice(from, i);
       const payloads = part[0]?.payloads ?? [];
       yield {
-        block: { job, bytes: encodeOutcomes(part), ...(payloads.length > 0 && { payloads }) },
+        block: {
+          job,
+          bytes: encodeOutcomes(part),
+          ...(payloads.length > 0 && { payloads }),
+          ...factsOf(part),
+        },
         ends: {
           job,
           tasks: part.map((item) => item.task),
@@ -286,4 +292,10 @@ function* blocksOf(job: JobNumber, items: readonly OutcomeItem[]): Generator<Dra
     }
     bytes += size;
   }
+}
+
+function factsOf(items: readonly OutcomeItem[]): Pick<OutcomeBlock, "facts"> | undefined {
+  const known = items.filter(({ facts }) => facts);
+  if (known.length === 0) return undefined;
+  return { facts: known.map(({ task, attempt, facts }) => ({ task, attempt, ...facts })) };
 }

@@ -17,6 +17,7 @@
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messages.ts";
 import type { Manifest } from "../../protocol/model.ts";
+import type { UnstoredReason } from "../../protocol/compute/cache.ts";
 
 /** One attempt for a slot. `input` is a line of JSON without its line end, references resolved. */
 export interface SlotAttempt {
@@ -54,6 +55,8 @@ export interface SlotHandlers {
   readonly onTaking?: (isTaking: boolean) => void;
   /** The slot begins or ends its wait for the job's environment. */
   readonly onPreparing?: (on: boolean) => void;
+  /** The attempt has done something that keeps its result out of the cache. This comes before its outcome. */
+  readonly onUncacheable?: (given: SlotAttempt, why: UnstoredReason) => void;
   /** A replica has become ready, or its health has changed. */
   readonly onServing?: (serving: Serving) => void;
   /** The cores that a replica has used lately, in thousandths. */

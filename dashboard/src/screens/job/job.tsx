@@ -5,6 +5,7 @@ import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
 import { environmentText } from "../../../../src/protocol/compute/environment.ts";
+import { cacheText } from "../../../../src/protocol/compute/cache.ts";
 import { isSingle } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
@@ -303,6 +304,7 @@ function SlotFacts({ job }: { readonly job: JobView }) {
       {job.perSlot === undefined ? null : (
         <Fact name="Per slot">up to {count(job.perSlot)} attempts</Fact>
       )}
+      {job.cache ? <Fact name="Cache">{cacheText(job.cache)}</Fact> : null}
       {job.environment ? <Fact name="Environment">{environmentText(job.environment)}</Fact> : null}
     </>
   );

@@ -53,7 +53,8 @@ export function defineServe(serve: Command, cli: Cli): void {
       "run the command in a copy of this folder, without .git and Skein's data",
     )
     .option("--npm", "let workers install the packages of --dir, and send no node_modules")
-    .addOption(new Option("--memory-max <size>").hideHelp().argParser(refuseMemoryMax));
+    .addOption(new Option("--memory-max <size>").hideHelp().argParser(refuseMemoryMax))
+    .addOption(new Option("--cache").hideHelp().argParser(refuseCache));
   changeOptions(environmentOptions(serviceOptions(excludeOption(serve)))).action(
     async (words: readonly string[], options: ServeOptions) => {
       const served = servedOf(words, options, cli.flags.behindDashes ?? []);
@@ -73,6 +74,11 @@ export function defineServe(serve: Command, cli: Cli): void {
       );
     },
   );
+}
+
+function refuseCache(): never {
+  const hint = "Let the service submit a task that has cache: true.";
+  throw usageError("--cache is for tasks, not for a service.", hint);
 }
 
 function refuseMemoryMax(): never {

@@ -65,6 +65,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   retryTask: "retry a task",
   markTask: "set the outcome of a task",
   waits: "say that its attempt waits",
+  findCached: "ask the cache as a worker does",
   pushLogs: "send logs",
   putPayload: "upload",
   postPayload: "upload",

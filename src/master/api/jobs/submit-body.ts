@@ -22,6 +22,7 @@ import { isObject, parseBody, parseJson } from "../http/validation.ts";
 import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";
 import { computeNeeds, hashLayers } from "./environment.ts";
 import { checkMemoryMax } from "../../../protocol/policy/policy-spec.ts";
+import { checkCache } from "../../../protocol/compute/cache.ts";
 
 export interface SubmitHead {
   /** `spec.after` may still contain id prefixes. */
@@ -184,6 +185,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
     throw new SkeinError("invalid", "A job with its own stdin cannot be submitted as an open job.");
   }
   checkMemoryMax(spec);
+  checkCache(spec);
   const payloads = [...parsed.payloads, ...pieces];
   return {
     spec: { ...spec, by, retryOf: null, needs: computeNeeds(needsOf(spec), spec) },

@@ -21,7 +21,7 @@ export async function requireNeeded(
   throw new SkeinError("forbidden", message);
 }
 
-function workersOf(state: State, { name, hash, shared }: Bearer): Worker[] {
+export function workersOf(state: State, { name, hash, shared }: Bearer): Worker[] {
   const ids = shared ? [...state.workerNumbers.keys()].filter(idsFor(state, hash)) : [name];
   return ids.flatMap((id) => state.workers.get(state.workerNumbers.get(id) ?? 0) ?? []);
 }

@@ -19,7 +19,7 @@ import { withOlderNames } from "../../../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
 import {
   checkNames,
-  checkNoEnvironment,
+  checkFitsNamed,
   givenSpec,
   policyNames,
 } from "../../../protocol/policy/policy-spec.ts";
@@ -124,7 +124,7 @@ function readMember(member: unknown, exact: unknown, { wall, policies }: Reading
   let own: Record<string, unknown> | undefined;
   for (const name of Object.keys(member)) {
     if (!knownNames.has(name)) {
-      checkNoEnvironment(member);
+      checkFitsNamed(member);
       checkNames("", member, fieldNames);
     }
     // Many languages write an option that is not set as null.

@@ -41,10 +41,12 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
     },
     (row) => ({ id: row.id, code: specOfRow(row).code, live: undefined }),
   );
-  const [{ outcome, attempts }, lines] = await Promise.all([
+  const [{ outcome, attempts }, lines, facts] = await Promise.all([
     archive.task(job, number),
     archive.inputs(job, number, 1),
+    archive.facts(job, number),
   ]);
+  const origin = outcome && facts.find(({ cache }) => cache)?.cache?.origin;
   const ended = outcome && endedTaskView(id, outcome);
   // The task may have ended since the state was read.
   const view = ended && live ? { ...ended, fence: live.view.fence } : (ended ?? live?.view);
@@ -60,6 +62,9 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
     attempts: code.kind === "app" ? await withVersions(archive, sorted) : sorted,
     ...taskCommandOf(code, lines.bytes),
     ...sentOf(code),
+    ...(origin && {
+      origin: { job: origin.job, task: origin.task, at: new Date(origin.wall).toISOString() },
+    }),
     ...(lines.count > 0 && { input: inputOf(lines.bytes) }),
     ...(outcome && endOf(outcome)),
   };

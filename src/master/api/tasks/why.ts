@@ -32,6 +32,7 @@ import { toolReasons } from "../../workers/why-tools.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
+import { withCache } from "./why-cache.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
@@ -53,7 +54,12 @@ export async function handleWhy(
   const { task } = params;
   const job = await findJob(context, params.job);
   const said = await explained(context, job, task);
-  const view = { ...said, ...(await taskCommand(context, job, task)) };
+  // `explained` has already said so if the archive cannot be read.
+  const facts = await context.master.archive.facts(job, task).catch(() => []);
+  const view = {
+    ...(said.state === "succeeded" ? withCache(said, facts) : said),
+    ...(await taskCommand(context, job, task)),
+  };
   return query.waited ? { ...view, waited: await waitedFor(context, view.task, reply) } : view;
 }
 

@@ -65,6 +65,7 @@ const table: Readonly<Record<string, string>> = {
   "DELETE /v1/data/:name": "SOAC",
   "POST /v1/probe": "VSsOACWwG",
   "POST /v1/worker-logs": "CWw",
+  "POST /v1/cache:find": "CWw",
   "POST /v1/jobs": "SsOAC",
   "POST /v1/jobs:submit": "SsOAC",
   "POST /v1/enqueue": "SsOACP",
@@ -284,6 +285,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
   const bodies: Record<string, object> = {
     "PUT /v1/payloads/:hash": bytes,
     "POST /v1/probe": json({}),
+    "POST /v1/cache:find": json({ attempts: [] }),
     "POST /v1/payloads:small": json({ payloads: [] }),
     "POST /v1/what-if": json({}),
     "POST /v1/worker-logs": bytes,

@@ -216,7 +216,8 @@ export class Metrics {
     countEnds(block, (code, micros, times) => {
       if (code === 0) counts.succeeded += times;
       else counts[endReason(code & ~storedBit).state] += times;
-      run.observe(micros / 1e6, times);
+      // A result from the cache has no run time.
+      if (micros > 0 || !spec?.cache) run.observe(micros / 1e6, times);
     });
     for (const [outcome, count] of Object.entries(counts)) {
       if (count > 0) this.#ended.add(count, queue, outcome);

@@ -31,6 +31,7 @@ import type { EventFacts, EventKind, EventLevel } from "../../../protocol/event.
 import type { EventView } from "../../../protocol/views.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { ArchivedStep, StepsRecorded } from "./step-records.ts";
+import type { FactReads, FactsRecorded } from "./attempt-facts.ts";
 
 export interface Archive extends ArchiveReads {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
@@ -61,7 +62,7 @@ export interface Archive extends ArchiveReads {
 }
 
 /** Every read. The archive's thread serves them, and sends `results` as one block (sqlite/wire.ts). */
-export interface ArchiveReads {
+export interface ArchiveReads extends FactReads {
   /** The blocks after a position, in recorded order. The first is returned even if it exceeds `bytesMax`. */
   blocks(job: JobNumber, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]>;
   results(job: JobNumber, query: ResultsQuery): Promise<ResultsPage>;
@@ -133,6 +134,7 @@ export type ArchiveEvent =
   | OutcomesRecorded
   | AttemptEnded
   | StepsRecorded
+  | FactsRecorded
   | JobEnded
   | JobRetired
   | JobRetried

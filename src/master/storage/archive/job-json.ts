@@ -35,7 +35,7 @@ type Progress = readonly [
   succeeded: number, failed: number, cancelled: number,
   attempts: number, attemptsLost: number, runMs: number, started: number | null, ended: number | null,
   rare?: { readonly reason: string | null; readonly round?: number | undefined; readonly children: number;
-    readonly memory?: number | undefined },
+    readonly memory?: number | undefined; readonly cached?: Job["cached"] },
 ];
 
 export interface JobRecord {
@@ -70,6 +70,7 @@ export interface JobRecord {
   readonly children?: number;
   readonly gang?: { readonly size: number; readonly round: number };
   readonly memoryRaisedMiB?: number;
+  readonly cache?: Readonly<Record<"reused" | "computed" | "unstored", number>>;
   readonly callerId?: string;
   readonly retriedBy?: string;
 }
@@ -139,9 +140,10 @@ function progressOf(job: Job): Progress {
     job.attempts, job.attemptsLost, Math.round(job.runMicros / 1000), since(job.startedWall), since(job.endedWall),
   ] as const;
   const children = job.flow?.children ?? 0;
-  if (!job.stopping && !job.gang && children === 0 && !job.raisedMemory) return usual;
+  const { raisedMemory: memory, cached } = job;
+  if (!job.stopping && !job.gang && children === 0 && !memory && !cached) return usual;
   const reason = job.stopping && stoppedText(job.stopping);
-  return [...usual, { reason, round: job.gang?.round, children, memory: job.raisedMemory }];
+  return [...usual, { reason, round: job.gang?.round, children, memory, cached }];
 }
 
 interface Recorded extends Pick<Job, "id" | "number" | "spec" | "createdWall" | "callerId"> {
@@ -187,6 +189,10 @@ function recordOf(
   if (callerId !== "") Object.assign(record, { callerId });
   if (retriedBy !== undefined) Object.assign(record, { retriedBy });
   if (rare?.memory) Object.assign(record, { memoryRaisedMiB: rare.memory / 1_000 });
+  if (spec.cache) {
+    const [reused, unstored] = rare?.cached ?? [0, 0];
+    Object.assign(record, { cache: { reused, computed: succeeded - reused, unstored } });
+  }
   if (rare?.round !== undefined)
     Object.assign(record, { gang: { size: tasks, round: rare.round } });
   return rare?.children ? Object.assign(record, { children: rare.children }) : record;

@@ -54,6 +54,7 @@ import { ranTasksOf, type RanTask } from "./ran-tasks.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { CallerJob } from "./archive.ts";
 import { bytesOfRecords, type ArchivedStep } from "./step-records.ts";
+import { MemoryFacts } from "./memory-facts.fixture.ts";
 
 export class MemoryArchiveDisk {
   readonly log: (AddedBatch | IndexRange)[] = [];
@@ -83,6 +84,9 @@ export class MemoryArchive implements Archive {
   readonly #attempts: { seq: number; job: number; task: number; record: AttemptRecord }[] = [];
   readonly #happened: { queue: string; wall: number; what: "submitted" | EndState }[] = [];
   #steps: { job: number; task: number; record: ArchivedStep }[] = [];
+  readonly #facts = new MemoryFacts();
+  readonly facts = this.#facts.of;
+  readonly cached = this.#facts.cached;
   #seq = 0;
   readonly #listeners = new Set<(watermark: number) => void>();
   #blocks: Block[] = [];
@@ -182,6 +186,10 @@ export class MemoryArchive implements Archive {
         for (const [i, one] of event.records.entries())
           this.#steps.push({ ...event, record: { n: event.first + i, wall, ...one } });
         return this.#grow(event.job, bytesOfRecords(event));
+      case "facts": {
+        const id = this.#jobs.get(event.job)?.row.id;
+        return this.#grow(event.job, this.#facts.add(event, id, wall));
+      }
       case "jobEnded": {
         const { state } = event;
         const json = encodeJob(event.job, event.facts);
@@ -462,6 +470,7 @@ export class MemoryArchive implements Archive {
   #drop(job: number): void {
     this.#jobs.delete(job);
     this.#lines.delete(job);
+    this.#facts.drop(job);
     this.#steps = this.#steps.filter((one) => one.job !== job);
     this.#blocks = this.#blocks.filter((block) => block.job !== job);
     const kept = this.#attempts.filter((attempt) => attempt.job !== job);

@@ -29,6 +29,7 @@ import { endWithText } from "./slot-result.ts";
 import type { RunnerAttempt } from "./slot-attempt.ts";
 import type { AttemptPerformer, Runner } from "./slot-runner.ts";
 import { traceAttempt } from "./slot-trace.ts";
+import { withheldVariables } from "../../../protocol/compute/cache.ts";
 
 const tailBytes = 4 * 1_024;
 const backlogMax = 1_024 * 1_024;
@@ -149,10 +150,12 @@ class CommandRun {
     let piped: Piped;
     try {
       if (file !== undefined) stdin = openSync(file, "r");
+      const variables = commandEnvironment(job.job, env, this.#attempt, this.#folder);
+      if (job.isCached) for (const name of withheldVariables(code.argv)) delete variables[name];
       piped = this.#options.pipes.spawn(program, args, {
         folder: this.#folder,
         cwd: code.cwd ?? join(this.#folder, "work"),
-        env: commandEnvironment(job.job, env, this.#attempt, this.#folder),
+        env: variables,
         detached: true,
         stdin,
       });
@@ -226,6 +229,8 @@ class CommandRun {
 
   #succeed(): void {
     const stdout = this.#stdout.toString();
+    const { job, seq } = this.#attempt;
+    if (job.isCached && !this.#stdout.isWhole) this.#runner.outbox.uncacheable(seq, "stdout");
     let left: Outputs;
     try {
       left = findOutputs(join(this.#folder, "out"));

@@ -76,6 +76,18 @@ export class SlotTaskContext {
     this.#attempt = attempt;
     this.#runner = runner;
     this.#definition = task;
+    if (job.isCached) for (const name of ["task", "labels"] as const) this.#noticeRead(name);
+  }
+
+  /** The cache's key does not cover this member, so a result that may depend on it must not be reused. */
+  #noticeRead(name: "task" | "labels"): void {
+    const value = this[name];
+    const get = () => {
+      this.#runner.outbox.uncacheable(this.#attempt.seq, name);
+      Object.defineProperty(this, name, { value });
+      return value;
+    };
+    Object.defineProperty(this, name, { get });
   }
 
   get name(): string {

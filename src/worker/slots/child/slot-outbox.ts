@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import { encodeSlotFrame } from "../shared/frames.ts";
 import { printCode, type RowBuffer } from "../shared/rows.ts";
 import type { FromSlot, SharedNews, SlotDescribed } from "../shared/wire.ts";
+import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
 
 type Message = FromSlot | SharedNews | SlotDescribed;
 
@@ -18,6 +19,7 @@ export class SlotOutbox {
   readonly #rows: RowBuffer;
   #firstAt = 0;
   #hasPrinted = false;
+  #keepsOrder = false;
   #printedRows = 0;
 
   constructor(socket: Socket, rows: RowBuffer) {
@@ -31,7 +33,8 @@ export class SlotOutbox {
     if (rows.count === 0) this.#firstAt = now;
     rows.add(seq, code, micros, value);
     // The watchdog has a pipe of its own, on which the row would overtake output that still waits here.
-    if (rows.count >= rowsMax || now - this.#firstAt >= rowsMs || this.holdsOutput) this.flush();
+    const isDue = rows.count >= rowsMax || now - this.#firstAt >= rowsMs;
+    if (isDue || this.holdsOutput || this.#keepsOrder) this.flush();
     else rows.share();
   }
 
@@ -79,6 +82,12 @@ export class SlotOutbox {
     const messages = [message];
     if (this.#rows.count > 0) messages.unshift({ kind: "rows", bytes: this.#rows.take() });
     this.#write(messages);
+  }
+
+  /** No row may overtake this message, or its result would be cached. */
+  uncacheable(seq: number, why: UnstoredReason): void {
+    this.#keepsOrder = true;
+    this.send({ kind: "question", id: 0, seq, question: { kind: "uncacheable", why } });
   }
 
   /** The bytes that the worker has not read yet. A command's output is paused while this is large. */

@@ -18,8 +18,11 @@ import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { inputKey, type LocalInput } from "./local-inputs.ts";
 import { removeFiles, withSlotFile } from "./slot-folder.ts";
 import type { SlotSupport } from "./slot-support.ts";
+import { unstoredReasons } from "../../../protocol/compute/cache.ts";
+import type { SlotHandlers } from "../executor.ts";
 
 export interface AnswerHandlers {
+  readonly onUncacheable?: SlotHandlers["onUncacheable"];
   readonly send: (answer: SlotAnswer) => void;
   readonly abort: (entry: SentAttempt, verdict: Verdict) => void;
   /** Called when an attempt starts or stops waiting for answers. */
@@ -109,6 +112,7 @@ export class FileAnswers {
 
   async #whileWaiting(entry: SentAttempt, question: Question): Promise<Answers[keyof Answers]> {
     const held = this.#hold(entry);
+    const { onUncacheable } = this.#handlers;
     if (held.questions++ === 0) this.#handlers.onWaiting(entry, true);
     try {
       switch (question.kind) {
@@ -118,9 +122,14 @@ export class FileAnswers {
           return await this.#path(held, question);
         case "put":
           return await this.#put(held, question);
+        case "uncacheable":
+          if (unstoredReasons.includes(question.why)) onUncacheable?.(entry.given, question.why);
+          return null;
         case "kept":
+          onUncacheable?.(entry.given, "kept");
           return (await held.files.kept(String(question.name))) ?? null;
         case "pass":
+          onUncacheable?.(entry.given, "skein");
           return await this.#pass(entry);
         case "wait":
           return await this.#wait(entry, held, question);

@@ -24,6 +24,7 @@ export function jobMessage(job: JobDescriptor, code: SlotCode, support: SlotSupp
     worker,
     answers: true,
     ...trace,
+    ...(job.cache && { isCached: true }),
     ...(variables && { variables }),
   };
 }

@@ -68,6 +68,7 @@ export class ProcessSlot implements Slot {
       onRaw: (stream, bytes) => this.#onRaw(stream, bytes),
       onPrinted: (seq, stream, bytes) => this.#print(this.#queue.find(seq), stream, bytes),
       onRow: (row) => this.#onRow(row),
+      onUncacheable: handlers.onUncacheable,
       onCopying: handlers.onCopying,
       onStored: (item) => {
         handlers.onOutcomes([item]);

@@ -81,6 +81,7 @@ export class SharedSlot implements Slot {
       onRaw: (stream, bytes) => this.#print(0, stream, bytes),
       onPrinted: (seq, stream, bytes) => this.#print(seq, stream, bytes),
       onRow: (row) => this.#onRow(row),
+      onUncacheable: handlers.onUncacheable,
       onCopying: handlers.onCopying,
       onStored: (item) => handlers.onOutcomes([item]),
       onExit: (exit) => void this.#onExit(exit),

@@ -1,5 +1,7 @@
 // Extracts progress lines and the tail from a command's output.
 
+import { isUtf8 } from "node:buffer";
+
 const newline = 10;
 const lineBytesMax = 1_024;
 
@@ -57,6 +59,7 @@ export class OutputTail {
   readonly #max: number;
   #chunks: Uint8Array[] = [];
   #length = 0;
+  #total = 0;
 
   constructor(bytesMax: number) {
     this.#max = bytesMax;
@@ -66,10 +69,16 @@ export class OutputTail {
     const kept = chunk.subarray(Math.max(0, chunk.length - this.#max));
     this.#chunks.push(new Uint8Array(kept));
     this.#length += kept.length;
+    this.#total += chunk.length;
     if (this.#length > 2 * this.#max) {
       this.#chunks = [this.#bytes()];
       this.#length = this.#chunks[0]?.length ?? 0;
     }
+  }
+
+  /** Whether the text is the whole stream, byte for byte. */
+  get isWhole(): boolean {
+    return this.#total <= this.#max && isUtf8(this.#bytes());
   }
 
   toString(): string {

@@ -5,6 +5,7 @@
 
 import type { JobEnvironment } from "../../../protocol/compute/environment.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
+import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
 
 export interface Questions {
   /** Bytes for the slot's own code to read. The answer's file exists until the slot sends `read`. */
@@ -19,6 +20,8 @@ export interface Questions {
   readonly put: { readonly path: string };
   readonly kept: { readonly name: string };
   readonly pass: object;
+  /** Keeps the result out of the cache. Nobody waits for the answer. */
+  readonly uncacheable: { readonly why: UnstoredReason };
   /** A few seconds in which the attempt does not count as silent. With `bytes`, the disk has no room for them. */
   readonly wait: { readonly bytes?: number };
 }
@@ -32,6 +35,7 @@ export interface Answers {
   readonly kept: Uint8Array | null;
   readonly pass: AttemptPass;
   readonly wait: null;
+  readonly uncacheable: null;
 }
 
 /** What an attempt needs to talk to the masters itself. */

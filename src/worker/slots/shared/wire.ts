@@ -35,6 +35,8 @@ export interface SlotJob {
   readonly answers?: true;
   /** Those of the job's environment. The process does not start with them, or they would reach its sandbox's programs. */
   readonly variables?: Labels;
+  /** It holds for all jobs of a slot, or for none. */
+  readonly isCached?: boolean | undefined;
 }
 
 /** Attempts first … first + tasks.length - 1, to run in this order. */
@@ -70,7 +72,7 @@ export type GivenJob = readonly [
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
 export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, number][] {
   if (jobs === undefined) return [[last, tasks.length]];
-  const { code, worker } = last;
+  const { code, worker, isCached } = last;
   const all: [SlotJob, number][] = [];
   // The worker wrote this text.
   for (const [count, id, name, labels, finalErrors, trace, attemptsMax] of JSON.parse(
@@ -87,6 +89,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       attemptsMax,
       worker,
       traceparent,
+      isCached,
     } as const;
     all.push([job, count]);
   }

@@ -99,6 +99,8 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   task: (job, task) => readable().reads.task(job, task),
   steps: (job, task, after) => readable().store.records.after(job, task, after),
+  facts: (job, task) => readable().store.facts.of(job, task),
+  cached: (by, key) => readable().store.facts.cached(by, key),
   inputs: (job, first, count) => readable().reads.inputs(job, first, count),
   endedTasks: (job, query) => readable().reads.endedTasks(job, query),
   endedInOrder(job, query) {

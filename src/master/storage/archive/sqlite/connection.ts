@@ -21,6 +21,7 @@ import {
   narrowLayout,
   narrowTables,
   stepRecords,
+  factTables,
 } from "./layouts.ts";
 import { describeCause, StoreError } from "../../store-error.ts";
 
@@ -120,6 +121,7 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
       db.exec(`ALTER TABLE timeline ADD COLUMN ${name} TEXT NOT NULL DEFAULT ''`);
     }
     db.exec(stepRecords);
+    db.exec(factTables);
     if (version < narrowLayout) prepareNarrow(db);
     db.exec("COMMIT");
   } catch (error) {

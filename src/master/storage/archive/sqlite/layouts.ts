@@ -160,3 +160,18 @@ export const stepRecords = `
   ) STRICT;
   CREATE INDEX IF NOT EXISTS step_records_task ON step_records (job, task, n);
 `;
+
+/** The same holds for the facts about attempts. */
+export const factTables = `
+  CREATE TABLE IF NOT EXISTS attempt_facts (
+    job INTEGER NOT NULL, task INTEGER NOT NULL, attempt INTEGER NOT NULL, batch INTEGER NOT NULL,
+    json TEXT NOT NULL
+  ) STRICT;
+  CREATE INDEX IF NOT EXISTS attempt_facts_task ON attempt_facts (job, task);
+  CREATE TABLE IF NOT EXISTS cache_keys (
+    principal TEXT NOT NULL, input TEXT NOT NULL, code TEXT NOT NULL, job INTEGER NOT NULL,
+    task INTEGER NOT NULL, batch INTEGER NOT NULL, origin TEXT NOT NULL, payloads TEXT NOT NULL,
+    UNIQUE (principal, input, code)
+  ) STRICT;
+  CREATE INDEX IF NOT EXISTS cache_keys_job ON cache_keys (job);
+`;

@@ -66,6 +66,8 @@ class SqliteArchive implements ArchiveFile {
 
   readonly blocks = this.#remote("blocks");
   readonly task = this.#remote("task");
+  readonly facts = this.#remote("facts");
+  readonly cached = this.#remote("cached");
   readonly steps = this.#remote("steps");
   readonly inputs = this.#remote("inputs");
   readonly endedTasks = this.#remote("endedTasks");

@@ -17,6 +17,8 @@ import { firstFailure } from "../job-summaries.ts";
 import { Eraser } from "./eraser.ts";
 import { bytesOfRecords } from "../step-records.ts";
 import { StepTable } from "./step-table.ts";
+import { bytesOfFacts } from "../attempt-facts.ts";
+import { FactTables } from "./fact-tables.ts";
 
 export class ArchiveStore {
   readonly connection: ArchiveConnection;
@@ -25,6 +27,7 @@ export class ArchiveStore {
   readonly steps: QueueSteps;
   readonly timeline: TimelineTable;
   readonly records: StepTable;
+  readonly facts: FactTables;
   readonly eraser: Eraser;
   readonly #maker: TimelineMaker;
   readonly #statements: ReturnType<typeof prepareAll>;
@@ -41,6 +44,7 @@ export class ArchiveStore {
     this.reads = new TaskReads(connection, (job) => this.jobs.row(job));
     this.timeline = new TimelineTable(connection);
     this.records = new StepTable(connection);
+    this.facts = new FactTables(connection, (job) => this.jobs.row(job)?.id);
     this.eraser = new Eraser(connection);
     this.#maker = new TimelineMaker(this.jobs);
     this.#maker.recall(this.timeline.memory);
@@ -165,6 +169,9 @@ export class ArchiveStore {
       case "steps":
         this.records.insert(event, index, wall);
         return this.jobs.spill(event.job, bytesOfRecords(event));
+      case "facts":
+        this.facts.insert(event, index, wall);
+        return this.jobs.spill(event.job, bytesOfFacts(event));
       case "jobEnded":
         return this.jobs.end(event, index, wall);
       case "retried":
@@ -197,6 +204,7 @@ export class ArchiveStore {
       removeInputs.run(inputAt(job, 0), inputAt(job + 1, 0), rows),
       removeAttempts.run(job, rows),
       this.records.remove(job, rows),
+      ...this.facts.remove(job, rows),
     ];
     if (gone.every(({ changes }) => Number(changes) < rows)) forgetDeleted.run(job);
     return true;

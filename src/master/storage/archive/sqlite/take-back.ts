@@ -15,7 +15,8 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   const next = blockAt({ index: to.index + 1, n: 0 });
   run("DELETE FROM blocks WHERE at >= ?", next);
   run("DELETE FROM timeline WHERE at >= ?", next);
-  run("DELETE FROM step_records WHERE batch > ?", to.index);
+  for (const table of ["step_records", "attempt_facts", "cache_keys"])
+    run(`DELETE FROM ${table} WHERE batch > ?`, to.index);
   // Attempt rows store their batch's wall clock time, but not its index.
   run("DELETE FROM attempts WHERE ended > ?", to.wall);
   run("DELETE FROM lacks WHERE first > ?", to.index);

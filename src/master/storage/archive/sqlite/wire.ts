@@ -55,6 +55,7 @@ const kinds = [
   "outcomes",
   "attempt",
   "steps",
+  "facts",
   "jobEnded",
   "retired",
   "deleted",
@@ -128,6 +129,8 @@ export class PackWriter {
         out.byte(event.asks ? 1 : 0);
         out.byte(event.error ? 1 : 0);
         return event.error ? this.#bytes(event.error) : undefined;
+      case "facts":
+        return this.#string(JSON.stringify(event));
       case "steps":
         out.varint(event.task);
         out.varint(event.first);
@@ -247,6 +250,8 @@ export class PackReader {
           asks: from.byte() === 1,
           error: from.byte() === 1 ? this.#bytes() : null,
         };
+      case "facts":
+        return JSON.parse(this.#string());
       case "steps": {
         const [task, first] = [from.varint(), from.varint()];
         // `PackWriter` wrote this JSON.

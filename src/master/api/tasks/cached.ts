@@ -1,0 +1,60 @@
+// POST /v1/cache:find: finds the earlier results of a worker's attempts. It changes nothing. The worker reports a hit
+// like any success, so the usual rules hold if the attempt is superseded or a file goes meanwhile.
+
+import { isCurrent } from "../../../core/tasks.ts";
+import { workerOf } from "../../../core/columns.ts";
+import type { JobSettings } from "../../../core/state.ts";
+import type { CacheAnswer } from "../../../protocol/compute/cache-routes.ts";
+import type { CacheKey } from "../../../protocol/compute/facts.ts";
+import { readState } from "../../deciding/loop/propose.ts";
+import type { Master } from "../../wiring/parts.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { notLeading } from "../http/not-leading.ts";
+import { storedOf } from "../jobs/outcome-json.ts";
+import { workersOf } from "../jobs/worker-reads.ts";
+
+export async function handleFindCached(
+  context: ApiContext,
+  { body: { attempts }, bearer }: Call<"findCached">,
+): Promise<RouteResponse<"findCached">> {
+  const { master } = context;
+  if (!master.loop.leads) throw notLeading(master);
+  const specs = await readState(master, (state) => {
+    const own = bearer.party === "worker" ? workersOf(state, bearer) : undefined;
+    return attempts.map(({ job: number, task, attempt }) => {
+      const job = state.jobs.get(number);
+      if (!job || task >= job.tasks.count) return undefined;
+      const worker = workerOf(job.tasks, task);
+      const isOwn = own?.some((one) => one.number === worker) ?? true;
+      return isOwn && isCurrent(job, task, attempt, worker) ? job.spec : undefined;
+    });
+  });
+  return { answers: await Promise.all(attempts.map(({ key }, i) => find(context, specs[i], key))) };
+}
+
+async function find(
+  { master, clock }: ApiContext,
+  spec: JobSettings | undefined,
+  key: CacheKey,
+): Promise<CacheAnswer> {
+  if (!spec?.cache) return { miss: { why: "unanswered" } };
+  if (spec.cache.ageMs === 0) return { miss: { why: "asked" } };
+  const entry = await master.archive.cached(spec.by, key);
+  if (!entry) return { miss: { why: "input" } };
+  const { origin, payloads } = entry;
+  const { job } = origin;
+  if (entry.code !== key.code) return { miss: { why: "code", job } };
+  if (clock.wall() - origin.wall > spec.cache.ageMs) return { miss: { why: "age", job } };
+  const { outcome } = await master.archive.task(entry.job, entry.task);
+  const needed = payloads.concat((outcome && storedOf(outcome)?.hash) ?? []);
+  if (!outcome || !needed.every((hash) => isReadable(master, hash)))
+    return { miss: { why: "files", job } };
+  const value = Buffer.from(outcome.value).toString("base64");
+  return { origin, code: outcome.code, value, payloads: [...payloads] };
+}
+
+/** This is stricter than the admission of a report, so a hit that was refused there is not found again. */
+function isReadable({ loop, copies, blobs }: Master, hash: string): boolean {
+  if (!loop.peek((state) => state.payloads.get(hash)?.uses)) return false;
+  return copies.has(hash) || blobs.isStored(hash) || blobs.readers(hash).length > 0;
+}

@@ -1,0 +1,39 @@
+// Says where the result of a cached job's task came from, or why the task had to run.
+
+import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
+import type { AttemptFacts, CacheMiss } from "../../../protocol/compute/facts.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { shortId } from "../../../protocol/text.ts";
+import type { WhyView } from "../../../protocol/views.ts";
+
+const misses: Record<CacheMiss["why"], (job: string) => string> = {
+  input: () => "the cache had no result for this input",
+  code: (job) => `job ${job} had the same input with other code, sent files or settings`,
+  age: (job) => `the result of job ${job} was older than --cache-age allows`,
+  asked: () => "its job asked for new results with --cache-age 0",
+  files: (job) => `the files of the result of job ${job} were lost, freed or out of reach`,
+  unanswered: () => "its worker got no answer from the cache in time",
+};
+
+const unseen = "which the cache cannot see. Put what the task needs into its input";
+const obstacles: Record<UnstoredReason, string> = {
+  kept: `its process used ctx.kept, ${unseen}`,
+  task: `its function read ctx.task, ${unseen}`,
+  labels: `its function read ctx.labels, ${unseen}`,
+  skein: "its function used ctx.skein, a step or a checkpoint. Cache its children instead",
+  stdout: "its stdout was more than 4 KiB or was not text. Write that to a file in $SKEIN_OUT",
+};
+
+export function withCache(view: WhyView, facts: readonly AttemptFacts[]): WhyView {
+  const { origin, miss, unstored } = facts.find(({ cache }) => cache)?.cache ?? {};
+  const texts = [
+    origin &&
+      `It reused the result that task ${shortId(origin.job)}/${origin.task} computed at ${sentenceTime(origin.wall)}.`,
+    miss && `It ran, because ${misses[miss.why](shortId(miss.job ?? ""))}.`,
+    unstored && `Its result is not cached, because ${obstacles[unstored]}.`,
+  ];
+  const reasons = texts.flatMap((text) => (text ? { rule: "cache", text, workers: [] } : []));
+  // The last attempt did not run, so its run time would mislead.
+  const attempts = origin ? view.attempts.slice(0, -1) : view.attempts;
+  return { ...view, reasons: [...view.reasons, ...reasons], attempts };
+}

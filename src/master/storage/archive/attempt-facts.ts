@@ -1,0 +1,31 @@
+// The facts about attempts in the archive, and the cache's index, which is made from them.
+//
+// The index has one entry for each submitter and key. A computed result replaces it. A hit moves it to the newer
+// job, unless it was replaced meanwhile. It goes with the job that it points to.
+
+import type { Effect } from "../../../core/effect.ts";
+import type { AttemptFacts, CacheKey, CacheOrigin } from "../../../protocol/compute/facts.ts";
+
+export type FactsRecorded = Extract<Effect, { kind: "facts" }>;
+
+export interface FactReads {
+  /** In the order of the attempts. */
+  facts(job: number, task: number): Promise<readonly AttemptFacts[]>;
+  /** The entry with this key, or else the newest with the same input. */
+  cached(by: string, key: CacheKey): Promise<CacheEntry | undefined>;
+}
+
+export interface CacheEntry {
+  readonly code: string;
+  /** The task whose outcome is the result. */
+  readonly job: number;
+  readonly task: number;
+  readonly origin: CacheOrigin;
+  /** The files inside the result. */
+  readonly payloads: readonly string[];
+}
+
+/** What the facts add to the archive's size. A key is in two tables. */
+export function bytesOfFacts({ facts, payloads }: FactsRecorded): number {
+  return 2 * JSON.stringify(facts).length + 67 * payloads.length;
+}

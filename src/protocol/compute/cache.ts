@@ -1,0 +1,43 @@
+// What submitters, workers and readers all know about the cache.
+
+import { SkeinError } from "../errors.ts";
+import { count } from "../text.ts";
+
+interface Cacheable {
+  readonly cache?: unknown;
+  readonly gang?: unknown;
+  readonly code?: { readonly kind: string; readonly cwd?: string | undefined };
+}
+
+/** @throws SkeinError `invalid` */
+export function checkCache({ cache, gang, code }: Cacheable): void {
+  if (!cache) return;
+  const refusal = (why: string, hint: string) =>
+    new SkeinError("invalid", `The cache (--cache) ${why}.`, { hint });
+  if (code?.kind === "app") {
+    const why = "is not for a named task, because its code changes with its app";
+    throw refusal(why, "Give the job an id, so that it is made only once.");
+  }
+  if (gang) throw refusal("is not for a gang, because all its members must run", "Leave it out.");
+  if (code?.cwd !== undefined)
+    throw refusal("cannot see the files in --cwd", "Send them with --in or --dir instead.");
+}
+
+/** "238 reused, 2 computed" */
+export function cacheText(counts: Record<"reused" | "computed" | "unstored", number>): string {
+  const text = `${count(counts.reused)} reused, ${count(counts.computed)} computed`;
+  return counts.unstored > 0 ? `${text} (${count(counts.unstored)} of them not cached)` : text;
+}
+
+/**
+ * The variables that a cached command does not get. They differ between equal tasks, so they cannot always be in
+ * the key. A script that read one unseen would be given the result of another task.
+ */
+export function withheldVariables(argv: readonly string[]): string[] {
+  const isNamed = (name: string) => argv.some((word) => word.includes(name));
+  return ["SKEIN_TASK", "SKEIN_SCHEDULED"].filter((name) => !isNamed(name));
+}
+
+/** What keeps a result out of the cache: the members of `ctx` that no key covers, and output that cannot be replayed. */
+export const unstoredReasons = ["kept", "skein", "task", "labels", "stdout"] as const;
+export type UnstoredReason = (typeof unstoredReasons)[number];

@@ -1,0 +1,40 @@
+// What a worker knows about an attempt besides its outcome. It travels beside the outcome block, because released
+// clients reject a longer block.
+
+import { z } from "zod";
+import { hash } from "../fields.ts";
+import { jobIdPattern } from "../ids.ts";
+import { unstoredReasons } from "./cache.ts";
+
+const whole = z.int().min(0);
+const jobId = z.string().regex(jobIdPattern);
+
+/** With two hashes, a miss can say which of them has changed. */
+export const cacheKeySchema = z.strictObject({ code: hash, input: hash });
+export type CacheKey = z.infer<typeof cacheKeySchema>;
+
+/** The task that computed a result, and when that was recorded. */
+export const originSchema = z.strictObject({ job: jobId, task: whole, wall: whole });
+export type CacheOrigin = z.infer<typeof originSchema>;
+
+/** `job` has the result that came closest. */
+export const missSchema = z.strictObject({
+  why: z.enum(["input", "code", "age", "asked", "files", "unanswered"]),
+  job: jobId.optional(),
+});
+export type CacheMiss = z.infer<typeof missSchema>;
+
+export const factsSchema = z.strictObject({
+  task: whole,
+  attempt: whole,
+  /** A success of a cached job has either `origin` or `miss`. */
+  cache: z
+    .strictObject({
+      key: cacheKeySchema,
+      origin: originSchema.optional(),
+      miss: missSchema.optional(),
+      unstored: z.enum(unstoredReasons).optional(),
+    })
+    .optional(),
+});
+export type AttemptFacts = z.infer<typeof factsSchema>;

@@ -1,0 +1,31 @@
+// The key of a cached result. When in doubt, a thing is in the key: a needless miss costs time, but a wrong hit is
+// a wrong result that nobody notices.
+//
+// Files are named by their hashes, in the code and in the input. The hash of a folder also covers which of its files
+// is newer, because tools such as make act on that. `skein map` puts the value of each placeholder into the input.
+
+import { createHash, hash } from "node:crypto";
+import { withheldVariables } from "../../protocol/compute/cache.ts";
+import type { CacheKey } from "../../protocol/compute/facts.ts";
+import { environmentHash, type Labels } from "../../protocol/model.ts";
+import type { SlotAttempt } from "../slots/executor.ts";
+
+export function cacheKey({ job, task, input }: SlotAttempt): CacheKey {
+  const { code, needs, scratch } = job;
+  const isCommand = code.kind === "command";
+  const withheld = withheldVariables(isCommand ? code.argv : []);
+  const runs = isCommand ? { ...code, env: sorted(code.env, withheld) } : code;
+  // A scratch result has too few copies for a lasting job.
+  const settings = [runs, environmentHash(job), sorted(needs.required), scratch];
+  // With the name here, a miss never points to the job of an unrelated task.
+  const whose = JSON.stringify([job.task, withheld.includes("SKEIN_TASK") ? null : task]);
+  return {
+    code: hash("sha256", JSON.stringify(settings)),
+    input: createHash("sha256").update(whose).update(input).digest("hex"),
+  };
+}
+
+function sorted(values: Labels, without: readonly string[] = []) {
+  const entries = Object.entries(values).filter(([name]) => !without.includes(name));
+  return entries.sort(([a], [b]) => (a < b ? -1 : 1));
+}

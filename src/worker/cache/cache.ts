@@ -1,0 +1,79 @@
+// Asks the leader for earlier results before the slots of cached jobs get their attempts. So a hit builds no
+// environment and fetches no file. All other jobs pass straight through.
+
+import { unlessAborted } from "../../lib/abort.ts";
+import type { CacheAnswer, CacheQuestion } from "../../protocol/compute/cache-routes.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { CommandResult } from "../../protocol/model.ts";
+import { decodeStored, storedBit } from "../../protocol/outcome-block.ts";
+import type { WorkerData } from "../data/worker-data.ts";
+import type { MasterHttp } from "../payloads/master-http.ts";
+import type { Executor, SlotAttempt } from "../slots/executor.ts";
+import type { SlotSupport } from "../slots/parent/slot-support.ts";
+import { CacheSlot, type Found } from "./cache-slot.ts";
+
+export interface CacheParts {
+  readonly http: Pick<MasterHttp, "request">;
+  readonly data: Pick<WorkerData, "results" | "inputs">;
+  readonly support: Pick<SlotSupport, "clock" | "log" | "logs">;
+}
+
+export function withCache(executor: Executor, parts: CacheParts): Executor {
+  return {
+    start: (job, id, handlers) =>
+      job.cache
+        ? new CacheSlot(handlers, {
+            start: (inner) => executor.start(job, id, inner),
+            find: (questions) => find(parts, job, questions),
+          })
+        : executor.start(job, id, handlers),
+  };
+}
+
+async function find(parts: CacheParts, job: JobDescriptor, attempts: readonly CacheQuestion[]) {
+  const { clock, log } = parts.support;
+  const late = new AbortController();
+  const { signal } = late;
+  const stopTimer = clock.after(limits.cacheAnswerMs, () => late.abort(new Error("timed out")));
+  try {
+    const body = () => JSON.stringify({ attempts });
+    const request = { path: "/v1/cache:find", contentType: "application/json", body, signal };
+    const response = await parts.http.request(
+      { ...request, method: "POST", leaderOnly: true },
+      (sent) => sent.json() as Promise<{ answers: CacheAnswer[] }>, // see the route
+    );
+    if (response.kind !== "ok") throw new Error(response.message);
+    const found = response.value.answers.map((answer) => prepare(parts, job, answer, signal));
+    return await unlessAborted(Promise.all(found), signal);
+  } catch (error) {
+    log.warn("the cache gave no answer, so the tasks run", { error });
+    return [];
+  } finally {
+    stopTimer();
+  }
+}
+
+async function prepare(
+  { data, support: { logs } }: CacheParts,
+  { code: { kind } }: JobDescriptor,
+  answer: CacheAnswer,
+  signal: AbortSignal,
+): Promise<Found> {
+  if ("miss" in answer) return answer;
+  const { origin, code, payloads } = answer;
+  const value = Buffer.from(answer.value, "base64");
+  const stored = code === storedBit ? decodeStored(value) : undefined;
+  const json = kind === "command" && (stored ? await data.inputs.payload(stored, signal) : value);
+  const result: Partial<CommandResult> = json ? JSON.parse(Buffer.from(json).toString()) : {};
+  const take = ({ job: { id: job }, task, attempt }: SlotAttempt) => {
+    for (const hash of payloads.concat(stored?.hash ?? [])) data.results.refer(hash);
+    const bytes = Buffer.from(result.stdout ?? "");
+    const logBytes =
+      bytes.length && logs.appendTo({ job, task, attempt }, { stream: "stdout", bytes });
+    logs.ended(job, task, attempt);
+    const files = payloads.length > 0 && { payloads };
+    return { task, attempt, code, value, micros: 0, logBytes, ...files };
+  };
+  return { origin, take };
+}
