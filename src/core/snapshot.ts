@@ -216,7 +216,7 @@ function versionFor(state: State): number {
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
   for (const one of state.workers.values())
     if (one.failedBuilds) needs(levelOf("environmentFailed"));
-  for (const { info } of state.workers.values()) if (info.takes) needs(safetyLevel);
+  for (const { info } of state.workers.values()) if (info.takes ?? info.devices) needs(safetyLevel);
   for (const { settings } of state.schedules.values()) needs(scheduleLevel(settings));
   for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {
     for (const { spec } of kinds.values()) needs(specLevel(spec));

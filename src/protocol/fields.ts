@@ -51,3 +51,8 @@ export const listQuery = <Shape extends z.ZodRawShape>(shape: Shape) =>
           "and a list is narrowed by ?filter=NAME:VALUE"
         : undefined,
   });
+
+export const devicesSchema = z.record(
+  z.string().max(128),
+  z.array(z.string().max(128)).max(limits.devicesMax).readonly(),
+);

@@ -557,6 +557,18 @@ export const limits = {
    */
   slotsMax: 10_000,
   /**
+   * The devices of one kind on a worker, and the number of kinds. Their names are journaled with each registration.
+   * @reached The worker exits with code 2.
+   * @user
+   */
+  devicesMax: 64,
+  /**
+   * How long a killed process may keep a device.
+   * @reached The device stays taken, and the worker starts nothing until the process has exited.
+   * @user
+   */
+  deviceExitMs: 60_000,
+  /**
    * The queues that a worker names with `--queue`. Placement looks through them for each class.
    * @reached The worker does not start.
    */

@@ -8,7 +8,7 @@
 import type { JobEnvironment } from "./compute/environment.ts";
 import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
-import type { Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
+import type { Devices, Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
 import type { Manifest, ServedFunction, WorkerInfo } from "./model.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
 
@@ -119,6 +119,16 @@ export interface WorkerLoad {
   readonly copying?: readonly Omit<UnstoredResult, "why">[];
   /** What the replicas have used lately. A worker with replicas sends its load about once a second. */
   readonly replicas?: readonly ReplicaLoad[];
+  readonly devices?: readonly HeldDevices[];
+}
+
+/** The devices of one slot. */
+export interface HeldDevices {
+  readonly names: Devices;
+  /** The slot's latest attempt, which may have ended. */
+  readonly by?: Omit<UnstoredResult, "why">;
+  /** The slot was stopped or killed, and a process is left. */
+  readonly isEnding: boolean;
 }
 
 /** The longest list in `WorkerLoad.copying`. */

@@ -654,6 +654,7 @@ export interface WorkerInfo {
    */
   readonly network?: string;
   readonly amounts: Amounts;
+  readonly devices?: Devices;
   /** The most attempts that it runs at once, however little they need. Absent before 0.7.0. */
   readonly slotsMax?: number;
   /** Absent if it takes the jobs of every queue and priority. */
@@ -665,6 +666,9 @@ export interface WorkerInfo {
   readonly namespace: string;
   readonly by: string;
 }
+
+/** The names of the units of some amounts, such as `{ gpu: ["0", "1"] }`. */
+export type Devices = Readonly<Record<string, readonly string[]>>;
 
 export interface QueueSettings {
   /** Share of the cluster relative to other queues, in thousandths; 1000 is one. */

@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { eventKinds, eventLevels } from "./event.ts";
+import { devicesSchema } from "./fields.ts";
 import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
 import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
@@ -248,6 +249,8 @@ export const workerSchema = z.object({
   takes: takesSchema.optional(),
   labels: z.record(z.string(), z.string()),
   amounts: z.record(z.string(), z.number()),
+  /** The names of the amounts that it assigns as devices. */
+  devices: devicesSchema.optional(),
   used: z.record(z.string(), z.number()),
   assigned: z.int(),
   ahead: z.int(),

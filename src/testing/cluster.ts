@@ -28,6 +28,8 @@ export interface TestClusterOptions {
 }
 
 export interface TestWorker extends PrepareOptions {
+  /** As with `--device`, such as `{ gpu: ["0", "1"] }`. */
+  readonly devices?: Readonly<Record<string, readonly string[]>> | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 

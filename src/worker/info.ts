@@ -2,6 +2,7 @@
 
 import { availableParallelism, hostname } from "node:os";
 import { networkId } from "../lib/network-id.ts";
+import { deviceAmounts } from "../protocol/compute/devices.ts";
 import { limits } from "../protocol/limits.ts";
 import { protocolVersion } from "../protocol/messages.ts";
 import type { Amounts, WorkerInfo } from "../protocol/model.ts";
@@ -15,7 +16,7 @@ export function slotsMaxOf({ slotsMax }: WorkerOptions, amounts: Amounts): numbe
 }
 
 export function infoOf(options: WorkerOptions, incarnation: string, address: string): WorkerInfo {
-  const amounts = detectAmounts(options.amounts);
+  const amounts = detectAmounts({ ...options.amounts, ...deviceAmounts(options.devices) });
   return {
     id: options.id,
     incarnation,
@@ -28,6 +29,7 @@ export function infoOf(options: WorkerOptions, incarnation: string, address: str
     address,
     network: networkId(),
     amounts,
+    ...(options.devices && { devices: options.devices }),
     slotsMax: slotsMaxOf(options, amounts),
     ...(options.takes && { takes: options.takes }),
     labels: labelsOf(options),

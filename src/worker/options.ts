@@ -3,11 +3,13 @@
 import { isIP } from "node:net";
 import type { Clock } from "../lib/clock.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
+import { devicesFault, devicesHint } from "../protocol/compute/devices.ts";
 import { toolLabel } from "../protocol/compute/tools.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
 import {
+  type Devices,
   commandsLabel,
   filesLabel,
   sharingLabel,
@@ -36,6 +38,8 @@ export interface WorkerOptions extends DataOptions, PrepareOptions {
   readonly version: string;
   /** Amounts in thousandths that extend or override the detected ones. */
   readonly amounts?: Amounts;
+  /** Each kind is also offered as an amount. */
+  readonly devices?: Devices | undefined;
   readonly labels?: Labels;
   /** The PATH on which the worker looks for installers. Without it, the worker announces none. */
   readonly toolsPath?: string | undefined;
@@ -90,7 +94,7 @@ export function checkAdvertise(address: string | undefined): void {
 
 type Offer = Pick<
   WorkerOptions,
-  "id" | "pool" | "amounts" | "labels" | "sandbox" | "app" | "toolsPath" | "prepare"
+  "id" | "pool" | "amounts" | "devices" | "labels" | "sandbox" | "app" | "toolsPath" | "prepare"
 >;
 
 /** Checks what the worker says about itself. @throws SkeinError `usage` */
@@ -101,6 +105,8 @@ export function checkOffer(offer: Offer): void {
   if (pool !== undefined) checkName("pool", pool);
   for (const name of Object.keys(amounts)) checkName("amount", name);
   for (const name of Object.keys(labels)) checkName("label", name);
+  const fault = devicesFault(offer.devices ?? {}, amounts);
+  if (fault) throw new SkeinError("usage", fault, { hint: devicesHint });
   if (offer.sandbox) checkSandbox(offer.sandbox);
   else if (labels[sandboxLabel.name] === sandboxLabel.value) {
     const message = "The label sandbox=on promises a sandbox, and this worker has none.";

@@ -13,6 +13,7 @@ import { errorKinds, isErrorCode } from "../protocol/errors.ts";
 import type { MasterMessage } from "../protocol/messages.ts";
 import type { JournalPosition, WorkerInfo } from "../protocol/model.ts";
 import { Agent, type AgentPorts } from "./agent/agent.ts";
+import { DevicePool } from "./agent/devices.ts";
 import { AppLoader, type LoadedApp } from "./apps/app-loader.ts";
 import { AppSlots } from "./apps/app-slots.ts";
 import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
@@ -37,6 +38,7 @@ import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
 import { Seen } from "./sessions/seen.ts";
 import type { SessionNumber, SessionRefusal, WorkerIdentity } from "./sessions/session.ts";
 import { MasterConnections } from "./sessions/sessions.ts";
+import { vacateLeftovers } from "./slots/parent/device-records.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
 import { buildOnlyNames } from "./slots/shared/kept-environment.ts";
 import { lockDataDir } from "./worker-lock.ts";
@@ -147,6 +149,7 @@ class WorkerProcess implements Life {
   readonly #data: WorkerData;
   readonly #unstored = new UnstoredResults();
   readonly #health: Health;
+  readonly #devices: DevicePool;
   readonly #retentionClock: Pick<Clock, "wall">;
   /** Aborts all requests to masters. */
   readonly #ending = busyController();
@@ -205,11 +208,13 @@ class WorkerProcess implements Life {
     });
     this.#logPush = new LogPush(token, dialer);
     this.#shipper = this.#createShipper();
+    this.#devices = new DevicePool(options.devices ?? {}, systemClock, () => this.#sayAiling());
     this.agent = this.#createAgent();
     this.#data.port.onChange = () => this.agent.portChanged();
     parts.identity.seen = () => ({ position: parts.seen.position, term: this.agent.term });
     warnWithoutInit(this.#o.log);
     this.#executor.killLeftovers();
+    vacateLeftovers(this.#executor.support, this.#devices);
     this.#environments.open();
     this.#removeBundles();
     void this.#shipper.start();
@@ -284,7 +289,7 @@ class WorkerProcess implements Life {
 
   get #ailing(): string | undefined {
     const disk = this.#isDiskFull ? "its disk is nearly full" : undefined;
-    return this.#health.ailing ?? disk ?? this.#app?.ailing;
+    return this.#health.ailing ?? disk ?? this.#devices.ailing ?? this.#app?.ailing;
   }
 
   #sayAiling(): void {
@@ -298,6 +303,7 @@ class WorkerProcess implements Life {
       workerId: id,
       log,
       sandbox: this.#o.sandbox,
+      devices: this.#o.devices,
       app: () => this.#app?.launch,
       environmentOf: (job) => this.#environments.of(job),
       retentionClock: this.#retentionClock,
@@ -372,6 +378,7 @@ class WorkerProcess implements Life {
         clock: systemClock,
         executor: withCache(this.#health, { http: this.#http, data: this.#data, support }),
         app: this.#app,
+        devices: this.#devices,
         spool,
         results: this.#data.results,
         blobs: this.#data.blobs,

@@ -32,6 +32,8 @@ workers:
   cpus: 2
   memory: 3Gi
   amounts: {}
+  # The devices that each pod assigns to its tasks, such as { gpu: [0, 1] }.
+  devices: {}
   labels: {}
   resources:
     requests: { cpu: 2, memory: 4Gi }

@@ -12,6 +12,7 @@ import { gatewayPort } from "../../protocol/services/calls.ts";
 import { defaultDataDir, secretVariable, type Environment } from "../../sdk/locate.ts";
 import { appOptions, appWords, type AppFlags } from "../daemon/app-flags.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
+import { deviceOption, deviceWords, type DeviceFlag } from "../daemon/device-flag.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { levelOption, ownedOption, listenForShutdown } from "../daemon/daemon.ts";
 import type { ShutdownRequests } from "../daemon/daemon.ts";
@@ -61,6 +62,7 @@ interface UpOptions
     SpaceFlags,
     StoreFlags,
     AppFlags,
+    DeviceFlag,
     PrepareFlags {
   readonly logLevel: string;
   readonly allowHost?: readonly string[];
@@ -126,7 +128,7 @@ export function defineUp(up: Command, cli: Cli): void {
         .hideHelp(),
     );
   prepareOptions(limitOptions(sandboxOptions(spaceOptions(listenOptions(appOptions(up))))));
-  storeOptions(up);
+  storeOptions(deviceOption(up));
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     runUp(options, cli),
   );
@@ -169,6 +171,7 @@ function wordsForWorkers(options: UpOptions): string[] {
     ...sandboxWords(options),
     ...limitWords(options),
     ...prepareWords(options),
+    ...deviceWords(options),
     ...appWords(options),
     ...listen,
   ];

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { AnyView, ListedAttemptView } from "../../client/index.ts";
+import { devicesText } from "../../protocol/compute/devices.ts";
 import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { ago, amount, count, duration, labelText, plural, shortId } from "../../protocol/text.ts";
@@ -60,6 +61,7 @@ function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
       ["worker", worker.id],
       ["state", `${state(worker.state, style)}${since}${reason === null ? "" : `: ${reason}`}`],
       ["in use", offers.join(", ")],
+      ["devices", devicesText(worker.devices)],
       ["running", `${count(worker.running)}, ${count(worker.ahead)} sent ahead`],
       ["tasks", tasks],
       ["failed", lastHour?.ended ? `${failed} in the last hour` : undefined],

@@ -19,6 +19,7 @@ import { usageError } from "../text/errors.ts";
 import { appOf, appOptions, type AppFlags } from "./app-flags.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
+import { deviceOption, devicesOf, type DeviceFlag } from "./device-flag.ts";
 import { graceMsOf, withGrace } from "./grace-flag.ts";
 import { dataLimitsOf, limitOptions, type LimitFlags } from "./limit-flags.ts";
 import { prepareOf, prepareOptions, type PrepareFlags } from "./prepare-flags.ts";
@@ -27,7 +28,7 @@ import { takesOf, takesOptions, type TakesFlags } from "./takes-flags.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
 
 export interface WorkerFlags
-  extends LogFlags, SandboxFlags, LimitFlags, AppFlags, TakesFlags, PrepareFlags {
+  extends LogFlags, SandboxFlags, LimitFlags, AppFlags, TakesFlags, PrepareFlags, DeviceFlag {
   readonly data?: string | undefined;
   readonly json?: boolean | undefined;
   readonly id?: string;
@@ -60,7 +61,7 @@ export function workerOptions(command: Command): Command {
     logOptions(
       limitOptions(
         sandboxOptions(
-          appOptions(prepareOptions(takesOptions(command))).option(
+          appOptions(prepareOptions(takesOptions(deviceOption(command)))).option(
             "--watch",
             "reload the app when its files change",
           ),
@@ -155,6 +156,7 @@ export async function runWorker(
 function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
   return {
     amounts: amountsOf(options),
+    devices: devicesOf(options),
     labels: options.label ?? {},
     sandbox: sandboxOf(options, cli.io.env),
     app: appOf(options),
@@ -182,7 +184,8 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   takesOf(options);
   prepareOf(options);
   graceMsOf(withGrace(options, cli.io.env));
-  checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox, app: appOf(options) });
+  const [amounts, devices] = [amountsOf(options), devicesOf(options)];
+  checkOffer({ id, pool, labels, amounts, devices, sandbox, app: appOf(options) });
 }
 
 /** A master takes other forms of --advertise, so call this only where the option is a worker's. */

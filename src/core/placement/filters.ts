@@ -8,6 +8,7 @@ import { classFor } from "../classes.ts";
 import { failedBuildOf, isPausedFor } from "../environments/failed-builds.ts";
 import { firstOf } from "../job-line.ts";
 import {
+  type Devices,
   drillQueue,
   isDrillWorker,
   flowsProtocol,
@@ -102,7 +103,8 @@ export const workerFilters: readonly WorkerFilter[] = [
         const has = total === 0 ? `no ${name}` : `${words(name, total)} in all`;
         if (total < amount) return `${has} (${quantity(name, amount)} needed)`;
       }
-      return undefined;
+      const part = partOfDevice(job.amounts, worker.info.devices);
+      return part && `assigns only whole devices (${words(...part)} needed)`;
     },
   },
   {
@@ -217,7 +219,13 @@ function isTooOld(job: Job, worker: Worker): boolean {
   return job.spec.serves !== undefined && worker.info.protocol < replicasProtocol;
 }
 
+/** The first amount that asks for a fraction of one of these devices. */
+export function partOfDevice(amounts: Job["amounts"], devices: Devices | undefined) {
+  return devices && amounts.find(([name, n]) => n % 1_000 !== 0 && Object.hasOwn(devices, name));
+}
+
 function isLargeEnough(job: Job, worker: Worker): boolean {
+  if (partOfDevice(job.amounts, worker.info.devices)) return false;
   return job.amounts.every(([name, amount]) => amount <= (worker.total.get(name) ?? 0));
 }
 

@@ -44,7 +44,10 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
     return refuse("conflict", `Worker ${info.id} belongs to no drill that is running.`);
   }
   // An older master would give it any job.
-  const early = info.takes && checkLevel(state, safetyLevel, "workers that choose their jobs");
+  const choosy = info.devices
+    ? "workers with devices"
+    : info.takes && "workers that choose their jobs";
+  const early = choosy && checkLevel(state, safetyLevel, choosy);
   const refusal = early ?? (manifest && checkManifest(state, info.id, manifest));
   if (refusal) return refusal;
   const known = state.workers.get(state.workerNumbers.get(info.id) ?? 0);

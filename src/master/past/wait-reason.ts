@@ -7,6 +7,7 @@ import { inLine } from "../../core/explain/in-line.ts";
 import { nextStartAt } from "../../core/rates/pace.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import {
+  partOfDevice,
   couldEverRun,
   hasCode,
   isSuitable,
@@ -101,8 +102,10 @@ function needsOf(job: Job, workers: readonly Worker[]): string {
     .filter(([name]) => !isHiddenLabel(name))
     .map(([name, value]) => `label ${name}=${value}`);
   if (labels.length > 0) return labels.join(" and ");
-  const isLargeEnough = workers.some(({ total }) =>
-    job.amounts.every(([name, amount]) => amount <= (total.get(name) ?? 0)),
+  const isLargeEnough = workers.some(
+    ({ total, info }) =>
+      !partOfDevice(job.amounts, info.devices) &&
+      job.amounts.every(([name, amount]) => amount <= (total.get(name) ?? 0)),
   );
   return isLargeEnough ? "a newer version of Skein" : amountsText(job.amounts);
 }

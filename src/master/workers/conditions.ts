@@ -8,6 +8,7 @@
 import type { State, Job, Worker } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { copyingMax, type UnstoredResult, type WorkerLoad } from "../../protocol/messages.ts";
+import { Loads, wordMs } from "./loads.ts";
 import type { SessionsPorts } from "./session-ports.ts";
 
 interface Condition {
@@ -22,23 +23,20 @@ export interface WaitingResult extends UnstoredResult {
   readonly worker: number;
 }
 
-/** Three times the interval at which workers repeat a report. */
-const wordMs = 15_000;
-
 export class Conditions {
+  readonly loads: Loads;
   readonly #clock: Clock;
   readonly #all = new Map<number, Condition>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.loads = new Loads(clock);
   }
 
   /** Returns true if the worker has recovered, so that the caller can wake placement. */
-  take(
-    worker: number,
-    incarnation: string,
-    { ailing, unstored = [], preparing }: WorkerLoad,
-  ): boolean {
+  take(worker: number, incarnation: string, load: WorkerLoad): boolean {
+    const { ailing, unstored = [], preparing } = load;
+    this.loads.take(worker, incarnation, load);
     const wasAiling = this.#all.get(worker)?.ailing !== undefined;
     if (ailing === undefined && unstored.length === 0 && !preparing) this.#all.delete(worker);
     else

@@ -7,8 +7,10 @@
 // - An invalid message causes a refusal, because the worker would send it again. Human-readable text that is
 //   merely too long is truncated.
 
+import { devicesFault } from "../../protocol/compute/devices.ts";
 import type { BlobNews } from "../../protocol/data/blob-messages.ts";
 import { blockHashesMax, hashBytes, isHashBlock } from "../../protocol/data/hash-block.ts";
+import { devicesSchema } from "../../protocol/fields.ts";
 import {
   hashPattern,
   namePattern,
@@ -161,12 +163,18 @@ function checkInfo(info: Fields): void {
       throw wrong(`amounts.${name}`, amount, "a whole number of thousandths with a valid name");
     }
   }
+  if (info["devices"] !== undefined) checkDevices(info["devices"]);
   const labels = Object.entries(asFields(info["labels"], "labels"));
   if (labels.length > limits.labelsMax) throw new MessageError("too many labels");
   for (const [name, value] of labels) {
     const fits = typeof value === "string" && value.length <= limits.labelCharsMax;
     if (!namePattern.test(name) || !fits) throw wrong(`labels.${name}`, value, "a short text");
   }
+}
+
+function checkDevices(value: unknown): void {
+  const { data } = devicesSchema.safeParse(value);
+  if (!data || devicesFault(data, {})) throw wrong("devices", value, "distinct names by kind");
 }
 
 function checkReport(report: Fields): void {
@@ -226,6 +234,9 @@ function checkProgress(progress: Fields): void {
   for (const one of load["preparing"] === undefined ? [] : list(load, "preparing")) {
     checkText(asFields(one, "preparing"), "hash", 64);
     checkWhole(asFields(one, "preparing"), "ms");
+  }
+  for (const one of load["devices"] === undefined ? [] : list(load, "devices")) {
+    checkDevices(asFields(one, "devices")["names"]);
   }
   if (load["unstored"] === undefined) return;
   for (const result of list(load, "unstored")) {

@@ -30,6 +30,7 @@ import { Reports, type Spool } from "../reports/reports.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import type { AppOffer, Executor } from "../slots/executor.ts";
 import { WorkerAttempts } from "./attempts.ts";
+import type { DevicePool } from "./devices.ts";
 import { Leaving } from "./leaving.ts";
 import { ProgressHints } from "./progress.ts";
 
@@ -37,6 +38,7 @@ export interface AgentPorts {
   readonly clock: Clock;
   readonly executor: Executor;
   readonly app?: AppOffer | undefined;
+  readonly devices?: DevicePool | undefined;
   readonly spool: Spool;
   readonly results: ResultKeeper;
   readonly blobs?: Blobs;
@@ -355,6 +357,7 @@ export class Agent {
       slotsBusy: busy,
       spoolBytes: this.#outbox.bytes,
       ...this.#ports.machine(),
+      ...this.#ports.devices?.load,
       ...this.#attempts.waiting.load,
       ...(replicas.length > 0 && { replicas }),
     };

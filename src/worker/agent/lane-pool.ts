@@ -11,6 +11,7 @@
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Executor, SlotHandlers } from "../slots/executor.ts";
 import type { NeedList, WorkerResources } from "./amounts.ts";
+import type { Lease, FirstAttempt, DevicePool } from "./devices.ts";
 import type { WorkerJob } from "./jobs.ts";
 import { type AssignedAttempt, Lane } from "./lane.ts";
 import { laneFull } from "./profile.ts";
@@ -19,6 +20,7 @@ export interface LanePoolOptions {
   readonly clock: Clock;
   readonly executor: Executor;
   readonly room: WorkerResources;
+  readonly devices?: DevicePool | undefined;
   /** The maximum number of slot processes that are awake, however small their needs. */
   readonly slotsMax: number;
   readonly handlersOf: (lane: Lane) => SlotHandlers;
@@ -93,23 +95,45 @@ export class LanePool {
       if (lane.load > laneFull / 2 || lane.movedAt <= movedSince) continue;
       if (lane.job.slotKey !== job.slotKey || !lane.holds || lane.sleeper) continue;
       if (lane.state !== "ready" || lane.dropping || lane.waiting.length > 0) continue;
-      if (lane.wouldHoldUp(job)) continue;
+      if (lane.isSingleUse || lane.wouldHoldUp(job)) continue;
       if (!found || lane.load < found.load) found = lane;
     }
     return found;
   }
 
   /** Starts a slot, stopping idle ones to make room. Returns undefined if none can start now. */
-  startLane(job: WorkerJob, { isMember = false } = {}): Lane | undefined {
+  startLane(job: WorkerJob, first: FirstAttempt | undefined): Lane | undefined {
+    const isMember = first?.round !== undefined;
     const { executor, slotsMax } = this.#o;
     if (!this.mayStart()) return undefined;
     this.makeRoom(job.needs);
     while (this.#idle.size > 0 && this.#awakeCount >= slotsMax) this.#stopLongestIdle();
     if (this.#awakeCount >= slotsMax && !isMember) return undefined;
+    const lease = first && this.lease(job, first);
+    if (lease === "held") return undefined;
     const lane = new Lane(this.newSlotId(), job);
+    lane.lease = lease;
+    // A member's devices are chosen for its round. What a command leaves running must exit before the next one starts.
+    lane.isSingleUse = lease !== undefined && (isMember || job.descriptor.code.kind === "command");
     this.#lanes.set(lane.id, lane);
-    lane.slot = executor.start(job.descriptor, lane.id, this.#o.handlersOf(lane));
+    lane.slot = (lease?.around(executor) ?? executor).start(
+      job.descriptor,
+      lane.id,
+      this.#o.handlersOf(lane),
+    );
     return this.#lanes.has(lane.id) ? lane : undefined;
+  }
+
+  /** Leases the devices of a new slot, and stops idle slots for them. Returns undefined if the job needs none. */
+  lease(job: WorkerJob, first: FirstAttempt): Lease | "held" | undefined {
+    const { devices } = this.#o;
+    if (!devices?.areNeededBy(job)) return undefined;
+    const stopIdle = (kind: string) => {
+      const lane = [...this.#idle].find(({ lease }) => lease?.names[kind]);
+      if (lane) this.#stop(lane);
+      return lane !== undefined;
+    };
+    return devices.lease(job, first, stopIdle) ?? "held";
   }
 
   /** False during the backoff, after which `onRetry` is called. */
@@ -198,6 +222,7 @@ export class LanePool {
       lane.holds = undefined;
     }
     if (lane.state !== "ready" || this.#idle.has(lane)) return;
+    if (lane.isSingleUse) return this.#stop(lane);
     lane.movedAt = clock.now();
     this.#idle.add(lane);
     room.warm(lane.job.needs);
@@ -232,6 +257,7 @@ export class LanePool {
     // The lane gets no more attempts, so it stops counting before its process exits.
     this.remove(lane);
     lane.state = "stopping";
+    lane.lease?.ending();
     lane.slot?.stop(false);
   }
 

@@ -9,7 +9,13 @@ import type { Round } from "../../protocol/messages.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { ResolvedInput } from "../payloads/inputs.ts";
-import { type Slot, type SlotAttempt, type SlotOutcome, uploadsMax } from "../slots/executor.ts";
+import {
+  type DeviceLease,
+  type Slot,
+  type SlotAttempt,
+  type SlotOutcome,
+  uploadsMax,
+} from "../slots/executor.ts";
 import type { NeedList } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
 
@@ -21,6 +27,9 @@ export class Lane {
   readonly job: WorkerJob;
   state: LaneState = "starting";
   slot: Slot | undefined;
+  lease: DeviceLease | undefined;
+  /** The slot stops after one attempt. */
+  isSingleUse = false;
   waiting: AssignedAttempt[] = [];
   /** Attempts that have run, and whose results are being copied. They hold no amounts (N2). */
   readonly copying: AssignedAttempt[] = [];

@@ -135,7 +135,7 @@ export class SlotLanes {
     if (orders.isMemberNext) return this.#placeMember(job, reference);
     if (room.fits(job.needs)) {
       const idle = this.#pool.idleLane(job);
-      const lane = idle ?? this.#pool.startLane(job);
+      const lane = idle ?? this.#pool.startLane(job, orders.nextAttempt);
       if (lane) {
         const share = Math.ceil(orders.size / room.copies(job.needs, this.#o.slotsMax));
         const count = reference || !idle ? 1 : Math.max(share, job.profile.shareMin);
@@ -165,7 +165,8 @@ export class SlotLanes {
       events.ended(orders.take(1).map((member) => endOutcome(member, code, text)));
       return true;
     }
-    const lane = this.#pool.idleLane(job) ?? this.#pool.startLane(job, { isMember: true });
+    const idle = this.#o.devices?.areNeededBy(job) ? undefined : this.#pool.idleLane(job);
+    const lane = idle ?? this.#pool.startLane(job, orders.nextAttempt);
     if (lane) this.#assign(lane, orders.take(1), reference);
     return lane !== undefined;
   }

@@ -8,6 +8,7 @@ import { isReferenceLine, splitLines } from "../../protocol/lines.ts";
 import type { AttemptRange, StartRange } from "../../protocol/messages.ts";
 import type { QueuedAttempt } from "../data/early-fetches.ts";
 import type { RangeList } from "../reports/ranges.ts";
+import type { FirstAttempt } from "./devices.ts";
 import type { WorkerJob } from "./jobs.ts";
 import { type AssignedAttempt, assigned, type Assignment } from "./lane.ts";
 import { laneFull } from "./profile.ts";
@@ -103,6 +104,11 @@ export class OrderQueue {
 
   get nextJob(): WorkerJob | undefined {
     return this.#first()?.job;
+  }
+
+  get nextAttempt(): FirstAttempt | undefined {
+    const order = this.#first();
+    return order && { task: order.base + order.next, attempt: order.attempt, round: order.round };
   }
 
   get nextInput(): Uint8Array | undefined {

@@ -24,7 +24,7 @@ export interface ReplicasOptions {
   readonly clock: Clock;
   readonly executor: Executor;
   readonly room: WorkerResources;
-  readonly pool: Pick<LanePool, "newSlotId" | "makeRoom">;
+  readonly pool: Pick<LanePool, "newSlotId" | "makeRoom" | "lease">;
   readonly hints: Pick<ProgressHints, "started" | "loadChanged">;
   readonly onEnded: (job: WorkerJob, item: OutcomeItem) => void;
   /** Asks the agent for a turn. */
@@ -95,12 +95,15 @@ export class WorkerReplicas {
   #start(replica: Replica): void {
     const { executor, room, pool } = this.#o;
     const { descriptor, needs } = replica.job;
+    const lease = pool.lease(replica.job, replica);
+    if (lease === "held") return;
+    const starter = lease?.around(executor) ?? executor;
     replica.phase = "starting";
     this.#waiting--;
     pool.makeRoom(needs);
     room.take(needs);
     this.#timeStart(replica);
-    replica.slot = executor.start(descriptor, pool.newSlotId(), this.#handlersOf(replica));
+    replica.slot = starter.start(descriptor, pool.newSlotId(), this.#handlersOf(replica));
     this.#give(replica);
     // The leader can check this worker's port while the replica starts.
     this.#changed();

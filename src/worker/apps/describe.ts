@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { realpathSync } from "node:fs";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
+import type { Devices } from "../../protocol/model.ts";
 import { duration } from "../../protocol/text.ts";
 import { exitText } from "../slots/parent/exit-cause.ts";
 import { sandboxCommand, type SandboxOptions } from "../slots/parent/sandbox.ts";
@@ -11,6 +12,7 @@ import { SlotChild, type SlotChildOptions } from "../slots/parent/slot-child.ts"
 import { makeSlotFolder, recordGroup, removeFiles } from "../slots/parent/slot-folder.ts";
 import type { AppExports, AppLaunch } from "../slots/shared/app-launch.ts";
 import { OutputTail } from "../slots/shared/command-output.ts";
+import { deviceVariables } from "../slots/shared/device-variables.ts";
 import { killStraysGently } from "../slots/shared/process-tree.ts";
 import { RealPipes } from "../slots/shared/real-pipes.ts";
 import type { FromSlot, SlotDescribed } from "../slots/shared/wire.ts";
@@ -18,6 +20,7 @@ import type { FromSlot, SlotDescribed } from "../slots/shared/wire.ts";
 export interface SlotPlace {
   readonly dataDir: string;
   readonly sandbox?: SandboxOptions | undefined;
+  readonly devices?: Devices | undefined;
   readonly log: Log;
 }
 
@@ -39,7 +42,8 @@ export async function describeApp(
   const pipes = new RealPipes();
   try {
     const box = sandbox && sandboxCommand(sandbox, dataDir, folder, app.dir);
-    return await run({ folder, cookie, heapMiB: undefined, pipes, sandbox: box, app }, signal);
+    const env = deviceVariables(place.devices);
+    return await run({ folder, cookie, heapMiB: undefined, pipes, sandbox: box, app, env }, signal);
   } finally {
     pipes.close();
     await killStraysGently(cookie);

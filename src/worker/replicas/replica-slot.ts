@@ -9,12 +9,12 @@ import { asError } from "../../lib/as-error.ts";
 import type { CancelTimer } from "../../lib/clock.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReason, endReasons, type Serves, type TaskError } from "../../protocol/model.ts";
 import { replicaId } from "../../protocol/services/calls.ts";
 import { portAddress } from "../../protocol/services/replica-address.ts";
-import type { Serving, Slot, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
+import type { LeasingJob, Serving, Slot, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
 import type { SentAttempt } from "../slots/parent/attempt-queue.ts";
+import { recordDevices, vacate } from "../slots/parent/device-records.ts";
 import { exitText } from "../slots/parent/exit-cause.ts";
 import { FileAnswers } from "../slots/parent/file-answers.ts";
 import { errorItem } from "../slots/parent/outcome-items.ts";
@@ -22,7 +22,8 @@ import { memoryLimitMiB, type WatchedSlot } from "../slots/parent/memory-watch.t
 import type { ChildExit } from "../slots/parent/slot-child.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
 import { OutputTail } from "../slots/shared/command-output.ts";
-import { killGroup, killStraysGently } from "../slots/shared/process-tree.ts";
+import { deviceVariables } from "../slots/shared/device-variables.ts";
+import { killGroup } from "../slots/shared/process-tree.ts";
 import type { ReplicaAddresses } from "./addresses.ts";
 import { type Check, type Fault, pathCheck, portCheck } from "./checks.ts";
 import { endOfExit, type ReplicaEnd, type StartView, whyNotReady, withLastWords } from "./ends.ts";
@@ -40,7 +41,7 @@ export interface ReplicaSupport extends SlotSupport {
   readonly spare: SpareProcess;
 }
 
-type ReplicaJob = JobDescriptor & { readonly serves: Serves };
+type ReplicaJob = LeasingJob & { readonly serves: Serves };
 
 const outputBytes = 16 * 1_024;
 /** `systemctl stop` signals a worker and its slots one by one, so the worker's signal may come later. */
@@ -137,7 +138,9 @@ export class ReplicaSlot implements Slot {
     const code = await this.#support.codeOf(job, this.#process.folder);
     const own = await replicaEnvironment({ job, task, attempt, port }, this.#support.issuePass);
     if (this.#isGone || this.#end) return;
-    const env = { ...this.#support.environmentOf(job)?.variables, ...own };
+    if (job.lease) recordDevices(this.#support, this.#process.cookie, this.#child, job.lease);
+    const assigned = deviceVariables(this.#support.devices, job.lease);
+    const env = { ...this.#support.environmentOf(job)?.variables, ...own, ...assigned };
     const socket = (this.#socket = this.#isModule ? this.#process.makeSocketPath() : "");
     const { service, concurrency, timeoutMs } = job.serves;
     const who = { job: job.id, task, attempt, fence, labels: job.labels, worker };
@@ -329,7 +332,7 @@ export class ReplicaSlot implements Slot {
     ports.release(this.#port);
     const output = this.#output.toString();
     const { code, error } = this.#end ?? endOfExit(exit, output, this.#heapMiB);
-    await killStraysGently(this.#process.cookie);
+    await vacate(this.#support, this.#process.cookie, this.#job.lease);
     const entry = this.#entry;
     if (entry) {
       entry.done = true;

@@ -16,7 +16,7 @@
 
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messages.ts";
-import type { Manifest } from "../../protocol/model.ts";
+import type { Devices, Manifest } from "../../protocol/model.ts";
 import type { UnstoredReason } from "../../protocol/compute/cache.ts";
 
 /** One attempt for a slot. `input` is a line of JSON without its line end, references resolved. */
@@ -91,9 +91,23 @@ export interface Slot {
   stop(force: boolean): void;
 }
 
+export interface DeviceLease {
+  readonly names: Devices;
+  /** For a member of a gang, those of all members on this worker, by rank. Otherwise the same as `names`. */
+  readonly visible: Devices;
+  /** Says that the slot's processes should now exit. */
+  ending(): void;
+  /** Says that they have. `onExit` implies this, but it also waits for results to be stored. */
+  release(): void;
+}
+
+export interface LeasingJob extends JobDescriptor {
+  readonly lease?: DeviceLease;
+}
+
 /** Starts slots. One slot serves one job descriptor's code; slots are kept warm by the agent. */
 export interface Executor {
-  start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot;
+  start(job: LeasingJob, id: number, handlers: SlotHandlers): Slot;
 }
 
 /** The version of an app that the slots run now. */

@@ -27,6 +27,7 @@ import { SlotOutbox } from "./child/slot-outbox.ts";
 import { captureOutput, createPrint } from "./child/slot-print.ts";
 import { type AttemptPerformer, Runner } from "./child/slot-runner.ts";
 import { SharedRunner } from "./child/slot-sharing.ts";
+import { assignedVariables } from "./shared/device-variables.ts";
 import { SlotFrameReader } from "./shared/frames.ts";
 import { cookieName, markProcess } from "./shared/process-tree.ts";
 import { RealPipes } from "./shared/real-pipes.ts";
@@ -89,7 +90,8 @@ else {
 function take(message: ToSlot): void {
   switch (message.kind) {
     case "job":
-      if (message.code.kind === "function") Object.assign(process.env, message.variables);
+      if (message.code.kind === "function")
+        Object.assign(process.env, message.variables, assignedVariables);
       return runner.serve(message);
     case "give":
       return runner.give(message);

@@ -4,6 +4,7 @@ import { Link, useNavigate, useParams } from "@tanstack/react-router";
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
+import { devicesText } from "../../../../src/protocol/compute/devices.ts";
 import { amount, count, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { useIsPast } from "../../api/moment.ts";
@@ -125,6 +126,7 @@ function Details({ worker }: { readonly worker: WorkerDetailView }) {
             <code>{worker.address}</code>
           </Fact>
         )}
+        {worker.devices ? <Fact name="Devices">{devicesText(worker.devices)}</Fact> : null}
         <Fact name="Pool">
           <Name text={worker.pool} />
         </Fact>

@@ -2,7 +2,9 @@
 {{- $part := dict "root" . "name" "worker" }}
 {{- $own := .Values.workers }}
 {{- $query := printf "pool=%s&cpus=%v&memory=%v&max=%v" (urlquery $own.pool) $own.cpus $own.memory .Values.keda.maxReplicas }}
-{{- with $own.amounts }}{{ $query = printf "%s&amounts=%s" $query (include "skein.pairs" . | urlquery) }}{{ end }}
+{{- $amounts := deepCopy (default dict $own.amounts) }}
+{{- range $kind, $names := $own.devices }}{{ $_ := set $amounts $kind (len (splitList "," (join "," $names))) }}{{ end }}
+{{- with $amounts }}{{ $query = printf "%s&amounts=%s" $query (include "skein.pairs" . | urlquery) }}{{ end }}
 {{- with $own.labels }}{{ $query = printf "%s&labels=%s" $query (include "skein.pairs" . | urlquery) }}{{ end -}}
 apiVersion: keda.sh/v1alpha1
 kind: TriggerAuthentication

@@ -5,6 +5,7 @@
 {{- $args := list "--pool" $own.pool "--cpus" $own.cpus "--memory" $own.memory }}
 {{- with $own.app }}{{ $args = concat $args (list "--app" .) }}{{ end }}
 {{- range $name, $n := $own.amounts }}{{ $args = concat $args (list "--amount" (printf "%s=%v" $name $n)) }}{{ end }}
+{{- range $kind, $names := $own.devices }}{{ $args = concat $args (list "--device" (printf "%s=%s" $kind (join "," $names))) }}{{ end }}
 {{- range $name, $value := $own.labels }}{{ $args = concat $args (list "--label" (printf "%s=%v" $name $value)) }}{{ end }}
 {{- $part := dict "root" . "name" "worker" "own" $own "args" $args "isScaled" .Values.keda.enabled }}
 {{- $_ := set $part "stopSeconds" (add $own.graceSeconds 15) }}

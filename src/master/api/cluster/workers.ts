@@ -191,6 +191,7 @@ export function recordedWorker(worker: Worker): AnyItem<"workers"> {
     ...(info.takes && { takes: { ...info.takes, queues: info.takes.queues?.slice() } }),
     labels: ownLabels(info.labels),
     amounts: info.amounts,
+    ...(info.devices && { devices: info.devices }),
     used: Object.fromEntries(worker.used),
     assigned: worker.activeCount + worker.aheadCount,
     ahead: worker.aheadCount,

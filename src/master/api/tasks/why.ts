@@ -20,6 +20,7 @@ import { errorMessage, firstLine } from "../../storage/archive/error-message.ts"
 import { fullDatabase } from "../../health/troubles/of-database.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { PoolNews } from "../../controllers/scaling/pool-words.ts";
+import { deviceReasons } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
@@ -90,6 +91,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         ...(held === undefined ? [] : [{ rule: "held", text: held, workers: [] }]),
         ...fetchReasons(master, { state, job: found, task }),
         ...preparingReasons(conditions, state, found, task),
+        ...deviceReasons(conditions.loads, state, found, task),
       ];
       const pools = known.state === "ready" ? master.pools.newsFor(state, found) : [];
       const said = withPools(known, fetches, pools);

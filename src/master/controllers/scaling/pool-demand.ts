@@ -12,7 +12,7 @@ import { isTaken } from "../../../core/placement/takes.ts";
 import { keyPaceOf } from "../../../core/rates/rates.ts";
 import { averageMicros } from "../../../core/placement/ahead.ts";
 import { hasRoom } from "../../../core/placement/choose.ts";
-import { isSuitable, keeps } from "../../../core/placement/filters.ts";
+import { partOfDevice, isSuitable, keeps } from "../../../core/placement/filters.ts";
 import {
   isOpen,
   keyLimitRoom,
@@ -28,6 +28,7 @@ import type { Job, State, TaskClass, Worker } from "../../../core/state.ts";
 import type { Pace } from "../../../core/rates/pace-state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
+  type Devices,
   flowsProtocol,
   isHiddenLabel,
   replicasProtocol,
@@ -45,6 +46,7 @@ export interface Shape {
   readonly slotsMax?: number;
   readonly takes?: Takes | undefined;
   readonly app?: string | undefined;
+  readonly devices?: Devices | undefined;
 }
 
 export interface DemandQuery {
@@ -113,8 +115,8 @@ export function failsToBuild(
 }
 
 export function shapeOf({ total, slotsMax, info }: Worker): Shape {
-  const { labels, protocol, takes, app } = info;
-  return { total: new Map(total), labels, protocol, slotsMax, takes, app: app?.name };
+  const { labels, protocol, takes, devices, app } = info;
+  return { total: new Map(total), labels, protocol, slotsMax, takes, devices, app: app?.name };
 }
 
 export function fits(state: State, { amounts, spec }: Job, shape: Shape): boolean {
@@ -125,7 +127,7 @@ export function fits(state: State, { amounts, spec }: Job, shape: Shape): boolea
     const definition = state.definitions.get(spec.task);
     if (!definition?.isOffered || (isKnown && definition.app.name !== app)) return false;
   }
-  if (!isTaken(shape.takes, spec)) return false;
+  if (!isTaken(shape.takes, spec) || partOfDevice(amounts, shape.devices)) return false;
   if (spec.serves && isKnown && protocol < replicasProtocol) return false;
   if (spec.gang && isKnown && protocol < flowsProtocol) return false;
   const hasLabels = Object.entries(spec.needs.required).every(

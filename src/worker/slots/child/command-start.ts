@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { passUrlName } from "../../../protocol/access/token.ts";
 import type { Labels } from "../../../protocol/model.ts";
+import { assignedVariables } from "../shared/device-variables.ts";
 import { defaultPath, keptEnvironment, namesCluster } from "../shared/kept-environment.ts";
 import { cookieName } from "../shared/process-tree.ts";
 import { shortPathTo } from "../shared/short-folder.ts";
@@ -40,6 +41,7 @@ export function commandEnvironment(
     ...(attempt.trace && { TRACEPARENT: attempt.trace.traceparent }),
     ...attempt.member?.environment,
     ...env,
+    ...assignedVariables,
     SKEIN_JOB: job,
     SKEIN_TASK: String(attempt.task),
     SKEIN_ATTEMPT: String(attempt.attempt),

@@ -50,6 +50,7 @@ export interface ExecutorOptions {
   /** The time by which logs expire (T4). Without it, only their size limits them. */
   readonly retentionClock?: Pick<Clock, "wall">;
   readonly sandbox?: SandboxOptions | undefined;
+  readonly devices?: SlotSupport["devices"];
   readonly app?: SlotSupport["app"];
   readonly environmentOf?: SlotSupport["environmentOf"];
   /** Whether the worker is draining. Tasks hit by the same signal are then not at fault. */
@@ -117,6 +118,7 @@ class ProcessExecutor implements SlotExecutor {
       onUnstored,
       sandbox,
       app: options.app,
+      devices: options.devices,
       environmentOf: options.environmentOf ?? (() => undefined),
       openFiles: options.openFiles ?? noFiles,
       issuePass: options.issuePass ?? (async () => ({})),

@@ -57,6 +57,7 @@ const nonsense = "was killed: it wrote to file descriptor 3 or 4, which are pipe
 
 export class SlotChild<From = FromSlot, To = ToSlot> {
   readonly pid: number | undefined;
+  onKill: (() => void) | undefined;
   readonly #child: ChildProcess;
   readonly #handlers: ChildHandlers<From>;
   readonly #sandboxed: boolean;
@@ -142,6 +143,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
 
   kill(): void {
     if (this.pid === undefined) return;
+    this.onKill?.();
     killGroup(this.pid);
     if (!this.#exit) tryKill(this.pid, "SIGKILL");
   }

@@ -4,7 +4,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
-import type { Labels } from "../../../protocol/model.ts";
+import type { Devices, Labels } from "../../../protocol/model.ts";
 import type { AttemptLogs } from "../../logs/attempt-logs.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
 import type { OpenTaskFiles } from "../../payloads/task-files.ts";
@@ -50,6 +50,8 @@ export interface SlotSupport {
   readonly logs: AttemptLogs;
   readonly memory: MemoryWatch;
   readonly pipes: RealPipes;
+  /** All that the worker offers. */
+  readonly devices?: Devices | undefined;
   readonly sandbox?: SandboxOptions | undefined;
   /** How a slot of the worker's app is started now. */
   readonly app?: (() => AppLaunch | undefined) | undefined;

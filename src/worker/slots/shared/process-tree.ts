@@ -73,12 +73,20 @@ export function threadsOf(pid: number): number[] {
   }
 }
 
-/** Like `killStrays`, but yields to the event loop, because there may be thousands of processes. */
-export async function killStraysGently(cookie: string): Promise<void> {
+/**
+ * Like `killStrays`, but yields to the event loop, because there may be thousands of processes. Resolves to whether
+ * any had not exited yet.
+ */
+export async function killStraysGently(cookie: string): Promise<boolean> {
+  let isAnyLeft = false;
   for (const [i, pid] of listPids().entries()) {
     if (i % sliceSize === sliceSize - 1) await new Promise((resolve) => setImmediate(resolve));
-    killIfMarked(pid, cookie);
+    if (Number(pid) === process.pid || !isOf(pid, cookie)) continue;
+    // A zombie keeps its files open while another of its threads hangs in a driver.
+    isAnyLeft ||= statFields(pid)?.[0] !== "Z" || threadsOf(Number(pid)).length > 1;
+    tryKill(Number(pid), "SIGKILL");
   }
+  return isAnyLeft;
 }
 
 /** How many processes to inspect per turn of the event loop. Each takes about 10 µs. */
