@@ -98,6 +98,7 @@ function callsOf(
     graph: () => client.graph("4f2a"),
     queue: () => client.queue("film"),
     jobCounts: () => client.jobCounts(),
+    jobUse: () => client.jobUse("4f2a"),
     jobErrors: () => client.jobErrors(),
     queueActivity: () => client.queueActivity(),
     queues: () => client.queues(),

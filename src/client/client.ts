@@ -77,6 +77,7 @@ type LaterCall =
   | "demand"
   | "jobCounts"
   | "jobErrors"
+  | "jobUse"
   | "queueActivity"
   | "request"
   | "deleteJob"

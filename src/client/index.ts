@@ -104,3 +104,4 @@ export type {
   HookSettingsInput,
   HookView,
 } from "../protocol/hooks/hook-routes.ts";
+export type { JobUseView } from "../protocol/compute/use-view.ts";

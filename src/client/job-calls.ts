@@ -46,6 +46,7 @@ import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.t
 import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
 import type { TransportResponse } from "./transport.ts";
 import { abortReason } from "./wait.ts";
+import type { JobUseView } from "../protocol/compute/use-view.ts";
 
 /** A submitted job. After a waiting submit of one task, `outcome` is a base64 outcome stream. */
 export type SubmittedView = JobView & {
@@ -84,6 +85,8 @@ export interface JobClient {
   jobCounts(query?: Query<"jobCounts">, options?: CallOptions): Promise<JobCountsView>;
   /** Groups the failed jobs that match a filter by their errors. */
   jobErrors(query?: Query<"jobErrors">, options?: CallOptions): Promise<JobErrorsView>;
+  /** The CPU and memory that a job's attempts have used, with advice on its needs. */
+  jobUse(job: string, options?: CallOptions): Promise<JobUseView>;
   /** Gets one job. With `waitMs`, it first waits up to that long for the job to end. */
   job(
     job: string,
@@ -228,6 +231,7 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
     jobs: (query, options) => ask("jobs", { query }, options),
     jobCounts: (query, options) => ask("jobCounts", { query }, options).catch(explainNoSummaries),
     jobErrors: (query, options) => ask("jobErrors", { query }, options).catch(explainNoSummaries),
+    jobUse: (job, options) => ask("jobUse", { params: { job } }, options),
     job: (job, options = {}) => {
       const { waitMs } = options;
       return ask("job", { params: { job }, query: { wait: waitMs }, waitMs }, options);

@@ -42,6 +42,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   jobCounts: ["GET", "/v1/jobs:counts"],
   jobErrors: ["GET", "/v1/jobs:errors"],
   job: ["GET", "/v1/jobs/:job"],
+  jobUse: ["GET", "/v1/jobs/:job/use"],
   cancelJob: ["POST", "/v1/jobs/:job/cancel"],
   retryJob: ["POST", "/v1/jobs/:job/retry"],
   deleteJob: ["DELETE", "/v1/jobs/:job"],

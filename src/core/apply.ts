@@ -16,13 +16,7 @@ import { applyNameSet } from "./data/names.ts";
 import { applyForgotten, applyPayloadsFreed } from "./data/payloads.ts";
 import { applyQueueSet } from "./jobs/queue.ts";
 import { applyWorkerRegistered } from "./workers/register.ts";
-import {
-  applyAttemptFailed,
-  applyOutcomes,
-  applyReleased,
-  applyReported,
-  applyUnassigned,
-} from "./jobs/report.ts";
+import { applyAttemptFailed, applyOutcomes, applyReleased, applyReported } from "./jobs/report.ts";
 import { applyReplicaChanged, applyServiceSet } from "./services/service-record.ts";
 import { applyDelayEnded, applyJobStopping, applySwept, applyWoken } from "./jobs/stop.ts";
 import { applyJobClosed, applyPartAdded } from "./jobs/create.ts";
@@ -51,6 +45,7 @@ import { applyHookFired } from "./hooks/fire.ts";
 import { applyStepsAdded } from "./steps/append.ts";
 import { applyStore } from "./store/change.ts";
 import { applyMemoryRaised } from "./memory/raise.ts";
+import { applyUnassigned } from "./jobs/give-back.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {

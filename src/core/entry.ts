@@ -229,7 +229,7 @@ export interface Outcomes {
 /** An attempt failed, and the task will be retried. It is ready again at `until` (cluster time). */
 export interface AttemptFailed {
   readonly kind: "attemptFailed";
-  readonly v: 1 | 2;
+  readonly v: 1 | 2 | 3;
   readonly job: JobNumber;
   readonly task: number;
   readonly attempt: number;
@@ -242,6 +242,8 @@ export interface AttemptFailed {
   readonly error: Uint8Array;
   /** Version 2: the payload that the attempt lacked, or "" if the worker did not say which. */
   readonly lacked?: PayloadHash;
+  /** Version 3. */
+  readonly facts?: AttemptFacts;
 }
 /** No attempt with this concurrency key starts before the cluster time `until`. The job `by` was told so. */
 export interface KeyPaused {

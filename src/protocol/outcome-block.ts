@@ -16,6 +16,8 @@ import { ByteReader, ByteWriter } from "./varint.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
 
 export const storedBit = 0x80;
+/** What the facts of one attempt count for in the size of a report or a batch. */
+export const factsBytes = 256;
 
 export interface OutcomeItem {
   readonly task: number;

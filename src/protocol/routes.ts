@@ -24,7 +24,6 @@ import { summaryRoutes } from "./routes/summary-routes.ts";
 import { submitRoutes } from "./routes/submit-routes.ts";
 import {
   eventSchema,
-  jobLogsSchema,
   bulkSchema,
   jobSchema,
   listedAttemptSchema,
@@ -45,6 +44,7 @@ import { hookRoutes } from "./hooks/hook-routes.ts";
 import { stepRoutes } from "./routes/step-routes.ts";
 import { appRoutes } from "./apps/app-routes.ts";
 import { cacheRoutes } from "./compute/cache-routes.ts";
+import { jobLogsSchema } from "./data/log-views.ts";
 
 /** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();

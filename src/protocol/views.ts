@@ -9,6 +9,8 @@ import { jobFailureSchema } from "./summary-views.ts";
 import { waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
 import { databaseSchema, storeSchema } from "./data/store-views.ts";
+import { attemptUseSchema } from "./compute/use-view.ts";
+import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
 
 export const counts = z.object({
   waiting: z.int(),
@@ -118,6 +120,8 @@ const attemptSchema = z.object({
   started: z.string().nullable(),
   ended: z.string().nullable(),
   runMs: z.number().nullable(),
+  /** Absent in lists, and if it was not measured. */
+  use: attemptUseSchema.optional(),
   log: z.object({ worker: z.string(), file: z.string(), length: z.int() }).nullable(),
   error: z.unknown().nullable(),
 });
@@ -157,30 +161,6 @@ export const taskSchema = z.object({
   suspended: z.array(waitSchema).optional(),
 });
 export type TaskView = z.infer<typeof taskSchema>;
-
-/** A line that an attempt printed. */
-export const logLineSchema = z.object({
-  /** Unique within the job and the same on every master. Followers use it to drop duplicates. */
-  id: z.string(),
-  task: z.int(),
-  attempt: z.int(),
-  /** The time on the worker's clock. */
-  at: z.string(),
-  stream: z.enum(["stdout", "stderr"]),
-  /** The line without its newline. Invalid UTF-8 is replaced with U+FFFD. */
-  text: z.string(),
-});
-
-export const jobLogsSchema = z.object({
-  items: z.array(logLineSchema),
-  /** More may follow even if `items` is short or empty, because each request scans a limited amount. */
-  nextCursor: z.string().nullable(),
-  /** The end of the scan. When `nextCursor` is null, pass this to get new lines, however late they arrive. */
-  cursor: z.string(),
-  /** The delay until new output is available, if the worker and masters are healthy. */
-  lateMs: z.int(),
-  partial: z.string().optional(),
-});
 
 export const taskDetailSchema = taskSchema.extend({
   attempts: z.array(attemptSchema),

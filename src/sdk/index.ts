@@ -82,4 +82,4 @@ export type { StoredPayload, TaskError } from "../protocol/model.ts";
 export type { AsOf, At, PastView } from "../client/index.ts";
 export type { IncidentView, ReportView } from "../client/index.ts";
 export type { WhatIfInput, WhatIfView } from "../client/index.ts";
-export type { JobView, LogRecord, TaskView, WhyView } from "../client/index.ts";
+export type { JobUseView, JobView, LogRecord, TaskView, WhyView } from "../client/index.ts";

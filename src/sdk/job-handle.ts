@@ -30,6 +30,7 @@ import {
 import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
 import { sharingOf } from "./sharing/sharing.ts";
 import { parseDuration, type Duration } from "../protocol/policy/units.ts";
+import type { JobUseView } from "../protocol/compute/use-view.ts";
 
 export interface WaitOptions {
   /** Aborts this call. The job goes on. */
@@ -219,6 +220,11 @@ export class JobHandle<out Output> {
   view<_View = PastView<"job">>(options?: WaitOptions): Promise<JobView>;
   view(options: WaitOptions = {}): Promise<JobView> {
     return this.#job(options);
+  }
+
+  /** The CPU and memory that its attempts have used so far, with advice on `needs`. */
+  use(options: WaitOptions = {}): Promise<JobUseView> {
+    return this.#client.jobUse(this.id, options);
   }
 
   /** Yields the task counts and the progress whenever they change, until the job has ended. `every` defaults to 500 ms. */

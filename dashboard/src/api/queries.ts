@@ -11,7 +11,7 @@ import type {
   UncountedPage,
 } from "../../../src/client/index.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
-import { refusesParameter } from "../../../src/protocol/old-messages.ts";
+import { lacksRoute, refusesParameter } from "../../../src/protocol/old-messages.ts";
 import { parseWhen } from "../../../src/protocol/past/as-of.ts";
 import { pictureStates } from "../../../src/protocol/picture-states.ts";
 import { client } from "./client.ts";
@@ -257,6 +257,18 @@ export const useApps = () =>
     queryKey: ["apps"],
     queryFn: ({ signal }) => client.apps({ signal }),
     refetchInterval: pollMs,
+  });
+
+export const useJobUse = ({ id, ended }: JobView) =>
+  useQuery({
+    queryKey: ["use", id, ended],
+    queryFn: ({ signal }) =>
+      client.jobUse(id, { signal }).catch((error: unknown) => {
+        // During an upgrade, the page may reach a master that measures nothing.
+        if (lacksRoute(error)) return null;
+        throw error;
+      }),
+    refetchInterval: ended === null && fallbackMs,
   });
 
 export const useSteps = (job: string, task: number) =>

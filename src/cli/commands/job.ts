@@ -3,7 +3,7 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import type { Client, JobView } from "../../client/index.ts";
+import type { Client, JobUseView, JobView } from "../../client/index.ts";
 import { commandLine } from "../../protocol/command-line.ts";
 import { environmentText } from "../../protocol/compute/environment.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
@@ -48,6 +48,8 @@ import { usageError } from "../text/errors.ts";
 import { defineChange, defineDelete, defineSend } from "./job-named.ts";
 import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
 import { cacheText } from "../../protocol/compute/cache.ts";
+import { adviceText, useLines } from "../../protocol/compute/use-text.ts";
+import { lacksRoute } from "../../protocol/old-messages.ts";
 
 const waitMsMax = 25_000;
 
@@ -91,10 +93,12 @@ function defineGet(get: Command, cli: Cli): void {
         ? await waitForJob(present, id, wait, cli)
         : await reader.job(id, { signal: cli.io.signal });
     const done = present ? await stepsOfJob(job, present, cli) : [];
-    if (options.json) cli.json(done.length > 0 ? { ...job, steps: done } : job);
+    const use = present && (await useOfJob(job, present, cli));
+    if (options.json) cli.json({ ...job, ...(done.length > 0 && { steps: done }), use });
     else {
       const table = done.length > 0 ? `${stepsTable(done, cli)}\n` : "";
-      cli.print(jobPage(job, await failureFields(job, reader, cli), table, cli));
+      const failure = await failureFields(job, reader, cli);
+      cli.print(jobPage(job, { failure, use: use ? useFields(use) : [] }, table, cli));
     }
     if (wait === undefined) return;
     if (!hasEnded(job)) {
@@ -127,6 +131,26 @@ async function waitForJob(
   return job;
 }
 
+async function useOfJob(job: JobView, client: Client, cli: Cli): Promise<JobUseView | undefined> {
+  if (job.started === null) return undefined;
+  try {
+    return await client.jobUse(job.id, { signal: cli.io.signal });
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error;
+    // An older master measures nothing. The job is worth showing even if the archive is in trouble.
+    if (!lacksRoute(error) && error.code !== "not_found")
+      cli.say(`Its use of CPU and memory cannot be read: ${error.message}`);
+    return undefined;
+  }
+}
+
+function useFields(use: JobUseView): PageField[] {
+  return [
+    ...useLines(use),
+    ["advice", use.advice && adviceText(use.advice).join("\n"), "verbatim"],
+  ];
+}
+
 /** A job of one task has that task's error. For a larger job, `skein why` groups the errors. */
 async function failureFields(job: JobView, reader: Reader, cli: Cli): Promise<PageField[]> {
   if (job.state !== "failed" || job.tasks !== 1) return [];
@@ -144,7 +168,12 @@ async function failureFields(job: JobView, reader: Reader, cli: Cli): Promise<Pa
   }
 }
 
-function jobPage(job: JobView, failure: readonly PageField[], stepsText: string, cli: Cli): string {
+function jobPage(
+  job: JobView,
+  { failure, use }: Record<"failure" | "use", readonly PageField[]>,
+  stepsText: string,
+  cli: Cli,
+): string {
   const style = cli.out;
   const now = cli.now();
   const lost = job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost with their worker` : "";
@@ -176,6 +205,7 @@ function jobPage(job: JobView, failure: readonly PageField[], stepsText: string,
       ["environment", job.environment && environmentText(job.environment)],
       ["cache", job.cache && cacheText(job.cache)],
       ["run time", `${duration(job.runMs)} across all attempts`],
+      ...use,
       ["created", `${job.created} (${ago(job.created, now)})`],
       ["delay", job.delayMs === undefined ? undefined : duration(job.delayMs)],
       ["due", job.due && `${job.due} (${fromNow(job.due, now)})`],

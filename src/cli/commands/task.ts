@@ -29,6 +29,7 @@ import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts"
 import { answerSteps, hasEnded, shownState } from "../text/job-text.ts";
 import type { Step } from "../text/wrap.ts";
 import { usageError } from "../text/errors.ts";
+import { cpuText, peakText } from "../../protocol/compute/use-text.ts";
 
 const valueCharsMax = 2_000;
 
@@ -267,6 +268,10 @@ function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
     title: "VERSION",
     cell: (one: (typeof attempts)[number]) => one.version ?? "",
   };
+  const used = Object.entries({ CPU: cpuText, MEMORY: peakText }).map(([title, text]) => ({
+    title,
+    cell: (one: (typeof attempts)[number]) => text(one.use),
+  }));
   return table<TaskDetailView["attempts"][number]>(
     [
       { title: "ATTEMPT", cell: (one) => String(one.attempt), align: "right" },
@@ -280,6 +285,7 @@ function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
           one.runMs === null ? between(one.started, one.ended, now) : duration(one.runMs),
         align: "right",
       },
+      ...(attempts.some(({ use }) => use) ? used : []),
       { title: "COUNTED", cell: (one) => (one.charged ? "yes" : "no") },
     ],
     attempts,

@@ -6,6 +6,7 @@
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../../protocol/ids.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
+import type { AttemptFacts } from "../../protocol/compute/facts.ts";
 
 export interface Gang {
   /** The latest round, or 0 before the first. */
@@ -54,7 +55,7 @@ export interface RoundStarted {
 /** The attempt of a member is over. It is not an outcome yet, because the round may still fail (R5). */
 export interface MemberEnded {
   readonly kind: "memberEnded";
-  readonly v: 1;
+  readonly v: 1 | 2;
   readonly job: JobNumber;
   readonly task: number;
   /** An end reason's code, with the bit of a stored value as in an outcome block. */
@@ -67,6 +68,8 @@ export interface MemberEnded {
   readonly blobs: readonly PayloadHash[];
   /** The payload that the attempt lacked, or "" if the worker did not say which. */
   readonly lacked?: PayloadHash;
+  /** Version 2. */
+  readonly facts?: AttemptFacts;
 }
 
 /** No member runs any more. The results are in the state already, so this entry is small for any gang. */

@@ -9,6 +9,7 @@ import { hashesIn } from "../data/hashes-in.ts";
 import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { bareEnd, isSuccess } from "./ends.ts";
+import { endFacts } from "../jobs/facts.ts";
 
 interface Named {
   /** The stored payloads inside the values of the item's block. */
@@ -27,7 +28,7 @@ export function memberEnded(turn: Turn, job: Job, item: CheckedItem, named: Name
   });
   const end = { task, code: codeOf(item), micros, logBytes, value, payloads, blobs };
   const lack = lacked !== undefined && { lacked };
-  emit(turn, { kind: "memberEnded", v: 1, job: job.number, ...end, ...lack });
+  emit(turn, { kind: "memberEnded", v: 1, job: job.number, ...end, ...lack, ...endFacts(item, 2) });
 }
 
 function codeOf(item: CheckedItem): number {

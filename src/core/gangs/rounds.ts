@@ -18,6 +18,7 @@ import type { Job, State } from "../state.ts";
 import { backOffAll, chargeFailure, touch } from "../tasks.ts";
 import type { GangEntry, GangReserved, MemberEnd, MemberEnded } from "./gang.ts";
 import type { RoundStarted, RoundVerdict } from "./gang.ts";
+import { applyEndFacts } from "../jobs/facts.ts";
 
 export function applyGang(state: State, entry: GangEntry, effects: Effect[]): void {
   if (entry.kind === "gangReserved") return applyGangReserved(state, entry);
@@ -68,6 +69,7 @@ function applyMemberEnded(state: State, job: Job, entry: MemberEnded, effects: E
     noteLack(state, job, task, { ...lack, times: timesLacked(job, task, hash) });
   }
   keepEnd(state, job, entry);
+  applyEndFacts(job, entry.facts, effects);
   unbook(state, worker, job, 1);
   touch(state, job, worker);
   if (!isSuccess(entry)) breakRound(job, effects);

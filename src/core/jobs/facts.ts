@@ -1,11 +1,12 @@
 // Journals the facts beside a block of outcomes. The state keeps only counts of them, and the archive keeps the rest.
 
 import type { AttemptFacts } from "../../protocol/compute/facts.ts";
-import { storedBit, type OutcomeColumns } from "../../protocol/outcome-block.ts";
+import { storedBit, type OutcomeColumns, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Effect } from "../effect.ts";
 import type { Outcomes } from "../entry.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import type { Job, State } from "../state.ts";
+import { endReasons } from "../../protocol/model.ts";
 
 /** Adds those of the reported facts that belong to the entry's outcomes. */
 export function withFacts(
@@ -35,4 +36,31 @@ export function applyFacts(job: Job, entry: Outcomes, effects: Effect[]): number
   const before = job.cached ?? [0, 0];
   if (reused + unstored > 0) job.cached = [before[0] + reused, before[1] + unstored];
   return reused;
+}
+
+/** Gives each item of a block its facts. Below their feature level, it gets none. */
+export function factsGiver(state: State, reported: readonly AttemptFacts[] = []) {
+  const byAttempt = new Map(reported.map((one) => [`${one.task}.${one.attempt}`, one]));
+  return (item: OutcomeItem): OutcomeItem => {
+    const found = byAttempt.size > 0 && byAttempt.get(`${item.task}.${item.attempt}`);
+    const killed = item.code === endReasons.outOfMemory.code && { outOfMemory: true as const };
+    if (!(found || killed) || !mayWrite(state, "outcomes", 3)) return item;
+    return { ...item, facts: { ...found, ...killed } };
+  };
+}
+
+export function factsIn(items: readonly OutcomeItem[]): AttemptFacts[] {
+  return items.flatMap(({ task, attempt, facts }) => (facts ? { ...facts, task, attempt } : []));
+}
+
+/** What version `v` adds to an entry that ends one attempt. That is no result which the cache could reuse. */
+export function endFacts<const V>({ task, attempt, facts }: OutcomeItem, v: V) {
+  if (!facts) return undefined;
+  const { cache: _, ...others } = facts;
+  return { v, facts: { ...others, task, attempt } };
+}
+
+export function applyEndFacts(job: Job, facts: AttemptFacts | undefined, effects: Effect[]): void {
+  if (facts)
+    effects.push({ kind: "facts", job: job.number, by: job.spec.by, facts: [facts], payloads: [] });
 }

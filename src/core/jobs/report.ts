@@ -18,18 +18,18 @@ import {
 import type { OutcomeColumns, OutcomeItem } from "../../protocol/outcome-block.ts";
 import { backoffMaxDefaultMs, endReason, endReasons, taskState } from "../../protocol/model.ts";
 import type { EndReason } from "../../protocol/model.ts";
-import { unbook, unbookUnstarted } from "../accounting.ts";
-import { assignedWall, attemptOf, isEnded, isHeld, stateOf, workerOf } from "../columns.ts";
+import { unbook } from "../accounting.ts";
+import { assignedWall, attemptOf, isEnded, stateOf, workerOf } from "../columns.ts";
 import { checkData, delayAfter, type CheckedItem } from "../data/absent.ts";
 import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
 import { noteService, type Effect } from "../effect.ts";
-import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
+import type { AttemptFailed, Outcomes, Released, Reported } from "../entry.ts";
 import { noteBuilt } from "../environments/pauses.ts";
 import { heedFailedBuild } from "../environments/verdict.ts";
 import { present, jobNumbered } from "../invariants.ts";
 import { mustStartOver } from "../flows/families.ts";
 import { isSuccess } from "../gangs/ends.ts";
-import { memberEnded, memberLeft } from "../gangs/reports.ts";
+import { memberEnded } from "../gangs/reports.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { Job, State, Worker } from "../state.ts";
 import {
@@ -41,7 +41,6 @@ import {
   suspend,
   touch,
   unassign,
-  unassignRange,
 } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { askTasks, mayAsk } from "../flows/asking.ts";
@@ -61,7 +60,8 @@ import { limits } from "../../protocol/limits.ts";
 import { suspensionMs } from "../steps/deadlines.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { earnsRaise, outgrow } from "../memory/raise.ts";
-import { applyFacts, withFacts } from "./facts.ts";
+import { applyEndFacts, applyFacts, endFacts, factsGiver, factsIn, withFacts } from "./facts.ts";
+import { giveBack, type Returned } from "./give-back.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -77,12 +77,7 @@ export interface ReportRequest extends NamesBlobs {
   readonly incarnation: string;
   readonly n: number;
   readonly blocks: readonly ReportedBlock[];
-  readonly returned: readonly {
-    readonly job: number;
-    readonly first: number;
-    readonly count: number;
-    readonly attempt: number;
-  }[];
+  readonly returned: readonly Returned[];
   /** Stored payloads that the blocks reference but nobody has. Those results are lost. */
   readonly gone?: readonly string[];
 }
@@ -132,11 +127,12 @@ function reportBlock(
   }
   const files = payloads.filter((hash) => gone.has(hash));
   const missing = { all: gone, files, isAlone: columns.count === 1 };
+  const giveFacts = factsGiver(turn.state, facts);
   const items = Array.from({ length: columns.count }, (_, i) =>
-    checkData(turn.blobs, job, outcomeItem(columns, i), missing),
+    checkData(turn.blobs, job, giveFacts(outcomeItem(columns, i)), missing),
   );
   const stored = payloads.filter((hash) => !gone.has(hash));
-  judgeItems(turn, worker, job, { items, payloads: stored, blobs, facts });
+  judgeItems(turn, worker, job, { items, payloads: stored, blobs });
 }
 
 /** Whether the block can be journaled verbatim: its tasks are ascending, current, and successful. */
@@ -153,7 +149,7 @@ function isFreshAndFinal(job: Job, worker: Worker, columns: OutcomeColumns): boo
   return true;
 }
 
-interface Recorded extends Omit<Judged, "items"> {
+interface Recorded extends Omit<Judged, "items">, Pick<ReportedBlock, "facts"> {
   readonly bytes: Uint8Array;
   readonly columns: OutcomeColumns;
 }
@@ -176,7 +172,7 @@ function recordOutcomes(
   const blobs =
     admitted.size > 0 && blobsAmong(turn.state, [...storedHashes(block), ...payloads], admitted);
   const marked: Outcomes = blobs && blobs.length > 0 ? { ...entry, v: 2, blobs } : entry;
-  emit(turn, facts ? withFacts(turn.state, marked, columns, facts) : marked);
+  emit(turn, facts?.length ? withFacts(turn.state, marked, columns, facts) : marked);
   if (job.paired.size === 0) return;
   const tasks = [...columns.tasks.subarray(0, columns.count)].toSorted((a, b) => a - b);
   const first = tasks[0] ?? 0;
@@ -195,7 +191,7 @@ function recordOutcomes(
 /** The most dependent tasks that a report settles immediately. Larger numbers are settled later, in slices. */
 const settledAtOnce = 1_024;
 
-interface Judged extends Pick<ReportedBlock, "facts"> {
+interface Judged {
   readonly items: readonly CheckedItem[];
   /** It is not known which item references which payload, so all are kept if any item is recorded. */
   readonly payloads: readonly string[];
@@ -248,7 +244,8 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
   }
   if (final.length > 0) {
     const block = encodeOutcomes(final);
-    recordOutcomes(turn, worker, job, { bytes: block, columns: decodeOutcomes(block), ...named });
+    const [columns, facts] = [decodeOutcomes(block), factsIn(final)];
+    recordOutcomes(turn, worker, job, { bytes: block, columns, facts, ...named });
   }
   if (stop) stopJob(turn, job.number, "stopped");
   if (second.length > 0) judgeItems(turn, worker, job, { items: second, ...named });
@@ -318,6 +315,7 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void
     logBytes: item.logBytes,
     error: item.value,
     ...(lacked !== undefined && mayWrite(turn.state, "attemptFailed", 2) && { v: 2, lacked }),
+    ...endFacts(item, 3),
   });
 }
 
@@ -420,6 +418,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   }
   touch(state, job, worker);
   effects.push({ ...entry, kind: "attempt", started });
+  applyEndFacts(job, entry.facts, effects);
   noteService(job.spec, effects);
 }
 
@@ -435,64 +434,4 @@ export function applyReported(state: State, entry: Reported, effects: Effect[]):
   worker.reports = entry.n;
   state.touched.workers.add(worker.number);
   effects.push({ kind: "recorded", worker: entry.worker, n: entry.n });
-}
-
-// ── given back ───────────────────────────────────────────────────────────────────────────
-
-/** Makes tasks ready again, uncharged, whose attempts were recalled or declined before they started. */
-function giveBack(turn: Turn, worker: Worker, range: ReportRequest["returned"][number]): void {
-  const job = turn.state.jobs.get(range.job);
-  if (!job) return;
-  const released: number[] = [];
-  const over = Math.min(range.first + range.count, job.tasks.count);
-  for (let task = range.first; task < over; task++) {
-    if (isHeld(job.tasks, task) && isHolding(job, task, range.attempt, worker.number)) {
-      released.push(task);
-      continue;
-    }
-    if (!isCurrent(job, task, range.attempt, worker.number)) continue;
-    if (job.gang) {
-      memberLeft(turn, job, task, "givenBack");
-      continue;
-    }
-    let end = task + 1;
-    while (end < over && isCurrent(job, end, range.attempt, worker.number)) end++;
-    const count = end - task;
-    emit(turn, {
-      kind: "unassigned",
-      v: 1,
-      job: job.number,
-      worker: worker.number,
-      first: task,
-      count,
-    });
-    task = end - 1;
-  }
-  if (released.length > 0) {
-    emit(turn, { kind: "released", v: 1, job: job.number, worker: worker.number, tasks: released });
-  }
-}
-
-export function applyUnassigned(state: State, entry: Unassigned, effects: Effect[]): void {
-  const job = jobNumbered(state, entry.job);
-  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
-  for (let task = entry.first; task < entry.first + entry.count; task++) {
-    effects.push({
-      kind: "attempt",
-      job: job.number,
-      task,
-      attempt: attemptOf(job.tasks, task),
-      worker: worker.number,
-      reason: endReasons.givenBack.code,
-      charged: false,
-      started: 0,
-      micros: 0,
-      logBytes: 0,
-      error: null,
-    });
-  }
-  unassignRange(state, job, entry.first, entry.count);
-  unbookUnstarted(state, worker, job, entry.count);
-  noteService(job.spec, effects);
-  touch(state, job, worker);
 }

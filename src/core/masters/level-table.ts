@@ -51,7 +51,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   // Attempts
   assigned: { 1: 1 },
   outcomes: { 1: 1, 2: 3, 3: 7 },
-  attemptFailed: { 1: 1, 2: 3 },
+  attemptFailed: { 1: 1, 2: 3, 3: 7 },
   released: { 1: 1 },
   unassigned: { 1: 1 },
   reported: { 1: 1 },
@@ -104,7 +104,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 
   // Gangs
   roundStarted: { 1: 5 },
-  memberEnded: { 1: 5 },
+  memberEnded: { 1: 5, 2: 7 },
   roundEnded: { 1: 5 },
   gangReserved: { 1: 5 },
 

@@ -10,6 +10,7 @@ import { replicaKey } from "./service.ts";
 import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { changeReplica, failNext, runningRecord, serviceOf, setRecord } from "./service-record.ts";
+import { endFacts } from "../jobs/facts.ts";
 
 const noValue = new Uint8Array(0);
 
@@ -43,6 +44,7 @@ export function replicaEnded(turn: Turn, worker: number, job: Job, item: Checked
     logBytes,
     error,
     ...(lacked !== undefined && { v: 2, lacked }),
+    ...endFacts(item, 3),
   });
   if (service && isOwnFault && service.record.next === job.spec.serves?.version) {
     countAgainstNext(turn, service, job, { reason, last });

@@ -36,7 +36,7 @@ import { Recalls } from "./recalls.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
 import { Strangers } from "./strangers.ts";
-import { cancelMessage, drainMessage, lendMessage, registration } from "./verdict.ts";
+import { cancelMessage, drainMessage, lendMessage, registration, journalBytes } from "./verdict.ts";
 import { verdictMessages, withData } from "./verdict.ts";
 
 export class WorkerSessions {
@@ -370,7 +370,7 @@ export class WorkerSessions {
     // The registration may also declare the previous incarnation lost.
     const own = 1_024 + (message.manifest ? JSON.stringify(message.manifest).length : 0);
     const least = own + loop.peek((state) => lossBytes(state, known, info.incarnation));
-    const bytes = request.ends.reduce((sum, block) => sum + block.bytes.length, least);
+    const bytes = request.ends.reduce((sum, block) => sum + journalBytes(block), least);
     loop.request(request, bytes, (answer) => {
       if (session.phase !== "registering") return this.#ousted(info);
       if (!answer.ok) {

@@ -17,6 +17,7 @@ import type {
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, flowsProtocol } from "../../protocol/model.ts";
 import { orderMessages, type OrderSecrets } from "./orders.ts";
+import { factsBytes } from "../../protocol/outcome-block.ts";
 
 export function verdictMessages(
   state: State,
@@ -61,7 +62,7 @@ function firstBlocks(reports: readonly WorkerReport[], bytesMax: number): Outcom
   const blocks: OutcomeBlock[] = [];
   let bytes = 0;
   for (const block of reports.flatMap((report) => report.blocks)) {
-    bytes += block.bytes.length;
+    bytes += journalBytes(block);
     if (bytes > bytesMax) break;
     blocks.push(block);
   }
@@ -109,4 +110,8 @@ function cancelMessages(
   });
   if (ranges.length === 0) return [];
   return [{ kind: "cancel", term: state.term, ranges, reason: endReasons.cancelled.code }];
+}
+
+export function journalBytes({ bytes, facts }: OutcomeBlock): number {
+  return bytes.length + factsBytes * (facts?.length ?? 0);
 }

@@ -11,6 +11,8 @@ export interface Used {
   readonly ranOutOfMemory?: boolean | undefined;
 }
 
+/** Shorter attempts record no figures, so small jobs add nothing to the journal. */
+export const measuredFromMs = 100;
 const memoryStepMiB = 64;
 
 /**

@@ -5,6 +5,7 @@ import { z } from "zod";
 import { hash } from "../fields.ts";
 import { jobIdPattern } from "../ids.ts";
 import { unstoredReasons } from "./cache.ts";
+import { attemptUseSchema } from "./use-view.ts";
 
 const whole = z.int().min(0);
 const jobId = z.string().regex(jobIdPattern);
@@ -27,6 +28,9 @@ export type CacheMiss = z.infer<typeof missSchema>;
 export const factsSchema = z.strictObject({
   task: whole,
   attempt: whole,
+  use: attemptUseSchema.optional(),
+  /** The leader adds this, so that the archive finds such an attempt without reading all failures. */
+  outOfMemory: z.literal(true).optional(),
   /** A success of a cached job has either `origin` or `miss`. */
   cache: z
     .strictObject({

@@ -1,8 +1,9 @@
-// The routes that sum up many jobs. Their responses do not grow with the number of jobs.
+// The routes that sum up many jobs or attempts. Their responses do not grow with that number.
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
-import { listQuery, pageQuery } from "../fields.ts";
+import { jobUseSchema } from "../compute/use-view.ts";
+import { jobRef, listQuery, pageQuery } from "../fields.ts";
 import type { Route } from "../route.ts";
 import { jobCountsSchema, jobErrorsSchema, queueActivitySchema } from "../summary-views.ts";
 
@@ -24,6 +25,14 @@ export const summaryRoutes = {
     summary: "The failed jobs that match a filter, grouped by their errors",
     query,
     answer: jobErrorsSchema,
+  },
+  jobUse: {
+    method: "GET",
+    path: "/v1/jobs/:job/use",
+    may: may.view,
+    summary: "The CPU and memory that a job's attempts have used, with advice on its needs",
+    params: z.object({ job: jobRef }),
+    answer: jobUseSchema,
   },
   queueActivity: {
     method: "GET",

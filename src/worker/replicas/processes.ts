@@ -1,24 +1,13 @@
-// Reads from Linux's /proc what a replica's processes use, and where they listen. Elsewhere it finds nothing.
+// Reads from Linux's /proc where a replica's processes listen. Elsewhere it finds nothing.
 
 import { readdirSync, readlinkSync } from "node:fs";
 import { SocketAddress } from "node:net";
 import { endianness } from "node:os";
-import { statFields } from "../../lib/proc.ts";
 import { isLoopback } from "../../lib/tls/dialer.ts";
 import { exposedMax } from "../../protocol/services/replica-address.ts";
 import { readProc, treeOf } from "../slots/shared/process-tree.ts";
 
-/** /proc counts in hundredths of a second on every architecture that Node supports. */
-const tickMs = 10;
 const listenState = "0A";
-
-/** The processor time of a process and its descendants, including those that have ended. */
-export function cpuMsOf(root: number): number | undefined {
-  if (process.platform !== "linux") return undefined;
-  // utime, stime, cutime and cstime
-  const ticks = treeOf(root).flatMap((pid) => statFields(pid)?.slice(11, 15) ?? []);
-  return ticks.reduce((sum, one) => sum + Number(one), 0) * tickMs;
-}
 
 export interface Listener {
   /** An IP address. "0.0.0.0" and "::" stand for all addresses. */

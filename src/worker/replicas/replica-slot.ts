@@ -30,7 +30,8 @@ import { endOfExit, type ReplicaEnd, type StartView, whyNotReady, withLastWords 
 import { nodeEnvironment, replicaEnvironment } from "./environment.ts";
 import { HealthWatch } from "./health-watch.ts";
 import type { ReplicaPorts } from "./ports.ts";
-import { cpuMsOf, exposedBy, listenersOf } from "./processes.ts";
+import { cpuMsOf } from "../slots/shared/process-use.ts";
+import { exposedBy, listenersOf } from "./processes.ts";
 import { ReplicaProcess } from "./replica-process.ts";
 import type { FromReplica } from "./wire.ts";
 import type { SpareProcess } from "./spare-process.ts";

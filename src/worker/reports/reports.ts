@@ -9,7 +9,12 @@ import type { Clock, CancelTimer } from "../../lib/clock.ts";
 import type { JobNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { AttemptRange, OutcomeBlock, WorkerReport } from "../../protocol/messages.ts";
-import { encodeOutcomes, type OutcomeItem, storedHashes } from "../../protocol/outcome-block.ts";
+import {
+  encodeOutcomes,
+  factsBytes,
+  type OutcomeItem,
+  storedHashes,
+} from "../../protocol/outcome-block.ts";
 import { RangeList } from "./ranges.ts";
 
 /** Durable storage for unrecorded reports. Calls return immediately and write in the background. */
@@ -24,7 +29,6 @@ export interface Spool {
 /** A block is one journal entry, and a report fits into one batch beside others. */
 const blockBytesMax = limits.partBytesMax;
 const reportBytesMax = limits.batchBytesMax / 2;
-const factsBytes = 256;
 const spoolAfterMs = 1_000;
 
 /** A report that is not recorded. */

@@ -5,6 +5,7 @@
 // - It reports an attempt that has been running for a while, which starts the attempt's timeouts.
 // - It sends rows that the main thread could not send because a task is blocking it (rows.ts).
 // - It gives back the attempts that wait behind such a task.
+// - It samples the memory of an attempt that has been running for a while.
 //
 // The main thread updates cells in shared memory, which costs almost nothing per task. This thread polls them
 // every 10 ms and sleeps after half a second without work.
@@ -13,6 +14,7 @@ import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
 import { encodeSlotFrame, SlotFrameReader } from "./shared/frames.ts";
 import { killSlot } from "./child/kill-slot.ts";
+import { peakSampler } from "./child/use-meter.ts";
 import { cell, cellBytes, claim } from "./shared/rows.ts";
 import type { FromSlot, SlotWithdraw } from "./shared/wire.ts";
 
@@ -24,10 +26,12 @@ const cells = new Int32Array(shared, 0, cellBytes / 4);
 const rows = new Uint8Array(shared, cellBytes);
 const socket = new Socket({ fd, readable: true, writable: true });
 const reader = new SlotFrameReader();
+const samplePeak = peakSampler(cells);
 
 let idleLooks = 0;
 let seenSeq = 0;
 let seenAt = 0;
+let firstSeenAt = 0;
 let saidSeq = 0;
 let seenEpoch = -1;
 let seenPending = 0;
@@ -71,9 +75,10 @@ function lookAtAttempt(seq: number): void {
   const now = performance.now();
   if (seq !== seenSeq) {
     seenSeq = seq;
-    seenAt = now;
+    seenAt = firstSeenAt = now;
     return;
   }
+  if (seq !== 0) samplePeak(seq, now - firstSeenAt);
   // Each phase (load, setup, run) gets its own notice.
   const phase = Atomics.load(cells, cell.phase);
   const said = seq * 4 + phase;

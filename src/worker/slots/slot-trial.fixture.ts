@@ -36,6 +36,7 @@ export interface TrialEnd {
   readonly micros: number;
   readonly logBytes: number;
   readonly stored: boolean;
+  readonly facts?: OutcomeItem["facts"];
   /** The stored payloads that the value refers to. */
   readonly payloads: readonly string[];
   // oxlint-disable-next-line typescript/no-explicit-any -- JSON, looked into by assertions
@@ -212,6 +213,7 @@ export class Trial {
       micros: item.micros,
       logBytes: item.logBytes,
       stored,
+      facts: item.facts,
       payloads: item.payloads ?? [],
       value: JSON.parse(Buffer.from(bytes ?? "").toString("utf8")),
     });

@@ -13,6 +13,7 @@ import { AskingCard } from "./asking.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
 import { Rounds } from "./job-rounds.tsx";
 import { Stream } from "./job-stream.tsx";
+import { JobUse } from "./job-use.tsx";
 
 export function Summary({ job }: { readonly job: JobView }) {
   const { failed, succeeded } = job.counts;
@@ -46,6 +47,7 @@ export function Summary({ job }: { readonly job: JobView }) {
         {failed > 0 && errors.isPending ? <Loading what="errors" /> : null}
         {errors.data && failed > 0 ? <Groups job={job.id} errors={errors.data} /> : null}
       </Card>
+      <JobUse job={job} />
       {stream}
     </div>
   );

@@ -9,6 +9,7 @@ import { TaskDetails, TaskProgress } from "../task/task.tsx";
 import { AskingCard } from "./asking.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
 import { Reason } from "./job-summary.tsx";
+import { JobUse } from "./job-use.tsx";
 
 export function SingleTask({ job }: { readonly job: JobView }) {
   const { data: task, error } = useTask(job.id, 0);
@@ -29,6 +30,7 @@ export function SingleTask({ job }: { readonly job: JobView }) {
       ) : null}
       {isPast ? null : <ContactSheet job={job} />}
       <TaskDetails key={job.id} job={job.id} task={task} />
+      {isPast ? null : <JobUse job={job} />}
       {isPast ? null : (
         <p className="note">
           <Link to="/jobs/$job" params={{ job: job.id }} search={{ tab: "graph" }}>

@@ -23,6 +23,7 @@ import { saysMore, Why } from "./task-why.tsx";
 import { Waited } from "./waited.tsx";
 import { TaskFiles } from "./task-files.tsx";
 import { TaskSteps } from "./task-steps.tsx";
+import { cpuText, peakText } from "../../../../src/protocol/compute/use-text.ts";
 
 type Attempt = TaskDetailView["attempts"][number];
 
@@ -96,6 +97,12 @@ export function TaskDetails(props: {
             note={attempts.length > 1 ? "choose one to see its output" : undefined}
           >
             <Attempts attempts={attempts} chosen={attempt.attempt} onChoose={setChosen} />
+            {attempt.ended === null || isReplica ? null : (
+              <dl className="facts">
+                <Fact name={`CPU time of attempt ${attempt.attempt}`}>{cpuText(attempt.use)}</Fact>
+                <Fact name="Peak memory">{peakText(attempt.use)}</Fact>
+              </dl>
+            )}
           </Card>
           <Card title="Output" wide>
             <LogView

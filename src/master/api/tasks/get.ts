@@ -55,6 +55,10 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
   if (outcome && outcome.attempt > 0) all.push(lastView(id, number, outcome, live?.worker ?? ""));
   const isArchived = all.some(({ attempt }) => attempt === live?.current?.attempt);
   if (live?.current && !outcome && !isArchived) all.push(live.current);
+  for (const one of all) {
+    const { use } = facts.find(({ attempt }) => attempt === one.attempt) ?? {};
+    if (use) one.use = use;
+  }
   const sorted = all.toSorted((a, b) => a.attempt - b.attempt);
   return {
     ...view,

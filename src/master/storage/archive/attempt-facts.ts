@@ -5,6 +5,7 @@
 
 import type { Effect } from "../../../core/effect.ts";
 import type { AttemptFacts, CacheKey, CacheOrigin } from "../../../protocol/compute/facts.ts";
+import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
 
 export type FactsRecorded = Extract<Effect, { kind: "facts" }>;
 
@@ -13,6 +14,17 @@ export interface FactReads {
   facts(job: number, task: number): Promise<readonly AttemptFacts[]>;
   /** The entry with this key, or else the newest with the same input. */
   cached(by: string, key: CacheKey): Promise<CacheEntry | undefined>;
+  /** What the attempts of these jobs have used. */
+  use(jobs: readonly number[]): Promise<RecordedUse>;
+}
+
+export const latestUsesMax = 1_000;
+
+export interface RecordedUse {
+  /** Job by job, and newest first in each. */
+  latest: AttemptUse[];
+  largest: { job: number; task: number; peakBytes: number } | undefined;
+  ranOutOfMemory: boolean;
 }
 
 export interface CacheEntry {

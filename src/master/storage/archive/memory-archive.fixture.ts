@@ -86,6 +86,7 @@ export class MemoryArchive implements Archive {
   #steps: { job: number; task: number; record: ArchivedStep }[] = [];
   readonly #facts = new MemoryFacts();
   readonly facts = this.#facts.of;
+  readonly use = this.#facts.use;
   readonly cached = this.#facts.cached;
   #seq = 0;
   readonly #listeners = new Set<(watermark: number) => void>();

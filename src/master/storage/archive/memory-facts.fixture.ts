@@ -1,7 +1,7 @@
 // How the reference archive keeps the facts about attempts, and the cache's index.
 
 import { isDeepStrictEqual } from "node:util";
-import { bytesOfFacts } from "./attempt-facts.ts";
+import { bytesOfFacts, latestUsesMax } from "./attempt-facts.ts";
 import type { CacheEntry, FactReads, FactsRecorded } from "./attempt-facts.ts";
 
 export class MemoryFacts {
@@ -33,6 +33,22 @@ export class MemoryFacts {
       .flatMap((one) => (one.job === job ? one.facts : []))
       .filter((one) => one.task === task)
       .sort((a, b) => a.attempt - b.attempt);
+
+  readonly use: FactReads["use"] = async (jobs) => {
+    const all = jobs.flatMap((job) =>
+      this.#events
+        .flatMap((one) => (one.job === job ? one.facts : []))
+        .map((one) => ({ ...one, job }))
+        .reverse(),
+    );
+    const [largest] = all
+      .flatMap(({ job, task, use }) =>
+        use?.peakBytes ? { job, task, peakBytes: use.peakBytes } : [],
+      )
+      .sort((a, b) => b.peakBytes - a.peakBytes);
+    const latest = all.flatMap(({ use }) => use ?? []).slice(0, latestUsesMax);
+    return { latest, largest, ranOutOfMemory: all.some((one) => one.outOfMemory) };
+  };
 
   readonly cached: FactReads["cached"] = async (by, { input, code }) => {
     const near = [...this.#keys].filter(([name]) => name.startsWith(`${by} ${input} `));

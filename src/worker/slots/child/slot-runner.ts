@@ -9,6 +9,7 @@
 
 // The global `performance` is a getter, which would be called for every attempt.
 import { performance } from "node:perf_hooks";
+import { measuredFromMs } from "../../../protocol/compute/advice.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { abortRunning, attemptsIn, unstartedJson } from "./slot-attempt.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
@@ -24,6 +25,7 @@ import type {
   SlotRound,
   SlotValue,
 } from "../shared/wire.ts";
+import { UseMeter } from "./use-meter.ts";
 
 const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
@@ -47,6 +49,7 @@ export class Runner implements AttemptHost {
   readonly files: SlotFiles = new SlotFiles(this);
   readonly #rows: RowBuffer;
   readonly #cells: Int32Array;
+  readonly #meter: UseMeter;
   readonly #wake: () => void;
   readonly #performerOf: (job: SlotJob, runner: Runner) => AttemptPerformer;
   readonly #between: (runner: Runner) => void;
@@ -75,6 +78,7 @@ export class Runner implements AttemptHost {
     this.outbox = outbox;
     this.#rows = rows;
     this.#cells = rows.cells;
+    this.#meter = new UseMeter(rows.cells);
     this.#wake = options.wake;
     this.#performerOf = options.performerOf;
     this.#between = options.between;
@@ -121,7 +125,8 @@ export class Runner implements AttemptHost {
   serve(job: SlotJob): void {
     this.#told = job;
     this.files.isOffered = job.answers === true;
-    this.#runsCommands = job.code.kind === "command";
+    this.#runsCommands = this.#meter.runsCommands = job.code.kind === "command";
+    Atomics.store(this.#cells, cell.measured, this.#runsCommands ? 0 : process.pid);
   }
 
   give(message: SlotGive): void {
@@ -169,11 +174,13 @@ export class Runner implements AttemptHost {
   begin(attempt: RunnerAttempt): void {
     this.enter(phase.run);
     attempt.startedAt = performance.now();
+    this.#meter.read(attempt.startedAt);
   }
 
   end(attempt: RunnerAttempt, code: number, value: string): void {
     if (this.#running !== attempt) return;
     const now = performance.now();
+    this.#sayUse(attempt, now - attempt.startedAt);
     this.outbox.row(attempt.seq, code, (now - attempt.startedAt) * 1_000, value, now);
     this.#ended(now, code);
   }
@@ -182,14 +189,20 @@ export class Runner implements AttemptHost {
     if (this.#running !== attempt) return;
     const now = performance.now();
     const micros = (now - attempt.startedAt) * 1_000;
+    this.#sayUse(attempt, micros / 1_000);
     this.outbox.send({ kind: "value", seq: attempt.seq, micros, ...result });
     this.#ended(now, endReasons.succeeded.code);
   }
 
   endWithOutputs(attempt: RunnerAttempt, outputs: Omit<SlotOutputs, "kind" | "seq">): void {
     if (this.#running !== attempt) return;
+    this.#sayUse(attempt, outputs.micros / 1_000);
     this.outbox.send({ kind: "outputs", seq: attempt.seq, ...outputs });
     this.#ended(performance.now(), endReasons.succeeded.code);
+  }
+
+  #sayUse({ seq }: RunnerAttempt, runMs: number): void {
+    if (runMs >= measuredFromMs) this.outbox.send(this.#meter.ended(seq, runMs));
   }
 
   /** Stops starting attempts. The worker drops the remaining ones after this process exits. */
@@ -276,6 +289,7 @@ export class Runner implements AttemptHost {
     }
     this.#running = attempt;
     attempt.startedAt = this.#now;
+    if (this.#now >= this.#meter.staleAt) this.#meter.read(this.#now);
     // The previous attempt may have ended during setup. Only this thread writes the cell, so a plain read is enough.
     if (this.#cells[cell.phase] !== phase.run) this.enter(phase.run);
     if (this.#rows.watch(attempt.seq)) this.#wake();

@@ -6,6 +6,7 @@ import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason, endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { AttemptLog } from "../../logs/attempt-log.ts";
 import type { SlotAttempt } from "../executor.ts";
+import type { SlotUsed } from "../shared/wire.ts";
 
 /** Enough work to keep a slot busy until the worker's next turn. */
 const windowMicros = 20_000;
@@ -54,6 +55,9 @@ export interface SentAttempt {
   logBytes: number;
   /** Set at the first output. The process may go on printing long after the attempt has ended. */
   log?: AttemptLog;
+  used?: SlotUsed;
+  /** The most that the memory watch saw. Unlike the slot, it sees orphans, and it outlives a kill. */
+  watchedBytes?: number;
   verdict: Verdict | undefined;
   /** The attempt's processes got a termination signal from outside the worker. */
   interrupted: boolean;

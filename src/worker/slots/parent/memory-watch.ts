@@ -16,6 +16,7 @@ export interface WatchedSlot {
   readonly limitMiB: number;
   /** Process groups whose memory counts. */
   groups(): readonly number[];
+  onSampled?(bytes: number): void;
   onExceeded(usedMiB: number): void;
 }
 
@@ -54,6 +55,7 @@ export class MemoryWatch {
     for (const watched of this.#watched) {
       let bytes = 0;
       for (const group of watched.groups()) bytes += usage.get(group) ?? 0;
+      watched.onSampled?.(bytes);
       if (bytes > watched.limitMiB * mib) watched.onExceeded(Math.ceil(bytes / mib));
     }
   }

@@ -3,6 +3,7 @@
 import { delay } from "../../../lib/abort.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import type { Log } from "../../../lib/log.ts";
+import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
 import { type FileRef, fileTag } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -30,12 +31,28 @@ const storeTriesMax = 5;
 const notStoredName = "result_not_stored";
 
 function outcomeItem(
-  { given, logBytes }: Pick<SentAttempt, "given" | "logBytes">,
+  entry: Pick<SentAttempt, "given" | "logBytes"> & Partial<SentAttempt>,
   code: number,
   micros: number,
   value: Uint8Array,
 ): SlotOutcome {
-  return { task: given.task, attempt: given.attempt, code, micros, logBytes, value, given };
+  const { given, logBytes, used } = entry;
+  const item = { task: given.task, attempt: given.attempt, code, micros, logBytes, value, given };
+  const isMeasured = used ?? (code === endReasons.outOfMemory.code && entry.watchedBytes);
+  return isMeasured ? { ...item, facts: { use: useOf(entry) } } : item;
+}
+
+/** A task can write to its slot's pipe, and the leader would refuse a whole report for one bad number. */
+function useOf({ used, watchedBytes = 0, verdict, job }: Partial<SentAttempt>): AttemptUse {
+  const whole = (n: unknown) => (typeof n === "number" && n < 2 ** 53 ? Math.round(n) : -1);
+  const [runMs, cpuMs] = [whole(used?.runMs), whole(used?.cpuMs)];
+  const peakBytes = Math.max(whole(used?.peakBytes), watchedBytes);
+  // A killed shell does not wait for its children, so their time is lost.
+  const isCut = verdict !== undefined && job?.code.kind === "command";
+  return {
+    ...(runMs > 0 && cpuMs >= 0 && !isCut && { runMs, cpuMs }),
+    ...(peakBytes > 0 && { peakBytes }),
+  };
 }
 
 export function errorItem(

@@ -191,6 +191,11 @@ export class ProcessSlot implements Slot {
         if (entry) entry.interrupted = true;
         return;
       }
+      case "used": {
+        const entry = this.#queue.find(message.seq);
+        if (entry) entry.used = message;
+        return;
+      }
       case "leaving":
         this.#leaving ??= message.reason;
         return;

@@ -227,6 +227,7 @@ export class SharedSlot implements Slot {
       case "loading":
       case "outputs":
       case "group":
+      case "used":
         return;
       default:
         message satisfies never;

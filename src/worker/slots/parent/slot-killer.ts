@@ -89,6 +89,10 @@ export class SlotKiller {
       limitMiB,
       // The slot's own 50 MiB do not count against a command.
       groups: () => [command ? this.#commandGroup() : (this.#child.pid ?? 0)],
+      onSampled: (bytes) => {
+        const entry = this.#queue.head;
+        if (entry) entry.watchedBytes = Math.max(entry.watchedBytes ?? 0, bytes);
+      },
       onExceeded: (usedMiB) => {
         const entry = this.#queue.head;
         const reason = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;

@@ -30,6 +30,11 @@ export const cell = {
   group: 5,
   /** Attempts up to this one have started or were withdrawn. */
   claimed: 6,
+  /** The slot's pid if it runs functions one at a time, and otherwise 0. */
+  measured: 7,
+  /** The attempt that was sampled last, and its largest sample (use-meter.ts). */
+  peakSeq: 8,
+  peakKiB: 9,
 } as const;
 
 /**

@@ -198,6 +198,15 @@ export interface SlotOutputs {
   readonly layout?: readonly LayoutEntry[];
 }
 
+/** Precedes the outcome of a measured attempt. An unknown time is NaN, and an unknown peak is 0. */
+export interface SlotUsed {
+  readonly kind: "used";
+  readonly seq: number;
+  readonly runMs: number;
+  readonly cpuMs: number;
+  readonly peakBytes: number;
+}
+
 /** Captured output of an attempt. */
 export interface SlotLog {
   readonly kind: "log";
@@ -256,6 +265,7 @@ export type FromSlot =
   | SlotOutputs
   | SlotQuestion
   | SlotRead
+  | SlotUsed
   | SlotLog
   | SlotProgress
   | SlotDropped

@@ -30,6 +30,7 @@ import { takeBack } from "./take-back.ts";
 import { plainError, StoreError } from "../../store-error.ts";
 import type { ArchiveCalls, ArchiveNotice, Pack } from "./wire.ts";
 import { CallerIndex } from "./caller-index.ts";
+import { readUse } from "./use-reads.ts";
 
 const commitMs = 100;
 /** A commit rewrites most pages of the newest hashes however few jobs it has, so under load it must be rare. */
@@ -100,6 +101,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   task: (job, task) => readable().reads.task(job, task),
   steps: (job, task, after) => readable().store.records.after(job, task, after),
   facts: (job, task) => readable().store.facts.of(job, task),
+  use: (jobs) => readUse(readable().store.connection, jobs),
   cached: (by, key) => readable().store.facts.cached(by, key),
   inputs: (job, first, count) => readable().reads.inputs(job, first, count),
   endedTasks: (job, query) => readable().reads.endedTasks(job, query),

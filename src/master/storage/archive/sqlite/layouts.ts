@@ -168,6 +168,10 @@ export const factTables = `
     json TEXT NOT NULL
   ) STRICT;
   CREATE INDEX IF NOT EXISTS attempt_facts_task ON attempt_facts (job, task);
+  CREATE INDEX IF NOT EXISTS attempt_facts_use ON attempt_facts (job) WHERE json ->> 'use' NOTNULL;
+  CREATE INDEX IF NOT EXISTS attempt_facts_peak ON attempt_facts (job, json ->> '$.use.peakBytes');
+  CREATE INDEX IF NOT EXISTS attempt_facts_out_of_memory ON attempt_facts (job)
+    WHERE json ->> 'outOfMemory' NOTNULL;
   CREATE TABLE IF NOT EXISTS cache_keys (
     principal TEXT NOT NULL, input TEXT NOT NULL, code TEXT NOT NULL, job INTEGER NOT NULL,
     task INTEGER NOT NULL, batch INTEGER NOT NULL, origin TEXT NOT NULL, payloads TEXT NOT NULL,

@@ -67,6 +67,7 @@ class SqliteArchive implements ArchiveFile {
   readonly blocks = this.#remote("blocks");
   readonly task = this.#remote("task");
   readonly facts = this.#remote("facts");
+  readonly use = this.#remote("use");
   readonly cached = this.#remote("cached");
   readonly steps = this.#remote("steps");
   readonly inputs = this.#remote("inputs");

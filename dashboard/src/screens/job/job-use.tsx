@@ -1,0 +1,32 @@
+// What a job's attempts have used, beside what they reserve.
+
+import type { JobView } from "../../../../src/client/index.ts";
+import { adviceText, useLines as linesOf } from "../../../../src/protocol/compute/use-text.ts";
+import { useJobUse } from "../../api/queries.ts";
+import { Card, Command, Fact, Trouble } from "../../ui/parts.tsx";
+
+export function JobUse({ job }: { readonly job: JobView }) {
+  const { data, error } = useJobUse(job);
+  if (error && !data) return <Trouble error={error} what="Its use of CPU and memory" />;
+  if (!data || job.started === null) return null;
+  const [option, effect] = data.advice ? adviceText(data.advice) : [];
+  return (
+    <Card title="Measured use" note="of attempts that had a process alone for 100 ms" wide>
+      <dl className="facts">
+        {linesOf(data).map(([name, text]) => (
+          <Fact
+            key={name}
+            name={name === "cpu" ? "CPU" : name.charAt(0).toUpperCase() + name.slice(1)}
+          >
+            {text}
+          </Fact>
+        ))}
+      </dl>
+      {option === undefined ? null : (
+        <p>
+          <Command text={option} /> {effect}.
+        </p>
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,77 @@
+// Handles the attempts that a worker gives back in a report.
+
+import { endReasons } from "../../protocol/model.ts";
+import { unbookUnstarted } from "../accounting.ts";
+import { attemptOf, isHeld } from "../columns.ts";
+import { noteService, type Effect } from "../effect.ts";
+import type { Unassigned } from "../entry.ts";
+import { memberLeft } from "../gangs/reports.ts";
+import { jobNumbered, present } from "../invariants.ts";
+import type { State, Worker } from "../state.ts";
+import { isCurrent, isHolding, touch, unassignRange } from "../tasks.ts";
+import { emit, type Turn } from "../turn.ts";
+
+export interface Returned {
+  readonly job: number;
+  readonly first: number;
+  readonly count: number;
+  readonly attempt: number;
+}
+
+/** Makes tasks ready again, uncharged, whose attempts were recalled or declined before they started. */
+export function giveBack(turn: Turn, worker: Worker, range: Returned): void {
+  const job = turn.state.jobs.get(range.job);
+  if (!job) return;
+  const released: number[] = [];
+  const over = Math.min(range.first + range.count, job.tasks.count);
+  for (let task = range.first; task < over; task++) {
+    if (isHeld(job.tasks, task) && isHolding(job, task, range.attempt, worker.number)) {
+      released.push(task);
+      continue;
+    }
+    if (!isCurrent(job, task, range.attempt, worker.number)) continue;
+    if (job.gang) {
+      memberLeft(turn, job, task, "givenBack");
+      continue;
+    }
+    let end = task + 1;
+    while (end < over && isCurrent(job, end, range.attempt, worker.number)) end++;
+    const count = end - task;
+    emit(turn, {
+      kind: "unassigned",
+      v: 1,
+      job: job.number,
+      worker: worker.number,
+      first: task,
+      count,
+    });
+    task = end - 1;
+  }
+  if (released.length > 0) {
+    emit(turn, { kind: "released", v: 1, job: job.number, worker: worker.number, tasks: released });
+  }
+}
+
+export function applyUnassigned(state: State, entry: Unassigned, effects: Effect[]): void {
+  const job = jobNumbered(state, entry.job);
+  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  for (let task = entry.first; task < entry.first + entry.count; task++) {
+    effects.push({
+      kind: "attempt",
+      job: job.number,
+      task,
+      attempt: attemptOf(job.tasks, task),
+      worker: worker.number,
+      reason: endReasons.givenBack.code,
+      charged: false,
+      started: 0,
+      micros: 0,
+      logBytes: 0,
+      error: null,
+    });
+  }
+  unassignRange(state, job, entry.first, entry.count);
+  unbookUnstarted(state, worker, job, entry.count);
+  noteService(job.spec, effects);
+  touch(state, job, worker);
+}

@@ -1,0 +1,119 @@
+// GET /v1/jobs/:job/use: what a job's attempts have used, and the needs that would fit them.
+
+import { policyOf } from "../../../core/apps/policy.ts";
+import type { JobSettings, State } from "../../../core/state.ts";
+import { advisedAmounts, measuredFromMs, type Used } from "../../../protocol/compute/advice.ts";
+import type { JobUseView } from "../../../protocol/compute/use-view.ts";
+import type { Amounts } from "../../../protocol/model.ts";
+import { readState } from "../../deciding/loop/propose.ts";
+import { decodeJob, jobRecord, type JobRecord } from "../../storage/archive/job-json.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { checkArchived, findJob, seeJob } from "./lookup.ts";
+
+type Seen = JobRecord & { readonly spec: JobSettings };
+
+const namesakesMax = 1_000;
+
+export async function handleJobUse(context: ApiContext, call: Call<"jobUse">): Promise<JobUseView> {
+  const { master } = context;
+  const number = await findJob(context, call.params.job);
+  await checkArchived(context, number);
+  const job = await seeJob<Seen>(
+    context,
+    number,
+    (live) => ({ ...jobRecord(live), spec: live.spec }),
+    (row) => decodeJob(row.json),
+  );
+  const { spec, memoryRaisedMiB: raised } = job;
+  const reserved = { ...spec.needs.amounts, ...(raised && { memory: Math.round(raised * 1_000) }) };
+  const jobs = isNamedAlone(job) ? await namesakes(context, job) : [job];
+  const { latest, largest, ranOutOfMemory } = await master.archive.use(
+    jobs.map((one) => one.number),
+  );
+  const allCores = latest.flatMap(({ cpuMs, runMs }) =>
+    cpuMs === undefined || runMs === undefined ? [] : cpuMs / runMs,
+  );
+  const cores = median(allCores);
+  const used = { cores, peakBytes: largest?.peakBytes, ranOutOfMemory };
+  const advice =
+    isTypical(jobs) && (await readState(master, (state) => adviceFor(state, spec, reserved, used)));
+  const memory = largest && {
+    ...largest,
+    job: (jobs.find((one) => one.number === largest.job) ?? job).id,
+    medianBytes: median(latest.flatMap(({ peakBytes }) => peakBytes ?? [])) ?? largest.peakBytes,
+  };
+  return {
+    reserved: inUnits(reserved),
+    ...(isNamedAlone(job) && { jobs: jobs.length }),
+    ...(cores !== undefined && { cpu: { medianCores: cores, attempts: allCores.length } }),
+    ...(memory && { memory }),
+    ranOutOfMemory,
+    ...(advice && { advice }),
+  };
+}
+
+function isNamedAlone({ spec }: Seen): boolean {
+  return spec.code.kind === "app" && spec.perSlot === undefined;
+}
+
+/** The job, and the latest of its name. Those that wait would only crowd out those that have run. */
+async function namesakes({ master }: ApiContext, job: Seen): Promise<Seen[]> {
+  const { items } = await master.archive.jobs({
+    limit: namesakesMax,
+    order: "newest",
+    states: ["succeeded", "failed"],
+    terms: [{ kind: "is", field: "task", values: [job.task], not: false }],
+  });
+  const others = items.filter(({ id }) => id !== job.id).map((row) => decodeJob(row.json));
+  return [job, ...others.filter(isNamedAlone)].slice(0, namesakesMax);
+}
+
+function median(values: readonly number[]): number | undefined {
+  return values.toSorted((a, b) => a - b)[values.length >> 1];
+}
+
+/** Failures may have ended before their real work. Of tiny tasks, only those that were held up are measured. */
+function isTypical(jobs: readonly Seen[]): boolean {
+  const sum = (of: (job: Seen) => number) => jobs.reduce((all, job) => all + of(job), 0);
+  const computed = sum(({ counts, cache }) => cache?.computed ?? counts.succeeded);
+  return computed > 0 && sum(({ runMs }) => runMs) >= computed * measuredFromMs;
+}
+
+export function adviceFor(
+  state: State,
+  spec: JobSettings,
+  reserved: Amounts,
+  used: Used,
+): JobUseView["advice"] {
+  const required = Object.entries(spec.needs.required);
+  const offers = [...state.workers.values()]
+    .filter((worker) => worker.state === "active")
+    .filter(({ info }) => required.every(([name, value]) => info.labels[name] === value))
+    .map(({ total }): Amounts => ({ cpu: 0, memory: 0, ...Object.fromEntries(total) }))
+    .filter((offer) => timesIn(offer, reserved) > 0);
+  // One worker sets both bounds, because the one with the most cores may not have the most memory.
+  const [most] = offers.toSorted((a, b) => (b["cpu"] ?? 0) - (a["cpu"] ?? 0));
+  const memory = Math.min(
+    most?.["memory"] ?? Infinity,
+    policyOf(state, spec).retry.memoryMax ?? Infinity,
+  );
+  // With more for each member, a gang might no longer fit as a whole.
+  const advised = advisedAmounts(
+    reserved,
+    used,
+    spec.gang ? { cpu: 0, memory: 0 } : { ...most, memory },
+  );
+  if (!advised) return undefined;
+  const roomFor = (needs: Amounts) => offers.reduce((sum, offer) => sum + timesIn(offer, needs), 0);
+  const room = most && { now: roomFor(reserved), advised: roomFor(advised) };
+  return { amounts: inUnits(advised), ...(room && { room }) };
+}
+
+function timesIn(offer: Amounts, needs: Amounts): number {
+  const needed = Object.entries(needs).filter(([, n]) => n > 0);
+  return Math.min(...needed.map(([name, n]) => Math.floor((offer[name] ?? 0) / n)));
+}
+
+function inUnits(amounts: Amounts): Record<string, number> {
+  return Object.fromEntries(Object.entries(amounts).map(([name, n]) => [name, n / 1_000]));
+}

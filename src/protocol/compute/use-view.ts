@@ -1,0 +1,38 @@
+// What attempts and jobs have used. A figure that was not measured is absent, and never 0.
+
+import { z } from "zod";
+
+const whole = z.int().min(0);
+
+export const attemptUseSchema = z.object({
+  /** The time in which it used `cpuMs`. */
+  runMs: z.int().min(1).optional(),
+  cpuMs: whole.optional(),
+  peakBytes: whole.optional(),
+});
+export type AttemptUse = z.infer<typeof attemptUseSchema>;
+
+/** In cores, MiB, and the units of other amounts. */
+const amounts = z.record(z.string(), z.number());
+
+export const jobUseSchema = z.object({
+  reserved: amounts,
+  /** For a named task: the figures are those of this many of its latest jobs. */
+  jobs: z.int().optional(),
+  /** Medians are those of the latest 1,000 measured attempts. */
+  cpu: z.object({ medianCores: z.number(), attempts: z.int() }).optional(),
+  /** `job` and `task` had the largest peak of all. */
+  memory: z
+    .object({ medianBytes: whole, peakBytes: whole, job: z.string(), task: whole })
+    .optional(),
+  ranOutOfMemory: z.boolean(),
+  advice: z
+    .object({
+      /** All amounts, including those that stay. */
+      amounts,
+      /** How often the reserved and the advised amounts fit on the suitable workers. Absent without any. */
+      room: z.object({ now: z.int(), advised: z.int() }).optional(),
+    })
+    .optional(),
+});
+export type JobUseView = z.infer<typeof jobUseSchema>;
