@@ -20,6 +20,7 @@ import { tellOfServices } from "./service-story.ts";
 import { tellOfWork } from "./work-story.ts";
 import { manifestOf } from "../../src/core/apps/apps.fixture.ts";
 import { fireHooks } from "../../src/core/hooks/fire.ts";
+import { reusedOutcome } from "./reused-outcome.ts";
 
 const folder = new URL(".", import.meta.url);
 const manifest = JSON.parse(
@@ -87,6 +88,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const marked = { job: delayed?.number ?? 0, first: 0, count: 1, reason: 0 };
   add(term, { kind: "swept", v: 2, ...marked, error: Buffer.from("null") });
+  add(term, reusedOutcome(state));
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
   const words = { text: "Master m3 is away.", hint: null };
   add(term, hookOnTroubles());

@@ -31,6 +31,7 @@ import { describeTaskError, isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck } from "../submit/warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
+import { withLocalTimes } from "../../protocol/past/local-times.ts";
 
 type Lost = Exclude<Outcome<unknown>, { state: "succeeded" }>;
 type Succeeded = LaidOut<StoredPayload> & { readonly job: string };
@@ -135,7 +136,8 @@ async function runCommand(
     const job = "job" in handle ? handle.job : handle;
     if (options.cache && outcome.state === "succeeded") {
       const { reasons } = await skein.client.why(job.id, 0, { signal });
-      for (const { rule, text } of reasons) if (rule === "cache") cli.say(cli.err.dim(text));
+      for (const { rule, text } of reasons)
+        if (rule === "cache") cli.say(cli.err.dim(withLocalTimes(text, cli.io.now())));
     }
     await conclude(skein.client, { job, outcome }, cli, signal, stop.signal.aborted);
     if (outcome.state === "failed" && isOwnExit(outcome.reason) && !isSkipped)

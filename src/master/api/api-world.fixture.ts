@@ -279,6 +279,9 @@ export class ApiWorld {
     const { loop } = this.master;
     const number = loop.peek((state) => state.jobNumbers.get(job) ?? 0);
     const block = encodeOutcomes(items.map(fullItem));
+    const facts = items.flatMap(({ task = 0, attempt = 1, facts: own }) =>
+      own ? { task, attempt, ...own } : [],
+    );
     const n = (this.#reports.get(worker) ?? 0) + 1;
     this.#reports.set(worker, n);
     await propose(this.master, {
@@ -286,7 +289,7 @@ export class ApiWorld {
       worker,
       incarnation: "aaaaaaaaaaaaaaaa",
       n,
-      blocks: [{ job: number, bytes: block }],
+      blocks: [{ job: number, bytes: block, payloads: items[0]?.payloads, facts }],
       returned: [],
     });
   }

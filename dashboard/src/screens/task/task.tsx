@@ -88,6 +88,7 @@ export function TaskDetails(props: {
         ) : null}
         {isReplica ? null : <Values task={task} />}
       </div>
+      {task.origin ? <Origin {...task.origin} /> : null}
       <TaskFiles result={task.result} />
       {attempt ? (
         <>
@@ -117,6 +118,16 @@ export function TaskDetails(props: {
       {isReplica ? null : <Waited job={job} task={task.task} />}
       {isPast ? <OnlyNow what="Attempts, the error, the result and the output" /> : null}
     </>
+  );
+}
+
+function Origin({ job, task }: NonNullable<TaskDetailView["origin"]>) {
+  return (
+    <Card title="Reused from" wide>
+      <Link to="/jobs/$job/$task" params={{ job, task: String(task) }}>
+        Task {count(task)} of job <code>{shortId(job)}</code>
+      </Link>
+    </Card>
   );
 }
 

@@ -35,5 +35,6 @@ export function withCache(view: WhyView, facts: readonly AttemptFacts[]): WhyVie
   const reasons = texts.flatMap((text) => (text ? { rule: "cache", text, workers: [] } : []));
   // The last attempt did not run, so its run time would mislead.
   const attempts = origin ? view.attempts.slice(0, -1) : view.attempts;
-  return { ...view, reasons: [...view.reasons, ...reasons], attempts };
+  const verdict = [view.verdict, ...reasons.map(({ text }) => text)].join(" ");
+  return { ...view, verdict, reasons: [...view.reasons, ...reasons], attempts };
 }

@@ -13,6 +13,7 @@ import { endEvent, jobEvent, type TestJob } from "./job-events.fixture.ts";
 import { MemoryArchive, MemoryArchiveDisk } from "./memory-archive.fixture.ts";
 import { openArchive } from "./sqlite/sqlite-archive.ts";
 import { stepCases } from "./conformance-steps.fixture.ts";
+import { factCases } from "./conformance-facts.fixture.ts";
 
 const folders: string[] = [];
 afterEach(() => {
@@ -34,7 +35,7 @@ describe.each([
   ["sqlite", sqlite],
   ["memory", memory],
 ])("an archive in %s", (name, make) => {
-  const cases = [...archiveCases, ...listCases, ...stepCases, ...timelineCases];
+  const cases = [...archiveCases, ...listCases, ...stepCases, ...factCases, ...timelineCases];
   test.each(cases.map((each) => [each.name, each] as const))("%s", async (title, each) => {
     // This case needs an archive that commits by itself.
     if (name === "memory" && title.startsWith("the watermark is reported")) {

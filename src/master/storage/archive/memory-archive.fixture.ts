@@ -33,10 +33,10 @@ import type {
 import type { JobsPage, JobsQuery, Pruned, PruneQuery, RecordedBlock } from "./archive.ts";
 import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRecord } from "./archive.ts";
 import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
-import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob, type JobFacts } from "./job-json.ts";
+import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob } from "./job-json.ts";
 import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
 import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
-import { copied, itemsOf, valueOf } from "./memory-rows.fixture.ts";
+import { copied, itemsOf, valueOf, type Block, type Job } from "./memory-rows.fixture.ts";
 import {
   activityOf,
   activitySpans,
@@ -61,19 +61,6 @@ export class MemoryArchiveDisk {
   readonly pruned = new Set<number>();
   prunedUntil = 0;
   readonly timeline = new MemoryTimelineDisk();
-}
-
-interface Job {
-  row: JobRow;
-  readonly facts: JobFacts;
-  error?: string | undefined;
-  bytes: number;
-}
-
-interface Block extends RecordedBlock {
-  readonly job: number;
-  readonly worker: string;
-  readonly wall: number;
 }
 
 export class MemoryArchive implements Archive {

@@ -3,9 +3,22 @@
 import { labelOf, type FieldValue } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../../protocol/outcome-block.ts";
-import type { ArchiveEvent, JobRow } from "./archive.ts";
-import { decodeJob } from "./job-json.ts";
+import type { ArchiveEvent, JobRow, RecordedBlock } from "./archive.ts";
+import { decodeJob, type JobFacts } from "./job-json.ts";
 import { isTrait, traitsOf } from "./job-traits.ts";
+
+export interface Job {
+  row: JobRow;
+  readonly facts: JobFacts;
+  error?: string | undefined;
+  bytes: number;
+}
+
+export interface Block extends RecordedBlock {
+  readonly job: number;
+  readonly worker: string;
+  readonly wall: number;
+}
 
 export function itemsOf(block: Uint8Array): OutcomeItem[] {
   const columns = decodeOutcomes(block);

@@ -1,0 +1,95 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, test, vi } from "vitest";
+import { unlessAborted } from "../../lib/abort.ts";
+import { silentLog } from "../../lib/log.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import { endReasons, type CommandCode } from "../../protocol/model.ts";
+import { trialJob } from "../health.ts";
+import type { MasterRequest } from "../payloads/master-http.ts";
+import type { SlotHandlers } from "../slots/executor.ts";
+import { cacheKey } from "./cache-key.ts";
+import { withCache, type CacheParts } from "./cache.ts";
+
+const file = { hash: "a", size: 1, encoding: "bytes", name: "a" } as const;
+const env = { A: "1", B: "2" };
+const code: CommandCode = { kind: "command", argv: ["x"], env, stdin: "none", files: [file] };
+const job = { ...trialJob, code, cache: { ageMs: 1 } };
+const given = { job, task: 0, attempt: 1, fence: 0, input: Buffer.from("1") };
+const keyWith = (change: Partial<JobDescriptor>) =>
+  cacheKey({ ...given, job: { ...job, ...change } });
+
+test.each<Partial<JobDescriptor>>([
+  { task: "other" },
+  { code: { ...code, argv: ["x", ""] } },
+  { code: { ...code, env: { ...env, B: "3" } } },
+  { code: { ...code, stdin: "input" } },
+  { code: { ...code, files: [{ ...file, name: "b" }] } },
+  { code: { ...code, files: [{ ...file, executable: true }] } },
+  { environment: { layers: [{ name: "conda", files: [], hash: "e" }] } },
+  { needs: { ...job.needs, required: { os: "mac" } } },
+  { scratch: true },
+])("change %# makes another key", (change) => {
+  expect(keyWith(change)).not.toEqual(cacheKey(given));
+});
+
+test("amounts, labels and the order of variables are not in the key", () => {
+  const needs = { ...job.needs, amounts: { cpu: 2 } };
+  const other = { needs, labels: env, code: { ...code, env: { B: "2", A: "1" } } };
+  expect(keyWith(other)).toEqual(cacheKey(given));
+});
+
+/** A slot that has asked a leader, which has not answered yet. */
+function asking() {
+  let answer = (_: unknown) => {};
+  const answered = new Promise((resolve) => (answer = resolve));
+  const after = vi.fn((_ms: number, _fire: () => void) => () => {});
+  const parts = {
+    http: { request: ({ signal }: MasterRequest) => unlessAborted(answered, signal) },
+    support: { clock: { after }, log: silentLog, logs: { ended: () => {} } },
+  };
+  const real = { id: 1, pid: 1, give: vi.fn(), drop: vi.fn(), cancel: vi.fn(), stop: vi.fn() };
+  const start = vi.fn((_job: JobDescriptor, _id: number, _handlers: SlotHandlers) => real);
+  const [onOutcomes, onDropped, none] = [vi.fn(), vi.fn(), () => {}];
+  const others = { onReady: none, onStarted: none, onProgress: none, onExit: none };
+  // A result without files or output needs no other part.
+  const executor = withCache({ start }, parts as unknown as CacheParts);
+  const slot = executor.start(job, 1, { ...others, onOutcomes, onDropped });
+  slot.give([given]);
+  const hit = () => {
+    const answers = [{ origin: {}, code: 0, value: btoa("{}"), payloads: [] }];
+    answer({ kind: "ok", value: { answers } });
+    return nextTurn();
+  };
+  return { slot, real, inner: start.mock.calls[0]?.[2], after, hit, onOutcomes, onDropped };
+}
+
+test("a hit never reaches the slot that would build and fetch", async () => {
+  const { real, hit, onOutcomes } = asking();
+  await hit();
+  expect(onOutcomes.mock.calls).toMatchObject([[[{ code: 0, given }]]]);
+  expect(real.give).not.toHaveBeenCalled();
+});
+
+test("without an answer in time the task runs, and a late hit is ignored", async () => {
+  const { real, after, hit, onOutcomes } = asking();
+  after.mock.calls.find(([ms]) => ms === limits.cacheAnswerMs)?.[1]();
+  await hit();
+  expect(real.give.mock.calls).toEqual([[[given]]]);
+  expect(onOutcomes).not.toHaveBeenCalled();
+});
+
+test("an attempt that is cancelled while it asks ends once", async () => {
+  const { slot, hit, onOutcomes } = asking();
+  slot.cancel(given, endReasons.cancelled.code, 0);
+  await hit();
+  expect(onOutcomes.mock.calls).toMatchObject([[[{ code: endReasons.cancelled.code }]]]);
+});
+
+test("an attempt whose slot exits while it asks is only dropped", async () => {
+  const { inner, hit, onOutcomes, onDropped } = asking();
+  inner?.onExit("it was killed");
+  await hit();
+  expect(onDropped.mock.calls).toEqual([[[given]]]);
+  expect(onOutcomes).not.toHaveBeenCalled();
+});

@@ -1,0 +1,66 @@
+// `--cache`, as users type it.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { shellWord } from "../../../src/protocol/command-line.ts";
+import { Terminal } from "../../tools/terminal.ts";
+
+const terminal = await Terminal.open();
+afterAll(() => terminal[Symbol.asyncDispose]());
+beforeAll(() => terminal.up("--masters 2"));
+
+const typed = (script: string) => terminal.ok(`sh -ec ${shellWord(script)}`);
+const printed = async (line: string) => (await typed(line)).stdout;
+
+test("one changed input of 100 runs alone, and then the join", async () => {
+  const ran = `${terminal.home}/ran`;
+  const convert = `sh -c 'echo {/} | tee -a ${ran}; tr a-z A-Z < {} > {out}/{/}'`;
+  const join = `sh -c 'echo join >> ${ran}; cat small/* > $SKEIN_OUT/all; echo joined'`;
+  const joining = `skein run -n --in small --out . --cache -- ${join}`;
+  const both = `: > ${ran} && skein map --input 'segs/*' --out small --cache -- ${convert} && ${joining}`;
+  await typed("mkdir segs; for n in $(seq 100 199); do echo part $n > segs/$n; done");
+  const first = await typed(both);
+  expect(first.stderr).toContain("0 reused, 100 computed");
+
+  const same = await typed(`touch segs/150; rm all; ${both}`);
+  expect(same.stderr).toMatch(/100 reused, 0 computed.*It reused the result/s);
+  expect(same.stdout).toBe(first.stdout);
+  expect(await printed(`cat ${ran} all`)).toMatch(/^(PART 1\d\d\n){100}$/);
+
+  const changed = await typed(`echo other > segs/142; ${both}`);
+  expect(changed.stderr).toContain("99 reused, 1 computed");
+  expect(await printed(`cat ${ran}`)).toBe("142\njoin\n");
+  expect(await printed("cat all")).toContain("PART 141\nOTHER\nPART 143\n");
+
+  const { items } = JSON.parse(await printed("skein job list --json"));
+  const [id, origin] = [items[1].id, items[5].id.slice(0, 4)];
+  expect(await printed(`skein job get ${id}`)).toMatch(/cache +99 reused, 1 computed/);
+  expect(await printed(`skein task get ${id}/7`)).toMatch(RegExp(`reused +from ${origin}\\w*/7`));
+  expect(await printed(`skein why ${id}/42`)).toContain("no result for this input");
+});
+
+test("the cache sees stdin, {#}, and the content of an input without --out", async () => {
+  const run = "skein run --cache-age 1h -- cat";
+  expect(await printed(`echo a | ${run}; echo b | ${run}`)).toBe("a\nb\n");
+  const map = "skein map --cache --input '*.txt' -- sh -c 'echo {#} $(cat {})'";
+  expect(await printed(`echo x > b.txt; ${map}; echo y > b.txt; ${map}`)).toBe("1 x\n1 y\n");
+  expect(await printed(`echo z > a.txt; ${map}`)).toBe("1 z\n2 y\n");
+});
+
+test("the next leader has the same results", async () => {
+  const run = "skein run -n --cache -- sh -c 'echo $SKEIN_JOB'";
+  const first = await printed(run);
+  await typed("skein master step-down");
+  expect(await printed(run)).toBe(first);
+});
+
+test.each([
+  ["map --cache --cwd . --input 1..2 -- true", "cannot see the files in --cwd"],
+  ["run --cache --gang 2 --in missing -- true", "not for a gang"],
+  ["run --cache-age soon -- true", "--cache-age"],
+  ["enqueue mail --cache", "not for a named task"],
+  ["serve --name web --cache -- true", "not for a service"],
+])("`skein %s` is refused", async (line, words) => {
+  const { code, stderr } = await terminal.type(`skein ${line}`);
+  expect(stderr).toContain(words);
+  expect(code).not.toBe(0);
+});
