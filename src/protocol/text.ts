@@ -136,3 +136,9 @@ function distance(a: string, b: string): number {
   }
   return row[b.length] ?? 0;
 }
+
+/** "238 reused, 2 computed" */
+export function cacheText(counts: Record<"reused" | "computed" | "unstored", number>): string {
+  const text = `${count(counts.reused)} reused, ${count(counts.computed)} computed`;
+  return counts.unstored > 0 ? `${text} (${count(counts.unstored)} of them not cached)` : text;
+}

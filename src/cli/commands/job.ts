@@ -11,6 +11,7 @@ import type { Cli, ReadOptions, Reader } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import {
+  cacheText,
   ago,
   between,
   count,
@@ -47,7 +48,6 @@ import { defineErrors, defineList } from "./job-list.ts";
 import { usageError } from "../text/errors.ts";
 import { defineChange, defineDelete, defineSend } from "./job-named.ts";
 import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
-import { cacheText } from "../../protocol/compute/cache.ts";
 import { adviceText, useLines } from "../../protocol/compute/use-text.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 

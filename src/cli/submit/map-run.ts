@@ -13,7 +13,7 @@ import { followAttempt, writeRecord } from "../task-output/follow-task.ts";
 import { noticeAsking } from "../task-output/say-asking.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { count, duration, plural, shortId } from "../../protocol/text.ts";
+import { cacheText, count, duration, plural, shortId } from "../../protocol/text.ts";
 import type { JobFiles } from "../data/job-files.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
@@ -25,7 +25,6 @@ import { isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck } from "./warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
-import { cacheText } from "../../protocol/compute/cache.ts";
 
 export interface MapRunOptions extends JobOptions, CommandFlags {
   readonly detach?: boolean;

@@ -1,7 +1,6 @@
 // What submitters, workers and readers all know about the cache.
 
 import { SkeinError } from "../errors.ts";
-import { count } from "../text.ts";
 
 interface Cacheable {
   readonly cache?: unknown;
@@ -21,12 +20,6 @@ export function checkCache({ cache, gang, code }: Cacheable): void {
   if (gang) throw refusal("is not for a gang, because all its members must run", "Leave it out.");
   if (code?.cwd !== undefined)
     throw refusal("cannot see the files in --cwd", "Send them with --in or --dir instead.");
-}
-
-/** "238 reused, 2 computed" */
-export function cacheText(counts: Record<"reused" | "computed" | "unstored", number>): string {
-  const text = `${count(counts.reused)} reused, ${count(counts.computed)} computed`;
-  return counts.unstored > 0 ? `${text} (${count(counts.unstored)} of them not cached)` : text;
 }
 
 /**

@@ -41,7 +41,7 @@ test("amounts, labels and the order of variables are not in the key", () => {
 
 /** A slot that has asked a leader, which has not answered yet. */
 function asking() {
-  let answer = (_: unknown) => {};
+  let answer: (response: unknown) => void = () => {};
   const answered = new Promise((resolve) => (answer = resolve));
   const after = vi.fn((_ms: number, _fire: () => void) => () => {});
   const parts = {
