@@ -30,6 +30,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   cluster.host("workhorse", 4, { labels });
   tellOfFlows(cluster);
   tellOfGangs(cluster);
+  tellOfUse(cluster);
   tellOfSharing(cluster);
   tellOfSteps(cluster);
   tellOfSchedules(cluster);
@@ -86,6 +87,14 @@ function tellOfGangs(cluster: GangCluster): void {
   cluster.ask({ kind: "save", job: gang.number, task: 0, attempt: 1, ...saved });
   cluster.endAll(gang, error);
   cluster.endAll(gang);
+}
+
+function tellOfUse(cluster: GangCluster): void {
+  const facts = { use: { runMs: 200, cpuMs: 190, peakBytes: 2 ** 33 } };
+  const spec = { ...here, ...attempts(2) };
+  for (const job of [cluster.submit({ spec, tasks: 2 }), cluster.gang(2, spec)])
+    for (const code of [endReasons.outOfMemory.code, 0])
+      for (const task of [0, 1]) cluster.endWith(job, task, { code, facts });
 }
 
 /** A shared slot dies with two attempts. It leaves one of them running again, as a suspect. */

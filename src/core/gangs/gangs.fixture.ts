@@ -8,6 +8,7 @@ import type { Effect } from "../effect.ts";
 import { FlowCluster } from "../flows/flows.fixture.ts";
 import type { AnswerOf, Request } from "../machine.ts";
 import type { Job, State } from "../state.ts";
+import { factsIn } from "../jobs/facts.ts";
 
 export class GangCluster extends FlowCluster {
   readonly #check: ((state: State) => void) | undefined;
@@ -47,8 +48,9 @@ export class GangCluster extends FlowCluster {
   endWith(job: Job, task: number, end: Partial<OutcomeItem>, blobs: readonly string[] = []): void {
     const { number, info, reports } = this.workerOf(workerOf(job.tasks, task));
     const usual = { attempt: attemptOf(job.tasks, task), code: 0, micros: 1_000, logBytes: 0 };
-    const bytes = encodeOutcomes([{ task, ...usual, value: json(task), ...end }]);
-    const blocks = [{ job: job.number, bytes, payloads: end.payloads }];
+    const items = [{ task, ...usual, value: json(task), ...end }];
+    const bytes = encodeOutcomes(items);
+    const blocks = [{ job: job.number, bytes, payloads: end.payloads, facts: factsIn(items) }];
     const from = { worker: number, incarnation: info.incarnation, n: reports + 1 };
     this.ask({ kind: "report", ...from, blocks, returned: [], blobs });
   }

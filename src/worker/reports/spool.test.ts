@@ -40,6 +40,15 @@ const open = (found = nothing): Promise<FileSpool> =>
   });
 const load = (): Promise<FoundSpool> => loadSpool(file, silentLog);
 
+test("the facts beside a block outlast a restart", async () => {
+  const facts = [{ task: 3, attempt: 1, use: { peakBytes: 2 ** 33 } }];
+  const spool = await open();
+  spool.append([{ ...report(1), blocks: [{ job: 1, bytes: new Uint8Array(1), facts }] }]);
+  await spool.flushed();
+  expect((await load()).reports[0]?.blocks[0]?.facts).toEqual(facts);
+  await spool[Symbol.asyncDispose]();
+});
+
 test("what was appended is found after a restart, numbered anew", async () => {
   const spool = await open();
   spool.append([report(5), report(6)]);

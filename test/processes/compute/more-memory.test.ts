@@ -1,4 +1,4 @@
-// `--memory-max` with processes that really use too much.
+// `--memory-max` and the advice on needs, with processes that really use memory.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { linkSkein } from "../../tools/frameworks.ts";
@@ -30,6 +30,21 @@ test("one outlier among 100 tasks succeeds", async () => {
   const [job] = JSON.parse((await terminal.ok("skein job list --json")).stdout).items;
   expect(job).toMatchObject({ counts: { succeeded: 100 }, memoryRaisedMiB: 512 });
   expect((await terminal.ok(`skein job get ${job.id}`)).stdout).toMatch(/raised to +512 MiB/);
+});
+
+test("the advice of `skein job get` works when it is pasted", async () => {
+  const run = async (needs: string) => {
+    await terminal.ok(
+      `skein run ${needs} -- node -e 'b = Buffer.alloc(1e8, 1); setTimeout(Date, 700)'`,
+    );
+    const [{ id }] = JSON.parse((await terminal.ok("skein job list --json")).stdout).items;
+    const page = async (of: string) => (await terminal.ok(`skein ${of} get ${id}`)).stdout;
+    return (await page("job")) + (await page("task"));
+  };
+  const first = await run("--needs memory=1GiB");
+  expect(first).toMatch(/ cores\) +1\d\d MiB/);
+  const [advice = ""] = /--needs .*/.exec(first) ?? [];
+  expect(await run(advice)).toMatch(/memory +1\d\d MiB at most, of (192|256) MiB/);
 });
 
 test.each([

@@ -36,6 +36,26 @@ describe.each([
   ["memory", memory],
 ])("an archive in %s", (name, make) => {
   const cases = [...archiveCases, ...listCases, ...stepCases, ...factCases, ...timelineCases];
+  test("use has the latest 1,000 attempts, but the largest peak and any lack of memory", async () => {
+    await using archive = await make().open();
+    const facts = Array.from({ length: 1_200 }, (_, task) => ({
+      ...{ task, attempt: 1, use: { peakBytes: task === 17 ? 2 ** 33 : task + 1 } },
+      ...(task === 0 && { outOfMemory: true as const }),
+    }));
+    const event = { kind: "facts", by: "", payloads: [] } as const;
+    const unmeasured = { ...event, job: 2, facts: [{ task: 0, attempt: 1 }] };
+    archive.add(1, 5, [jobEvent(1), jobEvent(2), { ...event, job: 1, facts }, unmeasured]);
+    expect(await archive.use([2])).toEqual({ latest: [], ranOutOfMemory: false });
+    expect(await archive.use([2, 1])).toEqual({
+      latest: facts
+        .map(({ use }) => use)
+        .slice(200)
+        .reverse(),
+      largest: { job: 1, task: 17, peakBytes: 2 ** 33 },
+      ranOutOfMemory: true,
+    });
+  });
+
   test.each(cases.map((each) => [each.name, each] as const))("%s", async (title, each) => {
     // This case needs an archive that commits by itself.
     if (name === "memory" && title.startsWith("the watermark is reported")) {
