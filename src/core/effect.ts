@@ -4,7 +4,7 @@
 import type { JobNumber, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec, StepRecord } from "../protocol/model.ts";
 import type { Note } from "./note.ts";
-import type { AttemptFacts } from "../protocol/compute/facts.ts";
+import type { AttemptFacts } from "../protocol/outcome-block.ts";
 
 export type Effect =
   /** A new term has begun. Its leader is in the state. */

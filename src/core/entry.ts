@@ -23,7 +23,7 @@ import type { JobChanged, JobRetried } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
 import type { StepsAdded } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
-import type { AttemptFacts } from "../protocol/compute/facts.ts";
+import type { AttemptFacts } from "../protocol/outcome-block.ts";
 
 export type { RequestKey };
 

@@ -15,6 +15,9 @@
 import { ByteReader, ByteWriter } from "./varint.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
 
+/** The core takes this type from here, because it may not import schemas. */
+export type { AttemptFacts };
+
 export const storedBit = 0x80;
 /** What the facts of one attempt count for in the size of a report or a batch. */
 export const factsBytes = 256;

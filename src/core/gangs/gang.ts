@@ -5,8 +5,7 @@
 //   └──── all at once ────┘     one by one    all at once
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../../protocol/ids.ts";
-import type { OutcomeItem } from "../../protocol/outcome-block.ts";
-import type { AttemptFacts } from "../../protocol/compute/facts.ts";
+import type { AttemptFacts, OutcomeItem } from "../../protocol/outcome-block.ts";
 
 export interface Gang {
   /** The latest round, or 0 before the first. */

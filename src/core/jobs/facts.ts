@@ -1,7 +1,11 @@
 // Journals the facts beside a block of outcomes. The state keeps only counts of them, and the archive keeps the rest.
 
-import type { AttemptFacts } from "../../protocol/compute/facts.ts";
-import { storedBit, type OutcomeColumns, type OutcomeItem } from "../../protocol/outcome-block.ts";
+import {
+  storedBit,
+  type AttemptFacts,
+  type OutcomeColumns,
+  type OutcomeItem,
+} from "../../protocol/outcome-block.ts";
 import type { Effect } from "../effect.ts";
 import type { Outcomes } from "../entry.ts";
 import { mayWrite } from "../masters/level-table.ts";

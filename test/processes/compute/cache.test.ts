@@ -6,7 +6,7 @@ import { Terminal } from "../../tools/terminal.ts";
 
 const terminal = await Terminal.open();
 afterAll(() => terminal[Symbol.asyncDispose]());
-beforeAll(() => terminal.up("--masters 2"));
+beforeAll(() => terminal.up());
 
 const typed = (script: string) => terminal.ok(`sh -ec ${shellWord(script)}`);
 const printed = async (line: string) => (await typed(line)).stdout;
@@ -48,9 +48,11 @@ test("the cache sees stdin, {#}, and the content of an input without --out", asy
 
 test("the next leader has the same results", async () => {
   const run = "skein run -n --cache -- sh -c 'echo $SKEIN_JOB'";
-  const first = await printed(run);
-  await typed("skein master step-down");
-  expect(await printed(run)).toBe(first);
+  await using pair = await Terminal.open();
+  await pair.up("--masters 2");
+  const { stdout } = await pair.ok(run);
+  await pair.ok("skein master step-down");
+  expect((await pair.ok(run)).stdout).toBe(stdout);
 });
 
 test.each([
