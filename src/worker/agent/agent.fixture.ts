@@ -14,15 +14,17 @@ import type {
 import type { Amounts, WorkerInfo } from "../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { Agent, type AgentPorts } from "./agent.ts";
-import type { Executor, Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
+import type { LeasingJob, Executor, Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { Spool } from "../reports/reports.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
+import { DevicePool } from "./devices.ts";
 
 /** A slot that the test drives step by step. Like a real process, it responds to requests asynchronously. */
 export class FakeSlot implements Slot {
   readonly pid = undefined;
   readonly id: number;
+  readonly lease: LeasingJob["lease"];
   /** The job of the attempt that was given first or begun last. */
   job: JobDescriptor;
   /** The size of each batch that it was given. */
@@ -37,10 +39,11 @@ export class FakeSlot implements Slot {
   readonly #handlers: SlotHandlers;
   readonly #world: World;
 
-  constructor(world: World, job: JobDescriptor, id: number, handlers: SlotHandlers) {
+  constructor(world: World, job: LeasingJob, id: number, handlers: SlotHandlers) {
     this.#world = world;
     this.job = job;
     this.id = id;
+    this.lease = job.lease;
     this.#handlers = handlers;
   }
 
@@ -231,6 +234,7 @@ export class FakeResults implements ResultKeeper {
 export interface WorldOptions {
   readonly app?: AgentPorts["app"];
   readonly amounts?: Amounts;
+  readonly devices?: WorkerInfo["devices"];
   readonly slotsMax?: number;
   readonly predecessor?: readonly WorkerReport[];
   readonly resolveInput?: ResolveInput;
@@ -260,6 +264,7 @@ export class World {
   readonly results = new FakeResults();
   exit: string | undefined;
   readonly agent: Agent;
+  readonly devices: DevicePool;
 
   constructor(options: WorldOptions = {}) {
     const executor: Executor = {
@@ -269,7 +274,9 @@ export class World {
         return slot;
       },
     };
+    this.devices = new DevicePool(options.devices ?? {}, this.clock, () => this.agent.ails(this.devices.ailing !== undefined));
     const ports: AgentPorts = {
+      devices: this.devices,
       clock: this.clock,
       executor,
       app: options.app,

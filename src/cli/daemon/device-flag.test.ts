@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { checkOffer } from "../../worker/options.ts";
+import { devicesOf, deviceWords } from "./device-flag.ts";
+
+const numbers = (length: number) => Array.from({ length }, (_, i) => String(i));
+
+test("--device may be repeated, and names may be paths and ids", () => {
+  const device = ["gpu=0,GPU-8f6d", "port=/dev/ttyUSB0", "gpu=7", `key=${numbers(64).join()}`];
+  expect(devicesOf({ device })).toEqual({ gpu: ["0", "GPU-8f6d", "7"], port: ["/dev/ttyUSB0"], key: numbers(64) });
+});
+
+test.each([
+  ["lacks a kind or names", ["gpu"]],
+  ["lacks a kind or names", ["gpu="]],
+  ['"" cannot be a kind', ["=0"]],
+  ['"cpu" cannot be a kind', ["cpu=0,1"]],
+  ['"" cannot be the name', ["gpu=0,"]],
+  ['"fpga=a" cannot be the name', ["gpu=0,fpga=a"]],
+  ["gpu 0 is named twice", ["gpu=0,1", "gpu=0"]],
+  ["share the variable SKEIN_DEVICES_A_B", ["a-b=0", "a.b=1"]],
+  ["gpu has 65", [`gpu=${numbers(65).join()}`]],
+  ["at most 64 kinds", numbers(65).map((n) => `k${n}=0`)],
+])("bad devices are a usage error: %s", (words, device) => {
+  const error = { code: "usage", message: expect.stringContaining(words) };
+  expect(() => devicesOf({ device })).toThrow(expect.objectContaining(error));
+});
+
+test("an amount may repeat the number of devices, but not contradict it", () => {
+  const offer = (gpu: number) => () => checkOffer({ id: "w", amounts: { gpu }, devices: { gpu: ["0"] } });
+  expect(offer(1_000)).not.toThrow();
+  expect(offer(4_000)).toThrow("differs from the number of its devices");
+});
+
+test("skein up gives no device to two workers", () => {
+  expect(deviceWords({ device: ["gpu=0"], workers: 1 })).toEqual(["--device", "gpu=0"]);
+  expect(() => deviceWords({ device: ["gpu=0"], workers: 2 })).toThrow("exactly one worker");
+});
