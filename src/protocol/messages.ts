@@ -6,6 +6,7 @@
 // embedded as blocks of bytes. A ping is a frame without messages.
 
 import type { JobEnvironment } from "./compute/environment.ts";
+import type { Measured, SlotSample } from "./compute/slot-samples.ts";
 import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
 import type { Devices, Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
@@ -120,6 +121,10 @@ export interface WorkerLoad {
   /** What the replicas have used lately. A worker with replicas sends its load about once a second. */
   readonly replicas?: readonly ReplicaLoad[];
   readonly devices?: readonly HeldDevices[];
+  /** What all slots use. */
+  readonly measured?: Measured;
+  /** What was measured since the last message. */
+  readonly shared?: readonly SlotSample[];
 }
 
 /** The devices of one slot. */

@@ -1,6 +1,7 @@
 // The API's response schemas for jobs, tasks, workers, queues, and the cluster.
 
 import { z } from "zod";
+import { measuredSchema } from "./compute/slot-samples.ts";
 import { eventKinds, eventLevels } from "./event.ts";
 import { devicesSchema } from "./fields.ts";
 import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
@@ -122,6 +123,8 @@ const attemptSchema = z.object({
   runMs: z.number().nullable(),
   /** Absent in lists, and if it was not measured. */
   use: attemptUseSchema.optional(),
+  /** Until the attempt has ended, only the leader knows them. */
+  devices: devicesSchema.optional(),
   log: z.object({ worker: z.string(), file: z.string(), length: z.int() }).nullable(),
   error: z.unknown().nullable(),
 });
@@ -232,6 +235,8 @@ export const workerSchema = z.object({
   /** The names of the amounts that it assigns as devices. */
   devices: devicesSchema.optional(),
   used: z.record(z.string(), z.number()),
+  /** What its slots really use, while `used` is what tasks have reserved. Only the leader knows it. */
+  measured: measuredSchema.optional(),
   assigned: z.int(),
   ahead: z.int(),
   running: z.int(),

@@ -219,6 +219,7 @@ class WorkerProcess implements Life {
     this.#removeBundles();
     void this.#shipper.start();
     void this.#machine.start();
+    this.#executor.support.use.start(options, () => this.agent.loadChanged());
     this.#sessions.start();
   }
 
@@ -402,6 +403,7 @@ class WorkerProcess implements Life {
     const { preparing } = this.#environments;
     return {
       ...this.#machine.free(),
+      ...this.#executor.support.use.takeLoad(),
       ...(ailing === undefined ? {} : { ailing }),
       ...(unstored.length === 0 ? {} : { unstored }),
       ...(preparing.length === 0 ? {} : { preparing }),

@@ -64,6 +64,14 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
     });
   });
 
+  test("names the workers' devices, and counts them for KEDA", async () => {
+    const text = JSON.stringify(
+      (await renderChart(["workers.devices.gpu={0,1}", ...withKeda])).all,
+    );
+    expect(text).toContain('"--device","gpu=0,1"');
+    expect(text).toContain("amounts=gpu%3D2");
+  });
+
   test.skipIf(!apiServer.path || !findEtcd())(
     `is accepted by Kubernetes, also as restricted pods (needs etcd)${apiServer.whySkipped}`,
     async () => {

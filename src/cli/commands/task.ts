@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
+import { devicesText } from "../../protocol/compute/devices.ts";
 import { shownTaskStates } from "../../protocol/model.ts";
 import { placeholderText } from "../../protocol/data/command-input.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
@@ -272,6 +273,11 @@ function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
     title,
     cell: (one: (typeof attempts)[number]) => text(one.use),
   }));
+  const devices = {
+    title: "DEVICES",
+    cell: (one: (typeof attempts)[number]) => devicesText(one.devices),
+    shrinks: true,
+  };
   return table<TaskDetailView["attempts"][number]>(
     [
       { title: "ATTEMPT", cell: (one) => String(one.attempt), align: "right" },
@@ -286,6 +292,7 @@ function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
         align: "right",
       },
       ...(attempts.some(({ use }) => use) ? used : []),
+      ...(attempts.some((one) => one.devices) ? [devices] : []),
       { title: "COUNTED", cell: (one) => (one.charged ? "yes" : "no") },
     ],
     attempts,

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import type { AnyView, ListedAttemptView } from "../../client/index.ts";
 import { devicesText } from "../../protocol/compute/devices.ts";
+import { measuredText } from "../../protocol/compute/use-text.ts";
 import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { ago, amount, count, duration, labelText, plural, shortId } from "../../protocol/text.ts";
@@ -61,6 +62,7 @@ function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
       ["worker", worker.id],
       ["state", `${state(worker.state, style)}${since}${reason === null ? "" : `: ${reason}`}`],
       ["in use", offers.join(", ")],
+      ["measured", worker.measured && measuredText(worker.measured, used)],
       ["devices", devicesText(worker.devices)],
       ["running", `${count(worker.running)}, ${count(worker.ahead)} sent ahead`],
       ["tasks", tasks],

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { AnyItem } from "../../client/index.ts";
+import { measuredText } from "../../protocol/compute/use-text.ts";
 import { parseDuration } from "../../protocol/policy/units.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -125,6 +126,11 @@ function workerTable(workers: readonly Listed[], cli: Cli): string {
     cell: ({ app }: Listed) => (app ? `${app.name} ${app.version}` : ""),
     shrinks: true,
   };
+  const measured = {
+    title: "USED",
+    cell: (one: Listed) => measuredText(one.measured),
+    spare: true,
+  };
   return table<Listed>(
     [
       { title: "WORKER", cell: (worker) => worker.id, shrinks: true },
@@ -139,6 +145,7 @@ function workerTable(workers: readonly Listed[], cli: Cli): string {
       { title: "CPU", cell: use("cpu"), align: "right" },
       { title: "MEMORY", cell: use("memory"), align: "right" },
       { title: "RUNNING", cell: (worker) => count(worker.running), align: "right" },
+      ...(workers.some((one) => one.measured) ? [measured] : []),
       ...(workers.some(({ app }) => app) ? [apps] : []),
       { title: "POOL", cell: (worker) => worker.pool, shrinks: true },
       { title: "LABELS", cell: (worker) => labelText(worker.labels), shrinks: true, spare: true },

@@ -6,7 +6,11 @@ const numbers = (length: number) => Array.from({ length }, (_, i) => String(i));
 
 test("--device may be repeated, and names may be paths and ids", () => {
   const device = ["gpu=0,GPU-8f6d", "port=/dev/ttyUSB0", "gpu=7", `key=${numbers(64).join()}`];
-  expect(devicesOf({ device })).toEqual({ gpu: ["0", "GPU-8f6d", "7"], port: ["/dev/ttyUSB0"], key: numbers(64) });
+  expect(devicesOf({ device })).toEqual({
+    gpu: ["0", "GPU-8f6d", "7"],
+    port: ["/dev/ttyUSB0"],
+    key: numbers(64),
+  });
 });
 
 test.each([
@@ -26,7 +30,8 @@ test.each([
 });
 
 test("an amount may repeat the number of devices, but not contradict it", () => {
-  const offer = (gpu: number) => () => checkOffer({ id: "w", amounts: { gpu }, devices: { gpu: ["0"] } });
+  const offer = (gpu: number) => () =>
+    checkOffer({ id: "w", amounts: { gpu }, devices: { gpu: ["0"] } });
   expect(offer(1_000)).not.toThrow();
   expect(offer(4_000)).toThrow("differs from the number of its devices");
 });

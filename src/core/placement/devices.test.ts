@@ -9,7 +9,9 @@ test("a fraction of a device waits for a worker that only counts", () => {
   cluster.state.featureLevel = 7;
   cluster.worker("w", amounts, { devices });
   const submit = (gpu: number) =>
-    cluster.submit({ spec: { needs: { amounts: { cpu: 500, gpu }, required: {}, preferred: {} } } });
+    cluster.submit({
+      spec: { needs: { amounts: { cpu: 500, gpu }, required: {}, preferred: {} } },
+    });
   const [part, whole] = [submit(1_500), submit(2_000)];
   expect(cluster.letters(part) + cluster.letters(whole)).toBe("ra");
   expect(cluster.why(part)).toContain("w: assigns only whole devices (1.5 gpu needed)");

@@ -8,6 +8,7 @@
 //   merely too long is truncated.
 
 import { devicesFault } from "../../protocol/compute/devices.ts";
+import { loadUseSchema } from "../../protocol/compute/slot-samples.ts";
 import type { BlobNews } from "../../protocol/data/blob-messages.ts";
 import { blockHashesMax, hashBytes, isHashBlock } from "../../protocol/data/hash-block.ts";
 import { devicesSchema } from "../../protocol/fields.ts";
@@ -238,6 +239,8 @@ function checkProgress(progress: Fields): void {
   for (const one of load["devices"] === undefined ? [] : list(load, "devices")) {
     checkDevices(asFields(one, "devices")["names"]);
   }
+  if (!loadUseSchema.safeParse(load).success)
+    throw new MessageError("the measured use of a load cannot be read");
   if (load["unstored"] === undefined) return;
   for (const result of list(load, "unstored")) {
     const of = asFields(result, "unstored");

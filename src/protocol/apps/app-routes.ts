@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
+import { jobUseSchema, slotUseSchema } from "../compute/use-view.ts";
 import type { Route } from "../route.ts";
 
 const labels = z.record(z.string(), z.string());
@@ -57,6 +58,14 @@ const appSchema = z.object({
   versions: z.array(versionSchema),
   /** Sorted by name. */
   tasks: z.array(taskSchema),
+  /** The busiest slot of the last hour, for each group of tasks that share slots. Only the leader knows them. */
+  slots: z
+    .array(
+      jobUseSchema
+        .pick({ advice: true, ranOutOfMemory: true })
+        .extend({ tasks: z.array(z.string()), slot: slotUseSchema }),
+    )
+    .optional(),
 });
 export type AppView = z.infer<typeof appSchema>;
 

@@ -2,7 +2,7 @@
 // clients reject a longer block.
 
 import { z } from "zod";
-import { hash } from "../fields.ts";
+import { devicesSchema, hash } from "../fields.ts";
 import { jobIdPattern } from "../ids.ts";
 import { unstoredReasons } from "./cache.ts";
 import { attemptUseSchema } from "./use-view.ts";
@@ -29,6 +29,7 @@ export const factsSchema = z.strictObject({
   task: whole,
   attempt: whole,
   use: attemptUseSchema.optional(),
+  devices: devicesSchema.optional(),
   /** The leader adds this, so that the archive finds such an attempt without reading all failures. */
   outOfMemory: z.literal(true).optional(),
   /** A success of a cached job has either `origin` or `miss`. */

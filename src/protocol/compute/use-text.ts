@@ -1,7 +1,9 @@
 // The words for measured use, for the command line and the dashboard.
 
 import { commandLine } from "../command-line.ts";
-import { count, duration, plural, shortId, sizeText } from "../text.ts";
+import type { Amounts } from "../model.ts";
+import { amount, count, duration, plural, shortId, sizeText } from "../text.ts";
+import type { Measured } from "./slot-samples.ts";
 import type { AttemptUse, JobUseView } from "./use-view.ts";
 
 export function useLines(use: JobUseView): [name: string, text: string][] {
@@ -18,10 +20,33 @@ export function useLines(use: JobUseView): [name: string, text: string][] {
   const peaks =
     !memory || isOne ? most : `${sizeText(memory.medianBytes)} median, ${most} (${whose})`;
   const ofMemory = mib > 0 ? `of ${sizeText(mib * 2 ** 20)}` : "none reserved";
+  if (use.slot !== undefined) {
+    const killed = use.ranOutOfMemory ? " A slot ran out of memory." : "";
+    const each = `${cores} cpu${mib > 0 ? ` and ${sizeText(mib * 2 ** 20)}` : ""} for each slot`;
+    return [
+      ["slot", slotText(use.slot) + killed],
+      ["reserved", each],
+    ];
+  }
   return [
     ["cpu", cpu ? `${coresText(cpu.medianCores)} ${ofCores} used${basis}` : `unknown, ${ofCores}`],
     ["memory", `${peaks}, ${ofMemory}${use.ranOutOfMemory ? "; an attempt ran out of it" : ""}`],
   ];
+}
+
+export function slotText(slot: JobUseView["slot"]): string {
+  if (!slot) return "Its use is unknown. The leader keeps that of busy slots for an hour.";
+  const used = `${coresText(slot.cores)} cores and ${sizeText(slot.bytes)}`;
+  return `One slot with ${count(slot.attempts)} of ${count(slot.perSlot)} attempts used ${used}.`;
+}
+
+/** "0.7 cores of 2 reserved, and 410 MiB of 1 GiB". Without `reserved`, it is short enough for a table. */
+export function measuredText(measured: Measured | undefined, reserved?: Amounts): string {
+  if (!measured) return "unknown";
+  const [cores, memory] = [(measured.cpu / 1_000).toFixed(1), amount("memory", measured.memory)];
+  if (!reserved) return `${cores} cpu, ${memory}`;
+  const of = (name: string) => amount(name, reserved[name] ?? 0);
+  return `${cores} cores of ${of("cpu")} reserved, and ${memory} of ${of("memory")}`;
 }
 
 /** An option to paste, and the rest of its sentence. */

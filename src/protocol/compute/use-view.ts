@@ -15,6 +15,13 @@ export type AttemptUse = z.infer<typeof attemptUseSchema>;
 /** In cores, MiB, and the units of other amounts. */
 const amounts = z.record(z.string(), z.number());
 
+export const slotUseSchema = z.object({
+  attempts: whole,
+  perSlot: whole,
+  cores: z.number(),
+  bytes: whole,
+});
+
 export const jobUseSchema = z.object({
   reserved: amounts,
   /** For a named task: the figures are those of this many of its latest jobs. */
@@ -26,6 +33,8 @@ export const jobUseSchema = z.object({
     .object({ medianBytes: whole, peakBytes: whole, job: z.string(), task: whole })
     .optional(),
   ranOutOfMemory: z.boolean(),
+  /** With `perSlot`: the busiest slot of the last hour, or null if the responding master knows none. */
+  slot: slotUseSchema.nullable().optional(),
   advice: z
     .object({
       /** All amounts, including those that stay. */

@@ -14,7 +14,14 @@ import type {
 import type { Amounts, WorkerInfo } from "../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { Agent, type AgentPorts } from "./agent.ts";
-import type { LeasingJob, Executor, Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
+import type {
+  LeasingJob,
+  Executor,
+  Slot,
+  SlotAttempt,
+  SlotHandlers,
+  SlotOutcome,
+} from "../slots/executor.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { Spool } from "../reports/reports.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
@@ -274,7 +281,9 @@ export class World {
         return slot;
       },
     };
-    this.devices = new DevicePool(options.devices ?? {}, this.clock, () => this.agent.ails(this.devices.ailing !== undefined));
+    this.devices = new DevicePool(options.devices ?? {}, this.clock, () =>
+      this.agent.ails(this.devices.ailing !== undefined),
+    );
     const ports: AgentPorts = {
       devices: this.devices,
       clock: this.clock,

@@ -19,7 +19,10 @@ function start(world: World, job: JobDescriptor, ...ranges: StartRange[]): void 
 
 const task = (number: number, gpus = 1) => jobOf(number, { cpu: 1_000, gpu: gpus * 1_000 });
 const command = (number: number, gpus = 1) => ({ ...task(number, gpus), code: trialJob.code });
-const replica = (number: number, gpus = 1) => ({ ...replicaJob(number), needs: task(0, gpus).needs });
+const replica = (number: number, gpus = 1) => ({
+  ...replicaJob(number),
+  needs: task(0, gpus).needs,
+});
 const namesOf = ({ lease }: FakeSlot) => lease?.names["gpu"] ?? [];
 
 /** Ranks 0 and 2 are on this worker. */
@@ -67,7 +70,11 @@ test("a member finds its device kept when its order is late, or its slot dies be
   world.slots[2]?.die("killed");
   world.clock.pass(1_000);
   expect(world.slots.map(namesOf)).toEqual([["b"], ["c"], ["a"], ["a"]]);
-  expect(world.alive.map(({ lease }) => lease?.visible["gpu"]?.join())).toEqual(["a,b", "c", "a,b"]);
+  expect(world.alive.map(({ lease }) => lease?.visible["gpu"]?.join())).toEqual([
+    "a,b",
+    "c",
+    "a,b",
+  ]);
 });
 
 test("a process that does not die keeps its device, and the worker ails until it has exited", () => {

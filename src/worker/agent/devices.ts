@@ -9,7 +9,13 @@ import { devicesText } from "../../protocol/compute/devices.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { HeldDevices, WorkerLoad } from "../../protocol/messages.ts";
 import type { Devices } from "../../protocol/model.ts";
-import type { DeviceLease, Executor, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
+import type {
+  DeviceLease,
+  Executor,
+  SlotAttempt,
+  SlotHandlers,
+  SlotOutcome,
+} from "../slots/executor.ts";
 import type { WorkerJob } from "./jobs.ts";
 
 export type FirstAttempt = Pick<SlotAttempt, "task" | "attempt" | "round">;
@@ -151,8 +157,9 @@ export class Lease implements DeviceLease {
       onOutcomes: (outcomes) => {
         for (const { task } of outcomes) this.choice.shares.delete(task);
         // A result from the cache was computed elsewhere.
-const named = (one: SlotOutcome) => one.facts?.cache?.origin ? one : { ...one, facts: { ...one.facts, devices: this.names } };
-handlers.onOutcomes(outcomes.map(named));
+        const named = (one: SlotOutcome) =>
+          one.facts?.cache?.origin ? one : { ...one, facts: { ...one.facts, devices: this.names } };
+        handlers.onOutcomes(outcomes.map(named));
       },
       onExit: (reason) => {
         this.release();

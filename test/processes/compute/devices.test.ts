@@ -1,4 +1,4 @@
-// Assigned devices with real processes. The names are made up.
+// Assigned devices and the use of a worker, with real processes. The devices are made up.
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -31,18 +31,24 @@ async function typed(line: string): Promise<string> {
   return (await terminal.ok(line, { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token })).stdout;
 }
 
-const shell = (script: string, env = {}) => defineCommand({ name: "sh", argv: ["sh", "-c", script], env });
+const shell = (script: string, env = {}) =>
+  defineCommand({ name: "sh", argv: ["sh", "-c", script], env });
 
 test("a named task has its devices before the import, and frees them when it is suspended", async () => {
   expect(read("imports")).toBe("[]");
   await skein.enqueue("train", true);
   await expect.poll(() => read("imports")).toBe("[][a,b]");
-  expect((await skein.run(shell("echo $SKEIN_DEVICES_GPU"), null, { needs: { gpu: 2 } })).stdout).toBe("a,b\n");
+  expect(
+    (await skein.run(shell("echo $SKEIN_DEVICES_GPU"), null, { needs: { gpu: 2 } })).stdout,
+  ).toBe("a,b\n");
 });
 
 test("a command finds its devices or empty variables, whatever its job sets", async () => {
   const env = { CUDA_VISIBLE_DEVICES: "7" };
-  const echo = shell("echo ${CUDA_VISIBLE_DEVICES?}/${SKEIN_DEVICES_GPU?}/${SKEIN_DEVICES_USB_KEY?}", env);
+  const echo = shell(
+    "echo ${CUDA_VISIBLE_DEVICES?}/${SKEIN_DEVICES_GPU?}/${SKEIN_DEVICES_USB_KEY?}",
+    env,
+  );
   expect((await skein.run(echo, null)).stdout).toBe("//\n");
   const needs = { gpu: 2, custom: { "usb-key": 1 } };
   expect((await skein.run(echo, null, { needs })).stdout).toBe("a,b/a,b/k\n");
@@ -50,12 +56,18 @@ test("a command finds its devices or empty variables, whatever its job sets", as
 
 test("the worker and each attempt show their devices, while it runs and after any end", async () => {
   const script = `[ $SKEIN_ATTEMPT = 2 ] && until [ -e ${file("seen")} ]; do sleep 0.05; done`;
-  const job = await skein.submit(shell(script), null, { needs: { gpu: 2 }, retry: { attempts: 2, backoff: "1ms" } });
-  const shown = async () => (await skein.client.task(job.id, 0)).attempts.map(({ devices }) => devices);
+  const job = await skein.submit(shell(script), null, {
+    needs: { gpu: 2 },
+    retry: { attempts: 2, backoff: "1ms" },
+  });
+  const shown = async () =>
+    (await skein.client.task(job.id, 0)).attempts.map(({ devices }) => devices);
   await expect.poll(shown).toEqual([{ gpu: ["a", "b"] }, { gpu: ["a", "b"] }]);
   await terminal.write("seen", "");
   await job.results();
-  expect(await typed(`skein task get ${job.id}/0`)).toMatch(/failed.*gpu a,b.*\n.*succeeded.*gpu a,b/);
+  expect(await typed(`skein task get ${job.id}/0`)).toMatch(
+    /failed.*gpu a,b.*\n.*succeeded.*gpu a,b/,
+  );
   expect(await typed("skein worker get w1")).toMatch(/devices +gpu a,b and usb-key k/);
 });
 
@@ -67,7 +79,9 @@ test("a replica has its device until it is removed", async () => {
     export const fetch = () => new Response();`,
   );
   await typed("skein serve model.mjs --needs gpu=1 --env CUDA_VISIBLE_DEVICES=7");
-  const { stdout } = await skein.run(shell("printf $SKEIN_DEVICES_GPU"), null, { needs: { gpu: 1 } });
+  const { stdout } = await skein.run(shell("printf $SKEIN_DEVICES_GPU"), null, {
+    needs: { gpu: 1 },
+  });
   expect([read("model"), stdout].toSorted()).toEqual(["a", "b"]);
   await typed("skein service remove model --yes");
 });
@@ -90,6 +104,29 @@ test("no name is held twice while commands, slots, members and the worker are ki
   await cluster.killWorker("w1");
   cluster.startWorker("w1");
   for (const { stdout } of await tasks) expect(stdout).toMatch(/^ (a a|b b)$/);
-  for (const members of await gangs) expect(members.map(({ stdout }) => stdout)).toEqual(["0 a a,b", "1 b a,b"]);
+  for (const members of await gangs)
+    expect(members.map(({ stdout }) => stdout)).toEqual(["0 a a,b", "1 b a,b"]);
   expect(read("twice")).toBe("");
+});
+
+test("a shared slot and its worker show what they use beside what is reserved", async () => {
+  const enqueue = () => skein.enqueue("hold", file("measured"));
+  const [{ id }] = await Promise.all([enqueue(), enqueue(), enqueue()]);
+  await skein.submit(shell(`until [ -e ${file("measured")} ]; do :; done`), null);
+  const slots = async () => (await skein.client.apps()).items[0]?.slots;
+  await expect.poll(slots).toMatchObject([{ tasks: ["hold"], slot: { attempts: 3 }, advice: {} }]);
+  const measured = async () => (await skein.client.worker("w1")).measured;
+  await expect.poll(async () => (await measured())?.cpu).toBeGreaterThan(50);
+  expect((await measured())?.memory).toBeGreaterThan(60_000);
+  expect(await typed(`skein job get ${id}`)).toMatch(
+    /One slot with 3 of 4 attempts used .* MiB[^]*--needs cpu=/,
+  );
+  expect(await typed("skein worker get w1")).toMatch(
+    /cores of 3 reserved, and \d+ MiB of 1(\.0)? GiB/,
+  );
+  const headers = { authorization: `Bearer ${cluster.token}` };
+  const metrics = await (await fetch(`${cluster.url}/metrics`, { headers })).text();
+  expect(metrics).toContain('skein_worker_cores{pool="default",state="reserved"} 3\n');
+  expect(metrics).toMatch(/skein_worker_memory_bytes\{pool="default",state="used"\} \d{8,9}\n/);
+  await terminal.write("measured", "");
 });

@@ -20,7 +20,9 @@ test("a device stays taken while a process of its slot lives, also for the next 
   const hang = (cookie: string) => {
     const child = spawn("sleep", ["600"], { env: { ...process.env, SKEIN_SLOT: cookie } });
     const kill = process.kill.bind(process);
-    const spy = vi.spyOn(process, "kill").mockImplementation((pid, signal) => pid === child.pid || kill(pid, signal));
+    const spy = vi
+      .spyOn(process, "kill")
+      .mockImplementation((pid, signal) => pid === child.pid || kill(pid, signal));
     onTestFinished(() => {
       spy.mockRestore();
       child.kill("SIGKILL");

@@ -3,9 +3,10 @@
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import type { AppView } from "../../../../src/client/index.ts";
+import { adviceText, slotText } from "../../../../src/protocol/compute/use-text.ts";
 import { rateText } from "../../../../src/protocol/data/rate.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { amount, count, duration, plural } from "../../../../src/protocol/text.ts";
+import { listed, amount, count, duration, plural } from "../../../../src/protocol/text.ts";
 import { useApps } from "../../api/queries.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { Ago, Card, Command, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
@@ -49,6 +50,7 @@ export function Apps() {
         <div key={app.name} className="columns app">
           <Versions app={app} />
           <Tasks app={app} text={text} />
+          {app.slots ? <Slots app={app} /> : null}
         </div>
       ))}
     </div>
@@ -123,6 +125,33 @@ function Tasks({ app, text }: { readonly app: AppView; readonly text: string }) 
       </ol>
     </Card>
   );
+}
+
+function Slots({ app }: { readonly app: AppView }) {
+  return (
+    <Card title={`Shared slots of ${app.name}`} note="the busiest of the last hour" wide>
+      <ol className="versions">
+        {app.slots?.map(({ tasks, slot, advice }) => (
+          <li key={tasks[0]}>
+            <b>
+              <Name text={listed(tasks)} />
+            </b>
+            <p>{slotText(slot)}</p>
+            {advice ? (
+              <p>
+                <Command text={needsText(advice.amounts)} /> {adviceText(advice)[1]}.
+              </p>
+            ) : null}
+          </li>
+        ))}
+      </ol>
+    </Card>
+  );
+}
+
+/** As a task's definition has it. */
+function needsText({ cpu, memory }: Record<string, number>): string {
+  return `needs: { cpu: ${cpu}${memory ? `, memory: "${memory}MiB"` : ""} }`;
 }
 
 function settingsOf(task: Task, { current }: AppView): string[] {

@@ -11,7 +11,15 @@ export function JobUse({ job }: { readonly job: JobView }) {
   if (!data || job.started === null) return null;
   const [option, effect] = data.advice ? adviceText(data.advice) : [];
   return (
-    <Card title="Measured use" note="of attempts that had a process alone for 100 ms" wide>
+    <Card
+      title="Measured use"
+      note={
+        data.slot === undefined
+          ? "of attempts that had a process alone for 100 ms"
+          : "of the busiest slot in the last hour"
+      }
+      wide
+    >
       <dl className="facts">
         {linesOf(data).map(([name, text]) => (
           <Fact

@@ -2,6 +2,7 @@
 
 import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
+import { devicesText } from "../../../../src/protocol/compute/devices.ts";
 import { placeholderText } from "../../../../src/protocol/data/command-input.ts";
 import type { AnyView, TaskDetailView } from "../../../../src/client/index.ts";
 import { plainParsed } from "../../../../src/protocol/data/decode.ts";
@@ -98,6 +99,11 @@ export function TaskDetails(props: {
             note={attempts.length > 1 ? "choose one to see its output" : undefined}
           >
             <Attempts attempts={attempts} chosen={attempt.attempt} onChoose={setChosen} />
+            {attempt.devices ? (
+              <dl className="facts">
+                <Fact name="Devices">{devicesText(attempt.devices)}</Fact>
+              </dl>
+            ) : null}
             {attempt.ended === null || isReplica ? null : (
               <dl className="facts">
                 <Fact name={`CPU time of attempt ${attempt.attempt}`}>{cpuText(attempt.use)}</Fact>

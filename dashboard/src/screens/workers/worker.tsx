@@ -5,6 +5,7 @@ import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
 import { devicesText } from "../../../../src/protocol/compute/devices.ts";
+import { measuredText } from "../../../../src/protocol/compute/use-text.ts";
 import { amount, count, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { useIsPast } from "../../api/moment.ts";
@@ -97,6 +98,7 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
               </div>
             ))}
           </dl>
+          {worker.asOf ? null : <p>Used: {measuredText(worker.measured, used)}.</p>}
           <p className="dim">
             {plural(worker.running, "task")} running, {count(worker.ahead)} sent ahead of a free
             slot.

@@ -2,6 +2,7 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { AnyItem } from "../../../../src/client/index.ts";
+import { measuredText } from "../../../../src/protocol/compute/use-text.ts";
 import { amount, count, plural } from "../../../../src/protocol/text.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { useWorkers } from "../../api/queries.ts";
@@ -79,7 +80,7 @@ export function Meter({
   const share = total === 0 ? 0 : Math.min(1, used / total);
   const text = `${amount(name, used)} of ${amount(name, total)}`;
   return (
-    <span className="meter" role="img" aria-label={`${name}: ${text} in use`} title={text}>
+    <span className="meter" role="img" aria-label={`${name}: ${text} reserved`} title={text}>
       <span style={{ width: `${share * 100}%` }} />
       <i>{percent(share)}</i>
     </span>
@@ -100,7 +101,7 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "cpu",
-    head: "CPU",
+    head: "CPU reserved",
     width: "minmax(90px, 1fr)",
     cell: ({ used, amounts }) => (
       <Meter name="cpu" used={used["cpu"] ?? 0} total={amounts["cpu"] ?? 0} />
@@ -108,15 +109,22 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "memory",
-    from: 640,
-    head: "Memory",
-    width: "minmax(90px, 1fr)",
+    from: 670,
+    head: "Memory reserved",
+    width: "minmax(116px, 1fr)",
     cell: ({ used, amounts }) =>
       amounts["memory"] === undefined ? (
         <span className="dim">–</span>
       ) : (
         <Meter name="memory" used={used["memory"] ?? 0} total={amounts["memory"]} />
       ),
+  },
+  {
+    id: "used",
+    from: 800,
+    head: "Used",
+    width: "130px",
+    cell: ({ measured }) => measuredText(measured),
   },
   {
     id: "running",
@@ -143,7 +151,7 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "ahead",
-    from: 1000,
+    from: 1100,
     head: "Sent ahead",
     width: "84px",
     end: true,
@@ -151,21 +159,21 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "host",
-    from: 800,
+    from: 900,
     head: "Host",
     width: "minmax(80px, 1fr)",
     cell: ({ hostname }) => <Name text={hostname} />,
   },
-  { id: "pool", from: 900, head: "Pool", width: "80px", cell: ({ pool }) => <Name text={pool} /> },
+  { id: "pool", from: 1000, head: "Pool", width: "80px", cell: ({ pool }) => <Name text={pool} /> },
   {
     id: "labels",
-    from: 1040,
+    from: 1180,
     head: "Labels",
     width: "minmax(60px, 1fr)",
     cell: ({ labels }) => <Labels labels={labels} />,
   },
-  { id: "version", from: 1100, head: "Version", width: "72px", cell: ({ version }) => version },
+  { id: "version", from: 1260, head: "Version", width: "72px", cell: ({ version }) => version },
 ];
 
-/** Only a running master counts the failures of the last hour. */
-const pastColumns = columns.filter(({ id }) => id !== "failed");
+/** Only a running master knows the use, and the failures of the last hour. */
+const pastColumns = columns.filter(({ id }) => id !== "failed" && id !== "used");

@@ -7,17 +7,21 @@ import { frontOf } from "../../../core/job-line.ts";
 import type { State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import type { AppView } from "../../../protocol/apps/app-routes.ts";
+import { sampleKey } from "../../../protocol/compute/slot-samples.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
 import type { Master } from "../../wiring/parts.ts";
+import type { Loads } from "../../workers/loads.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
+import { sharedUse } from "../jobs/use.ts";
 import { ownLabels } from "../tasks/view.ts";
 
 export function handleApps({ master }: ApiContext): Promise<RouteResponse<"apps">> {
   return readState(master, (state) => {
     const ready = readyByName(state);
     const apps = [...state.apps.values()].toSorted((a, b) => byText(a.name, b.name));
-    return { items: apps.map((app) => appView(state, app, ready)) };
+    const { loads } = master.sessions.conditions;
+    return { items: apps.map((app) => withSlots(appView(state, app, ready), state, loads)) };
   });
 }
 
@@ -51,6 +55,18 @@ function appView(state: State, app: App, ready: ReadonlyMap<string, number>): Ap
       ready: ready.get(name) ?? 0,
     }));
   return { name: app.name, current: app.current, versions, tasks };
+}
+
+function withSlots(app: AppView, state: State, loads: Loads): AppView {
+  const groups = new Map<string, NonNullable<AppView["slots"]>[number]>();
+  for (const { name, needs, perSlot } of app.tasks) {
+    const spec = { code: { kind: "app", app: app.name }, needs, perSlot } as const;
+    const known = groups.get(sampleKey(spec));
+    known?.tasks.push(name);
+    const use = !known && sharedUse(loads, state, spec);
+    if (use) groups.set(sampleKey(spec), { ...use, tasks: [name] });
+  }
+  return groups.size === 0 ? app : { ...app, slots: [...groups.values()] };
 }
 
 function taskView({ task, version, isOffered }: Definition) {

@@ -37,6 +37,7 @@ export type GaugeSources = Pick<
   | "pools"
   | "relay"
   | "services"
+  | "sessions"
   | "startedWall"
   | "token"
   | "usage"
@@ -51,6 +52,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addTasks(metrics, see, () => loop.time());
   addFlows(metrics, see);
   addWorkers(metrics, see);
+  addUse(metrics, master, see);
   metrics.registry.gauge(
     {
       name: "skein_pool_workers",
@@ -207,6 +209,30 @@ function addWorkers({ registry }: Metrics, see: See): void {
     },
     () => see((state) => [[regularWorkers(state).filter(isHere).length]]),
   );
+}
+
+function addUse({ registry }: Metrics, master: GaugeSources, see: See): void {
+  const add = (name: string, what: string, amount: "cpu" | "memory", unit: number) => {
+    const help = `${what} that tasks have reserved and that slots use, on the workers that measure it. Only the leader has it.`;
+    registry.gauge({ name, help, labels: ["pool", "state"] }, () => {
+      const pools = new Map<string, readonly [number, number]>();
+      for (const worker of see(regularWorkers)) {
+        const measured = master.sessions.conditions.loads.of(worker)?.measured;
+        if (!measured) continue;
+        const [reserved, used] = pools.get(worker.info.pool) ?? [0, 0];
+        pools.set(worker.info.pool, [
+          reserved + (worker.used.get(amount) ?? 0),
+          used + measured[amount],
+        ]);
+      }
+      return [...pools].flatMap(([pool, [reserved, used]]): GaugeSample[] => [
+        [(reserved / 1_000) * unit, pool, "reserved"],
+        [(used / 1_000) * unit, pool, "used"],
+      ]);
+    });
+  };
+  add("skein_worker_cores", "Cores", "cpu", 1);
+  add("skein_worker_memory_bytes", "Memory", "memory", 2 ** 20);
 }
 
 function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {

@@ -57,12 +57,14 @@ function viewOf(master: Master, state: State, worker: Worker): WorkerView {
   const remote = sessions.remoteOf(number);
   const address = remote && !/^(127\.|\[::1\])/.test(remote) ? remote : worker.info.address;
   const view = { ...recordedWorker(worker), address, connected, lastHour: hour.lastHour, fault };
+  const measured = sessions.conditions.loads.of(worker)?.measured;
   const owed = blobs.worker(number)?.owed;
   const isOut = isAway(worker) || (isDraining(worker) && view.state !== "cordoned");
   const hasBlobs = loop.leads || mayHoldData(state, worker);
   const lastCopies = isOut && hasBlobs ? (blobs.lastCopiesOn(number) ?? null) : 0;
   return {
     ...view,
+    ...(measured && { measured }),
     ...(owed && owed.blobs > 0 && { copying: { ...owed } }),
     ...(lastCopies !== 0 && { lastCopies }),
   };

@@ -3,10 +3,12 @@
 import { policyOf } from "../../../core/apps/policy.ts";
 import type { JobSettings, State } from "../../../core/state.ts";
 import { advisedAmounts, measuredFromMs, type Used } from "../../../protocol/compute/advice.ts";
+import { sampleKey } from "../../../protocol/compute/slot-samples.ts";
 import type { JobUseView } from "../../../protocol/compute/use-view.ts";
 import type { Amounts } from "../../../protocol/model.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { decodeJob, jobRecord, type JobRecord } from "../../storage/archive/job-json.ts";
+import type { Loads } from "../../workers/loads.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 
@@ -26,6 +28,12 @@ export async function handleJobUse(context: ApiContext, call: Call<"jobUse">): P
   );
   const { spec, memoryRaisedMiB: raised } = job;
   const reserved = { ...spec.needs.amounts, ...(raised && { memory: Math.round(raised * 1_000) }) };
+  if (spec.perSlot !== undefined) {
+    const shared = await readState(master, (state) =>
+      sharedUse(master.sessions.conditions.loads, state, spec),
+    );
+    return { reserved: inUnits(reserved), ranOutOfMemory: false, slot: null, ...shared };
+  }
   const jobs = isNamedAlone(job) ? await namesakes(context, job) : [job];
   const { latest, largest, ranOutOfMemory } = await master.archive.use(
     jobs.map((one) => one.number),
@@ -36,7 +44,10 @@ export async function handleJobUse(context: ApiContext, call: Call<"jobUse">): P
   const cores = median(allCores);
   const used = { cores, peakBytes: largest?.peakBytes, ranOutOfMemory };
   const advice =
-    isTypical(jobs) && (await readState(master, (state) => adviceFor(state, spec, reserved, used)));
+    isTypical(jobs) &&
+    (await readState(master, (state) =>
+      adviceFor(state, { ...spec, retry: policyOf(state, spec).retry }, reserved, used),
+    ));
   const memory = largest && {
     ...largest,
     job: (jobs.find((one) => one.number === largest.job) ?? job).id,
@@ -50,6 +61,26 @@ export async function handleJobUse(context: ApiContext, call: Call<"jobUse">): P
     ranOutOfMemory,
     ...(advice && { advice }),
   };
+}
+
+export function sharedUse(
+  loads: Loads,
+  state: State,
+  spec: Pick<JobSettings, "code" | "needs" | "perSlot">,
+) {
+  const { needs, perSlot = 1 } = spec;
+  const sample = loads.busiest(sampleKey(spec));
+  if (!sample?.attempts) return undefined;
+  const { attempts, cores, bytes, ranOutOfMemory } = sample;
+  // The needs must also suffice for a full slot.
+  const scale = Math.max(1, perSlot / attempts);
+  const used = {
+    cores: cores * scale,
+    peakBytes: Math.max(bytes * scale, sample.peakBytes),
+    ranOutOfMemory,
+  };
+  const advice = scale <= 2 && adviceFor(state, spec, needs.amounts, used);
+  return { slot: { attempts, perSlot, cores, bytes }, ranOutOfMemory, ...(advice && { advice }) };
 }
 
 function isNamedAlone({ spec }: Seen): boolean {
@@ -79,9 +110,9 @@ function isTypical(jobs: readonly Seen[]): boolean {
   return computed > 0 && sum(({ runMs }) => runMs) >= computed * measuredFromMs;
 }
 
-export function adviceFor(
+function adviceFor(
   state: State,
-  spec: JobSettings,
+  spec: Pick<JobSettings, "needs" | "gang"> & Partial<Pick<JobSettings, "retry">>,
   reserved: Amounts,
   used: Used,
 ): JobUseView["advice"] {
@@ -93,10 +124,7 @@ export function adviceFor(
     .filter((offer) => timesIn(offer, reserved) > 0);
   // One worker sets both bounds, because the one with the most cores may not have the most memory.
   const [most] = offers.toSorted((a, b) => (b["cpu"] ?? 0) - (a["cpu"] ?? 0));
-  const memory = Math.min(
-    most?.["memory"] ?? Infinity,
-    policyOf(state, spec).retry.memoryMax ?? Infinity,
-  );
+  const memory = Math.min(most?.["memory"] ?? Infinity, spec.retry?.memoryMax ?? Infinity);
   // With more for each member, a gang might no longer fit as a whole.
   const advised = advisedAmounts(
     reserved,

@@ -9,6 +9,7 @@ import { taskState, type Code } from "../../../protocol/model.ts";
 import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";
 import type { AttemptRecord, RecordedOutcome } from "../../storage/archive/archive.ts";
 import { attemptStateOf } from "../../storage/archive/ended-attempts.ts";
+import { heldDevices } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeError, outcomeReason, parsed, runMsOf, storedOf } from "../jobs/outcome-json.ts";
@@ -56,8 +57,9 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
   const isArchived = all.some(({ attempt }) => attempt === live?.current?.attempt);
   if (live?.current && !outcome && !isArchived) all.push(live.current);
   for (const one of all) {
-    const { use } = facts.find(({ attempt }) => attempt === one.attempt) ?? {};
+    const { use, devices } = facts.find(({ attempt }) => attempt === one.attempt) ?? {};
     if (use) one.use = use;
+    if (devices) one.devices = devices;
   }
   const sorted = all.toSorted((a, b) => a.attempt - b.attempt);
   return {
@@ -89,6 +91,7 @@ function seeLive({ master }: ApiContext, state: State, job: Job, task: number): 
     return { view, current: ended && attemptView(job.id, task, ended), worker };
   }
   const attempt = attemptOf(job.tasks, task);
+  const devices = heldDevices(master.sessions.conditions.loads, state, job, task)?.own;
   const current: AttemptView = {
     attempt,
     worker,
@@ -100,6 +103,7 @@ function seeLive({ master }: ApiContext, state: State, job: Job, task: number): 
     runMs: null,
     log: { worker, file: logFile(job.id, task, attempt), length: 0 },
     error: null,
+    ...(devices && { devices }),
   };
   return { view, current, worker };
 }

@@ -24,6 +24,7 @@ import { killLeftovers } from "./slot-folder.ts";
 import type { ForgetResults, IssuePass, OnUnstored } from "./slot-support.ts";
 import type { SlotSupport, StoreResult } from "./slot-support.ts";
 import type { SlotCode } from "../shared/wire.ts";
+import { UseWatch } from "./use-watch.ts";
 
 const recycleAfterDefault = 100_000;
 /** Very short tasks reach that count every second, and starting slots would take much of the CPU. */
@@ -130,6 +131,7 @@ class ProcessExecutor implements SlotExecutor {
       inputs: new LocalInputs({ dataDir, isSandboxed: sandbox !== undefined, clock, log }),
       logs: new AttemptLogs({ dataDir, log }),
       memory: new MemoryWatch(clock),
+      use: new UseWatch(clock),
       pipes: new RealPipes((error) => log.warn(noPipes, { error })),
       recycleAfter: options.recycleAfter ?? recycleAfterDefault,
       recycleAgeMs: options.recycleAgeMs ?? recycleAgeMsDefault,
@@ -213,6 +215,7 @@ class ProcessExecutor implements SlotExecutor {
 
   async close(): Promise<void> {
     this.#retention.stop();
+    this.#support.use.stop();
     const empty = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
       setTimeout(resolve, closeMs).unref();

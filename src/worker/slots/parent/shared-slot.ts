@@ -6,6 +6,7 @@
 //   may have left a timer or a leak behind.
 
 import type { CancelTimer } from "../../../lib/clock.ts";
+import { sampleKey } from "../../../protocol/compute/slot-samples.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
@@ -91,6 +92,7 @@ export class SharedSlot implements Slot {
     const { pid } = this;
     if (pid === undefined) return;
     this.#process.record(pid);
+    support.use.add(pid, sampleKey(job), () => this.#open.size);
     const limitMiB = memoryLimitMiB(job);
     if (limitMiB !== undefined) this.#watchMemory(pid, limitMiB);
     void this.#prepare(job);
@@ -429,6 +431,7 @@ export class SharedSlot implements Slot {
     this.#retire(why);
     const loading = this.#timeouts.isLoading;
     const cause = this.#killedFor ?? exitCause({ exit, loading, stderr, heapMiB });
+    this.#support.use.remove(this.pid ?? 0, cause.reason === endReasons.outOfMemory);
     for (const entry of this.#open.values()) {
       this.#end(entry.seq);
       const micros = (clock.now() - entry.sentAt) * 1_000;

@@ -16,6 +16,7 @@ import type { SlotCode } from "../shared/wire.ts";
 import type { LocalInputs } from "./local-inputs.ts";
 import type { MemoryWatch } from "./memory-watch.ts";
 import type { SandboxOptions } from "./sandbox.ts";
+import type { UseWatch } from "./use-watch.ts";
 
 /** Stores a result or output as a payload. The caller may remove a source file once this resolves. */
 export type StoreResult = (
@@ -49,6 +50,7 @@ export interface SlotSupport {
   readonly log: Log;
   readonly logs: AttemptLogs;
   readonly memory: MemoryWatch;
+  readonly use: UseWatch;
   readonly pipes: RealPipes;
   /** All that the worker offers. */
   readonly devices?: Devices | undefined;

@@ -1,0 +1,136 @@
+// Measures what all slots use together, and what each shared slot uses, for the worker's load. It needs Linux.
+
+import { existsSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { type Measured, mergeSamples, samplesMax } from "../../../protocol/compute/slot-samples.ts";
+import type { SlotSample } from "../../../protocol/compute/slot-samples.ts";
+import type { WorkerLoad } from "../../../protocol/messages.ts";
+import { readProc, treeOf } from "../shared/process-tree.ts";
+import { childrenCpuMs, cpuMsOf, peakKiBOf } from "../shared/process-use.ts";
+import { usageOf } from "./memory-watch.ts";
+
+/** A look takes up to half a millisecond for each slot, so many slots are looked at less often. */
+const lookMs = { least: 2_000, perSlot: 50 };
+const childrenFile = `${process.pid}/task/${process.pid}/children`;
+
+interface Reading {
+  readonly at: number;
+  readonly cpuMs: number;
+}
+
+interface Shared {
+  readonly key: string;
+  readonly count: () => number;
+  before?: Reading & { readonly attempts: number };
+}
+
+export class UseWatch {
+  readonly #clock: Clock;
+  readonly #shared = new Map<number, Shared>();
+  readonly #samples = new Map<string, SlotSample>();
+  #before: Reading | undefined;
+  #measured: Measured | undefined;
+  #timer: CancelTimer | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** There is a sum only if the worker owns its process, because otherwise not all children are its slots. */
+  start({ ownsProcess }: { readonly ownsProcess?: boolean }, onSamples: () => void): void {
+    const look = async () => {
+      for (const [pid, slot] of this.#shared) {
+        this.#sample(pid, slot);
+        await setImmediate();
+      }
+      if (ownsProcess) await this.#sum();
+      if (!this.#timer) return;
+      if (this.#samples.size > 0) onSamples();
+      const ms = Math.max(lookMs.least, children().length * lookMs.perSlot);
+      this.#timer = this.#clock.after(ms, () => void look());
+    };
+    if (existsSync(`/proc/${childrenFile}`)) this.#timer = this.#clock.after(0, () => void look());
+  }
+
+  stop(): void {
+    this.#timer?.();
+    this.#timer = undefined;
+  }
+
+  /** `count` returns the attempts in the slot. */
+  add(pid: number, key: string, count: () => number): void {
+    this.#shared.set(pid, { key, count });
+  }
+
+  remove(pid: number, ranOutOfMemory: boolean): void {
+    const key = this.#shared.get(pid)?.key;
+    this.#shared.delete(pid);
+    if (key && ranOutOfMemory)
+      this.#keep({ key, attempts: 0, cores: 0, bytes: 0, peakBytes: 0, ranOutOfMemory });
+  }
+
+  /** Each sample is returned once. */
+  takeLoad(): Pick<WorkerLoad, "measured" | "shared"> {
+    const shared = [...this.#samples.values()];
+    this.#samples.clear();
+    return {
+      ...(this.#measured && { measured: this.#measured }),
+      ...(shared.length > 0 && { shared }),
+    };
+  }
+
+  #sample(pid: number, slot: Shared): void {
+    const { key, before } = slot;
+    const now = { at: this.#clock.now(), cpuMs: cpuMsOf(pid) ?? 0, attempts: slot.count() };
+    slot.before = now;
+    const [cores, bytes] = [coresBetween(before, now), peakKiBOf(pid) * 1_024];
+    // Attempts that came or went in between have not used the whole time.
+    const attempts = Math.min(now.attempts, before?.attempts ?? 0);
+    if (cores === undefined || bytes === 0 || !before?.attempts) return;
+    this.#keep({ key, attempts, cores, bytes, peakBytes: bytes, ranOutOfMemory: false });
+  }
+
+  #keep(sample: SlotSample): void {
+    const kept = this.#samples.get(sample.key);
+    if (kept || this.#samples.size < samplesMax)
+      this.#samples.set(sample.key, mergeSamples(sample, kept));
+  }
+
+  async #sum(): Promise<void> {
+    const times = new Map<number, number | undefined>();
+    let [own, shared] = [0, 0];
+    for (const child of children()) {
+      times.set(child, cpuMsOf(child));
+      for (const usage of treeOf(child).map(usageOf)) {
+        own += usage?.own ?? 0;
+        shared = Math.max(shared, usage?.shared ?? 0);
+      }
+      await setImmediate();
+    }
+    // A child that has exited meanwhile counts among the ended ones, and must not count twice.
+    const cpuMs = children().reduce(
+      (sum, pid) => sum + (times.get(pid) ?? 0),
+      childrenCpuMs(false) ?? 0,
+    );
+    const now = { at: this.#clock.now(), cpuMs };
+    const cores = coresBetween(this.#before, now);
+    this.#before = now;
+    if (cores === undefined) return;
+    this.#measured = {
+      cpu: Math.round(cores * 1_000),
+      memory: Math.round((own + shared) / 2 ** 20) * 1_000,
+    };
+  }
+}
+
+function children(): number[] {
+  return readProc(childrenFile).match(/\d+/g)?.map(Number) ?? [];
+}
+
+/** The time goes back when a process loses its parent, and then says nothing. */
+function coresBetween(before: Reading | undefined, now: Reading): number | undefined {
+  return before && now.cpuMs >= before.cpuMs
+    ? (now.cpuMs - before.cpuMs) / (now.at - before.at)
+    : undefined;
+}
