@@ -2,6 +2,7 @@
 // (live.ts), with slow polling as a fallback. Only the hooks that are built on reads.ts may be used in the past.
 
 import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
+import { fromLeader, hasUse } from "../../../src/client/from-leader.ts";
 import type {
   EventView,
   GridView,
@@ -145,12 +146,26 @@ export const useGraph = (job: string) =>
 export const useWorkers = () =>
   useRead({
     key: ["workers"],
-    ask: (options) => allPages((query) => client.workers(query, options)),
+    ask: (first) =>
+      fromLeader(
+        first,
+        (options) => allPages((query) => client.workers(query, options)),
+        ({ items }) => hasUse(items),
+      ),
     pollMs,
   });
 
 export const useWorker = (worker: string) =>
-  useRead({ key: ["worker", worker], ask: (options) => client.worker(worker, options), pollMs });
+  useRead({
+    key: ["worker", worker],
+    ask: (first) =>
+      fromLeader(
+        first,
+        (options) => client.worker(worker, options),
+        (one) => hasUse([one]),
+      ),
+    pollMs,
+  });
 
 export const useWorkerAttempts = (worker: string) =>
   useQuery({
@@ -255,7 +270,14 @@ export const useNames = (prefix: string) =>
 export const useApps = () =>
   useQuery({
     queryKey: ["apps"],
-    queryFn: ({ signal }) => client.apps({ signal }),
+    queryFn: ({ signal }) =>
+      fromLeader(
+        { signal },
+        (options) => client.apps(options),
+        ({ items }) =>
+          items.some(({ slots }) => slots) ||
+          !items.some(({ tasks }) => tasks.some(({ perSlot }) => perSlot > 1)),
+      ),
     refetchInterval: pollMs,
   });
 
@@ -263,7 +285,11 @@ export const useJobUse = ({ id, ended }: JobView) =>
   useQuery({
     queryKey: ["use", id, ended],
     queryFn: ({ signal }) =>
-      client.jobUse(id, { signal }).catch((error: unknown) => {
+      fromLeader(
+        { signal },
+        (options) => client.jobUse(id, options),
+        ({ slot }) => slot !== null,
+      ).catch((error: unknown) => {
         // During an upgrade, the page may reach a master that measures nothing.
         if (lacksRoute(error)) return null;
         throw error;

@@ -2,13 +2,14 @@
 // are not journaled and produce no events, so these queries also poll while the tab is visible.
 
 import { useQuery } from "@tanstack/react-query";
+import { fromLeader } from "../../../src/client/from-leader.ts";
 import type { JobView } from "../../../src/client/index.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "./client.ts";
 import { masterNow } from "./clock.ts";
 import { isRefused } from "./lists.ts";
 import { readNewest, type NewestLines } from "./newest-lines.ts";
-import { useRead, type ReadOptions } from "./reads.ts";
+import { useRead } from "./reads.ts";
 
 const pollMs = 2_000;
 
@@ -16,7 +17,7 @@ export const useServices = () =>
   useRead({
     key: ["services"],
     ask: (first) =>
-      withCalls(
+      fromLeader(
         first,
         (options) => client.services(options),
         ({ items }) => items.every(({ calls }) => calls !== null),
@@ -28,24 +29,13 @@ export const useService = (name: string) =>
   useRead({
     key: ["service", name],
     ask: (first) =>
-      withCalls(
+      fromLeader(
         first,
         (options) => client.service(name, options),
         ({ calls }) => calls !== null,
       ),
     pollMs,
   });
-
-/** Only the leader counts calls, and only now. If it cannot be reached, the view of a standby will do. */
-async function withCalls<View>(
-  options: ReadOptions,
-  ask: (options: ReadOptions) => Promise<View>,
-  hasCalls: (view: View) => boolean,
-): Promise<View> {
-  const view = await ask(options);
-  if (options.at !== undefined || hasCalls(view)) return view;
-  return ask({ ...options, strong: true, retryMs: 1_000 }).catch(() => view);
-}
 
 export const useServiceWhy = (name: string) =>
   useRead({

@@ -3,6 +3,7 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { fromLeader } from "../../client/from-leader.ts";
 import type { Client, JobUseView, JobView } from "../../client/index.ts";
 import { commandLine } from "../../protocol/command-line.ts";
 import { environmentText } from "../../protocol/compute/environment.ts";
@@ -134,7 +135,11 @@ async function waitForJob(
 async function useOfJob(job: JobView, client: Client, cli: Cli): Promise<JobUseView | undefined> {
   if (job.started === null) return undefined;
   try {
-    return await client.jobUse(job.id, { signal: cli.io.signal });
+    return await fromLeader(
+      { signal: cli.io.signal },
+      (call) => client.jobUse(job.id, call),
+      ({ slot }) => slot !== null,
+    );
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
     // An older master measures nothing. The job is worth showing even if the archive is in trouble.

@@ -8,7 +8,7 @@ import type { TaskView, WhyView, WorkerDetailView, WorkerView } from "../views.t
 import type { AsOf, MomentRoute } from "./as-of.ts";
 
 const ofTask = ["runMs", "progress", "message"] as const;
-const ofWorker = ["address", "connected", "lastHour", "fault", "copying"] as const;
+const ofWorker = ["address", "connected", "lastHour", "fault", "copying", "measured"] as const;
 
 function inItems<Field extends string>(fields: readonly Field[]): `items.${Field}`[] {
   return fields.map((field) => `items.${field}` as const);

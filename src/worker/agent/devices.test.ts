@@ -46,7 +46,7 @@ test("a task that lends its cpu keeps its device", () => {
   const world = worldWith("a", "b");
   start(world, task(1));
   world.slots[0]?.begin();
-  world.agent.attempts.lending.lend([rangeOf(1, 0, 1)], true);
+  world.tell(1, { kind: "lend", term: 1, ranges: [rangeOf(1, 0, 1)], on: true });
   start(world, task(2), rangeOf(2, 0, 2));
   expect(world.slots[0]?.isAsleep).toBe(true);
   expect(world.alive.map(namesOf)).toEqual([["a"], ["b"]]);

@@ -64,7 +64,7 @@ test("the worker and each attempt show their devices, while it runs and after an
     (await skein.client.task(job.id, 0)).attempts.map(({ devices }) => devices);
   await expect.poll(shown).toEqual([{ gpu: ["a", "b"] }, { gpu: ["a", "b"] }]);
   await terminal.write("seen", "");
-  await job.results();
+  await job.result();
   expect(await typed(`skein task get ${job.id}/0`)).toMatch(
     /failed.*gpu a,b.*\n.*succeeded.*gpu a,b/,
   );
@@ -78,12 +78,13 @@ test("a replica has its device until it is removed", async () => {
     if (process.env.SKEIN_REPLICA) writeFileSync("${file("model")}", process.env.CUDA_VISIBLE_DEVICES);
     export const fetch = () => new Response();`,
   );
-  await typed("skein serve model.mjs --needs gpu=1 --env CUDA_VISIBLE_DEVICES=7");
+  await typed("skein serve model.mjs --needs gpu=1 --env CUDA_VISIBLE_DEVICES=7 --detach");
+  await expect.poll(() => read("model")).not.toBe("");
   const { stdout } = await skein.run(shell("printf $SKEIN_DEVICES_GPU"), null, {
     needs: { gpu: 1 },
   });
   expect([read("model"), stdout].toSorted()).toEqual(["a", "b"]);
-  await typed("skein service remove model --yes");
+  await typed("skein service remove model");
 });
 
 test("no name is held twice while commands, slots, members and the worker are killed", async () => {
@@ -97,7 +98,8 @@ test("no name is held twice while commands, slots, members and the worker are ki
       [ $SKEIN_ATTEMPT$SKEIN_TASK = 10 ] && ${random.pick(["kill -9 $$", "kill -9 $PPID", ":"])}
       printf "$LOCAL_RANK $SKEIN_DEVICES_GPU $CUDA_VISIBLE_DEVICES"`);
   const options = { needs: { gpu: 1 }, retry: { attempts: 9, backoff: "1ms" } } as const;
-  const gang = () => skein.map(locking(), [0, 1], { ...options, gang: true });
+  const gang = async () =>
+    (await skein.map(locking(), [0, 1], { ...options, gang: true })).results();
   const gangs = Promise.all([gang(), gang()]);
   const tasks = Promise.all([1, 2, 3, 4, 5].map(() => skein.run(locking(), null, options)));
   await expect.poll(() => read("starts").length).toBeGreaterThan(random.between(1, 6));
@@ -111,14 +113,14 @@ test("no name is held twice while commands, slots, members and the worker are ki
 
 test("a shared slot and its worker show what they use beside what is reserved", async () => {
   const enqueue = () => skein.enqueue("hold", file("measured"));
-  const [{ id }] = await Promise.all([enqueue(), enqueue(), enqueue()]);
+  const [{ jobId }] = await Promise.all([enqueue(), enqueue(), enqueue()]);
   await skein.submit(shell(`until [ -e ${file("measured")} ]; do :; done`), null);
   const slots = async () => (await skein.client.apps()).items[0]?.slots;
   await expect.poll(slots).toMatchObject([{ tasks: ["hold"], slot: { attempts: 3 }, advice: {} }]);
   const measured = async () => (await skein.client.worker("w1")).measured;
   await expect.poll(async () => (await measured())?.cpu).toBeGreaterThan(50);
   expect((await measured())?.memory).toBeGreaterThan(60_000);
-  expect(await typed(`skein job get ${id}`)).toMatch(
+  expect(await typed(`skein job get ${jobId}`)).toMatch(
     /One slot with 3 of 4 attempts used .* MiB[^]*--needs cpu=/,
   );
   expect(await typed("skein worker get w1")).toMatch(

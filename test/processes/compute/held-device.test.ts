@@ -38,7 +38,7 @@ test("a device stays taken while a process of its slot lives, also for the next 
     await expect.poll(() => hung.mock.calls.length).toBeGreaterThan(kills);
     expect(await why()).toContain("It waits for gpu");
     hung.mockRestore();
-    expect(await job.results()).toMatchObject([{ stdout: "a,b\n" }]);
+    expect(await skein.job(job.id).results()).toMatchObject([{ stdout: "a,b\n" }]);
   };
 
   const records = join(dataDir, "devices");

@@ -1,0 +1,28 @@
+// Reads a view that has figures which only the leader knows, and only about now.
+
+import type { WorkerView } from "../protocol/views.ts";
+import type { CallOptions } from "./calls.ts";
+
+const patienceMs = 2_000;
+
+/** Asks the leader if the first answer lacks them. If the leader does not answer soon, that of a standby will do. */
+export async function fromLeader<
+  View,
+  Options extends CallOptions & { readonly at?: string | undefined },
+>(
+  options: Options,
+  ask: (options: Options) => Promise<View>,
+  isWhole: (view: View) => boolean,
+): Promise<View> {
+  const view = await ask(options);
+  if (options.at !== undefined || isWhole(view)) return view;
+  const signal = AbortSignal.timeout(patienceMs);
+  return ask({ ...options, signal, strong: true, retryMs: 1_000 }).catch(() => view);
+}
+
+export function hasUse(workers: readonly Pick<WorkerView, "state" | "measured">[]): boolean {
+  return (
+    workers.some(({ measured }) => measured) ||
+    workers.every(({ state }) => state === "lost" || state === "gone")
+  );
+}
