@@ -36,7 +36,7 @@ import { handleJobs } from "./jobs/list.ts";
 import { handleOutcomes } from "./jobs/outcomes.ts";
 import { handleClose, handlePart } from "./jobs/parts.ts";
 import { handleResults } from "./jobs/results.ts";
-import { handleJobUse } from "./jobs/use.ts";
+import { handleJobUse } from "./tasks/use.ts";
 import { handleRetryJob } from "./jobs/retry.ts";
 import { handleSubmitJobs } from "./jobs/submit-group.ts";
 import { handleWaitJobs } from "./jobs/wait-jobs.ts";

@@ -3,7 +3,7 @@ import { Cluster } from "../../core/cluster.fixture.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { sampleKey, type SlotSample } from "../../protocol/compute/slot-samples.ts";
 import { slotText } from "../../protocol/compute/use-text.ts";
-import { sharedUse } from "../api/jobs/use.ts";
+import { sharedUse } from "../api/tasks/use.ts";
 import { Loads } from "./loads.ts";
 
 const mib = 2 ** 20;

@@ -13,7 +13,7 @@ import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Loads } from "../../workers/loads.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
-import { sharedUse } from "../jobs/use.ts";
+import { sharedUse } from "../tasks/use.ts";
 import { ownLabels } from "../tasks/view.ts";
 
 export function handleApps({ master }: ApiContext): Promise<RouteResponse<"apps">> {

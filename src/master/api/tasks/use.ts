@@ -10,7 +10,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import { decodeJob, jobRecord, type JobRecord } from "../../storage/archive/job-json.ts";
 import type { Loads } from "../../workers/loads.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { checkArchived, findJob, seeJob } from "./lookup.ts";
+import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 
 type Seen = JobRecord & { readonly spec: JobSettings };
 

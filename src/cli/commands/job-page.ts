@@ -1,0 +1,161 @@
+// What `skein job get` prints. The other commands for jobs do not load this.
+
+import { fromLeader } from "../../client/from-leader.ts";
+import type { Client, JobUseView, JobView } from "../../client/index.ts";
+import { commandLine } from "../../protocol/command-line.ts";
+import { environmentText } from "../../protocol/compute/environment.ts";
+import type { Cli, ReadOptions, Reader } from "../invocation/cli.ts";
+import {
+  cacheText,
+  ago,
+  between,
+  count,
+  duration,
+  fromNow,
+  labelText,
+  shortId,
+  sizeText,
+} from "../../protocol/text.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { fieldList, state, type PageField } from "../text/render.ts";
+import { askingSteps, heldText, failedSteps, hasEnded, jobCountsText } from "../text/job-text.ts";
+import type { Step } from "../text/wrap.ts";
+import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
+import { adviceText, useLines } from "../../protocol/compute/use-text.ts";
+import { lacksRoute } from "../../protocol/old-messages.ts";
+
+/** `present` is undefined for a moment in the past. */
+export async function showJob(
+  job: JobView,
+  { reader, present }: { reader: Reader; present: Client | undefined },
+  options: ReadOptions,
+  cli: Cli,
+): Promise<void> {
+  const done = present ? await stepsOfJob(job, present, cli) : [];
+  const use = present && (await useOfJob(job, present, cli));
+  if (options.json) cli.json({ ...job, ...(done.length > 0 && { steps: done }), use });
+  else {
+    const table = done.length > 0 ? `${stepsTable(done, cli)}\n` : "";
+    const failure = await failureFields(job, reader, cli);
+    cli.print(jobPage(job, { failure, use: use ? useFields(use) : [] }, table, cli));
+  }
+}
+
+async function useOfJob(job: JobView, client: Client, cli: Cli): Promise<JobUseView | undefined> {
+  if (job.started === null) return undefined;
+  try {
+    return await fromLeader(
+      { signal: cli.io.signal },
+      (call) => client.jobUse(job.id, call),
+      ({ slot }) => slot !== null,
+    );
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error;
+    // An older master measures nothing. The job is worth showing even if the archive is in trouble.
+    if (!lacksRoute(error) && error.code !== "not_found")
+      cli.say(`Its use of CPU and memory cannot be read: ${error.message}`);
+    return undefined;
+  }
+}
+
+function useFields(use: JobUseView): PageField[] {
+  return [
+    ...useLines(use),
+    ["advice", use.advice && adviceText(use.advice).join("\n"), "verbatim"],
+  ];
+}
+
+/** A job of one task has that task's error. For a larger job, `skein why` groups the errors. */
+async function failureFields(job: JobView, reader: Reader, cli: Cli): Promise<PageField[]> {
+  if (job.state !== "failed" || job.tasks !== 1) return [];
+  const { describeTaskError, failureOf, fieldsText } = await import("../text/task-error.ts");
+  try {
+    const { error, reason } = failureOf(await reader.task(job.id, 0, { signal: cli.io.signal }));
+    return [
+      ["error", error && cli.out.red(describeTaskError(error, reason))],
+      ["fields", fieldsText(error)],
+    ];
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error;
+    // The archive may have lost the task, and the job is still worth showing.
+    return [["error", `cannot be read: ${error.message}`]];
+  }
+}
+
+function jobPage(
+  job: JobView,
+  { failure, use }: Record<"failure" | "use", readonly PageField[]>,
+  stepsText: string,
+  cli: Cli,
+): string {
+  const style = cli.out;
+  const now = cli.now();
+  const lost = job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost with their worker` : "";
+  const after = job.after
+    .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, however it ends` : mode})`)
+    .join(", ");
+  const { asks, childOf, children, memoryRaisedMiB: raised } = job;
+  const page = fieldList(
+    [
+      ["job", job.id],
+      ["caller's id", job.callerId === job.id ? undefined : job.callerId],
+      ["state", `${state(job.state, style)}${job.reason === null ? "" : `: ${job.reason}`}`],
+      ...failure,
+      [
+        "progress",
+        job.progress && `${Math.round(job.progress.percent)} % ${job.progress.message ?? ""}`,
+      ],
+      ["task", `${job.task} (${job.kind})`],
+      ["command", job.argv && commandLine(job.argv), "verbatim"],
+      ["env", job.env?.join(", ")],
+      ["folder", job.cwd, "verbatim"],
+      ["queue", job.priority === 0 ? job.queue : `${job.queue}, priority ${job.priority}`],
+      ["tasks", `${count(job.tasks)}: ${jobCountsText(job, style)}`],
+      ["waits for", job.suspended && waitsText(job.suspended.waits, now)],
+      ["held", asks && `${heldText(asks.tasks)}, until ${asks.until}`],
+      ["attempts", `${count(job.attempts)} assigned${lost}`],
+      ["raised to", raised === undefined ? undefined : `${sizeText(raised * 2 ** 20)} of memory`],
+      ["per slot", job.perSlot === undefined ? undefined : `up to ${count(job.perSlot)} attempts`],
+      ["environment", job.environment && environmentText(job.environment)],
+      ["cache", job.cache && cacheText(job.cache)],
+      ["run time", `${duration(job.runMs)} across all attempts`],
+      ...use,
+      ["created", `${job.created} (${ago(job.created, now)})`],
+      ["delay", job.delayMs === undefined ? undefined : duration(job.delayMs)],
+      ["due", job.due && `${job.due} (${fromNow(job.due, now)})`],
+      ["started", job.started === null ? undefined : `${job.started} (${ago(job.started, now)})`],
+      ["ended", job.ended === null ? undefined : `${job.ended} (${ago(job.ended, now)})`],
+      ["took", between(job.started, job.ended, now)],
+      ["labels", labelText(job.labels)],
+      ["after", after],
+      ["app", job.app],
+      ["unique", job.unique],
+      ["tenant", job.tenant],
+      ["schedule", job.schedule],
+      ["parent", job.parent ?? undefined],
+      ["child of", childOf && `${shortId(childOf.job)}/${childOf.task}`],
+      ["children", children === undefined ? undefined : count(children)],
+      ["retry of", job.retryOf === null ? undefined : shortId(job.retryOf)],
+      ["retried by", job.retriedBy && shortId(job.retriedBy)],
+      ["archived", job.retired ? "yes" : undefined],
+    ],
+    style,
+  );
+  return `${page}\n${stepsText}${cli.steps([...sendSteps(job), ...steps(job), ...childSteps(job)])}`;
+}
+
+function steps(job: JobView): readonly Step[] {
+  const id = shortId(job.id);
+  if (job.retriedBy) return [["its retry", `skein job get ${shortId(job.retriedBy)}`]];
+  if (job.state === "succeeded") {
+    const whole: Step = ["all results", `skein results ${id} --whole`];
+    return [["results", `skein results ${id}`], ...(job.retryOf === null ? [] : [whole])];
+  }
+  const why: Step = ["why", `skein why ${id}`];
+  if (hasEnded(job)) return [why, ...failedSteps(job)];
+  return [why, ...(job.asks ? askingSteps(job) : []), ["cancel", `skein job cancel ${id}`]];
+}
+
+function childSteps({ id, children }: JobView): readonly Step[] {
+  return children ? [["children", `skein job list --filter parent:${shortId(id)}`]] : [];
+}
