@@ -109,9 +109,9 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "memory",
-    from: 670,
+    from: 690,
     head: "Memory reserved",
-    width: "minmax(116px, 1fr)",
+    width: "minmax(130px, 1fr)",
     cell: ({ used, amounts }) =>
       amounts["memory"] === undefined ? (
         <span className="dim">–</span>
@@ -121,7 +121,7 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "used",
-    from: 800,
+    from: 830,
     head: "Used",
     width: "130px",
     cell: ({ measured }) => measuredText(measured),
@@ -151,7 +151,7 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "ahead",
-    from: 1100,
+    from: 1170,
     head: "Sent ahead",
     width: "84px",
     end: true,
@@ -159,7 +159,7 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "host",
-    from: 900,
+    from: 920,
     head: "Host",
     width: "minmax(80px, 1fr)",
     cell: ({ hostname }) => <Name text={hostname} />,
@@ -167,7 +167,7 @@ const columns: readonly Column<WorkerView>[] = [
   { id: "pool", from: 1000, head: "Pool", width: "80px", cell: ({ pool }) => <Name text={pool} /> },
   {
     id: "labels",
-    from: 1180,
+    from: 1070,
     head: "Labels",
     width: "minmax(60px, 1fr)",
     cell: ({ labels }) => <Labels labels={labels} />,
