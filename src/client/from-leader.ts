@@ -6,7 +6,7 @@ import type { CallOptions } from "./calls.ts";
 const patienceMs = 2_000;
 
 /** Asks the leader if the first answer lacks them. If the leader does not answer soon, that of a standby will do. */
-export async function fromLeader<
+export async function orFromLeader<
   View,
   Options extends CallOptions & { readonly at?: string | undefined },
 >(

@@ -2,7 +2,7 @@
 // (live.ts), with slow polling as a fallback. Only the hooks that are built on reads.ts may be used in the past.
 
 import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
-import { fromLeader, hasUse } from "../../../src/client/from-leader.ts";
+import { orFromLeader, hasUse } from "../../../src/client/from-leader.ts";
 import type {
   EventView,
   GridView,
@@ -147,7 +147,7 @@ export const useWorkers = () =>
   useRead({
     key: ["workers"],
     ask: (first) =>
-      fromLeader(
+      orFromLeader(
         first,
         (options) => allPages((query) => client.workers(query, options)),
         ({ items }) => hasUse(items),
@@ -159,7 +159,7 @@ export const useWorker = (worker: string) =>
   useRead({
     key: ["worker", worker],
     ask: (first) =>
-      fromLeader(
+      orFromLeader(
         first,
         (options) => client.worker(worker, options),
         (one) => hasUse([one]),
@@ -271,7 +271,7 @@ export const useApps = () =>
   useQuery({
     queryKey: ["apps"],
     queryFn: ({ signal }) =>
-      fromLeader(
+      orFromLeader(
         { signal },
         (options) => client.apps(options),
         ({ items }) =>
@@ -285,7 +285,7 @@ export const useJobUse = ({ id, ended }: JobView) =>
   useQuery({
     queryKey: ["use", id, ended],
     queryFn: ({ signal }) =>
-      fromLeader(
+      orFromLeader(
         { signal },
         (options) => client.jobUse(id, options),
         ({ slot }) => slot !== null,

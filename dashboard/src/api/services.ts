@@ -2,7 +2,7 @@
 // are not journaled and produce no events, so these queries also poll while the tab is visible.
 
 import { useQuery } from "@tanstack/react-query";
-import { fromLeader } from "../../../src/client/from-leader.ts";
+import { orFromLeader } from "../../../src/client/from-leader.ts";
 import type { JobView } from "../../../src/client/index.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "./client.ts";
@@ -17,7 +17,7 @@ export const useServices = () =>
   useRead({
     key: ["services"],
     ask: (first) =>
-      fromLeader(
+      orFromLeader(
         first,
         (options) => client.services(options),
         ({ items }) => items.every(({ calls }) => calls !== null),
@@ -29,7 +29,7 @@ export const useService = (name: string) =>
   useRead({
     key: ["service", name],
     ask: (first) =>
-      fromLeader(
+      orFromLeader(
         first,
         (options) => client.service(name, options),
         ({ calls }) => calls !== null,

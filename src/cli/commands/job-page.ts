@@ -1,6 +1,6 @@
 // What `skein job get` prints. The other commands for jobs do not load this.
 
-import { fromLeader } from "../../client/from-leader.ts";
+import { orFromLeader } from "../../client/from-leader.ts";
 import type { Client, JobUseView, JobView } from "../../client/index.ts";
 import { commandLine } from "../../protocol/command-line.ts";
 import { environmentText } from "../../protocol/compute/environment.ts";
@@ -44,7 +44,7 @@ export async function showJob(
 async function useOfJob(job: JobView, client: Client, cli: Cli): Promise<JobUseView | undefined> {
   if (job.started === null) return undefined;
   try {
-    return await fromLeader(
+    return await orFromLeader(
       { signal: cli.io.signal },
       (call) => client.jobUse(job.id, call),
       ({ slot }) => slot !== null,

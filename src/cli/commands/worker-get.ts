@@ -1,7 +1,7 @@
 // skein worker get: shows a worker and its latest attempts.
 
 import type { Command } from "commander";
-import { fromLeader, hasUse } from "../../client/from-leader.ts";
+import { orFromLeader, hasUse } from "../../client/from-leader.ts";
 import type { AnyView, ListedAttemptView } from "../../client/index.ts";
 import { devicesText } from "../../protocol/compute/devices.ts";
 import { measuredText } from "../../protocol/compute/use-text.ts";
@@ -27,7 +27,7 @@ export function defineGet(get: Command, cli: Cli): void {
     const { signal } = cli.io;
     if (options.at !== undefined) return showThen(client, id, options, cli);
     const [worker, attempts] = await Promise.all([
-      fromLeader(
+      orFromLeader(
         { signal },
         (call) => client.worker(id, call),
         (one) => hasUse([one]),

@@ -1,7 +1,7 @@
 // skein worker: runs a worker in this process. Also defines skein worker list|drain.
 
 import type { Command } from "commander";
-import { fromLeader, hasUse } from "../../client/from-leader.ts";
+import { orFromLeader, hasUse } from "../../client/from-leader.ts";
 import type { AnyItem } from "../../client/index.ts";
 import { measuredText } from "../../protocol/compute/use-text.ts";
 import { parseDuration } from "../../protocol/policy/units.ts";
@@ -97,7 +97,7 @@ function defineList(list: Command, cli: Cli): void {
     const client = await cli.reader(options);
     const query = filterQuery(options);
     const page = await take(options.limit, (part) =>
-      fromLeader(
+      orFromLeader(
         { signal: cli.io.signal },
         (call) => client.workers({ ...query, ...part }, call),
         ({ items }) => options.at !== undefined || hasUse(items),
