@@ -3,6 +3,7 @@
  * `npm run bench -- jobs …`: many small jobs and flows, beside BullMQ and graphile-worker (jobs/main.ts).
  * `npm run bench -- apps …`: reloads, steps, suspended flows, tenants and hooks (apps/main.ts).
  * `npm run bench -- cloud …`: PostgreSQL and a bucket, beside graphile-worker and pg-boss (cloud/main.ts).
+ * `npm run bench -- compute …`: files, environments and the cache, beside GNU parallel (compute/main.ts).
  * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
  * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
  * `npm run bench -- data …`: large files between workers, against the limit of their links (data/main.ts).
@@ -18,6 +19,7 @@ import { runApps } from "./apps/main.ts";
 import { runCalls } from "./calls/main.ts";
 import { runCloud } from "./cloud/main.ts";
 import { runCommands } from "./commands/main.ts";
+import { runCompute } from "./compute/main.ts";
 import { runDashboard } from "./dashboard/main.ts";
 import { runData } from "./data/main.ts";
 import { runFailover } from "./failover/main.ts";
@@ -33,6 +35,7 @@ const suite = new Map([
   ["jobs", runJobs],
   ["apps", runApps],
   ["cloud", runCloud],
+  ["compute", runCompute],
   ["first-version", runFirstVersion],
   ["fleet", runFleet],
   ["data", runData],
