@@ -39,7 +39,8 @@ export async function segments(rounds: number, count: number): Promise<Row[]> {
     return seconds;
   };
   const remote = `--ssh '${ssh.line}' -S ${cores}/far --wd ${dir}/far --trc {.}.small.mp4`;
-  const byParallel = async () => [await timeOf(parallel(remote)), await timeOf(parallel(""))] as const;
+  const byParallel = async () =>
+    [await timeOf(parallel(remote)), await timeOf(parallel(""))] as const;
 
   const pairs = await inPairs(rounds, bySkein, byParallel);
   return [
