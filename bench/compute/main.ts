@@ -1,8 +1,8 @@
 /**
- * `npm run bench -- compute [--quick] [--only segments,first,ready,files,use] [--save]`
+ * `npm run bench -- compute [--quick] [--only segments,first,ready,files] [--save]`
  *
- * Measures files, environments, the cache and measured use, beside GNU parallel and GNU time. It needs
- * micromamba, and parallel, rsync, time and openssh-server from Debian. As root, sshd needs the folder /run/sshd.
+ * Measures files, environments and the cache, beside GNU parallel. It needs
+ * micromamba, and parallel, rsync and openssh-server from Debian. As root, sshd needs the folder /run/sshd.
  * `npm run bench -- first-version --only last` has the rate of tiny tasks.
  */
 import { runSuite } from "../suite.ts";

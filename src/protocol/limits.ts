@@ -1819,9 +1819,17 @@ export const limits = {
    * @user
    */
   layersMax: 8,
-  /** After a failed build, a worker gets no task with that environment for this long. Each further failure doubles it. */
+  /**
+   * After a failed build, a worker gets no task with that environment for this long. Each further failure doubles it.
+   * @reached The worker may try the build again.
+   * @user
+   */
   buildPauseMs: 30_000,
-  /** The longest such pause. */
+  /**
+   * The longest pause after failed builds.
+   * @reached The pause stops growing.
+   * @user
+   */
   buildPauseMaxMs: 600_000,
   /**
    * The workers of each platform that may fail to build the environment of a job that has not run yet.
@@ -1829,7 +1837,11 @@ export const limits = {
    * @user
    */
   failedBuildsMax: 3,
-  /** How long the build of a layer may take, unless `--prepare-timeout` is given. */
+  /**
+   * How long the build of a layer may take, unless `--prepare-timeout` is given.
+   * @reached The build is killed, and its attempts end with `no_environment`.
+   * @user
+   */
   prepareMs: 1_800_000,
   /**
    * How long a cached result counts after it was computed, unless `--cache-age` is given.
@@ -1847,7 +1859,11 @@ export const limits = {
    * @reached The worker sends several requests.
    */
   cacheQuestionsMax: 128,
-  /** The room for a worker's layers, unless `--environments-max` is given. */
+  /**
+   * The room for a worker's layers, unless `--environments-max` is given.
+   * @reached Unused layers are deleted. If that is not enough, the attempts end with `no_environment`.
+   * @user
+   */
   environmentsBytesMax: 20 * 2 ** 30,
   /**
    * How long after a broken connection the waits for that rank reject. The leader gets time to cancel the

@@ -54,7 +54,10 @@ test("a native package that works in a bundle stays there, and unused settings c
     "node_modules/pic/index.js": "exports.a = __dirname;",
   };
   // The bundler gave this hash before it knew layers.
-  const before = { hash: "5b56c60463947e5bbf0990a3392c62d0e62bdf14a973234bd74398e76e89f735", layers: [] };
+  const before = {
+    hash: "5b56c60463947e5bbf0990a3392c62d0e62bdf14a973234bd74398e76e89f735",
+    layers: [],
+  };
   expect(await bundleOf(files)).toMatchObject(before);
   expect(
     await bundleOf({ ...files, ...setting({ install: ["other"], files: ["main.ts"] }) }),
