@@ -7,7 +7,7 @@ export interface Row {
   readonly unit: string;
   /** With a `target`, `atLeast` is the floor that is owed. */
   readonly goal?:
-    | { readonly atMost: number }
+    | { readonly atMost: number; readonly from?: number }
     | { readonly atLeast: number; readonly target?: number };
   /** What a reader needs besides the figure, such as both sides of a ratio. */
   readonly note?: string;
@@ -53,6 +53,10 @@ function cellsOf(row: Row): Cells {
 
 function verdictOf({ value, goal }: Row): string {
   if (!goal) return "";
+  if ("atMost" in goal && goal.from !== undefined) {
+    const { from, atMost } = goal;
+    return `${figure(from)} to ${figure(atMost)}, ${wordOf(from <= value && value <= atMost)}`;
+  }
   const isMet = "atMost" in goal ? value <= goal.atMost : value >= goal.atLeast;
   const wanted = "atMost" in goal ? `≤ ${figure(goal.atMost)}` : `≥ ${figure(goal.atLeast)}`;
   const verdict = `${wanted}, ${wordOf(isMet)}`;
