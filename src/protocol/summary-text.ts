@@ -2,7 +2,7 @@
 
 import type { JobFailure, QueueActivityView } from "./summary-views.ts";
 import { count } from "./text.ts";
-import type { JobView } from "./views.ts";
+import type { JobView, TaskDetailView } from "./views.ts";
 import { visibleText, withoutColours } from "./visible-text.ts";
 import { placeholderText } from "./data/command-input.ts";
 
@@ -29,6 +29,11 @@ export function errorOf(job: JobView): string | undefined {
   const { error } = job;
   if (!error) return undefined;
   return isSingle(job) ? failureText(error) : `task ${count(error.task)}: ${failureText(error)}`;
+}
+
+/** Whether the attempt is not known to have printed, so that a missing log is no error. */
+export function hasNoLog({ state, ended, log }: TaskDetailView["attempts"][number]): boolean {
+  return state === "given_back" || (ended !== null && log === null);
 }
 
 export type QueueActivity = QueueActivityView["items"][number];

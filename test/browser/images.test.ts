@@ -9,6 +9,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { packPixels } from "../../examples/film/pixels.ts";
 import { tilesOf } from "../../examples/film/tasks-core.ts";
 import { assembleFilm, renderTileTask } from "../../examples/film/tasks.ts";
+import { make } from "../processes/data/file-tasks.ts";
 import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
 
 let dashboard: Dashboard;
@@ -119,6 +120,29 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
     expect(await download("249.html")).toEqual(["249.html", btoa("hi")]);
     expect(await download("result.json")).toContain("result.json");
     expect(await sheet().count()).toBe(0);
+  });
+
+  test("a file in a function's result is downloaded, and a silent task shows no error", async () => {
+    await using skein = await dashboard.cluster.connect();
+    const { id } = await skein.submit(make, 20);
+    await dashboard.ended(id);
+    await open(id);
+    expect(await download("digits")).toEqual(["digits", btoa("0123456789".repeat(2))]);
+    await page.getByText("No output to show.").waitFor();
+    expect(await page.getByRole("alert").allTextContents()).toEqual([]);
+  });
+
+  test("a reused result shows its image, and links to the task that computed it", async () => {
+    const script = `cp ${folder}/frame "$SKEIN_OUT"`;
+    const cache = { ageMs: 3_600_000 };
+    const first = await dashboard.job(script, { cache });
+    await dashboard.ended(first.id);
+    await open((await dashboard.job(script, { cache, tasks: 2 })).id);
+    await page.getByText("1 reused, 1 computed").first().waitFor();
+    await expect.poll(cells).toEqual([200, 200]);
+    await sheet().getByRole("link", { name: "task 0" }).click();
+    await page.getByRole("region", { name: "Reused from" }).getByRole("link").click();
+    await page.waitForURL(`**/jobs/${first.id}/0`);
   });
 
   test("the demo's tiles and its film show", async () => {

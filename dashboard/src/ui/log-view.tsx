@@ -2,7 +2,10 @@
 
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { useEffect, useMemo, useRef, useState } from "react";
+import type { TaskDetailView } from "../../../src/client/index.ts";
+import { SkeinError } from "../../../src/protocol/errors.ts";
 import { limits } from "../../../src/protocol/limits.ts";
+import { hasNoLog } from "../../../src/protocol/summary-text.ts";
 import { count, plural, shortId, sizeText } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
 import { isPaused } from "../api/pause.ts";
@@ -35,7 +38,7 @@ interface LogState {
   readonly missing: readonly string[];
   readonly size: number;
   readonly done: boolean;
-  readonly trouble: string | undefined;
+  readonly trouble: unknown;
 }
 const none: LogState = {
   lines: [],
@@ -45,15 +48,24 @@ const none: LogState = {
   done: false,
   trouble: undefined,
 };
+const silent: LogState = { ...none, done: true };
+
+/** A follower of an empty log gets a notice, and a later reader gets `not_found`. */
+function foundNothing({ done, size, trouble }: LogState): boolean {
+  const isMissing = trouble instanceof SkeinError && trouble.code === "not_found";
+  return done && size === 0 && (trouble === undefined || isMissing);
+}
 
 export function LogView(props: {
   readonly job: string;
   readonly task: number;
-  readonly attempt: number;
-  readonly isLive: boolean;
+  readonly attempt: TaskDetailView["attempts"][number];
 }) {
-  const { job, task, attempt, isLive } = props;
-  const log = useLog(job, task, attempt, isLive);
+  const { job, task } = props;
+  const { attempt, state } = props.attempt;
+  const read = useLog(job, task, attempt, state === "running" || state === "assigned");
+  // A lost worker has not said whether the attempt printed.
+  const log = state !== "lost" && hasNoLog(props.attempt) && foundNothing(read) ? silent : read;
   const [find, setFind] = useState("");
   const shown = useMemo(() => {
     if (find === "") return log.lines;
@@ -95,7 +107,7 @@ export function LogView(props: {
       ))}
       {log.trouble === undefined ? null : (
         <p className="trouble" role="alert">
-          {log.trouble}
+          {messageOf(log.trouble)}
         </p>
       )}
       <Lines lines={shown} empty={log.done ? "No output to show." : "Nothing printed so far."} />
@@ -201,7 +213,7 @@ function useLog(job: string, task: number, attempt: number, isLive: boolean): Lo
     };
     read().then(
       () => gathered.end(undefined),
-      (error: unknown) => gathered.end(messageOf(error)),
+      (error: unknown) => gathered.end(error),
     );
     return () => {
       clearInterval(timer);
@@ -225,7 +237,7 @@ class Gathered {
   #size = 0;
   readonly #missing = new Set<string>();
   #done = false;
-  #trouble: string | undefined;
+  #trouble: unknown;
   readonly #rest = { stdout: "", stderr: "" };
   readonly #style = { stdout: "", stderr: "" };
   readonly #decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
@@ -266,7 +278,7 @@ class Gathered {
     this.#add({ stream, text: `⚠ ${text}`, style: "", missing: true });
   }
 
-  end(trouble: string | undefined): void {
+  end(trouble: unknown): void {
     for (const stream of ["stdout", "stderr"] as const) this.#endLine(stream);
     this.isNew = true;
     this.#done = true;

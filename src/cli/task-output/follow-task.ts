@@ -3,6 +3,7 @@
 import type { Client, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { hasNoLog } from "../../protocol/summary-text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { truncate } from "../text/render.ts";
 import { hasEnded } from "../text/job-text.ts";
@@ -125,10 +126,6 @@ async function attemptOf(
 ): Promise<AttemptView | undefined> {
   const { attempts } = await client.task(job, task, { signal });
   return attempt === undefined ? attempts.at(-1) : attempts.find((a) => a.attempt === attempt);
-}
-
-function hasNoLog({ state, ended, log }: AttemptView): boolean {
-  return state === "given_back" || (ended !== null && log === null);
 }
 
 export async function writeRecord(

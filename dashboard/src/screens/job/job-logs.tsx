@@ -74,6 +74,5 @@ function TaskLog({ job, task }: { readonly job: string; readonly task: number })
   if (!data) return <Loading what={`task ${task}`} />;
   const last = data.attempts?.at(-1);
   if (!last) return <Empty why="No attempt of this task has started." />;
-  const isLive = last.state === "running" || last.state === "assigned";
-  return <LogView job={job} task={task} attempt={last.attempt} isLive={isLive} />;
+  return <LogView job={job} task={task} attempt={last} />;
 }

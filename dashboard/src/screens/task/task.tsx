@@ -112,12 +112,7 @@ export function TaskDetails(props: {
             )}
           </Card>
           <Card title="Output" wide>
-            <LogView
-              job={job}
-              task={task.task}
-              attempt={attempt.attempt}
-              isLive={attempt.state === "running" || attempt.state === "assigned"}
-            />
+            <LogView job={job} task={task.task} attempt={attempt} />
           </Card>
         </>
       ) : null}
