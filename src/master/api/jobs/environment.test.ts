@@ -20,6 +20,10 @@ const layer = { name: "conda", files: [file], prepare: ["true"] };
 const environment = { layers: [layer] };
 const { code } = endReasons.noEnvironment;
 
+const upload = () =>
+  world.call("PUT", `/v1/payloads/${file.hash}`, { body: "a", type: "application/octet-stream" });
+const uses = () => world.master.loop.peek((state) => state.payloads.get(file.hash)?.uses ?? 0);
+
 test("a hash covers files, command, revision and earlier layers, but not the timeout", () => {
   const last = (change: object, more = {}) =>
     hashLayers({ layers: [{ ...layer, ...change }, layer], ...more }).layers[1]?.hash;
@@ -42,11 +46,7 @@ test.each([
 });
 
 test("a job shows its layers, fails with the installer's lines, and its retry keeps the files", async () => {
-  await world.call("PUT", `/v1/payloads/${file.hash}`, {
-    body: "a",
-    type: "application/octet-stream",
-  });
-  const uses = () => world.master.loop.peek((state) => state.payloads.get(file.hash)?.uses ?? 0);
+  await upload();
   const job = await world.submit([1], {}, { environment });
   expect(uses()).toBe(1);
   expect((await world.get(`/v1/jobs/${job}`)).text).toContain('"layers":[{"name":"conda","hash"');
@@ -73,6 +73,32 @@ test("a job shows its layers, fails with the installer's lines, and its retry ke
   const before = uses();
   await world.post(`/v1/jobs/${job}/retry`, {});
   expect(uses()).toBe(before + 1);
+});
+
+test("a repeat with the same key finds its job from another folder, unless something else differs", async () => {
+  await upload();
+  const from = (folder: string, { input = 1, prepare = "true", priority = 0 } = {}) => {
+    const local = { packages: { sharp: `${folder}/node_modules/sharp` }, digest: folder };
+    const layers = [{ ...layer, prepare: [prepare], local }];
+    const spec = { ...commandSpec, priority, environment: { layers } };
+    return world.post("/v1/jobs", { spec, key: "once", inputs: [input] });
+  };
+  const { json } = await from("/a");
+  expect((await from("/b")).json).toMatchObject({ id: json["id"], isNew: false });
+  expect((await from("/b", { input: 2 })).text).toContain("with other inputs");
+  expect((await from("/b", { priority: 1 })).text).toContain("with other options");
+  expect((await from("/b", { prepare: "false" })).text).toContain("with another environment");
+});
+
+test("a schedule keeps the files of its layers, and a run keeps them after the schedule has gone", async () => {
+  await upload();
+  const body = JSON.stringify({ everyMs: 86_400_000, spec: { ...commandSpec, environment } });
+  await world.call("PUT", "/v1/schedules/daily", { body, type: "application/json" });
+  expect(uses()).toBe(1);
+  await world.post("/v1/schedules/daily/run", {});
+  expect(uses()).toBe(2);
+  await world.call("DELETE", "/v1/schedules/daily");
+  expect(uses()).toBe(1);
 });
 
 test("a pool grows neither by the time of a build nor while its builds fail, which status reports", () => {

@@ -41,3 +41,11 @@ export function computeNeeds(
   const { name, value } = environment ? prepareLabel : computeLabel;
   return { ...needs, required: { ...needs.required, [name]: value } };
 }
+
+/** `local` says where the submitter's project lies, which is no part of the work. */
+export function withoutLocal(spec: JobSpec): JobSpec {
+  const { environment } = spec;
+  if (!environment) return spec;
+  const layers = environment.layers.map(({ local: _local, ...layer }) => layer);
+  return { ...spec, environment: { ...environment, layers } };
+}

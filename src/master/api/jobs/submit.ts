@@ -21,6 +21,7 @@ import { fullDatabase } from "../../health/troubles/of-database.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { requestSubmit, resolveAfter } from "./dependencies.ts";
+import { withoutLocal } from "./environment.ts";
 import { keyOf } from "./idempotency-key.ts";
 import { toParts, withFiles } from "./input-lines.ts";
 import { awaitEnd, type JobWait } from "./long-poll.ts";
@@ -79,7 +80,7 @@ export async function submit<Answer>(
       environment: spec.environment,
       scratch: spec.scratch,
     });
-  const source = { own: head.key, scope: spec.namespace, content: bytes };
+  const source = { own: head.key, scope: spec.namespace, content: contentOf(submission) };
   const key = keyOf(bearer, submission.idempotencyKey, source);
   // A repeat gets its job, also if a job that it waited for has been deleted since.
   const needsNone =
@@ -94,7 +95,7 @@ export async function submit<Answer>(
     job: pass.job,
     task: pass.task,
     attempt: pass.attempt,
-    body: key?.fingerprint ?? hash("sha256", bytes),
+    body: key?.fingerprint ?? hash("sha256", source.content),
     inherits: head.inherits,
     outlive: head.outlive,
     waits,
@@ -122,6 +123,14 @@ export async function submit<Answer>(
       resolve(onAccepted(answer));
     });
   });
+}
+
+/** What a repeat must have in common with the first submit (K8). It may come from another folder. */
+function contentOf({ head, lines, bytes }: Submission): Uint8Array {
+  const { spec, open, payloads, outlive } = head;
+  if (!spec.environment?.layers.some(({ local }) => local)) return bytes;
+  const text = JSON.stringify([withoutLocal(spec), open, payloads, outlive]);
+  return Buffer.concat([Buffer.from(text), lines]);
 }
 
 const nothingAfter = { after: [], archived: new Map<string, string>() };
@@ -251,7 +260,7 @@ function difference(known: JobSpec, spec: JobSpec): string {
   if (JSON.stringify(known.code) !== JSON.stringify(spec.code)) return "other files";
   if (environmentHash(known) !== environmentHash(spec)) return "another environment";
   const options = (one: JobSpec): unknown =>
-    JSON.parse(JSON.stringify({ ...one, traceparent: undefined, by: undefined }));
+    JSON.parse(JSON.stringify({ ...withoutLocal(one), traceparent: undefined, by: undefined }));
   return isDeepStrictEqual(options(known), options(spec)) ? "other inputs" : "other options";
 }
 
