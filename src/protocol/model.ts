@@ -562,6 +562,10 @@ export function endReason(code: number): EndReason {
   return byCode.get(code) ?? endReasons.error;
 }
 
+export function isFailedBuild(code: number): boolean {
+  return code === endReasons.noEnvironment.code || code === endReasons.environmentFailed.code;
+}
+
 /** The JSON value of a failed or cancelled outcome. */
 export interface TaskError {
   readonly name: string;

@@ -30,7 +30,7 @@ export function heedFailedBuild(
     emit(turn, { kind: "environmentFailed", v: 1, ...pause });
   }
   const item = { ...said, micros: 0 };
-  // A service has its own rules for replicas that do not start.
+  // The environment has worked for this job before. A gang shows that by a save.
   if (job.runMicros > 0 || job.saves) return item;
   if (isHopeless(turn.state, job, worker))
     return { ...item, code: endReasons.environmentFailed.code };

@@ -2,7 +2,7 @@
 // again, later each time if it keeps ending (V7), and a new version that keeps ending has failed (V2).
 
 import { limits } from "../../protocol/limits.ts";
-import { endReason, endReasons, type EndReason } from "../../protocol/model.ts";
+import { endReason, endReasons, isFailedBuild, type EndReason } from "../../protocol/model.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
 import { delayAfter, type CheckedItem } from "../data/absent.ts";
 import type { ReplicaRecord, Service } from "./service.ts";
@@ -19,12 +19,13 @@ export function replicaEnded(turn: Turn, worker: number, job: Job, item: Checked
   const service = serviceOf(turn.state, job);
   const record = service && runningRecord(service, job, task);
   const reason = reasonOf(item, record);
-  const isOwnFault = reason.charged || isOfBuild(reason) || reason === endReasons.payloadGone;
+  const isOfBuild = isFailedBuild(reason.code);
+  const isOwnFault = reason.charged || isOfBuild || reason === endReasons.payloadGone;
   const hasServed = record && turn.time - record.readyTime >= limits.restartsForgottenMs;
   const before = service?.replicas.get(replicaKey(job.number, task))?.ends ?? 0;
   const count = (hasServed ? 0 : before) + 1;
   const error = reason.code === item.code ? item.value : noValue;
-  const last = isOwnFault ? (isOfBuild(reason) ? buildWords : lastWords)(reason, error) : "";
+  const last = isOwnFault ? (isOfBuild ? buildWords : lastWords)(reason, error) : "";
   // This comes first, while the columns still say where the attempt ran.
   if (service && record?.state !== "leaving" && record?.state !== "stopping") {
     const ends = isOwnFault && { ends: { count, last } };
@@ -87,17 +88,13 @@ function countAgainstNext(
   const isLast = nextEnds >= limits.versionEndsMax || reason === endReasons.environmentFailed;
   if (reason === endReasons.notReady && !anotherIsReady) {
     failNext(turn, service, { kind: "not_ready", text: last });
-  } else if (isLast && isOfBuild(reason)) {
+  } else if (isLast && isFailedBuild(reason.code)) {
     const text = `its environment could not be built (${last})`;
     failNext(turn, service, { kind: "not_ready", text });
   } else if (isLast) {
     const text = `it ended ${nextEnds} times, last with \`${last}\``;
     failNext(turn, service, { kind: "ended", text });
   } else setRecord(turn, { ...service.record, nextEnds, completeSince: -1 }, { kind: "noted" });
-}
-
-function isOfBuild(reason: EndReason): boolean {
-  return reason === endReasons.noEnvironment || reason === endReasons.environmentFailed;
 }
 
 /** An installer names the cause some lines before its end. */

@@ -16,6 +16,8 @@ interface Bars {
   readonly start: NumberColumn;
   readonly end: NumberColumn;
   readonly state: NumberColumn;
+  /** 0 if the attempt took its result from the cache, or only waited for a build that failed. */
+  readonly ran: NumberColumn;
 }
 
 const numberOf = (state: PictureState): number => pictureStates.indexOf(state);
@@ -49,20 +51,20 @@ export function verdictOfBars(
 }
 
 function stragglersIn(
-  { lane, start, end, state }: Bars,
+  { lane, start, end, state, ran }: Bars,
   lanes: readonly { readonly worker: string }[],
 ): string {
   const times = new Float64Array(state.length);
   let count = 0;
   for (let i = 0; i < state.length; i++) {
-    if (state[i] !== givenBack) times[count++] = (end[i] ?? 0) - (start[i] ?? 0);
+    if (ran[i] && state[i] !== givenBack) times[count++] = (end[i] ?? 0) - (start[i] ?? 0);
   }
   const median = times.subarray(0, count).sort()[Math.floor(count / 2)] ?? 0;
   const least = Math.max(stragglerMs, median * stragglerFactor);
   const workers = new Set<string>();
   let slow = 0;
   for (let i = 0; i < state.length; i++) {
-    if ((end[i] ?? 0) - (start[i] ?? 0) <= least || state[i] === givenBack) continue;
+    if ((end[i] ?? 0) - (start[i] ?? 0) <= least || !ran[i] || state[i] === givenBack) continue;
     slow++;
     workers.add(lanes[lane[i] ?? 0]?.worker ?? "");
   }

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { endReasons } from "../../../../protocol/model.ts";
 import { pictureStates } from "../../../../protocol/picture-states.ts";
 import type { StreamView } from "../../../../protocol/picture-views.ts";
 import type { StreamQuery } from "../archive.ts";
@@ -53,4 +54,23 @@ test("a part of the time has its own bars, where the whole has too many", () => 
   expect(part.bars?.task).toEqual([7, 8, 7, 8]);
   expect(part.bars?.start.slice(0, 2)).toEqual([-100, 900]);
   expect(part.verdict).toMatch(/^0 % idle/);
+});
+
+/** The verdict on one attempt of 30 s that ends with `code`, beside 20 successes of `ms` each. */
+function verdictOnLong(code: number, ms = 100): string {
+  const each: Ends["each"] = (take) => {
+    for (let i = 1; i <= 20; i++) take("w1", i, 1, i * 1_000, i * 1_000 + ms, 0, true);
+    take("w2", 0, 1, 1_000, 31_000, code, code === 0);
+  };
+  return look({ each }, { barsMax: 100 }).verdict;
+}
+
+test("a long failure is a straggler, but a long failed build is none", () => {
+  expect(verdictOnLong(endReasons.exit.code)).toContain("1 straggler on w2");
+  expect(verdictOnLong(endReasons.noEnvironment.code)).not.toContain("straggler");
+  expect(verdictOnLong(endReasons.environmentFailed.code)).not.toContain("straggler");
+});
+
+test("results from the cache do not make a straggler of the task that was computed", () => {
+  expect(verdictOnLong(0, 0)).not.toContain("straggler");
 });

@@ -3,6 +3,7 @@
 // forwards the bytes.
 
 import { jsonBytes, type InColumns } from "../../../../lib/json-bytes.ts";
+import { isFailedBuild } from "../../../../protocol/model.ts";
 import { pictureStates } from "../../../../protocol/picture-states.ts";
 import type { StreamView } from "../../../../protocol/picture-views.ts";
 import type { StreamQuery } from "../archive.ts";
@@ -59,17 +60,19 @@ function barsOf(runs: EndColumns, { from, to, slots }: StreamQuery) {
   const { count } = runs;
   const [task, attempt] = [new Uint32Array(count), new Uint32Array(count)];
   const [start, end] = [new Float64Array(count), new Float64Array(count)];
-  const state = new Uint8Array(count);
+  const [state, ran] = [new Uint8Array(count), new Uint8Array(count)];
   for (let i = 0; i < count; i++) {
     const row = order[i] ?? 0;
     task[i] = runs.task[row] ?? 0;
     attempt[i] = runs.attempt[row] ?? 0;
     start[i] = toTenth((runs.start[row] ?? 0) - from);
     end[i] = toTenth((runs.end[row] ?? 0) - from);
-    state[i] = stateOf[runs.code[row] ?? 0] ?? 0;
+    const code = runs.code[row] ?? 0;
+    state[i] = stateOf[code] ?? 0;
+    ran[i] = runs.start[row] === runs.end[row] || isFailedBuild(code) ? 0 : 1;
   }
   const bars = { lane, task, attempt, start, end, state };
-  return { lanes, bars, cells: null, verdict: verdictOfBars(bars, lanes, to - from) };
+  return { lanes, bars, cells: null, verdict: verdictOfBars({ ...bars, ran }, lanes, to - from) };
 }
 
 function toTenth(ms: number): number {
