@@ -458,7 +458,7 @@ export class WorkerSessions {
     const { n, blocks, returned } = report;
     // Work that is returned with a registration may have been recalled by an earlier leader.
     if (returned.length > 0 && session.phase === "active") this.recalls.returned(worker);
-    const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 64);
+    const bytes = blocks.reduce((sum, block) => sum + journalBytes(block), 64);
     const request = { kind: "report", worker, incarnation, n, blocks, returned } as const;
     this.#ports.loop.request(request, bytes, (answer) => {
       // The entry's effect sends `recorded`. If the term has ended, the worker reports to the next leader.
