@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { levelOf } from "../../src/core/masters/level-table.ts";
+import { entryLevels, levelOf } from "../../src/core/masters/level-table.ts";
 import { decodeState, encodeState } from "../../src/core/snapshot.ts";
 import { createState, type State } from "../../src/core/state.ts";
 import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
@@ -60,6 +60,18 @@ describe("golden journals", () => {
         seen.add(name);
       }
     }
+  });
+
+  it("every version of an entry is told by one of them", () => {
+    const told = releases
+      .flatMap((release) => unpackBatches(read(`${release}.journal`)))
+      .flatMap(({ bytes, format }) => decodeEntries(bytes, format))
+      .map(({ kind, v }) => `${kind} v${v}`);
+    const all = Object.entries(entryLevels).flatMap(([kind, levels]) =>
+      Object.keys(levels).map((v) => `${kind} v${v}`),
+    );
+    // The journal of 0.5.0 should have told this one.
+    expect(all.filter((name) => !told.includes(name))).toEqual(["keysForgotten v2"]);
   });
 
   it("one flipped bit anywhere in a journal is noticed", () => {

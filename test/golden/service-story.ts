@@ -1,11 +1,14 @@
 // The part of the golden journal that tells of services: a deploy, a bad version, a rollback and a removal.
+// The last service has an environment and a device.
 
 import type { Entry } from "../../src/core/entry.ts";
+import { present } from "../../src/core/invariants.ts";
 import type { AnswerOf, Request } from "../../src/core/machine.ts";
 import { command, ServiceCluster } from "../../src/core/services/services.fixture.ts";
 import type { State } from "../../src/core/state.ts";
 import { limits } from "../../src/protocol/limits.ts";
-import { endReasons } from "../../src/protocol/model.ts";
+import { endReasons, prepareLabel } from "../../src/protocol/model.ts";
+import { encodeOutcomes } from "../../src/protocol/outcome-block.ts";
 
 /** Changes the state, and calls `append` after each turn that has entries. */
 export function tellOfServices(state: State, append: (entries: readonly Entry[]) => void): void {
@@ -35,4 +38,16 @@ export function tellOfServices(state: State, append: (entries: readonly Entry[])
   cluster.serve(1, {}, "gone");
   cluster.ask({ kind: "removeService", name: "gone", by: "test", anyOwner: false, key: null });
   cluster.settle("gone");
+  const labels = { [prepareLabel.name]: prepareLabel.value };
+  const more = { protocol: 5, labels, devices: { gpu: ["0", "1"] } };
+  cluster.worker("builder", { memory: 256_000, gpu: 2_000 }, more);
+  const layers = [{ name: "conda", files: [], prepare: ["true"], hash: "e".repeat(64) }];
+  cluster.serve(1, { environment: { layers }, needs: { amounts: { gpu: 1_000 } } }, "model");
+  const { job, task, attempt, worker } = cluster.replica(1, 0, "model");
+  const { number, info, reports } = present(worker, "the builder");
+  const end = { code: endReasons.exit.code, micros: 1, logBytes: 0, value: Buffer.from("{}") };
+  const bytes = encodeOutcomes([{ task, attempt, ...end }]);
+  const blocks = [{ job: job.number, bytes, facts: [{ task, attempt, devices: { gpu: ["1"] } }] }];
+  const from = { worker: number, incarnation: info.incarnation, n: reports + 1 };
+  cluster.ask({ kind: "report", ...from, blocks, returned: [] });
 }

@@ -1,6 +1,7 @@
 // The part of the golden journal that tells of flows, rates, schedules, gangs, saves and shared slots.
 
 import { lines, plainSpec } from "../../src/core/cluster.fixture.ts";
+import { workerOf } from "../../src/core/columns.ts";
 import type { Entry } from "../../src/core/entry.ts";
 import { attempts } from "../../src/core/flows/flows.fixture.ts";
 import { GangCluster } from "../../src/core/gangs/gangs.fixture.ts";
@@ -100,6 +101,8 @@ function tellOfUse(cluster: GangCluster): void {
 /** A shared slot dies with two attempts. It leaves one of them running again, as a suspect. */
 function tellOfSharing(cluster: GangCluster): void {
   const job = cluster.submit({ spec: { ...here, perSlot: 200 }, tasks: 3 });
+  const attempt = { job: job.number, task: 0, attempt: 1 };
+  cluster.ask({ kind: "resultsWait", worker: workerOf(job.tasks, 0), attempts: [attempt] });
   cluster.end(job, 0, 0);
   for (const task of [1, 2]) cluster.end(job, endReasons.slotDied.code, task);
   cluster.end(job, 0, 1);
