@@ -359,7 +359,7 @@ export class SimSlot implements Slot {
     const { process } = this.#executor;
     const { runMs } = this.job.timeouts;
     const late = runMs > 0 && input.run > runMs;
-    const outgrows = this.#executor.world.memory?.outgrows(this.job, next.task);
+    const outgrows = this.#executor.world.memory?.outgrows(this.job, next.task, next.attempt);
     const own = outgrows ? endReasons.outOfMemory.code : codeOf(input, next.attempt);
     const code = late ? endReasons.runTimeout.code : own;
     this.#cancelEnd = process.clock.after(late ? runMs : input.run, () => this.#end(code));

@@ -15,6 +15,7 @@ import { firstSharingSeed } from "./sharing/sharing.ts";
 import { firstStreamSeed } from "./stream.ts";
 import { firstBuildSeed } from "./work/builds.ts";
 import { firstWorkSeed } from "./work/knobs.ts";
+import { firstMemorySeed } from "./work/memory.ts";
 import { workedMs } from "./worked.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -39,6 +40,7 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
       firstObjectSeed,
       firstAppSeed,
       firstSharingSeed,
+      firstMemorySeed,
       firstBuildSeed,
       firstWorkSeed,
       firstServiceSeed,

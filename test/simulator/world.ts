@@ -169,7 +169,8 @@ export class World {
     this.data = hasData ? new SimData(this, hasPlaces) : undefined;
     this.services = serving && new SimServices(this, serving);
     this.work = working && new SimWork(this, working);
-    this.memory = seed >= firstMemorySeed && seed < firstTroubleSeed ? new SimMemory() : undefined;
+    this.memory =
+      seed >= firstMemorySeed && seed < firstTroubleSeed ? new SimMemory(this) : undefined;
     this.sharing = shares ? new SimSharing(this) : undefined;
     const hasBuilds = seed >= firstBuildSeed && seed < firstBuildSeed + 100_000;
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;

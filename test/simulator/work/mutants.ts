@@ -80,4 +80,18 @@ export const workMutants: readonly Mutant[] = [
     "",
     3_800_003,
   ),
+  one(
+    "a job whose memory was raised is booked with its first amounts",
+    "src/core/memory/raise.ts",
+    "    keyByMemory(job);",
+    "",
+    3_900_001,
+  ),
+  one(
+    "a worker is not told that a job's memory was raised",
+    "src/master/workers/orders.ts",
+    " && !job.raisedMemory",
+    "",
+    3_900_001,
+  ),
 ];
