@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { Dialer } from "../../src/lib/tls/dialer.ts";
 import { backUp } from "../../src/master/storage/backup/backup.ts";
 import { Said } from "../faults/tools.ts";
+import { leaveLayerJobs } from "./compute/layer-job.ts";
 import { gated, large, resultOf, work } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";
 import { wrongOutcomes } from "./outcomes.ts";
@@ -26,6 +27,7 @@ test("a cluster is packed while it works, and goes on elsewhere under a new jour
   for (const job of jobs) await job.results();
   const stored = await skein.submit(large, 7);
   await stored.result();
+  const expectLayerJobs = await leaveLayerJobs(skein.client);
   const gate = join(cluster.dir, "gate");
   const waits = await skein.submit(gated, { gate, ledger });
   await until(() => readLedger(ledger).some(({ task }) => task === `${waits.id}/0`));
@@ -61,6 +63,7 @@ test("a cluster is packed while it works, and goes on elsewhere under a new jour
   writeFileSync(`${gate}.2`, "");
   expect(await again.job(waits.id).results()).toEqual([expect.stringMatching(/^attempt/)]);
   expect(await again.run(work, { n: 5, ms: 0, ledger })).toBe(resultOf({ n: 5, ms: 0 }));
+  await expectLayerJobs(again.client);
 });
 
 test("a backup is taken from a master that lives, whichever was named first", async () => {

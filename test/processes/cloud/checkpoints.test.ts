@@ -23,6 +23,7 @@ import { defer } from "../../../src/sdk/deferred.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
 import { LoopDisk, mayPlugIn } from "../../tools/loop-disk.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { leaveLayerJobs } from "../compute/layer-job.ts";
 import { CheckpointCluster, dayMs, hourMs, outcomesOf, spec } from "./checkpoint-cluster.ts";
 import type { Started } from "./checkpoint-cluster.ts";
 
@@ -101,6 +102,23 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       history: { bytesMax: sizes.historyBytes },
     });
     expect(await cluster.rows()).toHaveLength(2);
+  });
+
+  test("after trims, an empty master and a new worker have the cache and the files of layers", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    const workerOf = ({ url, token }: Started, id: string) =>
+      startWorker({ id, dataDir: cluster.newFolder(), version, log, masters: [url], token });
+    const old = await cluster.start({ snapshotEvery: { batches: 5 } });
+    const worker = await workerOf(old, "w1");
+    const expectLayerJobs = await leaveLayerJobs(old.client);
+    await worker[Symbol.asyncDispose]();
+    const { index } = (await old.client.status()).journal;
+    await expect.poll(() => cluster.work(old).then(() => cluster.trimmed())).toBeGreaterThan(index);
+    await old.stop();
+
+    const empty = await cluster.start();
+    await using _ = await workerOf(empty, "w2");
+    await expectLayerJobs(empty.client);
   });
 
   test("a master whose start is refused does not shrink the cluster's archive", async () => {

@@ -99,6 +99,7 @@ test("a file that goes between a hit and its record makes the next attempt compu
   await expect.poll(() => ask(2)).toMatchObject({ miss: { why: "files" } });
   const { json } = await world.get(`/v1/jobs/${id}/tasks/0`);
   expect(json["attempts"]).toMatchObject([{ reason: "result_lost", charged: false }, {}]);
+  expect(await (await begin()).end()).toContain("were lost, freed or out of reach");
 });
 
 test("the API refuses a cached gang", async () => {
