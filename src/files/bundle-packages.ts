@@ -31,7 +31,9 @@ const end = " */";
 export function withPackages(code: string, imports: readonly Listed[]): string {
   if (imports.length === 0) return code;
   const sorted = [...new Set(imports.map((one) => JSON.stringify(one)))].sort();
-  return `${start}[${sorted.join().replaceAll("*/", "*\\/")}]${end}${code}`;
+  // A "#!" is valid only at the very start, so its line gives way to the next one.
+  const rest = code.replace(/^#!.*\n(.*\n)/, "$1\n");
+  return `${start}[${sorted.join().replaceAll("*/", "*\\/")}]${end}${rest}`;
 }
 
 export function packageOf(specifier: string): string {

@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { SkeinError } from "../protocol/errors.ts";
 import type { Labels } from "../protocol/model.ts";
 import { findPackage } from "./bundle-packages.ts";
 
@@ -16,6 +17,7 @@ export interface Manifest {
   readonly peerDependencies?: Labels;
   readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>;
   readonly allowScripts?: unknown;
+  readonly skein?: Readonly<Record<string, unknown>>;
 }
 
 export interface Installed {
@@ -30,7 +32,18 @@ export interface Installed {
 export function manifestIn(folder: string): Manifest {
   const file = join(folder, "package.json");
   if (!statSync(file, { throwIfNoEntry: false })?.isFile()) return {};
-  return JSON.parse(readFileSync(file, "utf8").trimStart());
+  return readJson(file, "Correct it, and save it as UTF-8.");
+}
+
+/** Like npm, it accepts a byte order mark. @throws SkeinError `invalid` */
+export function readJson(file: string, hint: string): object {
+  const text = readFileSync(file, "utf8").trimStart();
+  try {
+    return JSON.parse(text) ?? {};
+  } catch {
+    // The parser's message quotes the text, which may hold a password.
+    throw new SkeinError("invalid", `${file} cannot be read as JSON.`, { hint });
+  }
 }
 
 /** Maps names to ranges. Optional peers are left out, because installers do not fetch them. */

@@ -1,10 +1,10 @@
 // Leaves the packages of `skein.external` out of a bundle. ../../files/bundle-packages.ts finds them again.
 
-import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Plugin } from "esbuild";
 import type { PackageImport } from "../../files/bundle-packages.ts";
+import { manifestIn } from "../../files/installed-packages.ts";
 import { invalid } from "../environments/layer-plan.ts";
 
 export type Settings = Readonly<Record<"external" | "install" | "files", readonly string[]>>;
@@ -12,7 +12,7 @@ export type Settings = Readonly<Record<"external" | "install" | "files", readonl
 /** Reads "skein": { … } from the project's package.json. */
 export function settingsOf(folder: string): Settings {
   const file = join(folder, "package.json");
-  const { skein } = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : { skein: {} };
+  const { skein } = manifestIn(folder);
   const list = (key: string, pattern = /^/): string[] => {
     const names: unknown = skein?.[key] ?? [];
     const isValid = (name: unknown) => typeof name === "string" && pattern.test(name);

@@ -105,6 +105,30 @@ test("the first error stands if the second try fails too, or is refused", async 
   });
 });
 
+test("a project that Windows has saved gives the same layers, and so does a patch of another package", async () => {
+  const files = { ...listed, ...locked({}) };
+  const saved = Object.entries(files).map(([name, one]) => [
+    name,
+    `\ufeff${JSON.stringify(one, null, 2).replaceAll("\n", "\r\n")}`,
+  ]);
+  const { layers } = await bundleOf({
+    ...Object.fromEntries(saved),
+    "patches/epic+1.0.0.patch": "",
+  });
+  expect(layers.map(sent)).toEqual((await bundleOf(files)).layers.map(sent));
+});
+
+test("a script that begins with #! finds its packages and files", async () => {
+  const bundles = await loaded({
+    ...setting({ install: ["pic"], files: ["main.ts"] }),
+    "main.ts": `#!/usr/bin/env node
+      import "pic"; import fs from "node:fs"; import { defineTask } from "skein";
+      fs.statSync(__dirname + "/main.ts");
+      export const t = defineTask({ name: "t", run: () => 1 });`,
+  });
+  expect(bundles).toMatchObject([{ layers: [{ name: "npm" }, { name: "files" }] }]);
+});
+
 const withFiles = (path: string) => ({
   ...setting({ files: [path] }),
   "main.ts": "export default __dirname;",
@@ -118,6 +142,9 @@ test.each<[string, Files]>([
   ["asks for another version of pic", { ...locked({}), ...asking("^2") }],
   ["it lacks gone", locked({ dependencies: { gone: "1" } })],
   ["cannot be read as JSON", { "package-lock.json": "<<< sesame" }],
+  ["package.json cannot be read as JSON", { "package.json": "<<< sesame" }],
+  ["local patch", { "patches/pic+1.0.0.patch": "" }],
+  ["local patch", { ...locked({}), "patches/wrap++pic+1.0.0+001+fix.patch": "" }],
   ["local path", locked({ link: true })],
   ["local path", locked({ resolved: "file:pic.tgz" })],
   ["local path", asking("workspace:*")],

@@ -32,10 +32,10 @@ export function withOwnPlaces(marked: string, inputs: object): { code: string; m
       return `skeinMetaOf(${JSON.stringify(own)})${fields[mark] ?? ""}`;
     });
   });
-  // The helper shares the first line, so that the source map stays right.
+  // The helper shares the banner's first line, so that the source map stays right.
   const code = parts
     .join("")
-    .replace("\n", modules.size > 0 ? `${helper.replaceAll("\n", "")}\n` : "\n");
+    .replace(/^import .*/m, (line) => line + (modules.size > 0 ? helper.replaceAll("\n", "") : ""));
   return { code, modules: [...modules] };
 }
 

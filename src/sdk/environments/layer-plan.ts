@@ -40,9 +40,15 @@ export function checkExists(path: string, namedBy = "The environment"): void {
 /** Returns the same text, and so the same hash, however an editor has saved it. It refuses passwords. */
 export function readText(path: string, namedBy?: string): string {
   checkExists(path, namedBy);
-  const text = statSync(path).isDirectory() ? undefined : decode(readFileSync(path));
-  if (text === undefined || text.includes("\0"))
+  if (statSync(path).isDirectory())
     throw invalid(`${path} is not a text file.`, "Name a file that lists packages.");
+  const bytes = readFileSync(path);
+  const text = decode(bytes);
+  // UTF-16 after UTF-8 leaves zeros, and UTF-8 after UTF-16 loses its line end.
+  if (text.includes("\0") || (bytes.at(-1) === 0x0a && !text.endsWith("\n"))) {
+    const hint = "Save the list of packages as UTF-8. PowerShell's >> appends UTF-16.";
+    throw invalid(`${path} is not a text file, or mixes encodings.`, hint);
+  }
   const plain = text.replace(/\r\n?/g, "\n").replace(/\n*$/, "\n");
   checkNoPassword(plain, path);
   return plain;

@@ -1,7 +1,7 @@
 // The recipe that installs some packages of a project with npm. It sends only files that it has written itself, so
 // neither the project's scripts nor its .npmrc reach a worker.
 
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { findPackage } from "../../files/bundle-packages.ts";
 import {
@@ -9,6 +9,7 @@ import {
   type Manifest,
   manifestIn,
   needsOf,
+  readJson,
 } from "../../files/installed-packages.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
@@ -75,13 +76,11 @@ function lockfileOf(project: string, folder: string): Lockfile | undefined {
   const names = ["npm-shrinkwrap.json", "package-lock.json"];
   const file = names.map((name) => join(folder, name)).find(existsSync);
   if (!file) return folder === dirname(folder) ? undefined : lockfileOf(project, dirname(folder));
-  try {
-    const lock: Lock = JSON.parse(readFileSync(file, "utf8").trimStart()).packages ?? {};
-    return relative(folder, project) in lock ? { file, lock } : undefined;
-  } catch {
-    // The parser's message quotes the text, which may hold a password.
-    throw invalid(`${file} cannot be read as JSON.`, "Run `npm install` to repair it.");
-  }
+  const { packages: lock = {} }: { packages?: Lock } = readJson(
+    file,
+    "Run `npm install` to repair it.",
+  );
+  return relative(folder, project) in lock ? { file, lock } : undefined;
 }
 
 function lockedPart({ project, manifest, names, folders }: Wanted, { file, lock }: Lockfile): Lock {
@@ -98,10 +97,12 @@ function lockedPart({ project, manifest, names, folders }: Wanted, { file, lock 
     const path = isInside ? relative(top, folder) : pathIn(lock, own, name);
     return [name, path ?? join("node_modules", name)];
   });
+  const patched = [top, project].flatMap(patchedIn);
   return cutLock(lock, Object.fromEntries(roots), manifest, (name, path) => {
     const entry = path && lock[path];
     if (!entry) throw disagrees(`it lacks ${name}`);
-    if (entry.link || localRange.test(entry.resolved ?? "")) throw fromLocalPath(name);
+    if (entry.link || patched.includes(name) || localRange.test(entry.resolved ?? ""))
+      throw fromLocalPath(name);
     const { version = entry.version } = manifestIn(join(top, path));
     if (plain(version) === plain(entry.version)) return;
     throw disagrees(`it has ${name} ${entry.version}, but ${version} is installed`);
@@ -113,6 +114,14 @@ const localRange = /^(?:(?:git\+)?file:|link:|workspace:|portal:|patch:|[./]|~\/
 
 function rangeOf(manifest: Manifest, name: string): string | undefined {
   return manifest.devDependencies?.[name] ?? needsOf(manifest)[name];
+}
+
+/** The packages that patch-package changes after an install. Its files are named like "outer++@scope+name+1.0.0.patch". */
+function patchedIn(project: string): string[] {
+  const folder = join(project, "patches");
+  if (!statSync(folder, { throwIfNoEntry: false })?.isDirectory()) return [];
+  const named = /(?:^|\+\+)((?:@[^+]+\+)?[^+]+)\+\d.*\.patch$/;
+  return readdirSync(folder).flatMap((file) => named.exec(file)?.[1]?.replace("+", "/") ?? []);
 }
 
 function fromLocalPath(name: string): Error {
@@ -131,6 +140,7 @@ function pinned({ project, manifest: own, names, folders }: Wanted): object {
     throw invalid(`The package ${name} is not installed in ${project}.`, "Install it first.");
   });
   const all = installedWith(Object.fromEntries(roots));
+  const patched = patchedIn(project);
   const dependencies: Record<string, string> = {};
   const optionalDependencies: Record<string, string> = {};
   const overrides: Record<string, string> = {};
@@ -141,6 +151,7 @@ function pinned({ project, manifest: own, names, folders }: Wanted): object {
     const isForeign = /\/\.pnpm\/[^/]+(?:@[a-z]+\+|patch_hash)/.test(folder) && !isAddress;
     if (isForeign || localRange.test(range) || !folder.includes("/node_modules/"))
       throw fromLocalPath(name);
+    if (patched.includes(name)) throw fromLocalPath(name);
     const pin = isAddress ? range : exactly(name, manifest);
     if (!parent && own.optionalDependencies?.[name]) optionalDependencies[name] = pin;
     else if (!parent || parent.peerDependencies?.[name]) dependencies[name] ??= pin;

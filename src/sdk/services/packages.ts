@@ -25,8 +25,6 @@ export function packagesOf(dir: string | undefined): LayerPlan {
     );
     return npmLayer(dir, [...new Set([...Object.keys(needsOf(manifest)), ...tools])]);
   } catch (error) {
-    if (error instanceof SyntaxError)
-      throw invalid(`A package.json in ${dir} cannot be read as JSON.`, "Correct it.");
     if (!(error instanceof SkeinError)) throw error;
     throw invalid(error.message, `${error.hint} Without --npm, node_modules is sent as it is.`);
   }
