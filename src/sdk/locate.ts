@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
-import { join } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -35,6 +35,14 @@ export function configDir(env: Environment): string {
 /** The file of the cluster that a data directory's worker has joined. */
 export function workerFile(dataDir: string): string {
   return join(dataDir, "joined");
+}
+
+/** A data directory can have any name, so it is also known by its files. It changes all the time, too. */
+export function holdsTokens(folder: string): boolean {
+  if (basename(folder) === ".skein" || folder === resolve(configDir(process.env))) return true;
+  const has = (name: string) => existsSync(join(folder, name));
+  if (has("token")) return has("masters") || has("journal.db") || has("joined-master");
+  return existsSync(workerFile(folder)) && has("workers");
 }
 
 export function mayHaveJoined(dataDir: string, env: Environment): boolean {

@@ -8,6 +8,7 @@ import { type LaidOut, type SentFile, sentLayout } from "../../protocol/data/lay
 import { limits } from "../../protocol/limits.ts";
 import type { CommandFile, StoredPayload } from "../../protocol/model.ts";
 import { FilesToSave } from "../../sdk/data/save-files.ts";
+import { holdsTokens } from "../../sdk/locate.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { shortId } from "../../protocol/text.ts";
@@ -46,8 +47,8 @@ export async function sendFiles(
   let times: readonly number[] = [];
   const onListed = (listing: Listing) => void (times = listing.times);
   if (dir !== undefined) {
-    const without = [".git", ...exclude];
-    const { hash, size } = await transfer.put({ path: dir }, { without, onListed });
+    const options = { without: [".git", ...exclude], skipFolder: holdsTokens, onListed };
+    const { hash, size } = await transfer.put({ path: dir }, options);
     sent.push({ file: { hash, size, encoding: "tar", name: "." }, times });
   }
   for (const { path, stats } of inputs) {

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { Option, type Command } from "commander";
 import { defined, ms } from "../../protocol/policy/policy-spec.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
-import { listed } from "../../protocol/text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
@@ -84,11 +83,9 @@ export async function checkEnvironment(
   }
   const own = environmentOf(flags);
   if (!own && !ofTask) return;
-  const { checkEnvironmentNames, planLayers } = await import("../../sdk/environments/plan.ts");
+  const { checkEnvironmentNames, planLayers, warnOfUnpinned } =
+    await import("../../sdk/environments/plan.ts");
   checkEnvironmentNames(ofTask);
-  const loose = planLayers({ ...ofTask, ...own }).flatMap(({ unpinned = [] }) => unpinned);
-  if (loose.length === 0 || !flags.cache) return;
-  warn(
-    `The cache cannot see which version a worker installs of: ${listed(loose)}. Pin each with NAME==VERSION.`,
-  );
+  const layers = planLayers({ ...ofTask, ...own });
+  if (flags.cache) warnOfUnpinned(layers, warn);
 }

@@ -57,6 +57,7 @@ export class MapRun {
   #job: JobHandle<unknown> | undefined;
   /** The first command that failed by itself. */
   #failedTask: number | undefined;
+  #hasBuildFailed = false;
   #fed = false;
   #isSkipped = false;
 
@@ -161,6 +162,10 @@ export class MapRun {
     if (outcome.state !== "succeeded") this.#failures.add(outcome.error.exitCode);
     const { task, attempt, logBytes } = outcome;
     if (outcome.state === "failed" && isOwnExit(outcome.reason)) this.#failedTask ??= task;
+    this.#hasBuildFailed ||=
+      outcome.state === "failed" && String(outcome.reason) === "environment_failed";
+    // The error has shown the build's last lines, and the logs of the tasks that waited for it would repeat them.
+    if (this.#hasBuildFailed && outcome.state !== "succeeded") return "";
     if (attempt === 0 || logBytes === 0) return "";
     // The result includes the tail of stdout. That is often the whole output, which saves fetching the log.
     const isOwnResult = outcome.state === "succeeded" && !this.#isSkipped;

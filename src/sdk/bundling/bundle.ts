@@ -28,6 +28,7 @@ import { differencesIn, nearestConfig } from "./differences.ts";
 import { externals, settingsOf } from "./externals.ts";
 import { type Importers, leaveOut, nativeAmong, packagesLayer } from "./native-packages.ts";
 import { filesLayer, metaMark, withOwnPlaces } from "./project-files.ts";
+import { warnOnce } from "../submit/warn-once.ts";
 import { moduleOf, type Task } from "../task.ts";
 
 export interface Bundle {
@@ -222,13 +223,6 @@ function watch(files: readonly string[], since: number): () => boolean {
   // esbuild may have read a file just before it changed.
   const wasStill = first.every((time) => Math.floor(time) <= since);
   return () => wasStill && changes().every((time, i) => time === first[i]);
-}
-
-const warned = new Set<string>();
-
-function warnOnce(warning: string): void {
-  if (!warned.has(warning)) process.emitWarning(warning, "SkeinWarning");
-  warned.add(warning);
 }
 
 /** Defines the globals that CommonJS code expects. */

@@ -2,11 +2,20 @@
 
 import { invalid, readText, type LayerPlan } from "./layer-plan.ts";
 
-/** Prints the variables as members of a JSON object, without those of the shell and the installer. */
+/**
+ * Prints the variables as members of a JSON object, without those of the shell and the installer. The worker's own
+ * part of PATH becomes "$PATH", because it may change while the layer stays.
+ */
 const printVariables = String.raw`BEGIN {
   for (i = 1; i < 93; i++) if (i < 32 || i == 34 || i == 92) code[sprintf("%c", i)] = sprintf("\\u%04x", i)
+  count = split(ENVIRON["PATH"], entries, ":")
+  for (i = 1; i <= count; i++) {
+    entry = index(":" ENVIRON["_path"] ":", ":" entries[i] ":") ? "$PATH" : entries[i]
+    if (entry !~ /condabin$/ && !seen[entry]++) path = path ":" entry
+  }
+  ENVIRON["PATH"] = substr(path, 2)
   for (name in ENVIRON) {
-    if (name !~ /^[A-Za-z][A-Za-z0-9_]*$/ || name ~ /^(PATH|PWD|OLDPWD|PS1|LC_ALL|SHLVL|MAMBA_.*)$/) continue
+    if (name !~ /^[A-Za-z][A-Za-z0-9_]*$/ || name ~ /^(PWD|OLDPWD|PS1|LC_ALL|SHLVL|MAMBA_.*)$/) continue
     text = ""
     for (i = 1; i <= length(ENVIRON[name]); i++) { c = substr(ENVIRON[name], i, 1); text = text (c in code ? code[c] : c) }
     print "\"" name "\":\"" text "\""
@@ -28,6 +37,7 @@ mkdir conda-meta
 "$tool" $install -p "$SKEIN_LAYER" "$@"
 cd "$SKEIN_DOWNLOADS"
 printf %s '${printVariables}' > print.awk
+export _path="$PATH"
 awk -f print.awk > before
 "$tool" run -p "$SKEIN_LAYER" sh -c 'awk -f print.awk > after'
 grep -q '^"CONDA_PREFIX"' after || { echo "$tool could not activate the environment." >&2; exit 1; }
@@ -55,10 +65,14 @@ function checkSpec(spec: string): string {
   throw invalid(`${shown} is more than one conda package.`, hint);
 }
 
+/** An item that is a relative path, or an option of pip that is followed by no address. */
+const namesLocalFile =
+  /^[ \t]*- +["']?((-[rec]|--(requirement|editable|constraint))(?!.*:\/\/)|\.{1,2}(\/|$))/m;
+
 function fromFile(path: string): LayerPlan {
   const text = readText(path);
   const bare = text.replace(/(^|[ \t]+)#.*/gm, "");
-  if (/^[ \t]*- +["']?(-[rec] |\.{1,2}(\/|$))/m.test(bare)) {
+  if (namesLocalFile.test(bare)) {
     const hint = "Put local packages and includes into a requirements file, for --python.";
     throw invalid(`${path} names other local files, which would not be sent.`, hint);
   }
@@ -73,6 +87,6 @@ function fromFile(path: string): LayerPlan {
 
 /** For conda, `=3.12` means any 3.12.x. */
 function unpinned(specs: readonly string[]): string[] {
-  const pinned = /:\/\/|:$|==[^*]+$|\w[= ](\d+\.\d+\.\w[^*|]*|[\w.]+[= ]\w+)$/;
+  const pinned = /:\/\/(?!.*::)|:$|==[^*]+$|\w[= ](\d+\.\d+\.\w[^*|]*|[\w.]+[= ]\w+)$/;
   return specs.filter((spec) => /^\w/.test(spec) && !pinned.test(spec.trim()));
 }

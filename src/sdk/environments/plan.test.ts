@@ -74,6 +74,13 @@ test("packages without an exact version count as unpinned", () => {
   expect(loose({ python })).toEqual(["b==1.*", "c"]);
 });
 
+test("a conda file may name pip's packages by address, and a channel's address pins nothing", () => {
+  const pip = "dependencies:\n- pip:\n  - -e git+https://example.com/a";
+  expect(planLayers({ conda: file("remote.yml", pip) })).toHaveLength(1);
+  const conda = ["https://example.com/main::a", "https://example.com/b-1-0.conda"];
+  expect(planLayers({ conda })[0]?.unpinned).toEqual([conda[0]]);
+});
+
 file("absolute/pyproject.toml");
 const secret = "https://me:hunter2@example.com/simple";
 file("secret.txt", Buffer.from(`\ufeffa\n-i ${secret}`, "utf16le"));
@@ -83,6 +90,9 @@ test.each<[string, unknown]>([
   ["either one file or packages", { conda: ["a", "b.yml"] }],
   ["gone.yml, which does not exist", { conda: "gone.yml" }],
   ["other local files", { conda: file("pip.yml", "dependencies:\n- pip:\n  - -r more.txt") }],
+  ["other local files", { conda: file("long.yml", "dependencies:\n- pip:\n  - --requirement=a") }],
+  ["mixes encodings", { python: file("appended.txt", "numpy\ns\0i\0x\0\r\0\n\0") }],
+  ["mixes encodings", { python: file("prepended.txt", "s\0i\0x\0\n\0numpy\n") }],
   ["not a version", { python: "3.12" }],
   ["neither a requirements file", { python: "poetry.lock" }],
   ["not a text file", { python: root }],

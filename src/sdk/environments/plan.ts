@@ -5,6 +5,8 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { checkNames, checkObject, ms } from "../../protocol/policy/policy-spec.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
+import { listed } from "../../protocol/text.ts";
+import { warnOnce } from "../submit/warn-once.ts";
 import { condaLayer } from "./conda.ts";
 import { checkExists, checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
 import { pythonLayer } from "./python.ts";
@@ -34,6 +36,16 @@ export function planLayers(
   if (!large) return layers;
   const message = `The layer ${large.name} has ${large.files.length} files, and the limit is ${limits.commandFilesMax}.`;
   throw new SkeinError("too_large", message, { hint: "Name their folder instead." });
+}
+
+/** For a job that uses the cache. The CLI calls this first, to show the warning in its own style. */
+export function warnOfUnpinned(layers: readonly LayerPlan[], say?: (text: string) => void): void {
+  const loose = layers.flatMap(({ unpinned = [] }) => unpinned);
+  if (loose.length === 0) return;
+  warnOnce(
+    `The cache cannot see which version a worker installs of: ${listed(loose)}. Pin each with NAME==VERSION.`,
+    say,
+  );
 }
 
 export function checkEnvironmentNames(options: EnvironmentOptions | undefined): void {

@@ -1,5 +1,7 @@
 // Uploads the files of an environment, and says which labels a worker needs to build it.
 
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type { Client } from "../../client/index.ts";
 import type { Layer } from "../../protocol/compute/environment.ts";
 import { toolLabel, type Tool } from "../../protocol/compute/tools.ts";
@@ -7,8 +9,9 @@ import type { CommandFile, Labels } from "../../protocol/model.ts";
 import { ms } from "../../protocol/policy/policy-spec.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
 import { put } from "../data/put.ts";
+import { holdsTokens } from "../locate.ts";
 import { invalid, type LayerPlan, type PlannedFile } from "./layer-plan.ts";
-import { planLayers } from "./plan.ts";
+import { planLayers, warnOfUnpinned } from "./plan.ts";
 
 type SentLayer = Pick<Layer, "name" | "timeoutMs"> & { files: CommandFile[]; prepare?: string[] };
 
@@ -20,6 +23,10 @@ export interface SentEnvironment {
 interface Sending {
   /** The layers that the code itself needs. */
   readonly more?: readonly LayerPlan[] | undefined;
+  /** Whether the job's results go into the cache. */
+  readonly isCached?: boolean;
+  /** A deploy must see a file that was edited a moment ago. */
+  readonly readsAgain?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -27,7 +34,7 @@ interface Sending {
 export async function sendEnvironment(
   client: Client,
   options: EnvironmentOptions = {},
-  { more, signal }: Sending = {},
+  { more, isCached, readsAgain, signal }: Sending = {},
 ): Promise<SentEnvironment | undefined> {
   const plans = planLayers(options, more);
   const { revision } = options;
@@ -37,6 +44,8 @@ export async function sendEnvironment(
     const hint = "Add --conda, --python or --prepare, or leave it out.";
     throw invalid("The environment has a revision or a timeout, but nothing to build.", hint);
   }
+  if (isCached) warnOfUnpinned(plans);
+  if (readsAgain) lately.delete(client);
   const layers = await Promise.all(
     plans.map(async ({ name, files, prepare, local }) => ({
       name,
@@ -79,7 +88,14 @@ async function upload(
   { name, source, without }: PlannedFile,
   signal?: AbortSignal,
 ) {
-  const { hash, size, encoding, mode = 0 } = await put(client, source, { without, signal });
+  // A virtual environment works only where it was made, and can have any name.
+  const skipFolder = (path: string) => holdsTokens(path) || existsSync(join(path, "pyvenv.cfg"));
+  const {
+    hash,
+    size,
+    encoding,
+    mode = 0,
+  } = await put(client, source, { without, skipFolder, signal });
   return { hash, size, encoding, name, ...((mode & 0o100) !== 0 && { executable: true }) };
 }
 

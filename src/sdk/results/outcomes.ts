@@ -6,6 +6,7 @@ import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
 import { mayHaveTags } from "../../protocol/data/values.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
+import { visibleLines } from "../../protocol/visible-text.ts";
 import { decodeOutcomes, decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
 import { RecordReader } from "../../protocol/outcome-stream.ts";
@@ -165,9 +166,13 @@ export function taskFailed(
   const cause = Object.assign(errorOf(error), error.fields && { fields: error.fields });
   const others = failures > 1 ? `${failures} of ${tasks} tasks did not succeed; the first: ` : "";
   const said = reason === "error" || reason === "final_error" ? "" : ` (${reason})`;
+  const lines =
+    String(reason) === "environment_failed" && error.tail
+      ? `\n${visibleLines(error.tail.trimEnd())}`
+      : "";
   const message =
     `${others}task ${place} ${state}${said} in attempt ${attempt}: ` +
-    `${error.name}: ${error.message}`;
+    `${error.name}: ${error.message}${lines}`;
   const hint = error.hint ?? `For details, run skein why ${place} and skein logs ${place}.`;
   // If some tasks succeeded, explain how to rerun only the others.
   const rest =

@@ -3,15 +3,14 @@
 // A module is never run here, because it may be a server that listens as soon as it is loaded. Its first
 // replica finds out what it exports.
 
-import { existsSync } from "node:fs";
 import { stat } from "node:fs/promises";
-import { basename, join, parse, resolve } from "node:path";
+import { parse, resolve } from "node:path";
 import type { SourceOptions } from "../../files/source.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
 import { bundleFile } from "../bundling/bundle.ts";
-import { configDir, workerFile } from "../locate.ts";
+import { holdsTokens } from "../locate.ts";
 import type { Payloads } from "../submit/uploads.ts";
 import type { Client } from "../../client/index.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
@@ -60,7 +59,11 @@ export async function sendCode(
   const packages = npm ? [packagesOf(dir && resolve(dir))] : [];
   const module = typeof what === "string" ? await moduleCode(what) : undefined;
   const more = module?.layers ?? packages;
-  const sent = await sendEnvironment(client, options.environment, { more, signal });
+  const sent = await sendEnvironment(client, options.environment, {
+    more,
+    signal,
+    readsAgain: true,
+  });
   const { code, bundle, hint } = module ?? (await commandCode([what].flat(), options, put));
   const environment = sent && { environment: { ...sent.environment, required: sent.required } };
   return { runs: { code, ...environment }, hint, ...(bundle && { bundle }) };
@@ -104,12 +107,4 @@ async function checkFolder(dir: string): Promise<void> {
   throw new SkeinError("invalid", `${dir} holds the tokens of a cluster, so it was not sent.`, {
     hint: "Keep the program's files and the cluster's data directory in different folders.",
   });
-}
-
-/** A data directory can have any name, so it is also known by its files. It changes all the time, too. */
-function holdsTokens(folder: string): boolean {
-  if (basename(folder) === ".skein" || folder === resolve(configDir(process.env))) return true;
-  const has = (name: string) => existsSync(join(folder, name));
-  if (has("token")) return has("masters") || has("journal.db") || has("joined-master");
-  return existsSync(workerFile(folder)) && has("workers");
 }

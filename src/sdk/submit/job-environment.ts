@@ -25,7 +25,8 @@ export async function withEnvironment(plan: JobPlan, submit: Submit): Promise<Jo
   for (const given of [ofTask, options.environment]) checkEnvironmentNames(given);
   const own = options.environment ? { ...ofTask, ...defined(options.environment) } : ofTask;
   const { wanted, more } = inherited(own, submit) ?? { wanted: own, more: submit.layers };
-  const sent = await sendEnvironment(submit.client, wanted, { more, signal: options.signal });
+  const sending = { more, isCached: Boolean(spec.cache), signal: options.signal };
+  const sent = await sendEnvironment(submit.client, wanted, sending);
   if (!sent) return plan;
   const needs = { ...spec.needs, required: { ...spec.needs?.required, ...sent.required } };
   return { ...plan, spec: { ...spec, needs, environment: sent.environment } };

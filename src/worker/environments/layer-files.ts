@@ -18,8 +18,11 @@ export function activate(layers: readonly StoredLayer[]): PreparedEnvironment {
   const folders = layers.map(({ folder }) => folder);
   const variables = { PATH: process.env["PATH"] || defaultPath };
   for (const layer of layers) {
-    Object.assign(variables, layer.variables);
-    variables.PATH = join(layer.folder, "bin") + delimiter + variables.PATH;
+    const bin = join(layer.folder, "bin");
+    const own = (layer.variables["PATH"] ?? "$PATH").split(delimiter);
+    const path = own.map((entry) => (entry === "$PATH" ? variables.PATH : entry));
+    if (!path.includes(bin)) path.unshift(bin);
+    Object.assign(variables, layer.variables, { PATH: path.join(delimiter) });
   }
   return { folders, variables: { ...variables, SKEIN_LAYERS: folders.join(delimiter) } };
 }

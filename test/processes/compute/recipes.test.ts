@@ -1,12 +1,14 @@
 // How programs and the command line give jobs an environment. No test here needs an installer.
 
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { Skein } from "skein";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { defineCommand, type Skein } from "skein";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { folderWith } from "../../../src/files/folder.fixture.ts";
+import { condaLayer } from "../../../src/sdk/environments/conda.ts";
 import { sendEnvironment } from "../../../src/sdk/environments/send.ts";
 import { cli, ProcessCluster } from "../process-cluster.ts";
 import { family, greet } from "./recipe-tasks.ts";
@@ -70,6 +72,59 @@ test("--prepare-timeout ends a build", async () => {
   });
 });
 
+test.each(["map --input 1..9", "run"])(
+  "skein %s prints a failed build's last lines once",
+  async (verb) => {
+    const build = `echo no package for ${verb} >&2; exit 1`;
+    const { stderr } = await typed(`${verb} --prepare '${build}' -- true`).catch((error) => error);
+    expect(stderr.match(/no package for/g), stderr).toHaveLength(1);
+  },
+);
+
+test("a program's error has a failed build's last lines", async () => {
+  const environment = { prepare: "echo no such package >&2; exit 1" };
+  await expect(skein.run(greet, null, { environment })).rejects.toThrow("no such package");
+});
+
+test("with the cache, a program and the command line each warn once of an unpinned package", async () => {
+  using warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  const submit = (conda: string, cache: boolean) =>
+    skein.submit(greet, null, { environment: { conda }, cache });
+  await Promise.all([
+    submit("a", false),
+    submit("b==1", true),
+    submit("c", true),
+    submit("c", true),
+  ]);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("installs of: c."), "SkeinWarning"]]);
+  const { stderr } = await typed("run --detach --cache --conda c -- true");
+  expect(stderr.match(/cannot see/g)).toHaveLength(1);
+});
+
+test("a folder goes without a cluster's tokens, and to a build also without virtual environments", async () => {
+  const at = await folderWith({
+    "app/main.py": "",
+    "app/state/token": "",
+    "app/state/journal.db": "",
+    "app/env/pyvenv.cfg": "",
+  });
+  const { stdout } = await typed(
+    `run --dir ${at("app")} --prepare true --prepare-in ${at("app")} -- sh -c 'echo *; ls $SKEIN_LAYERS/app'`,
+  );
+  expect(stdout).toBe("env main.py\nmain.py\n");
+});
+
+test("$PATH in a layer's variables stands for the path so far", async () => {
+  const path = async (PATH: string) => {
+    const build = `echo '{"PATH": "${PATH}"}' > variables.json`;
+    const task = defineCommand({ name: "path", argv: ["/bin/sh", "-c", "echo $PATH"] });
+    return (await skein.run(task, null, { environment: { prepare: build } })).stdout.trim();
+  };
+  const own = process.env["PATH"];
+  expect((await path("/a:$PATH:/z")).replace(/^[^:]*\/bin:/, "BIN:")).toBe(`BIN:/a:${own}:/z`);
+  expect(await path(`/a:'"$SKEIN_LAYER"'/bin`)).toMatch(/^\/a:[^:]*\/bin$/);
+});
+
 test("a job waits for a worker with its installer, and a .venv gets a hint", async () => {
   mkdirSync(join(cwd, ".venv"));
   const { stdout, stderr } = await typed("run --detach --conda ffmpeg --dir . -- true");
@@ -77,6 +132,21 @@ test("a job waits for a worker with its installer, and a .venv gets a hint", asy
   const why = (await typed(`why ${stdout.trim()}`)).stdout;
   expect(why).toContain("No worker has micromamba or conda.");
   expect(why).toMatch(/w1 with micromamba or conda on its PATH\.\s+skein worker --id w1\n/);
+});
+
+test("tasks get what conda's activation adds to PATH, around the worker's own", async () => {
+  const at = await folderWith({
+    "layer/.keep": "",
+    micromamba: `#!/bin/sh\n[ "$1" = run ] || exit 0\nshift 3\nCONDA_PREFIX=/env PATH="/env/my tools:/env/bin:/base/condabin:$PATH:/env/last" "$@"`,
+  });
+  chmodSync(at("micromamba"), 0o755);
+  const [program = "", ...args] = condaLayer(["a"]).prepare ?? [];
+  const env = { PATH: `${at()}:/usr/bin:/bin`, SKEIN_LAYER: at("layer"), SKEIN_DOWNLOADS: at() };
+  await promisify(execFile)(program, args, { cwd: at("layer"), env });
+  expect(JSON.parse(readFileSync(at("layer/variables.json"), "utf8"))).toEqual({
+    CONDA_PREFIX: "/env",
+    PATH: "/env/my tools:/env/bin:$PATH:/env/last",
+  });
 });
 
 test("a worker needs no uv if conda brings it", async () => {
