@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { maySandbox } from "../../../src/worker/slots/sandbox.fixture.ts";
 import { linkSkein, registryEnv, unlessCi } from "../../tools/frameworks.ts";
 import { registryToken, startRegistry } from "../../tools/npm-registry.ts";
 import { Terminal } from "../../tools/terminal.ts";
@@ -44,7 +45,11 @@ function write(folder: string, files: Record<string, string | object>): void {
   }
 }
 
-function startWorker(id: string, secrets: Record<string, string>, { isBlind = true } = {}) {
+function startWorker(
+  id: string,
+  secrets: Record<string, string>,
+  { isBlind = true, more = "" } = {},
+) {
   const HOME = at("../homes", id);
   mkdirSync(HOME, { recursive: true });
   const hide = `unshare -rm sh -c 'cd && mount -t tmpfs none ${at()} && exec "$@"' -`;
@@ -59,7 +64,7 @@ function startWorker(id: string, secrets: Record<string, string>, { isBlind = tr
     SKEIN_TOKEN,
   };
   const { child } = terminal.start(
-    `${isBlind ? hide : ""} skein worker --id ${id} ${flags.join(" ")}`,
+    `${isBlind ? hide : ""} skein worker --id ${id} ${more} ${flags.join(" ")}`,
     env,
   );
   const layers = join(HOME, "data/workers", id, "environments");
@@ -122,6 +127,39 @@ describe.skipIf(!mayHide)("native packages (skipped without mount namespaces)", 
     expect((await ok("program", "node main.js")).stdout).toBe("0.34.5\n");
     expect(["skein-files", "node_modules"].map(worker.layersWith)).toEqual([1, 0]);
   });
+
+  test.skipIf(!maySandbox).each([
+    ["sandboxed", "--sandbox", 1],
+    ["near", "", 0],
+  ])(
+    "children and served modules get sharp on a %s worker (needs bubblewrap)",
+    async (id, more, layers) => {
+      write("flow", {
+        "package.json": {
+          dependencies: { sharp: "0.34.5" },
+          skein: { install: ["sharp"], files: ["a.txt"] },
+        },
+        "a.txt": "red",
+        "flow.ts": `import fs from "node:fs"; import sharp from "sharp"; import { defineTask } from "skein";
+        const create = { width: 1, height: 1, channels: 3, background: fs.readFileSync(__dirname + "/a.txt", "utf8") };
+        const pixel = async () => (await sharp({ create }).raw().toBuffer()).toString("hex");
+        const child = defineTask({ name: "child", run: pixel });
+        export const parent = defineTask({
+          name: "parent",
+          run: (_, { skein }) => Promise.all([pixel(), skein.run(child, 1), skein.run(child, 2, { environment: {} })]),
+        });`,
+      });
+      await using worker = startWorker(id, shared, { isBlind: false, more });
+      if (!existsSync(at("flow/node_modules"))) await ok("flow", "npm install --no-audit");
+      const pixels = async (line: string) => JSON.parse((await ok("flow", line)).stdout);
+      const red = ["ff0000", "ff0000", "ff0000"];
+      expect(await pixels("skein map ./flow.ts --input 1..1")).toEqual(red);
+      await ok("flow", `skein serve flow.ts --name ${id}`);
+      expect(await pixels(`skein call parent 1`)).toEqual(red);
+      await ok("flow", `skein service remove ${id}`);
+      expect(worker.layersWith("node_modules/sharp")).toBe(layers);
+    },
+  );
 
   test("a workspace gets its files, and its own versions from a private registry", async () => {
     using registry = await startRegistry(at("../registry"), [
