@@ -31,6 +31,7 @@ describe("a command line that is not understood", () => {
       stderr: "error: Unknown command 'cancel'.\n  fix  Did you mean job cancel?\n",
     });
     expect((await run("ps")).stderr).toContain("Did you mean job list?");
+    expect((await run("run --device gpu=0 -- ls")).stderr).toContain("Did you mean --needs gpu=1?");
   });
 
   test.each([

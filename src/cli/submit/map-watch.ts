@@ -23,6 +23,8 @@ export interface OutcomeCounts {
 const flushCharsMin = 16_384;
 const drawMs = 100;
 const askMs = 500;
+/** If no task has started after this long, the progress line shows why. */
+const whyAfterMs = 1_000;
 const barColumns = 20;
 /** The rate is averaged over this window. */
 const rateWindowMs = 4_000;
@@ -150,6 +152,8 @@ export class MapWatch {
 
   async #draw(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
     let askAt = 0;
+    let waiting: string | undefined;
+    const whyAt = performance.now() + whyAfterMs;
     try {
       for (;;) {
         if (performance.now() >= askAt) {
@@ -157,8 +161,11 @@ export class MapWatch {
           const { counts, tasks } = await job.view({ signal });
           this.#running = counts.assigned;
           this.#total = Math.max(this.#total ?? 0, tasks);
+          const isWaiting =
+            tasks > 0 && this.#running + this.done === 0 && performance.now() >= whyAt;
+          waiting = isWaiting ? `waiting: ${(await job.why(0, { signal })).verdict}` : undefined;
         }
-        this.#cli.progress(this.#line());
+        this.#cli.progress(waiting ?? this.#line());
         await delay(drawMs, signal);
       }
     } catch (error) {

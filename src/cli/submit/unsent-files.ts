@@ -8,6 +8,7 @@ import { shellWord } from "../../protocol/command-line.ts";
 import { sentFileKey } from "../../protocol/data/command-input.ts";
 import { isRow, outFolder } from "../inputs/placeholders.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { outAdvice } from "../text/out-advice.ts";
 import { failureOf, isOwnExit } from "../text/task-error.ts";
 import { linesOf, type Step } from "../text/wrap.ts";
 import type { CommandFlags } from "./command-options.ts";
@@ -17,10 +18,12 @@ const shownMax = 3;
 /** `argv` has its placeholders filled in. */
 export function sayUnsent(
   argv: readonly string[],
-  flags: CommandFlags,
+  flags: CommandFlags & { readonly out?: string },
   cli: Cli,
   input?: unknown,
 ): void {
+  const misplaced = outAdvice(argv, flags.out);
+  if (misplaced !== undefined) return cli.say(misplaced);
   const advice = unsentAdvice(argv, flags, input);
   if (advice) cli.sayNext(advice.text, ...advice.steps);
 }

@@ -90,7 +90,7 @@ export function startFailure(
 function whyMissing(program: string, folder: string | undefined, path: string): string {
   if (!program.includes("/")) {
     const shown = path.length > pathCharsMax ? `${path.slice(0, pathCharsMax)}…` : path;
-    const hint = `Install it on this worker, or name it by its path (PATH is ${shown})`;
+    const hint = `Install it on this worker, add --conda PACKAGE, or name it by its path (PATH is ${shown})`;
     return `there is no such program. ${hint}`;
   }
   if (program.startsWith("/")) {
