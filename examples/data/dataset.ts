@@ -1,4 +1,5 @@
 // A data set that all workers read: `npx tsx examples/data/dataset.ts samples/images 0.pgm 1.pgm`
+// Make the images first: `npx tsx examples/data/samples.ts samples`
 // The program uploads the folder once, and the workers pass it on to each other.
 import { connect } from "skein";
 import { nearest } from "./dataset-tasks.ts";

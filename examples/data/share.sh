@@ -1,5 +1,6 @@
 #!/bin/sh
 # Shares a file with nothing but curl:  SKEIN_URL=… SKEIN_TOKEN=… sh share.sh talk.mp4
+# Start `skein up --workers 3` first. `skein token create share --role submitter` prints both variables.
 # SKEIN_URL must be one http:// address, that of the leader. curl does not find the leader as Skein's clients do.
 set -eu
 file=${1:?name a file to share}

@@ -1,5 +1,8 @@
 // SQL over replicated shards. The masters keep the schema and the list of shards under the table's name.
+// The table must outlast this program, so start `skein up` in another terminal first.
 //
+//     export SKEIN_URL=http://127.0.0.1:7420
+//     npx tsx examples/data/samples.ts samples
 //     npx tsx examples/data/sql.ts load sales samples/sales.csv
 //     npx tsx examples/data/sql.ts query sales "SELECT city, sum(cents) AS cents FROM sales GROUP BY city" \
 //       "SELECT city, sum(cents) AS cents FROM parts GROUP BY city"
@@ -15,7 +18,7 @@ interface Table {
 
 const rowsPerShard = 12_500;
 const [command, table = "", first = "", second = "SELECT * FROM parts"] = process.argv.slice(2);
-await using skein = await connect();
+await using skein = await connect({ temporary: false });
 if (command === "load") await load(first);
 else if (command === "query") await query(first, second);
 else throw new Error("Usage: sql.ts load TABLE FILE.csv, or sql.ts query TABLE SQL [SQL]");

@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { connect } from "skein";
 import { report } from "./tasks.ts";
 
-await using skein = await connect();
+// Without SKEIN_URL, a temporary cluster will do here. A real schedule needs a cluster that stays.
+await using skein = await connect({ temporary: true });
 const timing = { cron: "30 2 * * *", timezone: "Europe/Berlin" };
 const { next } = await skein.schedule("example-report", timing, report, [
   "Accra",
