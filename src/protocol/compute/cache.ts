@@ -31,6 +31,9 @@ export function withheldVariables(argv: readonly string[]): string[] {
   return ["SKEIN_TASK", "SKEIN_SCHEDULED"].filter((name) => !isNamed(name));
 }
 
-/** What keeps a result out of the cache: the members of `ctx` that no key covers, and output that cannot be replayed. */
-export const unstoredReasons = ["kept", "skein", "task", "labels", "stdout"] as const;
+/**
+ * What keeps a result out of the cache: the members of `ctx` that no key covers, output that cannot be replayed, and a
+ * request to stop, after which a task may return half of its work.
+ */
+export const unstoredReasons = ["kept", "skein", "task", "labels", "stdout", "stopped"] as const;
 export type UnstoredReason = (typeof unstoredReasons)[number];

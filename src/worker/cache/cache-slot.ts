@@ -41,7 +41,8 @@ export class CacheSlot implements Slot {
       onUncacheable: (given, why) => {
         const facts = this.#missed.get(given);
         if (facts) facts.unstored = why;
-        if (why !== "stdout") this.#unstoredByName.set(why === "kept" ? "" : given.job.task, why);
+        if (why === "stdout" || why === "stopped") return;
+        this.#unstoredByName.set(why === "kept" ? "" : given.job.task, why);
       },
       onExit: (reason) => {
         const unstarted = [...this.#asking];

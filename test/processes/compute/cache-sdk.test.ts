@@ -1,9 +1,11 @@
 // `cache` in programs, on a cluster in this process.
 
+import { readdirSync } from "node:fs";
 import { afterAll, expect, test } from "vitest";
+import { folderWith } from "../../../src/files/folder.fixture.ts";
 import { defineCommand } from "../../../src/sdk/index.ts";
 import { startTestCluster } from "../../../src/testing/cluster.ts";
-import { draw, keeping, labelled, numbered, parent } from "./cached-tasks.ts";
+import { cutShort, draw, keeping, labelled, numbered, parent } from "./cached-tasks.ts";
 
 const cluster = await startTestCluster({ workers: 2, cpus: 1 });
 afterAll(() => cluster[Symbol.asyncDispose]());
@@ -63,6 +65,30 @@ test.each([
   const job = await mapped(task, ["a", "a", "a", "a"], { cache, perSlot });
   expect(job.cache).toEqual({ reused: 0, computed: 4, unstored: 4 });
   expect(job.why).toContain(words);
+});
+
+const trapping = shell(
+  `mark=$(tr -d '"' < $SKEIN_INPUT); test -e $mark && exec echo whole; trap 'exit 0' TERM; touch $mark; while :; do sleep 0.1; done`,
+);
+
+test("what functions and commands return when a drain stops them is not reused", async () => {
+  await using own = await startTestCluster({ workers: 1, cpus: 3 });
+  const at = await folderWith({});
+  const runAll = () =>
+    Promise.all([
+      own.skein.run(cutShort, at("alone")),
+      own.skein.run(cutShort, at("shared"), { perSlot: 200 }),
+      own.skein.run(trapping, at("command")).then(({ stdout }) => stdout),
+    ]);
+  const stopped = runAll();
+  await expect.poll(() => readdirSync(at("."))).toHaveLength(3);
+  await own.skein.client.drainWorker("worker-1", { deadlineMs: 1, exit: false });
+  expect(await stopped).toEqual(["half", "half", ""]);
+  await own.skein.client.drainWorker("worker-1", { undo: true });
+  expect(await runAll()).toEqual(["whole", "whole", "whole\n"]);
+  const again = await own.skein.map(cutShort, [at("alone")]);
+  await again.results();
+  expect((await again.view()).cache?.reused).toBe(1);
 });
 
 test("a command gets its task's number only if the key has it", async () => {
