@@ -43,23 +43,26 @@ export function buildFailure(message: string): BuildFailure {
 /** Resolves when no process of the build is left. */
 export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFailure | undefined> {
   const { tasks, secrets, print, signal } = means;
-  const { sandbox } = tasks.support;
+  const { sandbox, isLeaving } = tasks.support;
   const given = attemptOf(order, secrets);
   const values = Object.values(secrets);
   const masks = { stdout: new SecretMask(values), stderr: new SecretMask(values) };
   return new Promise((resolve) => {
     signal.throwIfAborted();
     let ended: { readonly failure: BuildFailure | undefined } | undefined;
+    let isInterrupted = false;
     const stop = () => slot.stop(true);
     const slot = tasks.startBuild(
       given.job,
       {
         onReady: () => slot.give([given]),
         onOutcomes: ([item]) => {
-          if (item)
-            ended = { failure: item.code === 0 ? undefined : failureOf(item.code, item.value) };
+          if (item?.code) ended = { failure: failureOf(item.code, item.value) };
+          else if (item) ended = { failure: isInterrupted ? interruption(isLeaving()) : undefined };
           stop();
         },
+        // A script may catch the signal, and exit with 0 in the middle of its work.
+        onUncacheable: (_, why) => void (isInterrupted ||= why === "stopped"),
         onDropped: () => {},
         onStarted: () => {},
         onProgress: () => {},
@@ -91,6 +94,11 @@ function attemptOf(
   const code = { kind: "command", argv, env, stdin: "none", cwd: folder, files } as const;
   const build = { ...trialJob, number: job.number, id: job.id, task: "prepare", code };
   return { job: build, task, attempt, fence: 0, input: Buffer.from("null") };
+}
+
+function interruption(isLeaving: boolean): BuildFailure {
+  const { code } = isLeaving ? endReasons.drained : endReasons.noEnvironment;
+  return { code, message: "a signal has interrupted it" };
 }
 
 function failureOf(code: number, value: Uint8Array): BuildFailure {

@@ -6,13 +6,15 @@ import { type DiskSpace, excessBytes, isTooFullForTasks } from "../data/room.ts"
 import type { LayerStore, StoredLayer } from "./layer-store.ts";
 
 export interface Holder {
-  /** Whoever holds a layer also holds those that it was built on. */
+  /** Whoever holds a layer also holds those that it was built on, even if they are not listed. */
   readonly folders: readonly string[];
   /** A warm slot gives way to a new layer. */
   readonly slot?: { readonly isIdle: boolean; retire(): Promise<void> };
 }
 
 const unusedMs = 7 * 86_400_000;
+/** A command with a device leaves no warm slot, so nothing holds its layers between two tasks. */
+const recentMs = 300_000;
 
 export class LayerRoom {
   readonly #store: LayerStore;
@@ -62,7 +64,8 @@ export class LayerRoom {
     let isShort = true;
     for (const layer of this.#leavesFirst()) {
       isShort &&= excessBytes({ disk: await this.#disk(), bytes: 0, bytesMax: Infinity }) > 0;
-      if (isShort || wall - layer.usedAt > unusedMs) await this.#removeUnheld(layer);
+      const isOld = wall - layer.usedAt > (isShort ? recentMs : unusedMs);
+      if (isOld || (isShort && (await this.isDiskFull()))) await this.#removeUnheld(layer);
     }
   }
 
@@ -81,7 +84,9 @@ export class LayerRoom {
   }
 
   #holdersOf({ folder }: StoredLayer): Holder[] {
-    return [...this.#holders].filter(({ folders }) => folders.includes(folder));
+    const own = [...this.#holders].filter(({ folders }) => folders.includes(folder));
+    const upper = this.#store.all.filter(({ base }) => base === folder);
+    return [...new Set(own.concat(upper.flatMap((layer) => this.#holdersOf(layer))))];
   }
 
   #isSpare(layer: StoredLayer): boolean {

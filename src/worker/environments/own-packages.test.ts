@@ -2,7 +2,10 @@ import { rmSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
 import { versionsDigest } from "../../files/installed-packages.ts";
+import { silentLog } from "../../lib/log.ts";
 import type { JobEnvironment } from "../../protocol/compute/environment.ts";
+import { LayerRoom } from "./layer-room.ts";
+import { LayerStore } from "./layer-store.ts";
 import { layersToBuild, shortened } from "./own-packages.ts";
 
 test("the submitter's packages replace their layer only while all versions are the same", async () => {
@@ -21,4 +24,21 @@ test("the submitter's packages replace their layer only while all versions are t
   expect(builds({ layers: [npm] })).toBe(true);
   rmSync(packages.a, { recursive: true });
   expect(builds({ layers: [npm] })).toBe(true);
+});
+
+test("a layer in use does not go with the packages that its slot has skipped", async () => {
+  const store = new LayerStore((await folderWith({}))("."), silentLog);
+  const room = new LayerRoom(store, Infinity);
+  const [npm, files] = [store.folderOf("npm"), store.folderOf("files")];
+  for (const [folder, base] of [[npm], [files, npm]] as const) {
+    await store.begin(folder);
+    await room.admit({ folder, base, bytes: 1, variables: {}, usedAt: 0 });
+  }
+  const release = room.hold({ folders: [files] });
+  await room.clear();
+  await room.sweep(Date.now());
+  expect(store.use(files, 0)).toBeDefined();
+  release();
+  await room.clear();
+  expect(store.all).toEqual([]);
 });

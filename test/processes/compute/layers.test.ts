@@ -61,6 +61,19 @@ test("a failed build leaves nothing, and is not repeated for the attempts that w
   expect((await site.start(layers).end).value.exitCode).toBe(0);
 });
 
+test("a build has no result, whatever it prints or leaves in $SKEIN_OUT", async () => {
+  await using site = new Site();
+  const { end } = site.start(["head -c 4096 /dev/zero", "echo a > $SKEIN_OUT/a"]);
+  expect((await end).value).toMatchObject({ exitCode: 0 });
+});
+
+test("a build that exits with 0 when its whole service is stopped leaves no layer", async () => {
+  await using site = new Site();
+  const { end } = site.start(["trap 'exit 0' TERM; kill $PPID $$; touch rest"]);
+  expect((await end).value.message).toBe("layer0: a signal has interrupted it");
+  expect(site.files).toEqual([]);
+});
+
 test("two builds run at once, and end by their own timeout or when nobody waits", async () => {
   await using site = new Site();
   const timeouts = { queuedMs: 0, runMs: 1, silenceMs: 1 };
@@ -143,6 +156,11 @@ test.skipIf(!mayMount)(
     expect((await task.end).value.exitCode).toBe(0);
     task.slot.stop(false);
     await expect.poll(() => task.events).toContain("exit");
+    // A command with a device gets a new slot, so nothing holds its layer between two tasks.
+    writeFileSync(join(site.dir, "other"), Buffer.alloc(5 * 2 ** 20));
+    await site.environments.sweep();
+    expect(site.files).toHaveLength(2);
+    rmSync(join(site.dir, "other"));
     site.daysAhead = 6;
     await site.environments.sweep();
     expect(site.files).toHaveLength(2);

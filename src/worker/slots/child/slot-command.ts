@@ -124,6 +124,7 @@ class CommandRun {
   #cwd: string | undefined;
   #path: string | undefined;
   #hasFiles = false;
+  #isBuild = false;
   #ended = false;
 
   constructor(
@@ -142,6 +143,7 @@ class CommandRun {
     const env = { ...job.variables, ...code.env };
     this.#path = env["PATH"];
     this.#cwd = code.cwd;
+    this.#isBuild = code.isBuild === true;
     this.#hasFiles = code.files !== undefined;
     // Stdin is a file, as with `<` in a shell. It can be reopened as /dev/stdin and needs no writer.
     const input = code.stdin === "input" ? inputFile(this.#folder) : undefined;
@@ -191,8 +193,8 @@ class CommandRun {
     child.on("exit", (exitCode, signal) => {
       this.#killRest(pid);
       const closed = () => this.#closed(exitCode, signal);
-      // A command may trap the signal and exit with any code, so every failure waits for the slot's signal.
-      const waits = exitCode !== 0 && !this.#attempt.abort;
+      // A command may trap the signal and exit with any code, so failures and builds wait for the slot's signal.
+      const waits = (exitCode !== 0 || this.#isBuild) && !this.#attempt.abort;
       onceAllRead([stdout, stderr], () => (waits ? setTimeout(closed, signalMs) : closed()));
     });
   }
@@ -228,6 +230,8 @@ class CommandRun {
   }
 
   #succeed(): void {
+    // A large result would be stored in the cluster, with the secrets that the build has printed.
+    if (this.#isBuild) return endWithText(this.#runner, this.#attempt, "null");
     const stdout = this.#stdout.toString();
     const { job, seq } = this.#attempt;
     if (job.isCached && !this.#stdout.isWhole) this.#runner.outbox.uncacheable(seq, "stdout");

@@ -14,7 +14,7 @@ export type SlotCode =
   | (Omit<CommandCode, "pieces"> & {
       /** A file that every attempt reads from the start as its stdin. It overrides `stdin`. */
       readonly stdinFile?: string | undefined;
-      /** The command builds a layer, so its files go into `cwd`. */
+      /** The command builds a layer, so its files go into `cwd`, and it has no result. */
       readonly isBuild?: boolean;
     });
 
