@@ -106,6 +106,16 @@ describe("a joined worker", () => {
     expect(await cluster.holders()).toEqual(["w1"]);
   });
 
+  test("keeps its devices and --no-prepare, and bad devices do not use up the invitation", async () => {
+    const [cluster, desk] = [await listeningCluster(), new Desk()];
+    const line = await cluster.invite("--uses 1");
+    await desk.says(`${line} --device gpu=0,0`, 2, "gpu");
+    await (await desk.work(`${line} --device gpu=a,b --device key=k --no-prepare`)).stop();
+    expect((await desk.work("join")).said).toContain("--no-prepare");
+    const print = "printenv CUDA_VISIBLE_DEVICES SKEIN_DEVICES_KEY";
+    await cluster.desk.says(`run -n --needs gpu=2 --needs key=1 -- ${print}`, 0, "a,b\nk\n");
+  });
+
   test("has a clone that cannot end its token, and that joins again under another id", async () => {
     const [cluster, desk, clone] = [await listeningCluster(), new Desk(), new Desk()];
     const line = await cluster.invite();

@@ -32,6 +32,17 @@ test("one outlier among 100 tasks succeeds", async () => {
   expect((await terminal.ok(`skein job get ${job.id}`)).stdout).toMatch(/raised to +512 MiB/);
 });
 
+test.each(["$$", "$PPID"])(
+  "no raise follows the kernel's kind of kill, sent to %s",
+  async (pid) => {
+    await terminal.type(
+      `skein run --needs memory=256MiB --memory-max 1GiB -- sh -c 'kill -9 ${pid}'`,
+    );
+    const [job] = JSON.parse((await terminal.ok("skein job list --json")).stdout).items;
+    expect([job.counts.failed, job.memoryRaisedMiB]).toEqual([1, undefined]);
+  },
+);
+
 test("the advice of `skein job get` works when it is pasted", async () => {
   const run = async (needs: string) => {
     await terminal.ok(
