@@ -1,6 +1,6 @@
 // A Next.js app is built and served as docs/services.md says. Its folder has hundreds of megabytes.
 
-import { cp } from "node:fs/promises";
+import { cp, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { installApp, linkSkein, registryEnv } from "../tools/frameworks.ts";
@@ -23,7 +23,7 @@ test.skipIf(!installed)(
     const app = join(terminal.home, "app");
     await cp(join(root, "test", "frameworks", "producers"), app, { recursive: true });
     await linkSkein(app);
-    await terminal.up(`--app ${join(app, "jobs.js")}`, registryEnv);
+    const up = await terminal.up(`--app ${join(app, "jobs.js")}`, registryEnv);
     const line =
       "skein serve --name shop --route / --env NEXT_TELEMETRY_DISABLED=1 --dir . --npm -- npm start";
     const url = await terminal.serve(line);
@@ -54,10 +54,19 @@ test.skipIf(!installed)(
       const { stdout } = await terminal.ok("du -sb --exclude slots .skein");
       return Number.parseInt(stdout);
     };
-    const before = await stored();
+    const token = (await readFile(join(terminal.project, ".skein/token"), "utf8")).trim();
+    const sent = async () => {
+      const headers = { authorization: `Bearer ${token}` };
+      const metrics = await (await fetch(new URL("/metrics", up.url), { headers })).text();
+      return Number(/^skein_payload_received_bytes_total (.*)/m.exec(metrics)?.[1]);
+    };
+    const before = { stored: await stored(), sent: await sent() };
     await terminal.write("news.txt", "one small change");
     expect((await terminal.ok(line)).stderr).toContain("v2 is ready");
-    expect((await stored()) - before).toBeLessThan(72e6);
+    for (const bytes of [(await stored()) - before.stored, (await sent()) - before.sent]) {
+      expect(bytes).toBeGreaterThan(1e6);
+      expect(bytes).toBeLessThan(72e6);
+    }
     expect(await (await fetch(`${url}?name=Bo`)).text()).toContain("<h1>Hello, Bo</h1>");
   },
 );
