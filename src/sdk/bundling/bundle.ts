@@ -28,7 +28,7 @@ import { differencesIn, nearestConfig } from "./differences.ts";
 import { externals, settingsOf } from "./externals.ts";
 import { type Importers, leaveOut, nativeAmong, packagesLayer } from "./native-packages.ts";
 import { filesLayer, metaMark, withOwnPlaces } from "./project-files.ts";
-import { warnOnce } from "../submit/warn-once.ts";
+import { warnOnce } from "../warn-once.ts";
 import { moduleOf, type Task } from "../task.ts";
 
 export interface Bundle {

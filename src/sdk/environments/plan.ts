@@ -6,7 +6,7 @@ import { limits } from "../../protocol/limits.ts";
 import { checkNames, checkObject, ms } from "../../protocol/policy/policy-spec.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
 import { listed } from "../../protocol/text.ts";
-import { warnOnce } from "../submit/warn-once.ts";
+import { warnOnce } from "../warn-once.ts";
 import { condaLayer } from "./conda.ts";
 import { checkExists, checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
 import { pythonLayer } from "./python.ts";
