@@ -20,6 +20,14 @@ export async function orFromLeader<
   return ask({ ...options, signal, strong: true, retryMs: 1_000 }).catch(() => view);
 }
 
+/** Only the leader knows that an assigned task waits for a build, a file or a device. */
+export function wholeWhy<View extends { readonly state: string }, Options extends CallOptions>(
+  options: Options,
+  ask: (options: Options) => Promise<View>,
+): Promise<View> {
+  return orFromLeader(options, ask, ({ state }) => state !== "assigned");
+}
+
 export function hasUse(workers: readonly Pick<WorkerView, "state" | "measured">[]): boolean {
   return (
     workers.some(({ measured }) => measured) ||

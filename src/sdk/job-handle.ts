@@ -1,6 +1,7 @@
 // Handles for submitted jobs. A handle holds only an id, so any number of them, in any process, can refer to
 // the same job.
 
+import { wholeWhy } from "../client/from-leader.ts";
 import type {
   AnyView,
   At,
@@ -293,7 +294,7 @@ export class JobHandle<out Output> {
   /** Explains a task's current state. */
   why<_View = PastView<"why">>(task: number, options?: WhyOptions): Promise<WhyView>;
   why(task: number, options: WhyOptions = {}): Promise<AnyView<"why">> {
-    return this.#client.why(this.id, task, options);
+    return wholeWhy(options, (call) => this.#client.why(this.id, task, call));
   }
 
   /** Streams the output of one attempt of a task. */

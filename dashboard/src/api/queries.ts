@@ -2,7 +2,7 @@
 // (live.ts), with slow polling as a fallback. Only the hooks that are built on reads.ts may be used in the past.
 
 import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
-import { orFromLeader, hasUse } from "../../../src/client/from-leader.ts";
+import { orFromLeader, hasUse, wholeWhy } from "../../../src/client/from-leader.ts";
 import type {
   EventView,
   GridView,
@@ -94,7 +94,11 @@ export const useTask = (job: string, task: number) =>
   });
 
 export const useWhy = (job: string, task: number) =>
-  useRead({ key: ["why", job, task], ask: (options) => client.why(job, task, options), pollMs });
+  useRead({
+    key: ["why", job, task],
+    ask: (first) => wholeWhy(first, (options) => client.why(job, task, options)),
+    pollMs,
+  });
 
 /** A master rebuilds many moments for this, so it is not repeated. */
 export const useWaited = (job: string, task: number, enabled: boolean) =>

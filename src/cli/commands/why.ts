@@ -1,7 +1,7 @@
 // skein why JOB[/TASK]|SERVICE: prints the cluster's explanation of the state of a task or a service.
 
 import type { Command } from "commander";
-import { orFromLeader } from "../../client/from-leader.ts";
+import { wholeWhy } from "../../client/from-leader.ts";
 import type { AnyView, WhyView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
@@ -79,7 +79,9 @@ export function defineWhy(why: Command, cli: Cli): void {
             : `The first of ${count(like)} that ${are} ${word}:\n`);
       }
     }
-    const said = await explain(client, name.job, number, { ...options, signal });
+    const said = await wholeWhy({ signal, at: options.at }, ({ at: _bound, ...call }) =>
+      client.why(name.job, number, { ...call, waited: options.waited }),
+    );
     if (options.json) return cli.json(said);
     if (said.waited) return void cli.print(head + waitedPage(said, said.waited, cli));
     // The advice is optional, so a failure to read the task is ignored.
@@ -89,20 +91,6 @@ export function defineWhy(why: Command, cli: Cli): void {
       : undefined;
     cli.print(head + whyPage(said, failed ? failureAdvice(failed, cli) : "", cli));
   });
-}
-
-/** Only the leader knows that an assigned task waits for a build, a file or a device. */
-function explain(
-  client: Reader,
-  job: string,
-  task: number,
-  { at, waited, signal }: ReadOptions & { readonly waited?: boolean; readonly signal: AbortSignal },
-) {
-  return orFromLeader(
-    { signal, waited },
-    (call) => client.why(job, task, call),
-    (view) => at !== undefined || view.state !== "assigned",
-  );
 }
 
 /** People also ask why a schedule does not run. An answer about services would mislead them. */

@@ -1,5 +1,6 @@
 // Streams a task's output across all its attempts, until the task ends.
 
+import { wholeWhy } from "../../client/from-leader.ts";
 import type { Client, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -144,6 +145,6 @@ export async function sayWhy(
   signal: AbortSignal,
 ): Promise<void> {
   if (!cli.canShowProgress) return;
-  const { verdict } = await client.why(job, task, { signal });
+  const { verdict } = await wholeWhy({ signal }, (call) => client.why(job, task, call));
   cli.progress(truncate(`waiting: ${verdict}`, (cli.io.stderr.columns ?? 80) - 1, cli.err));
 }

@@ -4,6 +4,7 @@ import { execFile } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { connect } from "skein";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { cli, isAlive, ProcessCluster } from "../process-cluster.ts";
 
@@ -157,6 +158,11 @@ test("why says that a worker is in a build, whichever master is asked", async ()
   await expect
     .poll(async () => (await skein("why", job)).stdout)
     .toMatch(/preparing\s+its\s+environment/);
+  for (const url of cluster.urls) {
+    await using program = await connect({ url, token: cluster.token });
+    const verdict = async () => (await program.job(job).why(0)).verdict;
+    await expect.poll(verdict).toContain("preparing its environment");
+  }
   await skein("job", "cancel", job);
 });
 
