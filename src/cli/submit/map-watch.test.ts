@@ -18,6 +18,7 @@ test("a map that cannot start says why, and shows its progress once a task runs"
       yield { task: 0, state: "succeeded", value: 4 };
     },
   };
-  await new MapWatch(new Cli(io, {}), 1).follow(job as unknown as JobHandle<unknown>, io.signal);
+  const cli = new Cli(io, { debug: false, noColor: true, ascii: false });
+  await new MapWatch(cli, 1).follow(job as unknown as JobHandle<unknown>, io.signal);
   expect(io.text.stdout).toBe("4\n");
 });

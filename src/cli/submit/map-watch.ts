@@ -8,7 +8,7 @@ import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { count, duration, shortId } from "../../protocol/text.ts";
 import { visibleLines } from "../../protocol/visible-text.ts";
-import { bar } from "../text/render.ts";
+import { bar, truncate } from "../text/render.ts";
 import { describeTaskError } from "../text/task-error.ts";
 
 /** Returns the text for an outcome, or a function that writes it when its turn comes. */
@@ -163,7 +163,7 @@ export class MapWatch {
           this.#total = Math.max(this.#total ?? 0, tasks);
           const isWaiting =
             tasks > 0 && this.#running + this.done === 0 && performance.now() >= whyAt;
-          waiting = isWaiting ? `waiting: ${(await job.why(0, { signal })).verdict}` : undefined;
+          waiting = isWaiting ? await this.#whyLine(job, signal) : undefined;
         }
         this.#cli.progress(waiting ?? this.#line());
         await delay(drawMs, signal);
@@ -172,6 +172,12 @@ export class MapWatch {
       // Only the progress line is lost. `follow` reports any lasting error.
       if (!signal.aborted) this.#cli.progress(`no counts: ${String(error)}`);
     }
+  }
+
+  async #whyLine(job: JobHandle<unknown>, signal: AbortSignal): Promise<string> {
+    const { verdict } = await job.why(0, { signal });
+    const { io, err } = this.#cli;
+    return truncate(`waiting: ${verdict}`, (io.stderr.columns ?? 80) - 1, err);
   }
 
   #line(): string {

@@ -5,7 +5,8 @@ import { sayUnsent } from "../submit/unsent-files.ts";
 
 function saidAfter(argument: string, out: string | undefined): string {
   const io = fakeIo();
-  sayUnsent(["convert", argument], out === undefined ? {} : { out }, new Cli(io, {}));
+  const cli = new Cli(io, { debug: false, noColor: true, ascii: false });
+  sayUnsent(["convert", argument], out === undefined ? {} : { out }, cli);
   return io.text.stderr;
 }
 
