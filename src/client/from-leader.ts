@@ -1,5 +1,6 @@
 // Reads a view that has figures which only the leader knows, and only about now.
 
+import { linkAbortController } from "../lib/abort.ts";
 import type { WorkerView } from "../protocol/views.ts";
 import type { CallOptions } from "./calls.ts";
 
@@ -16,8 +17,17 @@ export async function orFromLeader<
 ): Promise<View> {
   const view = await ask(options);
   if (options.at !== undefined || isWhole(view)) return view;
-  const signal = AbortSignal.timeout(patienceMs);
-  return ask({ ...options, signal, strong: true, retryMs: 1_000 }).catch(() => view);
+  const stop = linkAbortController(options.signal);
+  const timer = setTimeout(() => stop.abort(), patienceMs);
+  try {
+    return await ask({ ...options, signal: stop.signal, strong: true, retryMs: 1_000 });
+  } catch {
+    options.signal?.throwIfAborted();
+    return view;
+  } finally {
+    clearTimeout(timer);
+    stop.abort();
+  }
 }
 
 /** Only the leader knows that an assigned task waits for a build, a file or a device. */
