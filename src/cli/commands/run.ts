@@ -29,7 +29,7 @@ import { clusterOptions, described, jsonOption, wholeNumber } from "../invocatio
 import { sendStdin } from "../submit/send-stdin.ts";
 import { describeTaskError, isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
-import { warnIfStuck } from "../submit/warn-stuck.ts";
+import { warnIfStuck, warnIfStuckLater } from "../submit/warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 import { withLocalTimes } from "../../protocol/past/local-times.ts";
 
@@ -129,11 +129,14 @@ async function runCommand(
   });
   if (isSkipped) cli.say("Its output follows. Ctrl-C leaves it running.");
   const signal = AbortSignal.any([leave.signal, cli.io.signal]);
+  using _warning = warnIfStuckLater(skein.client, handle.id, cli);
   try {
     const outcome = await ("job" in handle
       ? awaitTask(skein.client, handle, cli, signal)
       : (await import("../submit/gang-run.ts")).awaitGang(skein.client, handle, cli, signal));
     const job = "job" in handle ? handle.job : handle;
+    if (options.memoryMax !== undefined)
+      (await import("../submit/say-raised.ts")).sayRaised(await job.view({ signal }), cli);
     if (options.cache && outcome.state === "succeeded") {
       const { reasons } = await skein.client.why(job.id, 0, { signal });
       for (const { rule, text } of reasons)

@@ -27,7 +27,7 @@ export interface CommandFlags extends FileFlags {
 export function commandFlags(command: Command): Command {
   command
     .option("--in <path>", "send a file or folder along; may be repeated", collected)
-    .option("--dir <dir>", "run in a copy of this folder, without its .git");
+    .option("--dir <dir>", "run in a copy of this folder, without .git and Skein's data");
   for (const option of cacheOptions()) command.addOption(option);
   return environmentOptions(excludeOption(command))
     .option("--cwd <dir>", "working folder on the worker (default: a new, empty one)")

@@ -23,7 +23,8 @@ import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { MapWatch } from "./map-watch.ts";
 import { isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
-import { warnIfStuck } from "./warn-stuck.ts";
+import { sayRaised } from "./say-raised.ts";
+import { warnIfStuck, warnIfStuckLater } from "./warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 
 export interface MapRunOptions extends JobOptions, CommandFlags {
@@ -106,6 +107,8 @@ export class MapRun {
       await watched.promise;
       this.#out?.conclude(job.id, { isQuiet: !cli.io.stderr.isTTY });
       if (this.#options.cache ?? task.policy.cache) await this.#sayCached(job, signal);
+      if (this.#options.memoryMax ?? task.policy.retry?.memoryMax)
+        sayRaised(await job.view({ signal }), cli);
       this.#conclude(job, watch, performance.now() - begin);
       await this.#sayUnsent(task, job.id, signal);
     } catch (error) {
@@ -141,6 +144,7 @@ export class MapRun {
   async #follow(job: JobHandle<unknown>, watch: MapWatch, signal: AbortSignal): Promise<void> {
     const over = new AbortController();
     const noticing = noticeAsking(this.#skein.client, job.id, this.#cli, over.signal);
+    using _warning = warnIfStuckLater(this.#skein.client, job.id, this.#cli);
     const out = this.#out;
     const both = AbortSignal.any([signal, over.signal]);
     // Files have their own stream of outcomes, so that neither they nor the output wait for the other.

@@ -30,6 +30,10 @@ test.each([
   expect(saidAfter(argument, out)).toBe("");
 });
 
+test("a file that is already in the folder of --out is taken for an input", () => {
+  expect(saidAfter("docs/README.md", "docs")).toContain("--in docs");
+});
+
 test("the folder of --out is not called a file to send", () => {
   expect(saidAfter("docs/a.png", undefined)).toContain("--in docs");
   expect(saidAfter("docs/a.png", "docs")).not.toContain("--in docs");

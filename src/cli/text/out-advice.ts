@@ -1,5 +1,6 @@
 // Explains the usual mistakes in naming a command's output folder, once the command has failed.
 
+import { existsSync } from "node:fs";
 import { join, normalize } from "node:path";
 import { shellWord } from "../../protocol/command-line.ts";
 
@@ -15,7 +16,7 @@ export function outAdvice(argv: readonly string[], out: string | undefined): str
     return `$SKEIN_OUT was not filled in, because no shell is involved. Write \`${inShell}\`.`;
   // A path outside this folder may be on a shared disk, or be what {out} became.
   if (out === undefined || /^(\/|\.\.)/.test(out)) return undefined;
-  if (words.some((word) => normalize(word).startsWith(join(out, "/"))))
+  if (words.some((word) => normalize(word).startsWith(join(out, "/")) && !existsSync(word)))
     return `For files to come back to ${shellWord(out)}, write them to $SKEIN_OUT, which is {out} in \`skein map\`.`;
   return undefined;
 }

@@ -28,6 +28,11 @@ test("the user's command comes last, and the order of conda packages does not ma
   expect(planLayers({ conda: ["a >=1,<2", "b", "b"] })).toEqual(layers.slice(0, 1));
 });
 
+test.each(["./sent.sh", "sh ./sent.sh", "sh -c true", "bash /opt/setup.sh", "make && ./made"])(
+  "the command `%s` is not taken for a script that was not sent",
+  (prepare) => expect(planLayers({ prepare, prepareIn: file("sent.sh") })).toHaveLength(1),
+);
+
 const text = "# café\nnumpy==2.2.6\nscipy\n";
 test.each([
   ["a byte order mark", `\ufeff${text}`],
@@ -107,6 +112,8 @@ test.each<[string, unknown]>([
   ["prepare has an address with a password.", { prepare: `curl ${secret}` }],
   ["empty, or not text", { prepare: "" }],
   ["but no command", { prepareIn: root }],
+  ["without your setup.sh", { prepare: "./setup.sh --fast" }],
+  ["without your tools", { prepare: "bash tools/setup.sh", prepareIn: file("tools/setup.sh") }],
   ["are named x", { prepare: "make", prepareIn: [file("a/x"), file("b/x")] }],
   [
     "has 257 files",

@@ -74,5 +74,10 @@ function ownLayer(command: string, paths: readonly string[]): LayerPlan {
   const twice = files.find(({ name }, i) => files.findIndex((one) => one.name === name) < i);
   if (twice)
     throw invalid(`Two files to prepare are named ${twice.name}.`, "Name their folders instead.");
+  const [, script] = /^\s*(?:(?:ba)?sh +(?:\.\/)?|\.\/)(\w[\w.-]*)(?:[\s/;]|$)/.exec(command) ?? [];
+  if (script !== undefined && !files.some(({ name }) => name === script)) {
+    const hint = `Add --prepare-in ${script}, or prepareIn in a program.`;
+    throw invalid(`The command to prepare would run on a worker, without your ${script}.`, hint);
+  }
   return { name: "prepare", files, prepare: ["sh", "-ec", command] };
 }

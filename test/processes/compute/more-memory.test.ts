@@ -25,7 +25,8 @@ test("one outlier among 100 tasks succeeds", async () => {
     });`,
   );
   const line = "skein map ./fit.mjs --input 0..99 --needs memory=256MiB --memory-max 2GiB";
-  const { stdout } = await terminal.ok(line);
+  const { stdout, stderr } = await terminal.ok(line);
+  expect(stderr).toContain("raised to 512 MiB");
   expect(stdout).toContain(String(300 * 2 ** 20));
   const [job] = JSON.parse((await terminal.ok("skein job list --json")).stdout).items;
   expect(job).toMatchObject({ counts: { succeeded: 100 }, memoryRaisedMiB: 512 });
