@@ -1,6 +1,5 @@
 // Reads a view that has figures which only the leader knows, and only about now.
 
-import { linkAbortController } from "../lib/abort.ts";
 import type { WorkerView } from "../protocol/views.ts";
 import type { CallOptions } from "./calls.ts";
 
@@ -17,8 +16,10 @@ export async function orFromLeader<
 ): Promise<View> {
   const view = await ask(options);
   if (options.at !== undefined || isWhole(view)) return view;
-  const stop = linkAbortController(options.signal);
-  const timer = setTimeout(() => stop.abort(), patienceMs);
+  const stop = new AbortController();
+  const abort = () => stop.abort();
+  const timer = setTimeout(abort, patienceMs);
+  options.signal?.addEventListener("abort", abort);
   try {
     return await ask({ ...options, signal: stop.signal, strong: true, retryMs: 1_000 });
   } catch {
@@ -26,7 +27,7 @@ export async function orFromLeader<
     return view;
   } finally {
     clearTimeout(timer);
-    stop.abort();
+    options.signal?.removeEventListener("abort", abort);
   }
 }
 
