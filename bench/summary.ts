@@ -20,6 +20,7 @@ export function withFigures(page: string): string {
     apps: table(["BullMQ"], appLines()),
     tasks: table(["BullMQ", "graphile-worker"], taskLines()),
     postgres: table(["graphile-worker", "pg-boss"], postgresLines()),
+    compute: table([], computeLines()),
     failover: table(["BullMQ"], failoverLines()),
     services: table(["nginx"], serviceLines()),
     size: table([], sizeLines()),
@@ -43,6 +44,12 @@ export function withSpeed(readme: string): string {
       toMany().text,
       "",
       "`npm run bench -- data`",
+    ],
+    [
+      "time to send, convert and return 100 videos ÷ GNU parallel over SSH",
+      find("compute", /with --trc/).text,
+      "",
+      "`npm run bench -- compute`",
     ],
   ];
   return withSection(readme, "speed", markdownOf(lines));
@@ -144,6 +151,16 @@ function postgresLines(): Line[] {
     own("a put of 400 MB, until a bucket has it", /^a put/),
     own("the same file straight to that bucket", /straight/),
   ];
+}
+
+function computeLines(): Line[] {
+  const saved = read("compute") as Saved; // as suite.ts wrote it
+  return Object.values(saved).flatMap(({ date, version, rows }) =>
+    rows.map(({ what, value, unit }): Line => [
+      what,
+      { text: `${figure(value)} ${unit}`, when: whenOf(date, version) },
+    ]),
+  );
 }
 
 function failoverLines(): Line[] {

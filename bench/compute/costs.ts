@@ -23,8 +23,8 @@ export async function readyEnvironment(rounds: number, count: number): Promise<R
   await using world = await startWorld();
   const map = (more: string) => async () =>
     (await world.type(`skein map ${more} --input 1..${count} -- true {}`)).seconds;
-  const [, ...pairs] = await inPairs(rounds + 1, map("--prepare 'mkdir bin'"), map(""));
-  const what = `${count} × true in a ready environment ÷ without one`;
+  const [, ...pairs] = await inPairs(rounds + 1, map("--conda ffmpeg"), map(""));
+  const what = `${count} × true in a ready conda environment ÷ without one`;
   return { what, goal: { atMost: 1.05 }, ...ratioOf(pairs) };
 }
 

@@ -14,7 +14,7 @@ export function runCompute(args: readonly string[]): Promise<void> {
   return runSuite("compute", args, (quick) => ({
     segments: () => (quick ? segments(1, 6) : segments(2, 100)),
     first: () => firstTask(quick ? 1 : 5),
-    ready: () => readyEnvironment(quick ? 1 : 7, 300),
+    ready: () => readyEnvironment(quick ? 1 : 21, 300),
     files: () => smallFiles(quick ? 1 : 3, 300),
     use: () => measuredUse(quick ? 1 : 3),
   }));

@@ -1,7 +1,6 @@
 /** Converts the segments of a video with Skein and with GNU parallel, and checks that the files are equal. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { inPairs } from "../pairs.ts";
 import type { Row } from "../rows.ts";
 import { cores, installLine, ratioOf, startWorld, type World } from "./world.ts";
 
@@ -23,12 +22,15 @@ export async function segments(rounds: number, count: number): Promise<Row[]> {
   let round = 0;
   // New bytes for each run of Skein, so that it must send and compute all of them.
   const newSegments = () =>
-    type(`mkdir -p segs; for n in $(seq ${count}); do
+    type(`rm -rf small; mkdir -p segs; for n in $(seq ${count}); do
       tools/bin/ffmpeg -y -v error -i clip.mp4 -c copy -metadata title=${round++}.$n segs/$n.mp4; done`);
   const bySkein = async () => {
     await newSegments();
     const first = await type(map);
+    // The second run must download its files too.
+    await type("mv small first");
     const again = await type(map);
+    await type("diff -r first small; rm -r first");
     if (!again.stderr.includes(`${count} reused`)) throw new Error(again.stderr);
     return [first.seconds, again.seconds] as const;
   };
@@ -42,7 +44,9 @@ export async function segments(rounds: number, count: number): Promise<Row[]> {
   const byParallel = async () =>
     [await timeOf(parallel(remote)), await timeOf(parallel(""))] as const;
 
-  const pairs = await inPairs(rounds, bySkein, byParallel);
+  // Skein always goes first, so that parallel can check each of its runs.
+  const pairs = [];
+  while (pairs.length < rounds) pairs.push([await bySkein(), await byParallel()] as const);
   return [
     {
       what: `${count} segments, sent and returned ÷ GNU parallel with --trc`,
