@@ -16,6 +16,7 @@ export async function orFromLeader<
 ): Promise<View> {
   const view = await ask(options);
   if (options.at !== undefined || isWhole(view)) return view;
+  options.signal?.throwIfAborted();
   const stop = new AbortController();
   const abort = () => stop.abort();
   const timer = setTimeout(abort, patienceMs);

@@ -136,10 +136,11 @@ async function runCommand(
       : (await import("../submit/gang-run.ts")).awaitGang(skein.client, handle, cli, signal));
     const job = "job" in handle ? handle.job : handle;
     if (options.memoryMax !== undefined)
-      (await import("../submit/say-raised.ts")).sayRaised(await job.view({ signal }), cli);
+      await (await import("../submit/say-raised.ts")).sayRaised(job, cli, signal);
     if (options.cache && outcome.state === "succeeded") {
-      const { reasons } = await skein.client.why(job.id, 0, { signal });
-      for (const { rule, text } of reasons)
+      // The files must be saved even if this extra read fails.
+      const why = await skein.client.why(job.id, 0, { signal }).catch(() => undefined);
+      for (const { rule, text } of why?.reasons ?? [])
         if (rule === "cache") cli.say(cli.err.dim(withLocalTimes(text, cli.io.now())));
     }
     await conclude(skein.client, { job, outcome }, cli, signal, stop.signal.aborted);

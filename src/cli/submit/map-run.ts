@@ -108,7 +108,7 @@ export class MapRun {
       this.#out?.conclude(job.id, { isQuiet: !cli.io.stderr.isTTY });
       if (this.#options.cache ?? task.policy.cache) await this.#sayCached(job, signal);
       if (this.#options.memoryMax ?? task.policy.retry?.memoryMax)
-        sayRaised(await job.view({ signal }), cli);
+        await sayRaised(job, cli, signal);
       this.#conclude(job, watch, performance.now() - begin);
       await this.#sayUnsent(task, job.id, signal);
     } catch (error) {
@@ -231,7 +231,8 @@ export class MapRun {
   }
 
   async #sayCached(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
-    const { cache } = await job.view({ signal });
+    // The job has ended, so a failure of this extra read is not an error.
+    const cache = (await job.view({ signal }).catch(() => undefined))?.cache;
     const why = cache?.unstored ? ` To see why: skein why ${shortId(job.id)}/TASK` : "";
     if (cache) this.#cli.say(`${cacheText(cache)}.${why}`);
   }

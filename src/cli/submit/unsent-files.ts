@@ -22,8 +22,12 @@ export function sayUnsent(
   cli: Cli,
   input?: unknown,
 ): void {
-  const misplaced = outAdvice(argv, flags.out);
-  if (misplaced !== undefined) return cli.say(misplaced);
+  const misplaced = outAdvice(argv, flags.out, outFolder);
+  if (misplaced !== undefined) {
+    cli.say(misplaced);
+    // A file that is here may be an input, or the output of an earlier run.
+    if (!argv.slice(1).some((word) => existsSync(word))) return;
+  }
   const advice = unsentAdvice(argv, flags, input);
   if (advice) cli.sayNext(advice.text, ...advice.steps);
 }

@@ -30,8 +30,8 @@ test.each([
   expect(saidAfter(argument, out)).toBe("");
 });
 
-test("a file that is already in the folder of --out is taken for an input", () => {
-  expect(saidAfter("docs/README.md", "docs")).toContain("--in docs");
+test("a file that is already in the folder of --out may be an output or an input", () => {
+  expect(saidAfter("docs/README.md", "docs")).toMatch(/SKEIN_OUT.*--in docs/s);
 });
 
 test("the folder of --out is not called a file to send", () => {

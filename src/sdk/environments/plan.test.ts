@@ -28,7 +28,7 @@ test("the user's command comes last, and the order of conda packages does not ma
   expect(planLayers({ conda: ["a >=1,<2", "b", "b"] })).toEqual(layers.slice(0, 1));
 });
 
-test.each(["./sent.sh", "sh ./sent.sh", "sh -c true", "bash /opt/setup.sh", "make && ./made"])(
+test.each(["./sent.sh", "sh ./sent.sh", "sh -c true", "bash on-path.sh", "make && ./made"])(
   "the command `%s` is not taken for a script that was not sent",
   (prepare) => expect(planLayers({ prepare, prepareIn: file("sent.sh") })).toHaveLength(1),
 );
@@ -112,8 +112,8 @@ test.each<[string, unknown]>([
   ["prepare has an address with a password.", { prepare: `curl ${secret}` }],
   ["empty, or not text", { prepare: "" }],
   ["but no command", { prepareIn: root }],
-  ["without your setup.sh", { prepare: "./setup.sh --fast" }],
-  ["without your tools", { prepare: "bash tools/setup.sh", prepareIn: file("tools/setup.sh") }],
+  ["without your scripts", { prepare: "./scripts/prepare.mjs --fast" }],
+  ["without your test", { prepare: "bash test/setup.sh", prepareIn: file("test/setup.sh") }],
   ["are named x", { prepare: "make", prepareIn: [file("a/x"), file("b/x")] }],
   [
     "has 257 files",

@@ -1,5 +1,6 @@
 // Turns the `environment` that users write into layers. It finds every mistake that it can before any upload.
 
+import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -75,7 +76,7 @@ function ownLayer(command: string, paths: readonly string[]): LayerPlan {
   if (twice)
     throw invalid(`Two files to prepare are named ${twice.name}.`, "Name their folders instead.");
   const [, script] = /^\s*(?:(?:ba)?sh +(?:\.\/)?|\.\/)(\w[\w.-]*)(?:[\s/;]|$)/.exec(command) ?? [];
-  if (script !== undefined && !files.some(({ name }) => name === script)) {
+  if (script !== undefined && existsSync(script) && !files.some(({ name }) => name === script)) {
     const hint = `Add --prepare-in ${script}, or prepareIn in a program.`;
     throw invalid(`The command to prepare would run on a worker, without your ${script}.`, hint);
   }
