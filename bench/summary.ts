@@ -154,13 +154,7 @@ function postgresLines(): Line[] {
 }
 
 function computeLines(): Line[] {
-  const saved = read("compute") as Saved; // as suite.ts wrote it
-  return Object.values(saved).flatMap(({ date, version, rows }) =>
-    rows.map(({ what, value, unit }): Line => [
-      what,
-      { text: `${figure(value)} ${unit}`, when: whenOf(date, version) },
-    ]),
-  );
+  return allOf("compute").map((found) => [found.row.what, found]);
 }
 
 function failoverLines(): Line[] {
@@ -218,12 +212,20 @@ function markdownOf(lines: readonly (readonly string[])[]): string {
   return lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }
 
-function find(suite: string, what: RegExp): Found & { readonly row: Row } {
+function allOf(suite: string) {
   const saved = read(suite) as Saved; // as suite.ts wrote it
-  for (const { date, version, rows } of Object.values(saved)) {
-    const row = rows.find((one) => what.test(one.what));
-    if (row) return { row, text: `${figure(row.value)} ${row.unit}`, when: whenOf(date, version) };
-  }
+  return Object.values(saved).flatMap(({ date, version, rows }) =>
+    rows.map((row) => ({
+      row,
+      text: `${figure(row.value)} ${row.unit}`,
+      when: whenOf(date, version),
+    })),
+  );
+}
+
+function find(suite: string, what: RegExp): Found & { readonly row: Row } {
+  const found = allOf(suite).find(({ row }) => what.test(row.what));
+  if (found) return found;
   throw new Error(
     `bench/results/${suite}.json has no row like ${what}. Measure it with the peers.`,
   );

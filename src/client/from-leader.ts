@@ -2,6 +2,7 @@
 
 import type { WorkerView } from "../protocol/views.ts";
 import type { CallOptions } from "./calls.ts";
+import { onAbort } from "./wait.ts";
 
 const patienceMs = 2_000;
 
@@ -20,7 +21,7 @@ export async function orFromLeader<
   const stop = new AbortController();
   const abort = () => stop.abort();
   const timer = setTimeout(abort, patienceMs);
-  options.signal?.addEventListener("abort", abort);
+  const forget = options.signal && onAbort(options.signal, abort);
   try {
     return await ask({ ...options, signal: stop.signal, strong: true, retryMs: 1_000 });
   } catch {
@@ -28,7 +29,7 @@ export async function orFromLeader<
     return view;
   } finally {
     clearTimeout(timer);
-    options.signal?.removeEventListener("abort", abort);
+    forget?.();
   }
 }
 

@@ -31,7 +31,7 @@ export function errorOf(job: JobView): string | undefined {
   return isSingle(job) ? failureText(error) : `task ${count(error.task)}: ${failureText(error)}`;
 }
 
-/** Whether the attempt is not known to have printed, so that a missing log is no error. */
+/** The attempt was given back, or it ended without reporting any output. */
 export function hasNoLog({ state, ended, log }: TaskDetailView["attempts"][number]): boolean {
   return state === "given_back" || (ended !== null && log === null);
 }

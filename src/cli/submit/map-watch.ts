@@ -8,7 +8,8 @@ import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { count, duration, shortId } from "../../protocol/text.ts";
 import { visibleLines } from "../../protocol/visible-text.ts";
-import { bar, truncate } from "../text/render.ts";
+import { waitingLine, whyAfterMs } from "../task-output/follow-task.ts";
+import { bar } from "../text/render.ts";
 import { describeTaskError } from "../text/task-error.ts";
 
 /** Returns the text for an outcome, or a function that writes it when its turn comes. */
@@ -23,8 +24,6 @@ export interface OutcomeCounts {
 const flushCharsMin = 16_384;
 const drawMs = 100;
 const askMs = 500;
-/** If no task has started after this long, the progress line shows why. */
-const whyAfterMs = 1_000;
 const barColumns = 20;
 /** The rate is averaged over this window. */
 const rateWindowMs = 4_000;
@@ -163,7 +162,8 @@ export class MapWatch {
           this.#total = Math.max(this.#total ?? 0, tasks);
           const isWaiting =
             tasks > 0 && this.#running + this.done === 0 && performance.now() >= whyAt;
-          waiting = isWaiting ? await this.#whyLine(job, signal) : undefined;
+          const why = isWaiting ? await job.why(0, { signal }) : undefined;
+          waiting = why && waitingLine(why.verdict, this.#cli);
         }
         this.#cli.progress(waiting ?? this.#line());
         await delay(drawMs, signal);
@@ -172,12 +172,6 @@ export class MapWatch {
       // Only the progress line is lost. `follow` reports any lasting error.
       if (!signal.aborted) this.#cli.progress(`no counts: ${String(error)}`);
     }
-  }
-
-  async #whyLine(job: JobHandle<unknown>, signal: AbortSignal): Promise<string> {
-    const { verdict } = await job.why(0, { signal });
-    const { io, err } = this.#cli;
-    return truncate(`waiting: ${verdict}`, (io.stderr.columns ?? 80) - 1, err);
   }
 
   #line(): string {

@@ -8,10 +8,10 @@ import { shellWord } from "../../protocol/command-line.ts";
 import { sentFileKey } from "../../protocol/data/command-input.ts";
 import { isRow, outFolder } from "../inputs/placeholders.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { outAdvice } from "../text/out-advice.ts";
 import { failureOf, isOwnExit } from "../text/task-error.ts";
 import { linesOf, type Step } from "../text/wrap.ts";
 import type { CommandFlags } from "./command-options.ts";
+import { outAdvice } from "./out-advice.ts";
 
 const shownMax = 3;
 
@@ -22,7 +22,7 @@ export function sayUnsent(
   cli: Cli,
   input?: unknown,
 ): void {
-  const misplaced = outAdvice(argv, flags.out, outFolder);
+  const misplaced = outAdvice(argv, flags.out);
   if (misplaced !== undefined) {
     cli.say(misplaced);
     // A file that is here may be an input, or the output of an earlier run.

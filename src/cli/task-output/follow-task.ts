@@ -28,7 +28,7 @@ const lookMsAsking = 1_000;
 const missingTries = 4;
 const missingMs = 50;
 /** If the task has not started after this long, the progress line shows why. */
-const whyAfterMs = 1_000;
+export const whyAfterMs = 1_000;
 const whyEveryMs = 2_000;
 
 /** Writes stdout to stdout and stderr to stderr. */
@@ -146,5 +146,9 @@ export async function sayWhy(
 ): Promise<void> {
   if (!cli.canShowProgress) return;
   const { verdict } = await wholeWhy({ signal }, (call) => client.why(job, task, call));
-  cli.progress(truncate(`waiting: ${verdict}`, (cli.io.stderr.columns ?? 80) - 1, cli.err));
+  cli.progress(waitingLine(verdict, cli));
+}
+
+export function waitingLine(verdict: string, cli: Cli): string {
+  return truncate(`waiting: ${verdict}`, (cli.io.stderr.columns ?? 80) - 1, cli.err);
 }

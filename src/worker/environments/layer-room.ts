@@ -6,7 +6,7 @@ import { type DiskSpace, excessBytes, isTooFullForTasks } from "../data/room.ts"
 import type { LayerStore, StoredLayer } from "./layer-store.ts";
 
 export interface Holder {
-  /** Whoever holds a layer also holds those that it was built on, even if they are not listed. */
+  /** A held layer keeps its base layers too. The list need not name them. */
   readonly folders: readonly string[];
   /** A warm slot gives way to a new layer. */
   readonly slot?: { readonly isIdle: boolean; retire(): Promise<void> };

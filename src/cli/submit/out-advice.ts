@@ -2,15 +2,12 @@
 
 import { join, normalize } from "node:path";
 import { shellWord } from "../../protocol/command-line.ts";
+import { outFolder } from "../inputs/placeholders.ts";
 
 const inShell = `sh -c 'PROGRAM "$SKEIN_OUT/FILE"'`;
 
-/** `argv` has its placeholders filled in, {out} with `outFolder`. `out` is the value of --out. */
-export function outAdvice(
-  argv: readonly string[],
-  out: string | undefined,
-  outFolder: string,
-): string | undefined {
+/** `argv` has its placeholders filled in, and `out` is the value of --out. */
+export function outAdvice(argv: readonly string[], out: string | undefined): string | undefined {
   // In a script, the same text may be a variable.
   const words = argv.slice(1).filter((argument) => !/\s/.test(argument));
   if (words.some((word) => /(?<!\$)\{out\}(\/|$)/.test(word)))
@@ -18,7 +15,7 @@ export function outAdvice(
   if (words.some((word) => word.startsWith("$SKEIN_OUT")))
     return `$SKEIN_OUT was not filled in, because no shell is involved. Write \`${inShell}\`.`;
   if (argv.some((word) => word.includes("SKEIN_OUT") || word.includes(outFolder))) return undefined;
-  // A path outside this folder may be on a shared disk, or be what {out} became.
+  // A path outside this folder may be on a shared disk.
   if (out === undefined || /^(\/|\.\.)/.test(out)) return undefined;
   if (words.some((word) => normalize(word).startsWith(join(out, "/"))))
     return `For files to come back to ${shellWord(out)}, write them to $SKEIN_OUT, which is {out} in \`skein map\`.`;

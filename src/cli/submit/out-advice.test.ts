@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { fakeIo } from "../fakes.fixture.ts";
 import { Cli } from "../invocation/cli.ts";
-import { sayUnsent } from "../submit/unsent-files.ts";
+import { sayUnsent } from "./unsent-files.ts";
 
 function saidAfter(argument: string, out: string | undefined): string {
   const io = fakeIo();
