@@ -26,8 +26,11 @@ export const pastLevel = 6;
 /** The level of version 0.7.0. */
 export const safetyLevel = 7;
 
+/** The level of version 0.8.0. */
+export const stepsLevel = 8;
+
 /** The levels that this version can read and write. */
-export const featureLevels = [1, safetyLevel] as const;
+export const featureLevels = [1, stepsLevel] as const;
 
 /**
  * Returns the entry that raises the level, if all masters can read a higher one. A master that is away still

@@ -65,7 +65,7 @@ test("other times begin the count anew, and a skipped time is no run", () => {
   expect(leader.schedule()).toMatchObject({ runs: 1, skipped: { kind: "overlap" } });
 });
 
-test("bounds wait for the newest feature level, and raise the version of a snapshot", () => {
+test("bounds wait for feature level 7, and raise the version of a snapshot", () => {
   const bounds = { ...none, runsMax: 1 };
   expect(new Leader("2027-06-01T12:00:00Z").set({ bounds })).toMatchObject({ code: "not_yet" });
   const [plain, bounded] = [atNoon(), atNoon()];
