@@ -58,7 +58,6 @@ import type { ReplicasIdleRequest, ServingRequest } from "./services/serving.ts"
 import type { State } from "./state.ts";
 import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
-import { mayEnqueue, type MayEnqueueRequest } from "./ids/enqueue.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
 import { deleteJobs, expireJobs } from "./deletion/delete.ts";
 import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";
@@ -71,9 +70,14 @@ import { changeStore, type ChangeStoreRequest } from "./store/change.ts";
 /** A request that came through the API says who sent it. */
 export type Request = Command & { readonly actor?: Actor | undefined };
 
+/** Changes nothing. Like any request, it waits for an election, or is sent to the leader. */
+interface AwaitLeadRequest {
+  readonly kind: "awaitLead";
+}
+
 type Command =
   | SubmitRequest
-  | MayEnqueueRequest
+  | AwaitLeadRequest
   | ChangeJobRequest
   | PartRequest
   | CloseRequest
@@ -144,7 +148,7 @@ export function openTurn(
 /** The answer type for each kind of request. */
 export interface Answers {
   readonly submit: ReturnType<typeof submit>;
-  readonly mayEnqueue: Answer;
+  readonly awaitLead: Answer;
   readonly changeJob: Answer;
   readonly part: ReturnType<typeof part>;
   readonly close: Answer;
@@ -211,8 +215,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
   switch (request.kind) {
     case "submit":
       return submit(turn, withHookOfSender(turn.state, request));
-    case "mayEnqueue":
-      return mayEnqueue(turn.state);
+    case "awaitLead":
+      return { ok: true };
     case "changeJob":
       return audited(turn, request, changeJob);
     case "part":

@@ -4,24 +4,11 @@
 import type { Effect } from "../effect.ts";
 import type { SubmitRequest } from "../jobs/create.ts";
 import { checkLevel, safetyLevel } from "../masters/feature-level.ts";
-import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { jobOfCaller } from "./caller-ids.ts";
 import type { Enqueued, JobRetried } from "./entries.ts";
-
-/** Changes nothing. Like any request, it waits for an election, or is sent to the leader. */
-export interface MayEnqueueRequest {
-  readonly kind: "mayEnqueue";
-}
-
-export function mayEnqueue(state: State): Answer {
-  return checkNamedLevel(state) ?? { ok: true };
-}
-
-function checkNamedLevel(state: State): Refusal | undefined {
-  return checkLevel(state, safetyLevel, "named jobs");
-}
 
 type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 
@@ -34,7 +21,7 @@ export function enqueue(
 ): Submitted {
   const { state } = turn;
   const { spec, id } = request;
-  const tooOld = checkNamedLevel(state);
+  const tooOld = checkLevel(state, safetyLevel, "named jobs");
   if (tooOld) return tooOld;
   if (term !== turn.term) {
     return refuse("stalled", "The leader changed while the id was looked up.", { retryAfter: 1 });

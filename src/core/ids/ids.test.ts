@@ -5,6 +5,7 @@ import { appWorker, manifestOf } from "../apps/apps.fixture.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { Cluster, lines } from "../cluster.fixture.ts";
 import { digestOf } from "../digest.ts";
+import type { SubmitRequest } from "../jobs/create.ts";
 import { openTurn } from "../machine.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
@@ -34,9 +35,18 @@ class Shop extends Cluster {
   }
 
   try(callerId: string, more: Partial<Enqueued> = {}, given: GivenOptions = {}, task = "order") {
+    return this.ask(this.enqueueOf(callerId, more, given, task));
+  }
+
+  enqueueOf(
+    callerId: string,
+    more: Partial<Enqueued> = {},
+    given: GivenOptions = {},
+    task = "order",
+  ): SubmitRequest {
     const named = namedSpec(this.state, task, given, "test");
     if (!named.ok) throw new Error(named.message);
-    return this.ask({
+    return {
       kind: "submit",
       id: (++this.ids).toString(16).padStart(16, "0"),
       spec: named.spec,
@@ -46,7 +56,7 @@ class Shop extends Cluster {
       archived: new Map(),
       strictQueues: false,
       enqueued: { callerId, term: 1, ...more },
-    });
+    };
   }
 
   add(...args: Parameters<Shop["try"]>): Job {
@@ -104,7 +114,8 @@ test("a lookup from another term makes no job", () => {
 });
 
 test("no job is enqueued while an older master is in the cluster", () => {
-  expect(new Cluster().ask({ kind: "mayEnqueue" })).toMatchObject({ code: "not_yet" });
+  const request = new Shop().enqueueOf("7");
+  expect(new Cluster().ask(request)).toMatchObject({ code: "not_yet" });
 });
 
 test("a job that retires takes its id and its bytes with it", () => {

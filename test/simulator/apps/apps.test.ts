@@ -17,4 +17,9 @@ describe("the simulator with an app", () => {
     }
     expect(unmet).toEqual([]);
   });
+
+  it("finds nothing wrong in the seed in which a deposed leader called a live job missing", async () => {
+    const result = await runAnySeed(6_004_163);
+    expect(result.failure && failureText(result)).toBeFalsy();
+  });
 });

@@ -68,6 +68,9 @@ function loopOf({ world }: SimApps, { loop, life }: Taker, asked: Request[]) {
     get rebuilding() {
       return loop.rebuilding;
     },
+    get durableIndex() {
+      return loop.durableIndex;
+    },
     get inboxBytes() {
       return loop.inboxBytes;
     },

@@ -2,6 +2,7 @@
 // and does not wait for one call before the next, so that calls for one id meet.
 
 import { handleDeleteJob } from "../../../src/master/api/deletion/delete-job.ts";
+import { asLeader } from "../../../src/master/api/http/final-answers.ts";
 import { handleChangeJob, handleRetryNamedJob } from "../../../src/master/api/named/by-id.ts";
 import { handleEnqueue } from "../../../src/master/api/named/enqueue.ts";
 import { findByCaller } from "../../../src/master/api/named/find.ts";
@@ -108,7 +109,7 @@ export class SimProducer {
   /** Nobody asks again after `not_found`, so it must be true. */
   #byId<T>(ref: CallerRef, route: Route<T>, isGone = () => false): Promise<T> {
     return this.#caller.call((serving) =>
-      route(serving).catch((error: unknown) => {
+      asLeader(serving.context, () => route(serving)).catch((error: unknown) => {
         if (error instanceof SkeinError && error.code === "not_found" && !isGone())
           this.#apps.checker.ids.missed(ref, serving.since);
         throw error;
@@ -158,14 +159,13 @@ export class SimProducer {
   /** As the real producer does, it finds the job's own id first, and sends that. */
   async #delete(params: CallerRef): Promise<void> {
     const { ids } = this.#apps.checker;
-    const finding = { ...callOf("DELETE"), params };
     const { id, number } = await this.#byId(params, ({ context }) =>
-      findByCaller(context, finding),
+      findByCaller(context, { params }),
     );
     ids.mayDelete(number);
     const call = { ...callOf("DELETE"), params: { job: id }, body: undefined };
     await this.#caller.call(async ({ context }) => {
-      await handleDeleteJob(context, call);
+      await asLeader(context, () => handleDeleteJob(context, call));
       ids.deleteAcked(number);
     });
   }

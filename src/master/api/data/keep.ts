@@ -12,6 +12,7 @@ import { filesIn, isReferenceLine } from "../../../protocol/lines.ts";
 import { isAmong } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { asLeader } from "../http/final-answers.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { UploadBody } from "../http/upload-body.ts";
@@ -24,14 +25,21 @@ import { jsonLine, nameView, payloadsOf, readLine } from "./kept-line.ts";
 const jsonBytesMax = 4 * 2 ** 20;
 const namespace = "default";
 
-export async function handleKeep(
+export async function handleKeep(context: ApiContext, call: Call<"keep">): Promise<NameView> {
+  const { master } = context;
+  // This comes first, because it also disposes of the body of a refused request.
+  using body = new UploadBody(call.reply.raw, master.relay.traffic);
+  if (!master.loop.leads) throw notLeading(master);
+  return await asLeader(context, () => keep(context, call, body));
+}
+
+async function keep(
   { master, clock }: ApiContext,
   call: Call<"keep">,
+  body: UploadBody,
 ): Promise<NameView> {
-  using body = new UploadBody(call.reply.raw, master.relay.traffic);
   const asked = askedBy(call);
   const forMs = timeOf(call.query.for);
-  if (!master.loop.leads) throw notLeading(master);
   checkCapacity(master);
   // The decision checks this again. Here it saves an upload that would be in vain.
   const refusal = master.loop.peek((state) => checkKeep({ state, wall: clock.wall() }, asked));

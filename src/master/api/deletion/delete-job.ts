@@ -11,7 +11,6 @@ import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { kinOf, type Relative } from "../../storage/archive/job-kin.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { confirmLead, requireLead } from "../http/not-leading.ts";
 import { wholeId } from "../jobs/list.ts";
 import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
@@ -22,13 +21,9 @@ export async function handleDeleteJob(
   context: ApiContext,
   call: Call<"deleteJob">,
 ): Promise<DeletedView> {
-  // A standby that lags would take a new job for one that is gone.
-  const term = await requireLead(context);
   try {
     return await deleteJob(context, await findOwnJob(context, call), call.bearer);
   } catch (error) {
-    // So would a leader that does not know yet of its successor (L5).
-    if (isNotFound(error)) await confirmLead(context, term);
     // The answer to an earlier request may have been lost.
     const { job: id } = call.params;
     if (!isNotFound(error) || !wholeId.test(id)) throw error;

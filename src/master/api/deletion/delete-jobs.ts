@@ -5,7 +5,6 @@ import { jobStates } from "../../../protocol/model.ts";
 import type { BulkView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { requireLead } from "../http/not-leading.ts";
 import { changeAll, changed, fittingJobs, joined, planned } from "../jobs/bulk.ts";
 import type { Match } from "../jobs/list.ts";
 import { isNotFound, lackingPart } from "../jobs/lookup.ts";
@@ -18,7 +17,6 @@ export async function handleDeleteJobs(
   { bearer, body }: Call<"deleteJobs">,
 ): Promise<BulkView> {
   const { master } = context;
-  await requireLead(context);
   const tooEarly = await readState(master, (state) =>
     checkDeletion(state, { jobs: [], among: new Set() }),
   );

@@ -9,6 +9,7 @@ import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
 import { bearerOf } from "../../access/bearer.ts";
+import { asLeader } from "./final-answers.ts";
 import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-response.ts";
 import { acts, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
@@ -43,6 +44,35 @@ const unbounded = new Set<RouteName>([
   "whatIf",
   "incidents",
   "report",
+]);
+
+/** Every route but a GET runs `asLeader`, unless it is listed here. */
+const unconfirmed = new Set<RouteName>([
+  // These confirm the lead themselves.
+  "submit",
+  "submitJobs",
+  "enqueue",
+  "keep",
+  "namedResults",
+  "poolBeat",
+  "gatewayBeat",
+  // These only read, or change nothing in the journal.
+  "probe",
+  "waitJobs",
+  "findCached",
+  "whatIf",
+  "loginCode",
+  "pushLogs",
+  "putPayload",
+  "postPayload",
+  "checkUpload",
+  "putSmallPayloads",
+  // These concern the sender's own attempt. One that is over for an old leader is over for its successor, too.
+  "attemptSteps",
+  "waits",
+  "save",
+  // Its answer comes from a master that no longer leads.
+  "stepDown",
 ]);
 
 export function bindRoutes(
@@ -158,9 +188,12 @@ async function handle(
     reply,
   };
   // The casts are safe: `call` was validated by the same table entry that types the handler.
-  const answer = await (moment
-    ? handlers.atMoment(context, moment, call as Call<RouteName>)
-    : (handlers[name] as Handler<RouteName>)(context, call as Call<RouteName>));
+  const run = () =>
+    moment
+      ? handlers.atMoment(context, moment, call as Call<RouteName>)
+      : (handlers[name] as Handler<RouteName>)(context, call as Call<RouteName>);
+  const isChange = route.method !== "GET" && !unconfirmed.has(name);
+  const answer = await (isChange ? asLeader<unknown>(context, run, bytes.length) : run());
   if (answer === answered) return reply;
   reply.code(route.status ?? 200).header("content-type", jsonType);
   const text =

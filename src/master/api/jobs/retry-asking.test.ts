@@ -75,7 +75,7 @@ test("the retry of a job that asks answers with that job, also when it is repeat
   expect((await retry("a")).json).toMatchObject({ id: job });
   await running(world, job, 0, 2);
   await using next = await ApiWorld.open({}, "m2", store);
-  expect((await retry("a", next)).json).toMatchObject({ id: job, attempts: 2 });
+  expect((await retry("a")).json).toMatchObject({ id: job, attempts: 2 });
   expect((await retry("b", next)).json).toMatchObject({ code: "not_leading" });
   await world.post(`/v1/jobs/${job}/cancel`);
   expect((await retry("a")).json).toMatchObject({ id: job, state: "cancelled" });

@@ -12,7 +12,6 @@ import { taskState } from "../../../protocol/model.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { notLeading } from "../http/not-leading.ts";
 
 export interface RetryAsking {
   readonly job: number;
@@ -25,19 +24,16 @@ export interface RetryAsking {
 /** Returns false if no such task asks, and the request is no repeat of one that retried some. */
 export async function retryAsking(master: Master, request: RetryAsking): Promise<boolean> {
   const { job, task, key, actor } = request;
-  const { known, firsts, mayBegin } = await readState(master, (state) => {
+  const { known, firsts } = await readState(master, (state) => {
     const found = state.jobs.get(job);
     return {
       known: key && findKey(state, key),
       firsts: found ? slicesOf(found, task) : [],
-      mayBegin: found?.ended === "" && found.spec.onFailure === "ask",
     };
   });
   if (known?.ok === false) throw toError(known);
   // The key of a retry that made a new job names that job.
   if (known) return known.job === job;
-  // A standby may not have seen the task fail yet.
-  if (mayBegin && !master.loop.leads) throw notLeading(master);
   const count = task === undefined ? limits.sliceTasksMax : 1;
   for (const first of firsts) {
     const last = first === firsts.at(-1) ? { key, actor } : { key: null };

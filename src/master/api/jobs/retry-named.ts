@@ -6,7 +6,6 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
-import { requireLead } from "../http/not-leading.ts";
 import { findJob, isNotFound, seeJob } from "./lookup.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
@@ -23,7 +22,6 @@ export async function retryNamed(
   submit: (enqueued: Enqueued) => Promise<JobView>,
 ): Promise<JobView> {
   const see = (job: number) => seeJob(context, job, jobView, viewOfRow);
-  await requireLead(context);
   return holdingLineOf(context, number, async () => {
     const term = context.master.loop.peek((state) => state.term);
     const { id, callerId, retriedBy, state } = await see(number);

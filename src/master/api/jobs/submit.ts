@@ -19,6 +19,7 @@ import type { Bearer } from "../../access/bearer.ts";
 import { toError, type Accepted } from "../../deciding/loop/propose.ts";
 import { fullDatabase } from "../../health/troubles/of-database.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { confirmLead, dependsOnState } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { requestSubmit, resolveAfter } from "./dependencies.ts";
 import { withoutLocal } from "./environment.ts";
@@ -58,7 +59,33 @@ export async function handleSubmit(context: ApiContext, call: Call<"submit">): P
 }
 
 /** Has a submit decided. Only inside `onAccepted` is the state durable, with no later change applied. */
-export async function submit<Answer>(
+export function submit<Answer>(
+  context: ApiContext,
+  submission: Submission,
+  onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,
+): Promise<Answer> {
+  const { loop } = context.master;
+  // A submit that is held during an election is decided in the next term.
+  const term = loop.peek((state) => state.term) + (loop.leads ? 0 : 1);
+  // Neither a refusal nor a skip needs a batch, so nothing else shows that this master still leads (L5).
+  const confirmSkip = async (accepted: AcceptedJob) => {
+    await confirmLead(context, term);
+    return new Promise<Answer>((resolve) => {
+      loop.read(
+        () => accepted,
+        (durable) => resolve(onAccepted(durable)),
+      );
+    });
+  };
+  return decide(context, submission, (accepted) =>
+    accepted.skipped ? confirmSkip(accepted) : onAccepted(accepted),
+  ).catch(async (error: unknown) => {
+    if (dependsOnState(error)) await confirmLead(context, term);
+    throw error;
+  });
+}
+
+async function decide<Answer>(
   context: ApiContext,
   submission: Submission,
   onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,

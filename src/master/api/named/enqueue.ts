@@ -15,8 +15,8 @@ import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { GivenOptions, JobSpec } from "../../../protocol/model.ts";
 import { toError } from "../../deciding/loop/propose.ts";
+import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
-import { confirmLead, requireLead } from "../http/not-leading.ts";
 import { IdLocks } from "../http/id-locks.ts";
 import { heldIfFull } from "../http/problems.ts";
 import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
@@ -96,8 +96,10 @@ export async function enqueueMembers(
   for (const one of answers) {
     counts[one instanceof SkeinError ? "refused" : one.created ? "created" : "repeated"]++;
   }
-  // No batch has shown that this master still leads, and a successor may have deleted the jobs that it found (L5).
-  if (counts.created === 0 && counts.repeated > 0) await confirmLead(context, term);
+  // Only a new job shows that this master still leads. A successor may have deleted the jobs that it found, or may
+  // know a task that it refused (L5).
+  if (counts.created === 0 && (counts.repeated > 0 || answers.some(dependsOnState)))
+    await confirmLead(context, term);
   context.master.metrics.enqueued(counts);
   return answers;
 }

@@ -9,7 +9,6 @@ import type { JobState } from "../../../protocol/model.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { confirmLead, requireLead } from "../http/not-leading.ts";
 import { lackingPart } from "../jobs/lookup.ts";
 import { findOwnJob, requireNamedOwner, type Use } from "../jobs/owner.ts";
 
@@ -20,20 +19,18 @@ export interface FoundJob {
   readonly state: JobState;
 }
 
-type Finding = Pick<Call<"job">, "bearer" | "request">;
-
 /**
  * Returns the number of the job that a route names in either way, if the bearer may change it.
  * @throws SkeinError `not_found`, `forbidden`
  */
 export async function findNamedJob(
   context: ApiContext,
-  call: Finding & { readonly params: CallerRef | { readonly job: string } },
+  call: Pick<Call<"job">, "bearer"> & { readonly params: CallerRef | { readonly job: string } },
   use?: Use,
 ): Promise<number> {
-  const { bearer, request, params } = call;
+  const { bearer, params } = call;
   if ("job" in params) return findOwnJob(context, { bearer, params }, use);
-  const { number } = await findByCaller(context, { request, params });
+  const { number } = await findByCaller(context, { params });
   await requireNamedOwner(context, bearer, number, use);
   return number;
 }
@@ -41,16 +38,11 @@ export async function findNamedJob(
 /** @throws SkeinError `not_found` */
 export async function findByCaller(
   context: ApiContext,
-  { request, params }: Pick<Finding, "request"> & { readonly params: CallerRef },
+  { params }: { readonly params: CallerRef },
 ): Promise<FoundJob> {
   const caller = { task: params.task, id: checkCallerId(params.id) };
-  // A standby that lags would call a new job missing, and the sender would not try again.
-  const changes = request.method !== "GET" && request.method !== "HEAD";
-  const term = changes ? await requireLead(context) : undefined;
   const [found] = await findAll(context.master, [caller]);
   if (found) return found;
-  // So would a leader that does not know yet of its successor (L5).
-  if (term !== undefined) await confirmLead(context, term);
   const message = `The task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
   const hint = "It was never enqueued, or it was deleted, or its retention is over.";
   const partial = lackingPart(context.master.archive);

@@ -7,7 +7,6 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { outboxName } from "../../../protocol/model.ts";
 import { OutboxDrain, type Drained } from "../../controllers/outbox/drain.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { confirmLead } from "../http/not-leading.ts";
 import { isOfCluster } from "../jobs/submit-group.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { enqueueMembers } from "./enqueue.ts";
@@ -52,7 +51,5 @@ async function enqueueRows(
     else if (isOfCluster(answer)) failure = answer;
     else refused.set(row, answer);
   }
-  // A successor may know a task that this master does not.
-  if (refused.size > 0) await confirmLead(context, term);
   return { done, refused, failure };
 }

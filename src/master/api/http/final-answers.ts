@@ -1,0 +1,80 @@
+// Keeps a master from giving a final answer to a changing request out of a stale state (L5).
+//
+// The journal rejects the batches of a deposed leader, so that leader cannot change anything. But it can refuse a
+// request, or find that there is nothing to do, without appending a batch. So can a standby that lags. The client
+// would not ask again. Such an answer therefore waits until the journal has confirmed the leader.
+
+import { containsPosition, positionOf } from "../../../core/masters/elections.ts";
+import { present } from "../../../core/invariants.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { propose } from "../../deciding/loop/propose.ts";
+import type { Master } from "../../wiring/parts.ts";
+
+interface Confirming {
+  readonly master: Master;
+  readonly reads: { ready(wish: { readonly strong: true }): Promise<void> };
+}
+
+/**
+ * Runs the handler of a changing request on the leader, and confirms the lead before it passes on the answer.
+ * `bytes` is the size of the request, which counts while it waits for an election (L9).
+ * @throws SkeinError `not_leading`, `stalled`
+ */
+export async function asLeader<T>(
+  context: Confirming,
+  handle: () => Promise<T>,
+  bytes = 0,
+): Promise<T> {
+  const { loop } = context.master;
+  const term = await requireLead(context, bytes);
+  const last = present(loop.peek(positionOf), "the position of a leader");
+  const next = { ...last, index: last.index + 1 };
+  // The next batch begins after the request has arrived. If it is stored in this term, that is proof enough.
+  const isProven = () =>
+    !loop.rebuilding &&
+    loop.durableIndex >= next.index &&
+    loop.peek((state) => containsPosition(state, next));
+  let answer: T;
+  try {
+    answer = await handle();
+  } catch (error) {
+    if (dependsOnState(error) && !isProven()) await confirmLead(context, term);
+    throw error;
+  }
+  if (!isProven()) await confirmLead(context, term);
+  return answer;
+}
+
+/**
+ * Waits for an election, and returns its term.
+ * @throws SkeinError `not_leading` on a standby, whose state may lack the newest jobs
+ */
+export async function requireLead(
+  { master }: Pick<Confirming, "master">,
+  bytes = 0,
+): Promise<number> {
+  const { loop } = master;
+  if (!loop.leads || loop.rebuilding) await propose(master, { kind: "awaitLead" }, bytes + 256);
+  return loop.peek(({ term }) => term);
+}
+
+const statusesOfState = new Set([404, 409, 422]);
+
+/** Whether an error is final, and a newer state might not have caused it. */
+export function dependsOnState(error: unknown): boolean {
+  if (!(error instanceof SkeinError)) return false;
+  return !error.kind.retryable && statusesOfState.has(error.kind.status);
+}
+
+/**
+ * Shows that no other master has led since this term began. To lead now is not enough, because a slow lookup can
+ * outlast two elections (I2). @throws SkeinError `not_leading`, `stalled`
+ */
+export async function confirmLead({ master, reads }: Confirming, term: number): Promise<void> {
+  await reads.ready({ strong: true });
+  if (master.loop.peek((state) => state.term) === term) return;
+  throw new SkeinError("stalled", "The leader changed while this request was handled.", {
+    hint: "Send it again.",
+    retryAfter: 1,
+  });
+}
