@@ -301,6 +301,8 @@ export interface JobKind {
   readonly unopened?: readonly string[];
   /** The masters accept passes of this job's attempts. Replicas have passes without it. */
   readonly passes?: boolean;
+  /** Whether a hook made the job, so that the slot must fetch its real input. Masters before 0.8.0 do not say. */
+  readonly isHook?: boolean | undefined;
 }
 
 /** Attempts to run, in the order sent. `inputs` holds `count` lines (see lines.ts). */

@@ -233,7 +233,7 @@ export interface JobSpec {
   readonly gang?: boolean | undefined;
   /** Set if a schedule made the job. `wall` is the time that was meant. */
   readonly scheduled?: { readonly name: string; readonly wall: number } | undefined;
-  /** The hook that made the job, or the job that submitted it. Such a job fires no hook. */
+  /** The hook that made the job, or a placeholder if a job with this field submitted it. Neither fires a hook. */
   readonly hook?: string | undefined;
   /** Up to this many attempts run at once in one slot, and `needs` describes that slot. It is at least 2. */
   readonly perSlot?: number | undefined;
@@ -299,7 +299,7 @@ export const hooksQueue = "hooks";
 /** The task of a webhook's jobs. Users' names cannot begin with a colon. */
 export const webhookTask = ":webhook";
 
-/** How the input of a hook's job begins. */
+/** How the input of a hook's job begins. Workers of version 0.7.0 recognize such a job by it, so it must stay. */
 export const hookInputStart = '{"skeinHook":';
 
 // ── steps ────────────────────────────────────────────────────────────────────────────────

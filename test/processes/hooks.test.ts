@@ -10,7 +10,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { Said } from "../faults/tools.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
 
-const app = `import { defineApp, defineTask } from "${new URL("../../dist/sdk/index.js", import.meta.url).href}";
+const sdk = new URL("../../dist/sdk/index.js", import.meta.url).href;
+const app = `import { defineApp, defineTask } from "${sdk}";
 export default defineApp({ name: "shop" });
 export const order = defineTask({
   name: "order",
@@ -23,6 +24,20 @@ export const refund = defineTask({
     // This job fails too, and must fire no hook.
     await ctx.skein.enqueue("order", { id: 0 }, { id: "again" });
     return [job.callerId, job.input.id, job.input.note.length, job.error.message];
+  },
+});`;
+
+const lookalikeApp = `import { defineApp, defineTask } from "${sdk}";
+export default defineApp({ name: "shop" });
+export const order = defineTask({ name: "order", run: () => { throw new Error("declined"); } });
+export const echo = defineTask({ name: "echo", run: (input) => input });
+export const alarm = defineTask({
+  name: "alarm",
+  run: async ({ job }, ctx) => {
+    const input = { skeinHook: 1, a: 2 };
+    await ctx.skein.enqueue("echo", input, { id: "hook" });
+    const enqueued = await ctx.skein.job("echo", "hook").result();
+    return { order: job.callerId, child: await ctx.invoke("child", echo, input), enqueued };
   },
 });`;
 
@@ -98,4 +113,26 @@ test("hooks run a task and call a webhook, outlast their leader, and leave no se
     expect(filesWith(folder, "sealed1.")).not.toEqual([]);
     expect(filesWith(folder, "hunter2")).toEqual([]);
   }
+});
+
+test("an input that looks like a hook's reaches its task, and a hook's job gets its event when it is retried", async () => {
+  const project = mkdtempSync(join(tmpdir(), "skein-hooks-"));
+  onTestFinished(() => rmSync(project, { recursive: true }));
+  writeFileSync(join(project, "jobs.mjs"), lookalikeApp);
+  const workerArgs = ["--app", join(project, "jobs.mjs")];
+  await using cluster = await ProcessCluster.start({ workers: 1, cpus: 4, workerArgs });
+  await using skein = await cluster.connect();
+  const { client } = skein;
+  await client.setHook("alarm", { on: ["job.failed"], for: ["order"], task: "alarm" });
+  const lookalike = { skeinHook: 1, a: 2 };
+  await skein.enqueue("echo", lookalike, { id: "user" });
+  expect(await skein.job("echo", "user").result()).toEqual(lookalike);
+
+  await skein.enqueue("order", null, { id: "seven" });
+  await until(async () => (await client.hook("alarm")).jobs === 1);
+  const fired = (await client.hook("alarm")).last?.job ?? "";
+  const expected = [{ order: "seven", child: lookalike, enqueued: lookalike }];
+  expect(await skein.job(fired).results()).toEqual(expected);
+  const retry = await client.retryJob(fired, { again: true });
+  expect(await skein.job(retry.id).results()).toEqual(expected);
 });

@@ -10,10 +10,11 @@ import type { Actor } from "../audit.ts";
 import type { Effect } from "../effect.ts";
 import { present } from "../invariants.ts";
 import type { SubmitRequest } from "../jobs/create.ts";
+import { labelsText } from "../jobs/kinds.ts";
 import { submit } from "../jobs/submit.ts";
 import type { Answer, Refusal } from "../refusal.ts";
 import { checkSubmitter } from "../schedules/fire.ts";
-import type { State } from "../state.ts";
+import type { Job, State } from "../state.ts";
 import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Hook, HookFired, HookInput, HookSettings } from "./hook.ts";
@@ -143,12 +144,25 @@ export function applyHookFired(state: State, entry: HookFired, effects: Effect[]
   if (nextTime > state.time) addTimer(state.timers, { at: nextTime, kind: "hook" });
 }
 
-/** Whatever an attempt of a hook's job submits belongs to that hook too, even if it is no child (C7). */
+/** The `hook` of what a hook's job submits. No hook can have this name. */
+const descendant = ":descendant";
+
+/** Whatever an attempt of a hook's job submits fires no hook either, even if it is no child (C7). */
 export function withHookOfSender(
   state: State,
   request: SubmitRequest & { readonly actor?: Actor | undefined },
 ): SubmitRequest {
   const sender = request.parent ?? request.actor?.pass;
-  const hook = sender && state.jobs.get(sender.job)?.spec.hook;
-  return hook === undefined ? request : { ...request, spec: { ...request.spec, hook } };
+  const isFromHook = sender && state.jobs.get(sender.job)?.spec.hook !== undefined;
+  // The retry of a hook's job remains that hook's, whoever asks for it.
+  if (!isFromHook || request.spec.hook !== undefined) return request;
+  return { ...request, spec: { ...request.spec, hook: descendant } };
+}
+
+/** Whether a hook made the job, or the one that it retries. Only then does its input name occurrences (C9). */
+export function isHookJob({ spec, labels, callerId }: Job): boolean {
+  const { hook, queue } = spec;
+  if (hook === undefined || hook === descendant) return false;
+  // Version 0.7.0 gave descendants the hook's own name. They differ from what `specOfHook` makes in the rest.
+  return queue === hooksQueue && callerId === "" && labels === labelsText({ hook });
 }

@@ -15,6 +15,7 @@ import type { Job } from "../state.ts";
 import { expire } from "../timeouts.ts";
 import { nextTimerAt } from "../timers.ts";
 import { openBatch } from "../turn.ts";
+import { isHookJob } from "./fire.ts";
 import type { HookChange, HookInput, HookSettings } from "./hook.ts";
 
 const failed = endReasons.error.code;
@@ -207,6 +208,21 @@ describe("a hook", () => {
     expect(cluster.jobsOf("refund")).toEqual([]);
     expect(cluster.state.hooks.get("refund")?.refused).toContain("Its owner, ana,");
   });
+});
+
+test("a hook's job is told from the descendants that version 0.7.0 stored under the hook's name", () => {
+  const cluster = new HookCluster();
+  cluster.set("refund");
+  cluster.fail();
+  const fired = present(cluster.jobsOf("refund")[0], "the hook's job");
+  const child = cluster.child(fired, { waits: false });
+  const detached = cluster.child(fired, { waits: false, outlive: true });
+  const stored = [child, detached].map((job) => ({
+    ...job,
+    spec: { ...job.spec, hook: "refund" },
+  }));
+  const enqueued = { ...fired, callerId: "7" };
+  expect([fired, ...stored, enqueued].map(isHookJob)).toEqual([true, false, false, false]);
 });
 
 describe("no hook is fired by", () => {

@@ -2,6 +2,7 @@
 // side depends on what the other remembers.
 
 import { attemptOf } from "../../core/columns.ts";
+import { isHookJob } from "../../core/hooks/fire.ts";
 import { suspectPerSlot } from "../../core/jobs/suspects.ts";
 import { workLevel } from "../../core/masters/feature-level.ts";
 import { inputsOf, partOf } from "../../core/parts.ts";
@@ -161,7 +162,8 @@ function rangeBytes(inputs: Uint8Array, round: Round | undefined): number {
 
 function kindText(state: State, job: Job, unseal: Unseal): string {
   const passes = state.featureLevel >= workLevel;
-  const isLasting = passes && !job.spec.scheduled && !job.spec.serves && !job.raisedMemory;
+  const { scheduled, serves, hook } = job.spec;
+  const isLasting = passes && !scheduled && !serves && hook === undefined && !job.raisedMemory;
   const isNamed = job.spec.code.kind === "app";
   const definition = isNamed ? state.definitions.get(job.spec.task) : undefined;
   const kept = isLasting ? kindTexts.get(job.kind) : undefined;
@@ -194,6 +196,7 @@ export function describeKind(job: Job, unseal = cannotOpen, policy: Policy = job
     killGraceMs: limits.killGraceMs,
     attemptsMax: policy.retry.attempts,
     finalErrors: policy.retry.finalErrors,
+    ...(spec.code.kind !== "command" && { isHook: isHookJob(job) }),
     ...(spec.environment && { environment: spec.environment }),
     ...(spec.cache && { cache: spec.cache }),
     ...(spec.scratch && { scratch: true }),

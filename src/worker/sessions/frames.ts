@@ -211,6 +211,7 @@ const kindChecks: Readonly<Record<string, Check>> = {
   attemptsMax: isCount,
   finalErrors: listOf(isString),
   passes: maybe(isBoolean),
+  isHook: maybe(isBoolean),
   perSlot: maybe(isPositive),
   depth: maybe(isCount),
 };

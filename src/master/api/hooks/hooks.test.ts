@@ -6,8 +6,9 @@ import { limits } from "../../../protocol/limits.ts";
 import { endReasons, sharingLabel } from "../../../protocol/model.ts";
 import { sealWebhook } from "../../access/webhook-secrets.ts";
 import { propose } from "../../deciding/loop/propose.ts";
+import { startMessages } from "../../workers/orders.ts";
 import { ApiWorld, commandSpec, workerInfo } from "../api-world.fixture.ts";
-import { fail, jobsThat, running, succeed, w1 } from "../jobs/flow-world.fixture.ts";
+import { fail, jobsThat, running, succeed, viewOf, w1 } from "../jobs/flow-world.fixture.ts";
 import { endName, holder, said, type Holder } from "../tokens/holders.fixture.ts";
 
 let world: ApiWorld;
@@ -106,6 +107,50 @@ test("a producer cannot make a task read another job by imitating a hook's input
   const jobs = [{ task: "refund", id: "7", input: { skeinHook: "refund", occurrences } }];
   await world.post("/v1/enqueue", { jobs }, await holder(world, "producer", "web"));
   const id = String((await world.get("/v1/tasks/refund/jobs/7")).json["id"]);
+  const work = await world.get("/v1/attempt/hook", await running(world, id));
+  expect(said(work)).toBe(`422 No hook has made job ${id}.`);
+});
+
+/** What the order to a worker says about the job's input. */
+async function isHookInOrder(id: string): Promise<boolean | undefined> {
+  const start = { job: (await viewOf(world, id)).number, first: 0, count: 1, attempt: 1, fence: 1 };
+  return world.master.loop.peek((state) => startMessages(state, [start])[0]?.jobs[0]?.isHook);
+}
+
+test("an order says that a job is a hook's, and says the same of its retry", async () => {
+  await put("refund", { task: "refund" });
+  await fail(world, await world.submit([1]));
+  const fired = await jobOf("refund");
+  expect(await isHookInOrder(fired)).toBe(true);
+  await fail(world, fired);
+  const retry = String((await world.post(`/v1/jobs/${fired}/retry`, {})).json["id"]);
+  expect(await isHookInOrder(retry)).toBe(true);
+  expect((await world.get("/v1/attempt/hook", await running(world, retry))).status).toBe(200);
+});
+
+test.each([
+  ["a user's job", { byHook: false, outlive: false }],
+  ["a child of a hook's job", { byHook: true, outlive: false }],
+  ["a detached job of a hook's job", { byHook: true, outlive: true }],
+])("%s is no hook's job, even with its input, queue and label", async (_, { byHook, outlive }) => {
+  await put("refund", { task: "refund" });
+  const job = await world.submit([{ card: "4242" }]);
+  await fail(world, job);
+  const pass = await running(world, await jobOf("refund"));
+  const occurrences = [{ type: "job.failed", wall: 1, job, task: "echo" }];
+  const spec = {
+    task: "refund",
+    code: { kind: "app" },
+    queue: "hooks",
+    labels: { hook: "refund" },
+  };
+  const body = {
+    spec,
+    inputs: [{ skeinHook: "refund", occurrences }],
+    ...(outlive && { outlive }),
+  };
+  const id = String((await world.post("/v1/jobs", body, byHook ? pass : {})).json["id"]);
+  expect(await isHookInOrder(id)).toBe(false);
   const work = await world.get("/v1/attempt/hook", await running(world, id));
   expect(said(work)).toBe(`422 No hook has made job ${id}.`);
 });

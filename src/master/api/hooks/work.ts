@@ -3,6 +3,7 @@
 
 import { z } from "zod";
 import { attemptOver, runningJob } from "../../../core/flows/children.ts";
+import { isHookJob } from "../../../core/hooks/fire.ts";
 import type { Occurrence } from "../../../core/hooks/hook.ts";
 import { present } from "../../../core/invariants.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
@@ -46,7 +47,7 @@ const troubleSeen = z.object({
 });
 const seen = z.union([jobSeen, troubleSeen]) satisfies z.ZodType<Occurrence>;
 
-/** The core writes this input, but a hook's task could submit one that looks like it. */
+/** The core writes this input, but under version 0.7.0 a hook's task could submit a job that looks like it. */
 const inputSchema = z.object({
   skeinHook: z.string(),
   occurrences: z.tuple([seen], seen),
@@ -65,8 +66,7 @@ export async function handleHookWork(
     const job = runningJob(state, pass);
     if (!job) throw toError(attemptOver(pass));
     // A producer chooses inputs, and could otherwise make a task fetch the data of any job.
-    if (job.spec.hook === undefined)
-      throw new SkeinError("invalid", `No hook has made job ${job.id}.`);
+    if (!isHookJob(job)) throw new SkeinError("invalid", `No hook has made job ${job.id}.`);
     // Only the core makes jobs of this kind, so no user's code gets the secrets.
     const isWebhook = job.spec.code.kind === "webhook";
     const hook = isWebhook ? state.hooks.get(job.spec.hook ?? "") : undefined;

@@ -97,7 +97,9 @@ export class FunctionRunner {
   }
 
   run(attempt: RunnerAttempt): void {
-    if (attempt.input.startsWith(hookInputStart)) void this.#runForHook(attempt);
+    // Without the flag, an input that looks like a hook's is reason enough to ask the master.
+    if (attempt.job.isHook ?? attempt.input.startsWith(hookInputStart))
+      void this.#runForHook(attempt);
     else this.#runWith(attempt, attempt.input);
   }
 
@@ -110,8 +112,9 @@ export class FunctionRunner {
       if (!runner.endsUnstarted(attempt)) this.#runWith(attempt, json);
     } catch (error) {
       if (runner.endsUnstarted(attempt)) return;
+      // No hook has made this job, so its input is the user's own.
       if (error instanceof SkeinError && error.code === "invalid") {
-        return this.#refuse(attempt, "only the input of a hook's job may begin with skeinHook");
+        return this.#runWith(attempt, attempt.input);
       }
       runner.end(attempt, endReasons.noInput.code, errorJson(toTaskError(error)));
     }

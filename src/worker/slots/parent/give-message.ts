@@ -96,10 +96,10 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
   const jobs: GivenJob[] = [];
   let at = 0;
   for (let job = sent[0]?.job; job; job = sent[at]?.job) {
-    const { id, task, labels, finalErrors, traceparent = null } = job;
+    const { id, task, labels, finalErrors, traceparent = null, attemptsMax, isHook = null } = job;
     const from = at;
     while (sent[at]?.job.id === id) at++;
-    jobs.push([at - from, id, task, labels, finalErrors, traceparent, job.attemptsMax]);
+    jobs.push([at - from, id, task, labels, finalErrors, traceparent, attemptsMax, isHook]);
   }
   return jobs;
 }

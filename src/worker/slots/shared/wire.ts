@@ -37,6 +37,8 @@ export interface SlotJob {
   readonly variables?: Labels;
   /** It holds for all jobs of a slot, or for none. */
   readonly isCached?: boolean | undefined;
+  /** Whether a hook made the job. It is unknown if the master or the worker's own process is older than 0.8.0. */
+  readonly isHook?: boolean | undefined;
 }
 
 /** Attempts first … first + tasks.length - 1, to run in this order. */
@@ -67,6 +69,7 @@ export type GivenJob = readonly [
   finalErrors: readonly string[],
   traceparent: string | null,
   attemptsMax?: number,
+  isHook?: boolean | null,
 ];
 
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
@@ -75,7 +78,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
   const { code, worker, isCached } = last;
   const all: [SlotJob, number][] = [];
   // The worker wrote this text.
-  for (const [count, id, name, labels, finalErrors, trace, attemptsMax] of JSON.parse(
+  for (const [count, id, name, labels, finalErrors, trace, attemptsMax, isHook] of JSON.parse(
     jobs,
   ) as GivenJob[]) {
     const traceparent = trace ?? undefined;
@@ -90,6 +93,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       worker,
       traceparent,
       isCached,
+      isHook: isHook ?? undefined,
     } as const;
     all.push([job, count]);
   }
