@@ -46,6 +46,7 @@ import { applyStepsAdded } from "./steps/append.ts";
 import { applyStore } from "./store/change.ts";
 import { applyMemoryRaised } from "./memory/raise.ts";
 import { applyUnassigned } from "./jobs/give-back.ts";
+import { applySuspensionsSet } from "./steps/suspensions.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -171,6 +172,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyHookFired(state, entry, effects);
     case "stepsAdded":
       return applyStepsAdded(state, entry, effects);
+    case "suspensionsSet":
+      return applySuspensionsSet(state, entry);
     case "troubleSet":
       return applyTroubleSet(state, entry, effects);
     case "elected":

@@ -21,7 +21,7 @@ import type { TroubleSet } from "./troubles/trouble.ts";
 import type { AppSet } from "./apps/app.ts";
 import type { JobChanged, JobRetried } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
-import type { StepsAdded } from "./steps/steps.ts";
+import type { StepsAdded, SuspensionsSet } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
 
@@ -578,6 +578,7 @@ export type Entry =
   | GangEntry
   | StepSaved
   | StepsAdded
+  | SuspensionsSet
   | ServiceSet
   | ReplicaChanged
   | ScheduleChanged<RequestKey>

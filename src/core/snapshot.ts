@@ -35,7 +35,7 @@ import { restoreApps, storedApps, type StoredApp } from "./apps/records.ts";
 import { holdCallerId } from "./ids/caller-ids.ts";
 import { addReader } from "./deletion/readers.ts";
 import { hasRetention } from "./jobs/queue.ts";
-import { deriveSteps } from "./steps/snapshot.ts";
+import { deriveSteps, levelOfSteps } from "./steps/snapshot.ts";
 import { isStoreUsed, places, type StoreList } from "./store/list.ts";
 
 /**
@@ -227,7 +227,7 @@ function versionFor(state: State): number {
     if (job.flow !== null) needs(levelOf("childAdded"));
     if (job.laterRetries) needs(levelOf("keyPaused"));
     if (job.outgrown ?? job.raisedMemory) needs(levelOf("memoryRaised"));
-    if (job.steps) needs(levelOf("stepsAdded"));
+    if (job.steps) needs(levelOfSteps(job));
     if (job.saves) needs(levelOf("stepSaved"));
     if (job.ignoresWall ?? job.backoffWalls) needs(levelOf("delayEnded"));
   }

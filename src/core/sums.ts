@@ -59,6 +59,7 @@ export function sumSteps(job: Job, steps: TaskSteps, sign: Sign): void {
   const { task, used, bytes, attempt, request, lastEnd, isSuspended, events, missed } = steps;
   const waits = steps.waits.reduce((sum, { time, child }) => (sum + time + child) | 0, 0);
   const facts = [task, used, bytes, attempt, request, lastEnd, isSuspended, waits];
+  if (steps.confirmBy > 0) facts.push(steps.confirmBy);
   sumPayload(job, `${facts.join()} ${events.length} ${missed.length}`, steps.count, sign);
 }
 

@@ -34,7 +34,7 @@ import { sumPart, sumKey } from "./sums.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
 import { beginBackoff, endBackoff } from "./wall-waits.ts";
 import { noteUnderway } from "./jobs/underway.ts";
-import { dropSteps, enterSuspension, leaveSuspension } from "./steps/hold.ts";
+import { dropSteps, endSteps, enterSuspension, leaveSuspension } from "./steps/hold.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -238,12 +238,12 @@ export function endTask(
 ): void {
   const before = stateOf(job.tasks, task);
   if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has ended before`);
-  if (job.steps) dropSteps(state, job, task);
+  const held = before === taskState.assigned && !end.attemptOver;
+  if (job.steps) endSteps(state, job, task, held);
   if (job.flow !== null) leaveFlow(state, job, task);
   endBackoff(job, task);
   if (job.saves) setSaves(state, job, task, []);
   const queue = present(state.queues.get(job.spec.queue), "queue");
-  const held = before === taskState.assigned && !end.attemptOver;
   if (before === taskState.assigned) queue.assigned--;
   else queue.waiting--;
   if (before === taskState.assigned && end.attemptOver) useKey(state, job, -1);
@@ -280,6 +280,7 @@ function leaveFlow(state: State, job: Job, task: number): void {
 /** Frees the amounts held by the attempt of an ended task. */
 export function release(state: State, job: Job, task: number, worker: Worker): void {
   assert(isHeld(job.tasks, task), `task ${job.id}/${task} holds nothing`);
+  if (job.steps) dropSteps(state, job, task);
   sumTask(job, task, -1);
   job.tasks.state[task] = stateOf(job.tasks, task);
   sumTask(job, task, 1);
@@ -298,11 +299,12 @@ export function chargeFailure(state: State, job: Job, task: number): void {
   sumTask(job, task, 1);
 }
 
-/** Gives the task all its attempts again, because it has finished a step (Q3). */
-export function forgetFailures(state: State, job: Job, task: number): void {
+/** Each step has its own attempts, so the task's records decide how many failures count (Q3). */
+export function setFailures(state: State, job: Job, task: number, failures: number): void {
+  if ((job.tasks.run?.failures[task] ?? 0) === failures) return;
   const run = runOf(state, job);
   sumTask(job, task, -1);
-  run.failures[task] = 0;
+  run.failures[task] = failures;
   sumTask(job, task, 1);
 }
 

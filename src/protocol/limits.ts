@@ -1655,6 +1655,18 @@ export const limits = {
    */
   stepLingerMs: 5_000,
   /**
+   * How long a function may work outside its steps while one of its waits is open, or while a replay waits for it to
+   * reach a recorded call.
+   * @reached The suspension is final, or the call is skipped with a warning.
+   * @user
+   */
+  stepQuietMs: 60_000,
+  /**
+   * How long the leader waits for a process to confirm that a suspended function is idle.
+   * @reached The task gets another attempt, which is not charged.
+   */
+  stepConfirmMs: 90_000,
+  /**
    * The events of one job. A master keeps their names in memory.
    * @reached `too_large`.
    * @user

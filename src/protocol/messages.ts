@@ -10,8 +10,9 @@ import type { Measured, SlotSample } from "./compute/slot-samples.ts";
 import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
 import type { Devices, Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
-import type { Manifest, ServedFunction, WorkerInfo } from "./model.ts";
+import type { FollowUp, Manifest, ServedFunction, WorkerInfo } from "./model.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
+import type { AttemptSuspension } from "./outcome-block.ts";
 
 export const protocolVersion = 5;
 export const protocolVersionMin = 1;
@@ -75,6 +76,7 @@ export interface WorkerReport {
   readonly blocks: readonly OutcomeBlock[];
   /** Recalled or declined attempts that never started and never will here. */
   readonly returned: readonly AttemptRange[];
+  readonly followUps?: readonly FollowUp[];
 }
 
 export interface OutcomeBlock {
@@ -84,6 +86,8 @@ export interface OutcomeBlock {
   /** Stored payloads referenced inside the values, such as a command's outputs. Masters never parse values. */
   readonly payloads?: readonly string[];
   readonly facts?: readonly AttemptFacts[];
+  /** Workers before 0.8.0 omit it, and the master then reads it from the outcomes. */
+  readonly suspensions?: readonly AttemptSuspension[];
 }
 
 /** Hints that are not journaled and can safely be lost. */
@@ -301,6 +305,8 @@ export interface JobKind {
   readonly unopened?: readonly string[];
   /** The masters accept passes of this job's attempts. Replicas have passes without it. */
   readonly passes?: boolean;
+  /** The masters accept the records, suspensions and follow-ups of 0.8.0. */
+  readonly stepsVersion?: 2;
   /** Whether a hook made the job, so that the slot must fetch its real input. Masters before 0.8.0 do not say. */
   readonly isHook?: boolean | undefined;
 }

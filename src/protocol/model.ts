@@ -170,7 +170,17 @@ export const computeLabel = { name: "skein.compute", value: "1" } as const;
 /** A hidden label that marks workers that build environments. `--no-prepare` leaves it out. */
 export const prepareLabel = { name: "skein.prepare", value: "1" } as const;
 
-const hiddenLabels = [commandsLabel, filesLabel, sharingLabel, computeLabel, prepareLabel];
+/** A hidden label that marks workers whose steps are those of 0.8.0. */
+export const stepsLabel = { name: "skein.steps", value: "2" } as const;
+
+const hiddenLabels = [
+  commandsLabel,
+  filesLabel,
+  sharingLabel,
+  computeLabel,
+  prepareLabel,
+  stepsLabel,
+];
 
 export function isHiddenLabel(name: string): boolean {
   return hiddenLabels.some((label) => label.name === name);
@@ -312,30 +322,108 @@ export function isWaitType(type: string): type is WaitType {
   return waitTypes.some((one) => one === type);
 }
 
-export const stepTypes = ["value", "error", "event", ...waitTypes, "over"] as const;
+/** The types of records that version 0.7.0 reads. */
+export const firstStepTypes = ["value", "error", "event", ...waitTypes, "over"] as const;
+
+export const stepTypes = [
+  ...firstStepTypes,
+  "failed",
+  "exhausted",
+  "reset",
+  "received",
+  "stopped",
+  "woken",
+  "skipped",
+  "defaults",
+] as const;
+export type StepType = (typeof stepTypes)[number];
+
+/** The records that count toward the limit of steps. An `invoke` counts when it has finished. */
+export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep", "wait", "stopped"];
 
 /**
  * One line in the log of a task's steps. Its `value` depends on its type:
  *
- * - `value`, `error` and `event`: JSON, or a reference line (see lines.ts). It is empty for undefined.
+ * - `value` and `event`: JSON, or a reference line (see lines.ts). It is empty for undefined.
+ * - `failed` is a try of a step that will be retried, and `exhausted` is its last one. `error` follows that once
+ *   the function has continued past it. All three have the error as JSON. `reset` forgets the other two.
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
  * - `over` ends a wait without an event, and has the type of that wait.
+ * - `received` is a `waitFor` whose event was there already, and `stopped` is a `stopWaiting`. Both are empty.
+ * - `woken` ends a provisional suspension, and has a `WakeCause`. Its name is that of the late call, or empty.
+ * - `skipped` names a recorded call that a replay did not reach. It is empty.
+ * - `defaults` has the values that the task's schema added to its input.
  */
 export interface StepRecord {
-  readonly type: (typeof stepTypes)[number];
+  readonly type: StepType;
   readonly name: string;
   readonly value: string;
+  /** Absent if the leader wrote the record by itself, or a worker before 0.8.0 asked for it. */
+  readonly call?: CallFacts | undefined;
 }
 
+/** How the function came to make a call. A replay restores the order of outcomes from this (Q10). */
+export interface CallFacts {
+  /** A digest of the code and its configuration. */
+  readonly code: string;
+  /** The call began after the records up to this number. It is 0 in a side branch, which may have begun any time. */
+  readonly after: number;
+  /** The call whose outcome led to this one at once. It is empty for the function's start, and absent after a read. */
+  readonly cause?: string | undefined;
+  /** Its cause led to no other call. */
+  readonly isOnly?: true | undefined;
+  /** The step that it is nested in. */
+  readonly parent?: string | undefined;
+  /** With `failed` and `exhausted`: how often the step has thrown, this time included. */
+  readonly tries?: number | undefined;
+  /** With `value`: why the step's value could not be recorded. */
+  readonly unusable?: string | undefined;
+}
+
+/** The abandoned function has made a late call, or its process has not confirmed that it was idle. */
+export type WakeCause = "late" | "unconfirmed";
+
+export const valueAskTypes = [
+  "value",
+  "error",
+  "child",
+  "failed",
+  "exhausted",
+  "stopped",
+  "skipped",
+  "defaults",
+] as const;
+
 /** What an attempt asks to record. The leader turns `ms` or `at` into a deadline. */
-export type StepAsk =
-  | { readonly type: "value" | "error" | "child"; readonly name: string; readonly value: string }
-  | {
-      readonly type: "sleep" | "wait";
-      readonly name: string;
-      readonly ms?: number | undefined;
-      readonly at?: number | undefined;
-    };
+export type StepAsk = Pick<StepRecord, "name" | "call"> &
+  (
+    | { readonly type: (typeof valueAskTypes)[number]; readonly value: string }
+    | {
+        readonly type: "sleep" | "wait";
+        readonly ms?: number | undefined;
+        readonly at?: number | undefined;
+      }
+  );
+
+/** What a worker reports with an attempt that is suspended. */
+export interface Suspension {
+  /** The number of records that the attempt has read. */
+  readonly seen: number;
+  /** The function may still be busy outside its steps, so a `FollowUp` is to come (Q11). */
+  readonly isProvisional?: boolean | undefined;
+}
+
+export const followUpKinds = ["idle", "late", "unconfirmed"] as const;
+
+/** What became of the function that a provisional suspension has abandoned. */
+export interface FollowUp {
+  readonly job: number;
+  readonly task: number;
+  readonly attempt: number;
+  readonly kind: (typeof followUpKinds)[number];
+  /** The name of the late call. It is empty if there is none to wait for. */
+  readonly name: string;
+}
 
 export const eventOutcomes = ["accepted", "duplicate", "late"] as const;
 export type EventOutcome = (typeof eventOutcomes)[number];

@@ -14,6 +14,7 @@
 
 import { ByteReader, ByteWriter } from "./varint.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
+import type { Suspension } from "./model.ts";
 
 /** The core takes this type from here, because it may not import schemas. */
 export type { AttemptFacts };
@@ -37,7 +38,10 @@ export interface OutcomeItem {
   readonly payloads?: readonly string[];
   /** These travel beside the block too. */
   readonly facts?: Omit<AttemptFacts, "task" | "attempt">;
+  readonly suspension?: Suspension | undefined;
 }
+
+export type AttemptSuspension = Suspension & Pick<OutcomeItem, "task" | "attempt">;
 
 export interface OutcomeColumns {
   readonly count: number;
@@ -128,7 +132,7 @@ export function outcomeCount(block: Uint8Array): number {
  * malformed.
  */
 export function storedHashes(block: Uint8Array): string[] {
-  if (!mayHoldStored(block)) return [];
+  if (hasOnlyInlineSuccesses(block)) return [];
   const columns = decodeOutcomes(block);
   const hashes: string[] = [];
   for (let i = 0; i < columns.count; i++) {
@@ -138,10 +142,9 @@ export function storedHashes(block: Uint8Array): string[] {
   return hashes;
 }
 
-/** False when the block says that all of its values are inline. */
-function mayHoldStored(block: Uint8Array): boolean {
-  const { hasCodes } = atCodes(block);
-  return hasCodes;
+/** Reads only the start of the block. */
+export function hasOnlyInlineSuccesses(block: Uint8Array): boolean {
+  return !atCodes(block).hasCodes;
 }
 
 /**

@@ -17,6 +17,7 @@ import {
   type Labels,
   type Takes,
   computeLabel,
+  stepsLabel,
   prepareLabel,
 } from "../protocol/model.ts";
 import { checkApp, type WorkerApp } from "./apps/app-options.ts";
@@ -133,7 +134,7 @@ export function labelsOf({ labels, sandbox, toolsPath, prepare }: Offer): Labels
     .map(toolLabel)
     .filter(({ name }) => !(name in all));
   const builds = prepare === false ? [] : [prepareLabel, ...tools];
-  const more = [filesLabel, sharingLabel, computeLabel, ...builds].slice(0, room);
+  const more = [filesLabel, sharingLabel, computeLabel, stepsLabel, ...builds].slice(0, room);
   return { ...all, ...Object.fromEntries(more.map(({ name, value }) => [name, value])) };
 }
 

@@ -10,6 +10,9 @@ import type { State } from "../../src/core/state.ts";
 import { calendar } from "../../src/master/controllers/schedules/calendar.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { endReasons } from "../../src/protocol/model.ts";
+import { workerOf } from "../../src/core/columns.ts";
+import type { ReportRequest } from "../../src/core/jobs/report.ts";
+import { encodeOutcomes } from "../../src/protocol/outcome-block.ts";
 
 const labels = { story: "work" };
 /** Keeps these jobs off the workers of the other stories. */
@@ -34,6 +37,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfUse(cluster);
   tellOfSharing(cluster);
   tellOfSteps(cluster);
+  tellOfSuspensions(cluster);
   tellOfSchedules(cluster);
 }
 
@@ -51,6 +55,37 @@ function tellOfFlows(cluster: GangCluster): void {
   cluster.end(parent, endReasons.startsOver.code);
   cluster.child(parent, { spec: here });
   cluster.end(parent);
+}
+
+/** A step fails, and of two provisional suspensions one is woken by a late call and the other stays. */
+function tellOfSuspensions(cluster: GangCluster): void {
+  const job = cluster.submit({ spec: here });
+  const call = { code: "c0de", after: 0, cause: "" };
+  const asks = [
+    { type: "exhausted", name: "ship", value: "{}", call: { ...call, tries: 1 } },
+    { type: "wait", name: "paid", ms: limits.stepWaitMaxMs, call },
+  ] as const;
+  const task = { job: job.number, task: 0 };
+  cluster.ask({ kind: "recordSteps", ...task, attempt: 1, request: 1, asks, payloads: [] });
+  const { number: worker, info } = cluster.workerOf(workerOf(job.tasks, 0));
+  const report = (more: Partial<ReportRequest>) => {
+    const from = { worker, incarnation: info.incarnation, n: cluster.workerOf(worker).reports + 1 };
+    cluster.ask({ kind: "report", ...from, blocks: [], returned: [], ...more });
+  };
+  const suspend = (attempt: number, seen: number) => {
+    const end = {
+      code: endReasons.suspended.code,
+      micros: 1,
+      logBytes: 0,
+      value: Buffer.from("{}"),
+    };
+    const bytes = encodeOutcomes([{ task: 0, attempt, ...end }]);
+    const suspensions = [{ task: 0, attempt, seen, isProvisional: true }];
+    report({ blocks: [{ job: job.number, bytes, suspensions }] });
+  };
+  suspend(1, 2);
+  report({ followUps: [{ ...task, attempt: 1, kind: "late", name: "ask" }] });
+  suspend(2, 3);
 }
 
 /** One job has a step, an early event and a timeout. Another stays suspended. */

@@ -77,6 +77,8 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
       return taskWords(names, entry);
     case "stepsAdded":
       return `${names.job(entry.job)}/${entry.task}: ${entry.records.map(({ type, name }) => `${type} ${name}`).join(", ")}`;
+    case "suspensionsSet":
+      return entry.tasks.map(([job, task]) => `${names.job(job)}/${task}`).join(", ");
     case "nameSet":
     case "resultsFreed":
       return dataWords(names, entry);

@@ -11,6 +11,7 @@ import { emit, type Turn } from "../turn.ts";
 import { wholeIfGang } from "../gangs/gang.ts";
 import { findKey } from "../jobs/keys.ts";
 import { sweep } from "../jobs/stop.ts";
+import { resetTries } from "../steps/record.ts";
 
 /** Whether a task of this job asks when it has failed for good. */
 export function mayAsk({ spec, stopping }: Job): boolean {
@@ -48,7 +49,11 @@ export function answer(turn: Turn, request: AnswerRequest): Answer<{ retried: nu
   const most = Math.min(request.count, limits.sliceTasksMax, job.tasks.count - request.first);
   const { first, count } = wholeIfGang(job, request.first, most);
   let retried = 0;
-  for (let task = first; task < first + count; task++) if (isAsking(job, task)) retried++;
+  for (let task = first; task < first + count; task++) {
+    if (!isAsking(job, task)) continue;
+    retried++;
+    resetTries(turn, job, task);
+  }
   if (retried > 0) emit(turn, { kind: "answered", v: 1, job: job.number, first, count });
   if (key) emit(turn, { kind: "keyNoted", v: 1, job: job.number, key, skipped: false });
   return { ok: true, retried };

@@ -15,7 +15,11 @@ import {
   storedHashes,
   decodeStored,
 } from "../../protocol/outcome-block.ts";
-import type { OutcomeColumns, OutcomeItem } from "../../protocol/outcome-block.ts";
+import type {
+  AttemptSuspension,
+  OutcomeColumns,
+  OutcomeItem,
+} from "../../protocol/outcome-block.ts";
 import { backoffMaxDefaultMs, endReason, endReasons, taskState } from "../../protocol/model.ts";
 import type { EndReason } from "../../protocol/model.ts";
 import { unbook } from "../accounting.ts";
@@ -55,9 +59,9 @@ import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
 import { noteSlotDeath } from "./suspects.ts";
 import { heedRetryAfter, noteRetryLater } from "../rates/retry-later.ts";
 import { mayFitOtherVersion, policyOf } from "../apps/policy.ts";
-import type { Retry } from "../../protocol/model.ts";
+import type { FollowUp, Retry } from "../../protocol/model.ts";
 import { limits } from "../../protocol/limits.ts";
-import { suspensionMs } from "../steps/deadlines.ts";
+import { awaitConfirmation, heedFollowUps, suspensionMs } from "../steps/suspensions.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { earnsRaise, outgrow } from "../memory/raise.ts";
 import { applyEndFacts, applyFacts, endFacts, factsGiver, factsIn, withFacts } from "./facts.ts";
@@ -69,6 +73,7 @@ export interface ReportedBlock {
   /** Stored payloads referenced inside the values. They are listed because the master never parses values. */
   readonly payloads?: readonly string[] | undefined;
   readonly facts?: Outcomes["facts"];
+  readonly suspensions?: readonly AttemptSuspension[] | undefined;
 }
 
 export interface ReportRequest extends NamesBlobs {
@@ -78,6 +83,7 @@ export interface ReportRequest extends NamesBlobs {
   readonly n: number;
   readonly blocks: readonly ReportedBlock[];
   readonly returned: readonly Returned[];
+  readonly followUps?: readonly FollowUp[] | undefined;
   /** Stored payloads that the blocks reference but nobody has. Those results are lost. */
   readonly gone?: readonly string[];
 }
@@ -92,6 +98,7 @@ export function report(turn: Turn, request: ReportRequest): Answer {
   }
   reportBlocks(turn, worker, request.blocks, request);
   for (const range of request.returned) giveBack(turn, worker, range);
+  if (request.followUps) heedFollowUps(turn, request.followUps);
   emit(turn, { kind: "reported", v: 1, worker: worker.number, n: request.n });
   return { ok: true };
 }
@@ -113,7 +120,7 @@ export function reportBlocks(
 function reportBlock(
   turn: Turn,
   worker: Worker,
-  { job: number, bytes, payloads = [], facts }: ReportedBlock,
+  { job: number, bytes, payloads = [], facts, suspensions }: ReportedBlock,
   gone: ReadonlySet<string>,
   blobs: ReadonlySet<string>,
 ): void {
@@ -128,9 +135,12 @@ function reportBlock(
   const files = payloads.filter((hash) => gone.has(hash));
   const missing = { all: gone, files, isAlone: columns.count === 1 };
   const giveFacts = factsGiver(turn.state, facts);
-  const items = Array.from({ length: columns.count }, (_, i) =>
-    checkData(turn.blobs, job, giveFacts(outcomeItem(columns, i)), missing),
-  );
+  const suspended = new Map(suspensions?.map((one) => [`${one.task}.${one.attempt}`, one]));
+  const items = Array.from({ length: columns.count }, (_, i) => {
+    const item = checkData(turn.blobs, job, giveFacts(outcomeItem(columns, i)), missing);
+    const suspension = suspensions && suspended.get(`${item.task}.${item.attempt}`);
+    return suspension ? { ...item, suspension } : item;
+  });
   const stored = payloads.filter((hash) => !gone.has(hash));
   judgeItems(turn, worker, job, { items, payloads: stored, blobs });
 }
@@ -317,6 +327,7 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void
     ...(lacked !== undefined && mayWrite(turn.state, "attemptFailed", 2) && { v: 2, lacked }),
     ...endFacts(item, 3),
   });
+  awaitConfirmation(turn, job, item);
 }
 
 /**

@@ -56,7 +56,8 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   unassigned: { 1: 1 },
   reported: { 1: 1 },
   stepSaved: { 1: 5 },
-  stepsAdded: { 1: 7 },
+  stepsAdded: { 1: 7, 2: 8 },
+  suspensionsSet: { 1: 8 },
 
   // Workers
   workerRegistered: { 1: 1 },

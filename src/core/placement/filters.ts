@@ -17,6 +17,7 @@ import {
   replicasProtocol,
   servicesQueue,
   computeLabel,
+  stepsLabel,
   prepareLabel,
 } from "../../protocol/model.ts";
 import { asleepOn, hasEnoughAsleep } from "../flows/crowds.ts";
@@ -86,6 +87,7 @@ export const workerFilters: readonly WorkerFilter[] = [
           return "builds no environments (--no-prepare)";
         if (name === prepareLabel.name || name === computeLabel.name)
           return "too old for environments, the cache and --memory-max";
+        if (name === stepsLabel.name) return "too old for the steps of this job";
         if (isHiddenLabel(name)) return "too old for what this command asks for";
         const has = worker.info.labels[name];
         return `${has === undefined ? `no label ${name}` : `${name}=${has}`} (${name}=${wanted} needed)`;

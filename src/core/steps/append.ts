@@ -1,7 +1,8 @@
 // Applies records. Each one is folded into the task's steps, and passed on to the archive. A record that ends a
 // wait wakes the task if it is suspended.
 
-import { isWaitType, type StepRecord, type WaitType } from "../../protocol/model.ts";
+import { countedStepTypes, isWaitType } from "../../protocol/model.ts";
+import type { StepRecord, WaitType } from "../../protocol/model.ts";
 import { markBlobs } from "../data/blobs.ts";
 import { dataOf } from "../data/job-data.ts";
 import { useStored } from "../data/payload-uses.ts";
@@ -9,11 +10,12 @@ import type { Effect } from "../effect.ts";
 import { parentOf } from "../flows/families.ts";
 import { jobNumbered } from "../invariants.ts";
 import type { Job, State } from "../state.ts";
-import { forgetFailures, wake } from "../tasks.ts";
+import { setFailures, wake } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import { isWallDoubted } from "../wall-waits.ts";
 import { changeSteps } from "./hold.ts";
 import { nothing, stepsOf, type OpenWait, type StepsAdded, type TaskSteps } from "./steps.ts";
+import { mayWrite } from "../masters/level-table.ts";
 
 export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect[]): void {
   const { task, attempt, request, records, blobs } = entry;
@@ -26,7 +28,11 @@ export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect
   if (attempt === 0) return;
   changeSteps(state, job, task, (steps) => void Object.assign(steps, { attempt, request }));
   // A gang counts its failures by rounds, and one member's step says nothing about the others.
-  if (!job.gang && records.some(isFinished)) forgetFailures(state, job, task);
+  if (job.gang) return;
+  // The attempt's own end charges the try that has just failed.
+  const tries = records.findLast(({ call }) => call?.tries)?.call?.tries;
+  if (tries !== undefined) setFailures(state, job, task, tries - 1);
+  else if (records.some(isFinished)) setFailures(state, job, task, 0);
 }
 
 /** Called when a child has ended. That ends the wait of the `invoke` that made it. */
@@ -45,9 +51,8 @@ export function isFinished({ type }: Pick<StepRecord, "type">): boolean {
   return type === "value" || type === "error";
 }
 
-/** Whether a record counts toward the limit of steps. An `invoke` counts when it has finished. */
-export function isCounted(record: Pick<StepRecord, "type">): boolean {
-  return isFinished(record) || record.type === "sleep" || record.type === "wait";
+export function isCounted({ type }: Pick<StepRecord, "type">): boolean {
+  return countedStepTypes.includes(type);
 }
 
 export function armWait(state: State, job: number, task: number, wait: OpenWait): void {
@@ -63,12 +68,19 @@ function append(
   effects: Effect[],
 ): void {
   const first = (stepsOf(job, task)?.count ?? 0) + 1;
+  let hasEndedWait = false;
   changeSteps(state, job, task, (steps) => {
-    for (const record of records) fold(state, job, steps, record);
+    for (const record of records) {
+      const open = steps.waits.length;
+      fold(state, job, steps, record);
+      hasEndedWait ||= steps.waits.length < open;
+    }
   });
   effects.push({ kind: "steps", job: job.number, task, first, records });
   const steps = stepsOf(job, task);
   if (steps?.isSuspended && steps.lastEnd >= first) wake(state, job, task, 1);
+  // This follows the wake, because a suspended task may share its columns.
+  if (hasEndedWait && mayWrite(state, "stepsAdded", 2)) setFailures(state, job, task, 0);
 }
 
 function fold(state: State, job: Job, steps: TaskSteps, record: StepRecord): void {
@@ -87,7 +99,7 @@ function fold(state: State, job: Job, steps: TaskSteps, record: StepRecord): voi
   } else if (type === "over") {
     if (value === "wait") steps.missed = steps.missed.concat(name);
     close(steps, value, name);
-  }
+  } else if (type === "woken") steps.lastEnd = steps.count;
 }
 
 function openWait(state: State, type: WaitType, { name, value }: StepRecord): OpenWait {

@@ -9,6 +9,7 @@ import { noteUnderway } from "../jobs/underway.ts";
 import type { Job, State } from "../state.ts";
 import { sumSteps } from "../sums.ts";
 import { bytesOfSteps, nothing, stepsOf, suspendedIn, type TaskSteps } from "./steps.ts";
+import { mayWrite } from "../masters/level-table.ts";
 
 /** Calls `change` with the task's steps, which are created on first use. Only `apply` may call this. */
 export function changeSteps(
@@ -28,7 +29,7 @@ export function changeSteps(
 export function noSteps(task: number): TaskSteps {
   // oxfmt-ignore
   return {
-    task, count: 0, used: 0, bytes: 0, attempt: 0, request: 0, lastEnd: 0, isSuspended: false,
+    task, count: 0, used: 0, bytes: 0, attempt: 0, request: 0, lastEnd: 0, isSuspended: false, confirmBy: 0,
     waits: nothing, events: nothing, missed: nothing,
   };
 }
@@ -46,9 +47,16 @@ export function addSteps(job: Job, steps: TaskSteps): TaskSteps {
   return steps;
 }
 
-/** Called just before a task ends. The payloads of its values stay with the job, as those of results do. */
-export function dropSteps(state: State, job: Job, task: number): void {
+/** Called just before a task ends. An attempt that is still running may record the steps that it finishes (Q12). */
+export function endSteps(state: State, job: Job, task: number, isRunning: boolean): void {
   leaveSuspension(state, job, task);
+  if (!isRunning || !mayWrite(state, "stepsAdded", 2)) dropSteps(state, job, task);
+  else if (stepsOf(job, task))
+    changeSteps(state, job, task, (steps) => void (steps.waits = nothing));
+}
+
+/** The payloads of the task's values stay with the job, as those of results do. */
+export function dropSteps(state: State, job: Job, task: number): void {
   const steps = stepsOf(job, task);
   if (!steps || !job.steps) return;
   count(state, job, steps, -1);
@@ -74,7 +82,10 @@ export function leaveSuspension(state: State, job: Job, task: number): void {
 }
 
 function setSuspended(state: State, job: Job, task: number, is: boolean): void {
-  changeSteps(state, job, task, (steps) => void (steps.isSuspended = is));
+  changeSteps(state, job, task, (steps) => {
+    steps.isSuspended = is;
+    steps.confirmBy = 0;
+  });
   const sign = is ? 1 : -1;
   if (job.steps && "byTask" in job.steps) job.steps.suspended += sign;
   present(state.queues.get(job.spec.queue), "queue").suspended += sign;

@@ -2,9 +2,10 @@
 //
 // - Only the current attempt records. It has one request under way, and numbers them, so a repeat changes nothing.
 // - A wait that has begun keeps its deadline, and one whose event is there does not begin.
+// - The attempt of a cancelled task may still record the values of steps that were running (Q12).
 
 import { limits } from "../../protocol/limits.ts";
-import type { StepAsk, StepRecord } from "../../protocol/model.ts";
+import { firstStepTypes, isWaitType, type StepAsk, type StepRecord } from "../../protocol/model.ts";
 import { count } from "../../protocol/text.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
 import { attemptOver, isHeldUpBy, runningJob, stepBody } from "../flows/children.ts";
@@ -12,13 +13,15 @@ import type { AttemptName } from "../flows/flow.ts";
 import { lendFor } from "../flows/wait.ts";
 import { present } from "../invariants.ts";
 import { checkLevel } from "../masters/feature-level.ts";
-import { levelOf } from "../masters/level-table.ts";
+import { levelOf, mayWrite } from "../masters/level-table.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { endOf, isCounted, isFinished } from "./append.ts";
 import { noSteps } from "./hold.ts";
 import { stepsOf, type TaskSteps } from "./steps.ts";
+import { workerOf } from "../columns.ts";
+import { isCurrent, isHolding } from "../tasks.ts";
 
 export interface RecordStepsRequest extends AttemptName, NamesBlobs {
   readonly kind: "recordSteps";
@@ -40,15 +43,20 @@ export interface StepsRecorded {
 export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<StepsRecorded> {
   const { state } = turn;
   const { task, attempt, asks } = request;
-  const job = steppingJob(state, request);
+  const job = abortedJob(state, request) ?? steppingJob(state, request);
   if ("ok" in job) return job;
+  const early =
+    asks.some(isOfVersion2) && checkLevel(state, levelOf("stepsAdded", 2), "these steps");
+  if (early) return early;
   const steps = stepsOf(job, task) ?? noSteps(task);
   const isRepeat = steps.attempt === attempt && steps.request >= request.request;
   const refusal = isRepeat
     ? undefined
     : asks.map((ask) => checkAsk(turn, job, task, ask)).find(Boolean);
   if (refusal) return refusal;
-  const records = isRepeat ? [] : asks.flatMap((ask) => recordsFor(turn, steps, ask));
+  const records = isRepeat
+    ? []
+    : inOrder(steps, asks).flatMap((ask) => recordsFor(turn, steps, ask));
   if (records.length > 0) {
     const full = checkRoom(state, steps, records);
     if (full) return full;
@@ -63,6 +71,21 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
     else lendFor(turn, job, request, child.number);
   }
   return { ok: true, count: stepsOf(job, task)?.count ?? 0, records, holdsUp };
+}
+
+/** The job of an attempt that only records values, and whose task has ended or is about to. */
+function abortedJob(state: State, request: RecordStepsRequest): Job | undefined {
+  const { task, attempt, asks } = request;
+  const job = state.jobs.get(request.job);
+  if (!job || job.spec.serves || !asks.every(({ type, call }) => type === "value" && call))
+    return undefined;
+  const worker = workerOf(job.tasks, task);
+  const isAborted = job.stopping !== null && isCurrent(job, task, attempt, worker);
+  return isAborted || isHolding(job, task, attempt, worker) ? job : undefined;
+}
+
+function isOfVersion2({ type, call }: Pick<StepRecord, "type" | "call">): boolean {
+  return call !== undefined || !firstStepTypes.some((one) => one === type);
 }
 
 /** The job of an attempt that may use steps now. */
@@ -90,16 +113,24 @@ export function addRecords(turn: Turn, given: Records): void {
   const { job, task, records, attempt = 0, request = 0 } = given;
   const payloads = [...new Set(given.payloads)];
   const blobs = blobsAmong(turn.state, payloads, new Set(given.blobs));
-  emit(turn, { kind: "stepsAdded", v: 1, job, task, attempt, request, records, payloads, blobs });
+  const v = records.some(isOfVersion2) ? 2 : 1;
+  emit(turn, { kind: "stepsAdded", v, job, task, attempt, request, records, payloads, blobs });
+}
+
+/** Lets the steps of a held task that have failed run again (Q3). */
+export function resetTries(turn: Turn, job: Job, task: number): void {
+  if (!stepsOf(job, task) || !mayWrite(turn.state, "stepsAdded", 2)) return;
+  addRecords(turn, { job: job.number, task, records: [{ type: "reset", name: "", value: "" }] });
 }
 
 function checkAsk(turn: Turn, job: Job, task: number, ask: StepAsk): Refusal | undefined {
-  if (isFinished(ask)) return undefined;
+  if (!isWaitType(ask.type) && ask.type !== "stopped") return undefined;
   if (job.gang) {
     return refuse("cannot_wait", `The tasks of ${job.id} are a gang, whose members may not wait.`, {
       hint: "Let a parent task invoke the gang, and wait there.",
     });
   }
+  if (ask.type === "stopped") return undefined;
   if ("value" in ask) {
     const child = childNamed(turn.state, ask.value)?.number ?? 0;
     if (job.flow?.families.get(task)?.children.has(child)) return undefined;
@@ -111,18 +142,30 @@ function checkAsk(turn: Turn, job: Job, task: number, ask: StepAsk): Refusal | u
   });
 }
 
+/** Waits whose events are there already end first, in the order in which those events arrived. */
+function inOrder({ events }: TaskSteps, asks: readonly StepAsk[]): readonly StepAsk[] {
+  if (events.length === 0) return asks;
+  const rankOf = ({ type, name }: StepAsk) =>
+    type === "wait" && events.includes(name) ? events.indexOf(name) : events.length;
+  return asks.toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
 function recordsFor(turn: Turn, steps: TaskSteps, ask: StepAsk): StepRecord[] {
-  const { type, name } = ask;
+  const { type, name, call } = ask;
+  const recordOf = (value: string, as: StepRecord["type"] = type) =>
+    call ? { type: as, name, value, call } : { type: as, name, value };
   if (steps.waits.some((one) => one.type === type && one.name === name)) return [];
+  const isDecided = steps.events.includes(name) || steps.missed.includes(name);
+  if (type === "stopped")
+    return isDecided ? [recordOf("")] : [endOf({ type: "wait", name }), recordOf("")];
   if ("value" in ask) {
-    const record = { type, name, value: ask.value };
     const hasEnded = type === "child" && childNamed(turn.state, ask.value)?.ended !== "";
-    return hasEnded ? [record, endOf({ type, name })] : [record];
+    return hasEnded ? [recordOf(ask.value), endOf({ type, name })] : [recordOf(ask.value)];
   }
-  if (type === "wait" && (steps.events.includes(name) || steps.missed.includes(name))) return [];
+  // The wait ends here in the log, and not where its event is. Otherwise a replay could let it win a race that it lost.
+  if (type === "wait" && isDecided) return call ? [recordOf("", "received")] : [];
   const wall = deadlineOf(turn, ask);
-  const record = { type, name, value: String(wall) };
-  return wall <= turn.wall ? [record, endOf(ask)] : [record];
+  return wall <= turn.wall ? [recordOf(String(wall)), endOf(ask)] : [recordOf(String(wall))];
 }
 
 function deadlineOf({ wall }: Turn, ask: Exclude<StepAsk, { value: string }>): number {
@@ -133,24 +176,28 @@ function childNamed(state: State, id: string): Job | undefined {
   return state.jobs.get(state.jobNumbers.get(id) ?? 0);
 }
 
+const outcomeTypes: readonly StepRecord["type"][] = ["value", "error", "failed", "exhausted"];
+
 /** A running task is never told to try again, because the queued work that takes the room may wait for it. */
 export function checkRoom(
   state: State,
   steps: TaskSteps,
   records: readonly StepRecord[],
 ): Refusal | undefined {
-  const hint = "Let the task enqueue a successor that goes on with the work.";
+  const hint = "Let the task enqueue a successor that continues the work.";
   if (steps.used + records.filter(isCounted).length > limits.stepsMax) {
     return refuse("too_large", `A task may have ${count(limits.stepsMax)} steps.`, { hint });
   }
   const bytes = records.reduce((sum, { value }) => sum + value.length, steps.bytes);
-  if (bytes > limits.stepBytesMax) {
+  // A step's outcome is an effect that has happened. Its attempt begins no other step beyond the limit.
+  const areOutcomes = records.every(({ type, call }) => call && outcomeTypes.includes(type));
+  if (bytes > limits.stepBytesMax && !areOutcomes) {
     const most = limits.stepBytesMax / 1_048_576;
     const message = `The steps and events of a task may have ${most} MiB of inline values.`;
     return refuse("too_large", message, { hint: `Return less from its steps. Or: ${hint}` });
   }
-  // A finished step takes no memory, and refusing it would lose an effect that has happened.
-  if (records.every(isFinished) || 10 * state.bytes <= 11 * limits.stateBytesMax) return undefined;
+  const takesMemory = records.some(({ type }) => isWaitType(type) || type === "event");
+  if (!takesMemory || 10 * state.bytes <= 11 * limits.stateBytesMax) return undefined;
   return refuse("too_large", "The cluster's memory for queued work has no room for this wait.", {
     hint: "Cancel jobs that wait, and retry this one.",
   });

@@ -1,18 +1,21 @@
 // Converts a job's steps to the short rows that a snapshot holds and back, and rebuilds what is derived from them.
 
 import type { WaitType } from "../../protocol/model.ts";
-import { isParked } from "../columns.ts";
+import { isEnded, isParked } from "../columns.ts";
+import { levelOf } from "../masters/level-table.ts";
 import type { Plain } from "../plain.ts";
 import type { Job, State } from "../state.ts";
 import { armWait } from "./append.ts";
 import { addSteps } from "./hold.ts";
 import { allSteps, nothing, suspendedIn, type OpenWait, type TaskSteps } from "./steps.ts";
+import { armConfirmation } from "./suspensions.ts";
 
+/** `later` has `confirmBy` if that is set, so that other rows stay as version 0.7.0 reads them. */
 // oxfmt-ignore
 type Row = readonly [
   task: number, count: number, used: number, bytes: number, attempt: number, request: number,
   lastEnd: number, isSuspended: boolean, waits: readonly WaitRow[], events: readonly string[],
-  missed: readonly string[],
+  missed: readonly string[], ...later: number[],
 ];
 
 // oxfmt-ignore
@@ -25,8 +28,17 @@ export function encodeSteps(job: Job): Plain {
     const { task, count, used, bytes, attempt, request, lastEnd, events, missed } = steps;
     const waits = steps.waits.map(rowOfWait);
     // oxfmt-ignore
-    return [task, count, used, bytes, attempt, request, lastEnd, steps.isSuspended, waits, events, missed];
+    const row = [task, count, used, bytes, attempt, request, lastEnd, steps.isSuspended, waits, events, missed] as const;
+    return steps.confirmBy > 0 ? [...row, steps.confirmBy] : row;
   });
+}
+
+/** The feature level that a snapshot with this job's steps needs. */
+export function levelOfSteps(job: Job): number {
+  for (const { task, confirmBy } of allSteps(job)) {
+    if (confirmBy > 0 || isEnded(job.tasks, task)) return levelOf("suspensionsSet");
+  }
+  return levelOf("stepsAdded");
 }
 
 export function restoreSteps(job: Job, stored: unknown): void {
@@ -42,7 +54,8 @@ export function deriveSteps(state: State, job: Job): void {
 }
 
 export function armSteps(state: State, job: Job): void {
-  for (const { task, waits } of allSteps(job)) {
+  for (const { task, waits, confirmBy } of allSteps(job)) {
+    if (confirmBy > 0) armConfirmation(state, job.number, task, confirmBy);
     for (const wait of waits) armWait(state, job.number, task, wait);
   }
 }
@@ -60,7 +73,7 @@ function stepsOfRow(row: Row): TaskSteps {
     row;
   // oxfmt-ignore
   return {
-    task, count, used, bytes, attempt, request, lastEnd, isSuspended,
+    task, count, used, bytes, attempt, request, lastEnd, isSuspended, confirmBy: row[11] ?? 0,
     waits: lean(waits.map(waitOfRow)), events: lean(events), missed: lean(missed),
   };
 }

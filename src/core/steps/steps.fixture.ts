@@ -26,12 +26,14 @@ export class StepCluster extends FlowCluster {
   }
 
   /** By default, the attempt has read all records. */
-  suspend(job: Job, task = 0, seen = stepsOf(job, task)?.count ?? 0): void {
-    const value = Uint8Array.from(`{"seen":${seen}}`, (letter) => letter.charCodeAt(0));
+  suspend(job: Job, task = 0, seen = stepsOf(job, task)?.count ?? 0, isProvisional = false): void {
     const [attempt, { code }] = [attemptOf(job.tasks, task), endReasons.suspended];
+    const value = new Uint8Array(0);
     const bytes = encodeOutcomes([{ task, attempt, code, micros: 2_000, logBytes: 0, value }]);
     const { number: worker, info, reports } = this.workerOf(workerOf(job.tasks, task));
-    const blocks = [{ job: job.number, bytes }];
+    const blocks = [
+      { job: job.number, bytes, suspensions: [{ task, attempt, seen, isProvisional }] },
+    ];
     const from = { worker, incarnation: info.incarnation, n: reports + 1 };
     this.ask({ kind: "report", ...from, blocks, returned: [] });
   }

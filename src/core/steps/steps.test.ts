@@ -124,7 +124,7 @@ describe("a suspended task", () => {
     expect(cluster.why(job)).toMatch(/^It is suspended in the step "s" .* holds no process/);
     cluster.wait(1);
     expect([cluster.recorded, cluster.letters(job)]).toEqual([["over s"], "a"]);
-    expect([attemptOf(job.tasks, 0), job.tasks.run?.failures[0]]).toEqual([3, 1]);
+    expect([attemptOf(job.tasks, 0), job.tasks.run?.failures[0]]).toEqual([3, 0]);
     expect(job.kind.runMicros).toBe(1_002_000);
   });
 

@@ -18,6 +18,8 @@ export interface TaskSteps {
   lastEnd: number;
   /** The task is in backoff, and only the end of a wait wakes it. */
   isSuspended: boolean;
+  /** The cluster time at which a provisional suspension ends unless it is confirmed, or 0 (Q11). */
+  confirmBy: number;
   waits: readonly OpenWait[];
   /** The names of the events that it has received, and of those that it no longer accepts. */
   events: readonly string[];
@@ -47,7 +49,8 @@ export interface ManySteps {
 /** Appends records to those of a task. */
 export interface StepsAdded {
   readonly kind: "stepsAdded";
-  readonly v: 1;
+  /** Version 2 has all types of records, and `call`. */
+  readonly v: 1 | 2;
   readonly job: JobNumber;
   readonly task: number;
   /** The attempt that asked for them, and the number of its request. Both are 0 if no attempt did. */
@@ -57,6 +60,14 @@ export interface StepsAdded {
   /** The stored payloads that the values name, and those of them that workers keep. */
   readonly payloads: readonly PayloadHash[];
   readonly blobs: readonly PayloadHash[];
+}
+
+/** Makes suspensions provisional, or with a `confirmBy` of 0 confirms them. */
+export interface SuspensionsSet {
+  readonly kind: "suspensionsSet";
+  readonly v: 1;
+  readonly tasks: readonly (readonly [job: JobNumber, task: number])[];
+  readonly confirmBy: number;
 }
 
 interface HasSteps {

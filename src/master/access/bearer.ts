@@ -17,6 +17,8 @@ export interface Bearer {
   readonly shared?: boolean;
   /** Only a pass has this. */
   readonly pass?: PassAttempt;
+  /** The pass's task has ended, and its attempt is still finishing. */
+  readonly isAborted?: true;
 }
 
 export const ownBearer: Bearer = { hash: undefined, name: ownTokenName, party: "master" };
@@ -25,13 +27,17 @@ export interface Access {
   readonly may: May;
   /** The words that complete "only an operator can …". */
   readonly act: string;
+  /** An aborted attempt needs this route to record a step that it has finished (Q12). */
+  readonly recordsSteps?: boolean;
 }
 
 export function isAmong({ party }: Bearer, may: May): boolean {
   return may.includes(party) || (party === "master" && may.includes("admin"));
 }
 
-export function checkAccess(bearer: Bearer, { may, act }: Access): SkeinError | undefined {
+export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefined {
+  const { may, act, recordsSteps } = access;
+  if (bearer.isAborted && !recordsSteps) return attemptOver();
   if (isAmong(bearer, may)) return undefined;
   const { name, party } = bearer;
   const [weakest] = may;
@@ -54,6 +60,15 @@ export function checkAccess(bearer: Bearer, { may, act }: Access): SkeinError | 
   const who = party === "master" ? "This" : name;
   const message = `${who} is ${partyWords[party]}; only ${partyWords[weakest]} can ${act}.`;
   return new SkeinError("forbidden", message, { hint: howToBecome(weakest) });
+}
+
+/** A forged pass gets the same answer, so that a stranger does not learn which attempts run. */
+export function attemptOver(): SkeinError {
+  const message = "This pass does not belong to an attempt that runs in this cluster.";
+  return new SkeinError("unauthorized", message, {
+    hint: "A pass ends with its task or replica. For a program that runs elsewhere: `skein token create NAME`.",
+    ended: true,
+  });
 }
 
 /** @throws SkeinError `forbidden` */

@@ -10,14 +10,14 @@ import { workerOf } from "../../core/columns.ts";
 import { workLevel } from "../../core/masters/feature-level.ts";
 import { vouchesFor } from "../../core/tokens/token-table.ts";
 import type { Job, State, Token, Worker } from "../../core/state.ts";
-import { isCurrent } from "../../core/tasks.ts";
+import { isCurrent, isHolding } from "../../core/tasks.ts";
 import { workerKey } from "../../payloads/transfer/grants.ts";
 import { passSecret } from "../../payloads/transfer/passes.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { outboxName, ownTokenName } from "../../protocol/model.ts";
 import { readState } from "../deciding/loop/propose.ts";
-import type { Bearer } from "./bearer.ts";
+import { attemptOver, type Bearer } from "./bearer.ts";
 import type { BearersPorts } from "./bearers.ts";
 import { inTime } from "./journal-end.ts";
 import { parentOf } from "../../core/flows/families.ts";
@@ -56,9 +56,9 @@ export class Passes {
   }
 
   /** Says whether a pass that was admitted is still good. */
-  isValid(state: State, pass: PassAttempt): boolean {
+  isValid(state: State, pass: PassAttempt, isAborted = false): boolean {
     const running = runningAttempt(state, pass);
-    return running !== undefined && this.#isVouchedFor(state, running.job);
+    return running?.isAborted === isAborted && this.#isVouchedFor(state, running.job);
   }
 
   #check(state: State, secret: Uint8Array, pass: PassAttempt): Bearer | SkeinError {
@@ -70,7 +70,13 @@ export class Passes {
     const name = running.job.spec.by;
     if (!this.#isVouchedFor(state, running.job))
       return this.#ports.held.hold(state, pass, personGone(name));
-    return { hash: undefined, name, party: "pass", pass };
+    return {
+      hash: undefined,
+      name,
+      party: "pass",
+      pass,
+      ...(running.isAborted && { isAborted: true }),
+    };
   }
 
   #isVouchedFor(state: State, job: Job): boolean {
@@ -97,22 +103,17 @@ export function isOfApp(state: State, job: Job): boolean {
 function runningAttempt(
   { jobs, workers, featureLevel }: State,
   { job: number, task, attempt }: PassAttempt,
-): { readonly job: Job; readonly worker: Worker } | undefined {
+): { readonly job: Job; readonly worker: Worker; readonly isAborted: boolean } | undefined {
   const job = jobs.get(number);
   if (!job || task >= job.tasks.count) return undefined;
   // An older master would refuse the pass of a task, so no master admits it until all of them can.
   if (!job.spec.serves && featureLevel < workLevel) return undefined;
   const worker = workers.get(workerOf(job.tasks, task));
-  return worker && isCurrent(job, task, attempt, worker.number) ? { job, worker } : undefined;
-}
-
-/** A forged pass gets the same answer, so that a stranger does not learn which attempts run. */
-function attemptOver(): SkeinError {
-  const message = "This pass does not belong to an attempt that runs in this cluster.";
-  return new SkeinError("unauthorized", message, {
-    hint: "A pass ends with its task or replica. For a program that runs elsewhere: `skein token create NAME`.",
-    ended: true,
-  });
+  if (!worker) return undefined;
+  if (isCurrent(job, task, attempt, worker.number)) return { job, worker, isAborted: false };
+  return isHolding(job, task, attempt, worker.number)
+    ? { job, worker, isAborted: true }
+    : undefined;
 }
 
 /** This answer lacks `ended`, because a new token of that name makes the pass good again. */

@@ -4,7 +4,7 @@
 import { attemptOf } from "../../core/columns.ts";
 import { isHookJob } from "../../core/hooks/fire.ts";
 import { suspectPerSlot } from "../../core/jobs/suspects.ts";
-import { workLevel } from "../../core/masters/feature-level.ts";
+import { stepsLevel, workLevel } from "../../core/masters/feature-level.ts";
 import { inputsOf, partOf } from "../../core/parts.ts";
 import type { Job, Kind, State, Worker } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
@@ -162,8 +162,9 @@ function rangeBytes(inputs: Uint8Array, round: Round | undefined): number {
 
 function kindText(state: State, job: Job, unseal: Unseal): string {
   const passes = state.featureLevel >= workLevel;
+  const isCurrent = state.featureLevel >= stepsLevel;
   const { scheduled, serves, hook } = job.spec;
-  const isLasting = passes && !scheduled && !serves && hook === undefined && !job.raisedMemory;
+  const isLasting = isCurrent && !scheduled && !serves && hook === undefined && !job.raisedMemory;
   const isNamed = job.spec.code.kind === "app";
   const definition = isNamed ? state.definitions.get(job.spec.task) : undefined;
   const kept = isLasting ? kindTexts.get(job.kind) : undefined;
@@ -172,7 +173,12 @@ function kindText(state: State, job: Job, unseal: Unseal): string {
   const known = texts[depth];
   if (known !== undefined) return known;
   const described = describeKind(job, unseal, policyOf(state, job.spec));
-  const kind = { ...described, ...(passes && { passes }), ...hostsOf(state, job) };
+  const kind = {
+    ...described,
+    ...(passes && { passes }),
+    ...(isCurrent && { stepsVersion: 2 }),
+    ...hostsOf(state, job),
+  };
   const text = JSON.stringify(kind);
   texts[depth] = text;
   if (isLasting) kindTexts.set(job.kind, { definition, texts });

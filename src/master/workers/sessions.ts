@@ -36,8 +36,9 @@ import { Recalls } from "./recalls.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
 import { Strangers } from "./strangers.ts";
-import { cancelMessage, drainMessage, lendMessage, registration, journalBytes } from "./verdict.ts";
+import { cancelMessage, drainMessage, lendMessage, registration } from "./verdict.ts";
 import { verdictMessages, withData } from "./verdict.ts";
+import { journalBytes, reportRequest } from "./report-request.ts";
 
 export class WorkerSessions {
   readonly #ports: SessionsPorts;
@@ -454,12 +455,10 @@ export class WorkerSessions {
   }
 
   #report(session: WorkerSession, report: WorkerReport): void {
-    const { worker, incarnation } = session;
-    const { n, blocks, returned } = report;
+    const { request, bytes } = reportRequest(session, report);
+    const { worker, n, returned } = request;
     // Work that is returned with a registration may have been recalled by an earlier leader.
     if (returned.length > 0 && session.phase === "active") this.recalls.returned(worker);
-    const bytes = blocks.reduce((sum, block) => sum + journalBytes(block), 64);
-    const request = { kind: "report", worker, incarnation, n, blocks, returned } as const;
     this.#ports.loop.request(request, bytes, (answer) => {
       // The entry's effect sends `recorded`. If the term has ended, the worker reports to the next leader.
       if (answer.ok || answer.code === "not_leading") return;

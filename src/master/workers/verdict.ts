@@ -17,7 +17,7 @@ import type {
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, flowsProtocol } from "../../protocol/model.ts";
 import { orderMessages, type OrderSecrets } from "./orders.ts";
-import { factsBytes } from "../../protocol/outcome-block.ts";
+import { journalBytes, withSuspensions } from "./report-request.ts";
 
 export function verdictMessages(
   state: State,
@@ -64,7 +64,7 @@ function firstBlocks(reports: readonly WorkerReport[], bytesMax: number): Outcom
   for (const block of reports.flatMap((report) => report.blocks)) {
     bytes += journalBytes(block);
     if (bytes > bytesMax) break;
-    blocks.push(block);
+    blocks.push(withSuspensions(block));
   }
   return blocks;
 }
@@ -110,8 +110,4 @@ function cancelMessages(
   });
   if (ranges.length === 0) return [];
   return [{ kind: "cancel", term: state.term, ranges, reason: endReasons.cancelled.code }];
-}
-
-export function journalBytes({ bytes, facts }: OutcomeBlock): number {
-  return bytes.length + factsBytes * (facts?.length ?? 0);
 }

@@ -46,6 +46,8 @@ import {
 import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
 import { takesSchema } from "../../protocol/job-spec.ts";
 import { factsSchema } from "../../protocol/compute/facts.ts";
+import { isStepName } from "../../protocol/apps/step-name.ts";
+import { followUpKinds } from "../../protocol/model.ts";
 
 interface Life {
   readonly id: WorkerId;
@@ -182,6 +184,15 @@ function checkReport(report: Fields): void {
   checkWhole(report, "n");
   for (const block of list(report, "blocks")) checkBlock(asFields(block, "a block"));
   checkRanges(list(report, "returned"), "returned");
+  for (const one of report["followUps"] === undefined ? [] : list(report, "followUps"))
+    checkFollowUp(asFields(one, "a follow-up"));
+}
+
+function checkFollowUp(followUp: Fields): void {
+  const { kind, name } = followUp;
+  for (const field of ["job", "task", "attempt"]) checkWhole(followUp, field);
+  if (!followUpKinds.some((one) => one === kind)) throw wrong("kind", kind, "a follow-up's kind");
+  if (name !== "" && !isStepName(name)) throw wrong("name", name, "the name of a step");
 }
 
 function checkBlock(block: Fields): void {
@@ -194,6 +205,10 @@ function checkBlock(block: Fields): void {
   }
   for (const facts of block["facts"] === undefined ? [] : list(block, "facts")) {
     if (!factsSchema.safeParse(facts).success) throw wrong("facts", facts, "an attempt's facts");
+  }
+  for (const one of block["suspensions"] === undefined ? [] : list(block, "suspensions")) {
+    const suspension = asFields(one, "a suspension");
+    for (const field of ["task", "attempt", "seen"]) checkWhole(suspension, field);
   }
   const { bytes } = block;
   if (!(bytes instanceof Uint8Array)) throw wrong("a block's bytes", bytes, "bytes");

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { jobRef, milliseconds } from "../fields.ts";
 import { limits } from "../limits.ts";
-import { eventOutcomes, stepTypes } from "../model.ts";
+import { eventOutcomes, stepTypes, valueAskTypes } from "../model.ts";
 import type { Route } from "../route.ts";
 import { isStepName, stepNameRule } from "../apps/step-name.ts";
 import { stepsSchema } from "../apps/step-views.ts";
@@ -14,19 +14,43 @@ import { waitQuery } from "./time-queries.ts";
 const name = z.string().refine(isStepName, stepNameRule);
 const task = z.coerce.number().int().min(0);
 
+const call = z
+  .strictObject({
+    code: z.string().max(64),
+    after: z.int().min(0),
+    cause: z
+      .string()
+      .max(limits.stepNameCharsMax + 16)
+      .optional(),
+    isOnly: z.literal(true).optional(),
+    parent: name.optional(),
+    tries: z.int().min(1).optional(),
+    unusable: z.string().max(1_000).optional(),
+  })
+  .optional();
+
 const askSchema = z.union([
   z.strictObject({
-    type: z.enum(["value", "error", "child"]),
+    type: z.enum(valueAskTypes),
     name,
     value: z.string().max(limits.partBytesMax),
+    call,
   }),
   z.strictObject({
     type: z.enum(["sleep", "wait"]),
     name,
     ms: milliseconds.optional(),
     at: z.int().min(0).optional(),
+    call,
   }),
 ]);
+
+const recordSchema = z.object({
+  type: z.enum(stepTypes),
+  name: z.string(),
+  value: z.string(),
+  call,
+});
 
 const event = {
   /** Any JSON but null, which `ctx.waitFor` returns for a timeout. It defaults to true. */
@@ -77,10 +101,12 @@ export const stepRoutes = {
       /** Counts the attempt's requests that have `add`, from 1. A repeat changes nothing. */
       request: z.int().min(0).default(0),
       add: z.array(askSchema).max(limits.stepsMax).default([]),
+      /** Without it, the attempt gets only the types of records that version 0.7.0 knows. */
+      version: z.literal(2).optional(),
     }),
     answer: z.object({
       /** All records that follow `after`. */
-      records: z.array(z.object({ type: z.enum(stepTypes), name: z.string(), value: z.string() })),
+      records: z.array(recordSchema),
       /** A child may need what the attempt holds, so the attempt should suspend at once. */
       holdsUp: z.boolean(),
     }),

@@ -16,6 +16,8 @@ import {
   storedHashes,
 } from "../../protocol/outcome-block.ts";
 import { RangeList } from "./ranges.ts";
+import { suspensionIn } from "../../protocol/apps/suspension.ts";
+import { endReasons, type FollowUp } from "../../protocol/model.ts";
 
 /** Durable storage for unrecorded reports. Calls return immediately and write in the background. */
 export interface Spool {
@@ -30,6 +32,7 @@ export interface Spool {
 const blockBytesMax = limits.partBytesMax;
 const reportBytesMax = limits.batchBytesMax / 2;
 const spoolAfterMs = 1_000;
+const followUpsMax = 500;
 
 /** A report that is not recorded. */
 export type Unrecorded = Pick<Kept, "report" | "hashes" | "inherited" | "endsAt">;
@@ -70,6 +73,7 @@ export class Reports {
   #lastJob: JobNumber | undefined;
   #lastItems: OutcomeItem[] = [];
   readonly #returned = new RangeList();
+  readonly #followUps: FollowUp[] = [];
   #kept: Kept[] = [];
   #bytes = 0;
   #recordedBytes = 0;
@@ -79,7 +83,7 @@ export class Reports {
   constructor(clock: Clock, spool: Spool, predecessor: readonly WorkerReport[]) {
     this.#clock = clock;
     this.#spool = spool;
-    for (const { blocks, returned } of predecessor) this.#keep(blocks, returned, [], true);
+    for (const report of predecessor) this.#keep(report, [], true);
   }
 
   ended(job: JobNumber, item: OutcomeItem): void {
@@ -91,13 +95,17 @@ export class Reports {
     else this.#pending.set(job, this.#lastItems);
   }
 
+  followUp(followUp: FollowUp): void {
+    this.#followUps.push(followUp);
+  }
+
   /** Attempts that never started and never will here. */
   get returned(): RangeList {
     return this.#returned;
   }
 
   get pending(): boolean {
-    return this.#pending.size > 0 || !this.#returned.empty;
+    return this.#pending.size > 0 || !this.#returned.empty || this.#followUps.length > 0;
   }
 
   /** Bytes of all reports that are not recorded. */
@@ -152,6 +160,11 @@ export class Reports {
     this.#lastJob = undefined;
     this.#lastItems = [];
     this.#keepDrafts(drafts, this.#returned.take());
+    // They come last, because a confirmation that overtakes its suspension is ignored.
+    while (this.#followUps.length > 0) {
+      const followUps = this.#followUps.splice(0, followUpsMax);
+      this.#keep({ blocks: [], returned: [], followUps }, []);
+    }
     this.#watch();
   }
 
@@ -206,20 +219,15 @@ export class Reports {
       const tasks = Array.from({ length: count }, (_, i) => first + i);
       ends.push({ job, tasks, attempts: tasks.map(() => attempt) });
     }
-    this.#keep(
-      drafts.map((draft) => draft.block),
-      returned,
-      ends,
-    );
+    this.#keep({ blocks: drafts.map((draft) => draft.block), returned }, ends);
   }
 
   #keep(
-    blocks: readonly OutcomeBlock[],
-    returned: readonly AttemptRange[],
+    content: Omit<WorkerReport, "kind" | "n">,
     ends: readonly BlockEnds[],
     inherited = false,
   ): void {
-    const report: WorkerReport = { kind: "report", n: ++this.#n, blocks, returned };
+    const report: WorkerReport = { kind: "report", ...content, n: ++this.#n };
     const bytes = reportBytes(report);
     this.#bytes += bytes;
     this.#kept.push({
@@ -255,6 +263,7 @@ export class Reports {
 /** The approximate size of a report in a frame or on disk. */
 export function reportBytes(report: WorkerReport): number {
   let bytes = 64 + report.returned.length * 24;
+  for (const { name } of report.followUps ?? []) bytes += 64 + name.length;
   for (const block of report.blocks) bytes += blockBytes(block);
   return bytes;
 }
@@ -284,6 +293,7 @@ function* blocksOf(job: JobNumber, items: readonly OutcomeItem[]): Generator<Dra
           bytes: encodeOutcomes(part),
           ...(payloads.length > 0 && { payloads }),
           ...factsOf(part),
+          ...suspensionsOf(part),
         },
         ends: {
           job,
@@ -302,4 +312,18 @@ function factsOf(items: readonly OutcomeItem[]): Pick<OutcomeBlock, "facts"> | u
   const known = items.filter(({ facts }) => facts);
   if (known.length === 0) return undefined;
   return { facts: known.map(({ task, attempt, facts }) => ({ task, attempt, ...facts })) };
+}
+
+function suspensionsOf(
+  items: readonly OutcomeItem[],
+): Pick<OutcomeBlock, "suspensions"> | undefined {
+  const suspended = items.filter(({ code }) => code === endReasons.suspended.code);
+  if (suspended.length === 0) return undefined;
+  return {
+    suspensions: suspended.map(({ task, attempt, value }) => ({
+      task,
+      attempt,
+      ...suspensionIn(value),
+    })),
+  };
 }

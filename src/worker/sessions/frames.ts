@@ -212,6 +212,7 @@ const kindChecks: Readonly<Record<string, Check>> = {
   finalErrors: listOf(isString),
   passes: maybe(isBoolean),
   isHook: maybe(isBoolean),
+  stepsVersion: maybe(isPositive),
   perSlot: maybe(isPositive),
   depth: maybe(isCount),
 };

@@ -11,7 +11,7 @@ import { readQuery, routes, type ReadQuery, type RouteName } from "../../../prot
 import { bearerOf } from "../../access/bearer.ts";
 import { asLeader } from "./final-answers.ts";
 import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-response.ts";
-import { acts, type Router } from "./guard.ts";
+import { acts, recordingRoutes, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, Handler, Handlers } from "./handler.ts";
 import { askedMoment, looksBack } from "./reads.ts";
@@ -106,7 +106,11 @@ export function bindRoutes(
   // The cast is safe: the table's keys are the route names.
   for (const name of Object.keys(routes) as RouteName[]) {
     const route: Route = routes[name];
-    const access = { may: route.may, act: acts[name] ?? "do this" };
+    const access = {
+      may: route.may,
+      act: acts[name] ?? "do this",
+      recordsSteps: recordingRoutes.has(name),
+    };
     router.route(access, {
       method: route.method,
       // The router needs a literal colon doubled, as in jobs:cancel.

@@ -41,6 +41,15 @@ export function createRouter(app: FastifyInstance, requests: TokenRequests): Rou
   };
 }
 
+/** The routes with which an attempt records a step and stores its value. */
+export const recordingRoutes: ReadonlySet<RouteName> = new Set([
+  "attemptSteps",
+  "putPayload",
+  "postPayload",
+  "checkUpload",
+  "putSmallPayloads",
+]);
+
 /** What a refusal calls each route that some person may not use. */
 export const acts: Partial<Record<RouteName, string>> = {
   submit: "submit a job",

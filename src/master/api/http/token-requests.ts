@@ -61,8 +61,10 @@ export class TokenRequests {
 
   #invalid(state: State): ServerResponse[] {
     const wall = this.#clock.wall();
-    const invalid = [...this.#open].filter(([, { hash = "", pass }]) =>
-      pass ? !this.#passes.isValid(state, pass) : checkToken(state.tokens.get(hash), wall),
+    const invalid = [...this.#open].filter(([, { hash = "", pass, isAborted }]) =>
+      pass
+        ? !this.#passes.isValid(state, pass, isAborted)
+        : checkToken(state.tokens.get(hash), wall),
     );
     return invalid.map(([response]) => response);
   }

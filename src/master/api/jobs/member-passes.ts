@@ -22,7 +22,7 @@ export function memberBearers(
   function check(text: string): Bearer {
     const token = parseToken(text);
     const bearer = token?.pass && passes.known(token.secret, token.pass);
-    if (bearer) return bearer;
+    if (bearer && !bearer.isAborted) return bearer;
     // A final refusal needs the journal's end, which the other members must not wait for.
     throw new SkeinError("unauthorized", "This master does not know the pass of this member.", {
       hint: "Send it as the token of a request of its own, whose answer says why.",

@@ -19,7 +19,7 @@ export async function wholeRecords(
       hint: "Let a master with a whole archive lead: `skein master step-down`. Or cancel the job.",
     });
   }
-  return rows.map(({ type, name, value }) => ({ type, name, value }));
+  return rows.map(({ n: _n, wall: _wall, ...record }) => record);
 }
 
 /** The count of an ended task's records is gone, so only its attempts show that the last ones may be missing. */

@@ -13,6 +13,7 @@ import { securePayloads } from "../jobs/named-payloads.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { wholeRecords } from "../records/whole-records.ts";
 import { payloadsOf, readLine } from "../data/kept-line.ts";
+import { firstStepTypes, type StepRecord } from "../../../protocol/model.ts";
 
 export async function handleAttemptSteps(
   context: ApiContext,
@@ -31,8 +32,17 @@ export async function handleAttemptSteps(
           holdsUp: false,
         };
   // Usually nothing else has happened, and a step need not wait for the archive's thread.
-  if (after + records.length >= count) return { records: [...records], holdsUp };
-  return { records: await wholeRecords(context.master, name, { after, count }), holdsUp };
+  const news =
+    after + records.length >= count
+      ? [...records]
+      : await wholeRecords(context.master, name, { after, count });
+  return { records: body.version ? news : news.map(forOldWorker), holdsUp };
+}
+
+/** A worker of 0.7.0 counts a record that ends no wait, and otherwise ignores it. */
+function forOldWorker({ type, name, value }: StepRecord): StepRecord {
+  const isKnown = firstStepTypes.some((one) => one === type);
+  return isKnown ? { type, name, value } : { type: "over", name, value: type };
 }
 
 async function record(

@@ -7,7 +7,6 @@ import { isAway } from "../../../core/workers/worker.ts";
 import { unended } from "../../../core/columns.ts";
 import { present } from "../../../core/invariants.ts";
 import { isAsking } from "../../../core/flows/asks.ts";
-import { isFinished } from "../../../core/steps/append.ts";
 import { suspendedIn } from "../../../core/steps/steps.ts";
 import type { State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
@@ -17,6 +16,7 @@ import { Meter } from "./meter.ts";
 import { Programs } from "./programs.ts";
 import { RunTimes } from "./run-times.ts";
 import { serviceRequest } from "./service-load.ts";
+import { isWaitType } from "../../../protocol/model.ts";
 
 /** A moment in cluster time and on the clock. */
 export interface Times {
@@ -233,7 +233,8 @@ function unfollowedJob(entry: Entry): number | undefined {
   const isUnfollowed =
     entry.kind === "jobChanged" ||
     entry.kind === "memoryRaised" ||
-    (entry.kind === "stepsAdded" && !entry.records.every(isFinished)) ||
+    (entry.kind === "stepsAdded" &&
+      entry.records.some(({ type }) => isWaitType(type) || type === "event" || type === "over")) ||
     (entry.kind === "swept" && markCodes.has(entry.reason));
   return isUnfollowed ? entry.job : undefined;
 }

@@ -21,5 +21,8 @@ export interface ArchivedStep extends StepRecord {
 
 /** What these records add to the archive's size. */
 export function bytesOfRecords({ records }: StepsRecorded): number {
-  return records.reduce((sum, { name, value }) => sum + 48 + name.length + value.length, 0);
+  return records.reduce(
+    (sum, { name, value, call }) => sum + (call ? 128 : 48) + name.length + value.length,
+    0,
+  );
 }

@@ -99,7 +99,8 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
     const { id, task, labels, finalErrors, traceparent = null, attemptsMax, isHook = null } = job;
     const from = at;
     while (sent[at]?.job.id === id) at++;
-    jobs.push([at - from, id, task, labels, finalErrors, traceparent, attemptsMax, isHook]);
+    const later = [attemptsMax, isHook, job.stepsVersion ?? 1] as const;
+    jobs.push([at - from, id, task, labels, finalErrors, traceparent, ...later]);
   }
   return jobs;
 }

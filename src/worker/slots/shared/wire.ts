@@ -39,6 +39,8 @@ export interface SlotJob {
   readonly isCached?: boolean | undefined;
   /** Whether a hook made the job. It is unknown if the master or the worker's own process is older than 0.8.0. */
   readonly isHook?: boolean | undefined;
+  /** It is 2 if the masters and the worker's own process all know the steps of 0.8.0. */
+  readonly stepsVersion?: number | undefined;
 }
 
 /** Attempts first … first + tasks.length - 1, to run in this order. */
@@ -70,6 +72,7 @@ export type GivenJob = readonly [
   traceparent: string | null,
   attemptsMax?: number,
   isHook?: boolean | null,
+  stepsVersion?: number,
 ];
 
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
@@ -78,9 +81,8 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
   const { code, worker, isCached } = last;
   const all: [SlotJob, number][] = [];
   // The worker wrote this text.
-  for (const [count, id, name, labels, finalErrors, trace, attemptsMax, isHook] of JSON.parse(
-    jobs,
-  ) as GivenJob[]) {
+  for (const given of JSON.parse(jobs) as GivenJob[]) {
+    const [count, id, name, labels, finalErrors, trace, attemptsMax, isHook, stepsVersion] = given;
     const traceparent = trace ?? undefined;
     const job = {
       kind: "job",
@@ -94,6 +96,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       traceparent,
       isCached,
       isHook: isHook ?? undefined,
+      stepsVersion,
     } as const;
     all.push([job, count]);
   }

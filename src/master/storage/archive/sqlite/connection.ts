@@ -115,12 +115,12 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
     if (version < layouts.length) db.exec(`PRAGMA user_version = ${layouts.length}`);
     const hasAudit = single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'timeline_principal'");
     if (!hasAudit) db.exec(auditColumn);
-    for (const name of jsonColumns) {
-      if (single(db, `SELECT 1 FROM pragma_table_info('timeline') WHERE name = '${name}'`))
-        continue;
-      db.exec(`ALTER TABLE timeline ADD COLUMN ${name} TEXT NOT NULL DEFAULT ''`);
-    }
     db.exec(stepRecords);
+    for (const [table, name] of jsonColumns) {
+      if (single(db, `SELECT 1 FROM pragma_table_info('${table}') WHERE name = '${name}'`))
+        continue;
+      db.exec(`ALTER TABLE ${table} ADD COLUMN ${name} TEXT NOT NULL DEFAULT ''`);
+    }
     db.exec(factTables);
     if (version < narrowLayout) prepareNarrow(db);
     db.exec("COMMIT");

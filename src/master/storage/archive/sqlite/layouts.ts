@@ -90,7 +90,11 @@ export const auditColumn = `
 `;
 
 /** The columns that hold the fields of a row as JSON. They are in no numbered layout, for the same reason. */
-export const jsonColumns = ["trouble", "facts"] as const;
+export const jsonColumns = [
+  ["timeline", "trouble"],
+  ["timeline", "facts"],
+  ["step_records", "call"],
+] as const;
 
 const sharedTexts = `(
     id INTEGER PRIMARY KEY, hash BLOB NOT NULL UNIQUE,

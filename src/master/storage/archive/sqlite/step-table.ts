@@ -1,5 +1,6 @@
 // The table of the records of steps and events. They stay as long as their job.
 
+import type { CallFacts } from "../../../../protocol/model.ts";
 import type { ArchivedStep, StepsRecorded } from "../step-records.ts";
 import type { ArchiveConnection } from "./connection.ts";
 
@@ -11,15 +12,16 @@ export class StepTable {
   }
 
   insert({ job, task, first, records }: StepsRecorded, index: number, wall: number): void {
-    for (const [i, { type, name, value }] of records.entries()) {
-      this.#statements.insert.run(job, task, first + i, index, wall, type, name, value);
+    for (const [i, { type, name, value, call }] of records.entries()) {
+      const facts = call ? JSON.stringify(call) : "";
+      this.#statements.insert.run(job, task, first + i, index, wall, type, name, value, facts);
     }
   }
 
   after(job: number, task: number, after: number): ArchivedStep[] {
     // The query names these columns. The driver's rows have no prototype.
-    const rows = this.#statements.after.all(job, task, after) as ArchivedStep[];
-    return rows.map(({ n, wall, type, name, value }) => ({ n, wall, type, name, value }));
+    const rows = this.#statements.after.all(job, task, after) as StepRow[];
+    return rows.map(stepOf);
   }
 
   /** Deletes up to `rows` records of a job. */
@@ -28,14 +30,22 @@ export class StepTable {
   }
 }
 
+type StepRow = Omit<ArchivedStep, "call"> & { readonly call: string };
+
+function stepOf({ n, wall, type, name, value, call }: StepRow): ArchivedStep {
+  const step = { n, wall, type, name, value };
+  // `insert` wrote it.
+  return call === "" ? step : { ...step, call: JSON.parse(call) as CallFacts };
+}
+
 function prepareAll({ db }: ArchiveConnection) {
   return {
     insert: db.prepare(
-      "INSERT INTO step_records (job, task, n, batch, wall, type, name, value) " +
-        "VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
+      "INSERT INTO step_records (job, task, n, batch, wall, type, name, value, call) " +
+        "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
     ),
     after: db.prepare(
-      "SELECT n, wall, type, name, value FROM step_records " +
+      "SELECT n, wall, type, name, value, call FROM step_records " +
         "WHERE job = ? AND task = ? AND n > ? ORDER BY n",
     ),
     remove: db.prepare(

@@ -1,0 +1,18 @@
+// Reads the outcome with which a slot ends a suspended attempt.
+
+import type { Suspension } from "../model.ts";
+
+declare const TextDecoder: new () => { decode(bytes: Uint8Array): string };
+
+/** A task can write to its slot's pipe. What cannot be read has seen no record, so the task runs again at once. */
+export function suspensionIn(value: Uint8Array): Suspension {
+  try {
+    // Both fields are checked below.
+    const { seen, isProvisional } = JSON.parse(new TextDecoder().decode(value)) as Suspension;
+    if (Number.isSafeInteger(seen) && seen >= 0)
+      return isProvisional === true ? { seen, isProvisional } : { seen };
+  } catch {
+    // It is treated like a missing number.
+  }
+  return { seen: 0 };
+}
