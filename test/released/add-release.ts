@@ -14,7 +14,7 @@ import {
   batchesOf,
   fileOf,
   installRelease,
-  publicTypesIn,
+  publicTypesOf,
   releases,
   unpackData,
   type Release,
@@ -34,7 +34,7 @@ function storePackage(from: string, to: string): void {
   execFileSync("tar", ["xf", from, "--strip-components=1", "-C", folder]);
   const all = readdirSync(folder, { recursive: true, encoding: "utf8" });
   const code = all.filter((path) => /^dist\/(?!dashboard\/).*\.js$/.test(path));
-  const types = publicTypesIn(join(folder, "dist")).map((path) => join("dist", path));
+  const types = publicTypesOf(folder).map((path) => join("dist", path));
   const files = ["package.json", ...code.toSorted(), ...types.toSorted()];
   execFileSync("tar", ["cJf", to, "-C", folder, ...files], { env: { XZ_OPT: "-9e" } });
   rmSync(folder, { recursive: true });

@@ -11,14 +11,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { openJournal, type StoredBatch } from "skein/journal";
 
 export const releases = ["0.1.0", "0.6.0"] as const;
 export type Release = (typeof releases)[number];
-
-/** The folders of `dist` that the package exports. */
-export const entries = ["sdk", "client", "testing", "journal"];
 
 export interface Installed extends Disposable {
   /** A folder in which `import "skein"` loads the release. */
@@ -68,9 +65,23 @@ export async function batchesOf(release: Release): Promise<StoredBatch[]> {
   }
 }
 
-/** The paths of the declarations that the entry points reach. */
-export function publicTypesIn(dist: string): string[] {
-  const paths = new Set(entries.map((entry) => `${entry}/index.d.ts`));
+/** Maps each entry point of the package in this folder, such as "./client", to its declarations in `dist`. */
+export function entryPointsOf(folder: string): ReadonlyMap<string, string> {
+  // Every release has a `types` condition for each export that is code.
+  const { exports } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as {
+    readonly exports: Readonly<Record<string, string | { readonly types: string }>>;
+  };
+  return new Map(
+    Object.entries(exports).flatMap(([name, target]) =>
+      typeof target === "string" ? [] : [[name, relative("dist", target.types)] as const],
+    ),
+  );
+}
+
+/** The paths in `dist` of the declarations that the package's entry points reach. */
+export function publicTypesOf(folder: string): string[] {
+  const dist = join(folder, "dist");
+  const paths = new Set(entryPointsOf(folder).values());
   for (const path of paths) {
     const imports = readFileSync(join(dist, path), "utf8").matchAll(/"(\.[^"]+)\.[jt]s"/g);
     const named = [...imports].map(([, name]) => join(dirname(path), `${name}.d.ts`));

@@ -5,7 +5,13 @@ import { mkdir, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { projectOf } from "../tools/document-programs.ts";
-import { entries, installRelease, publicTypesIn, releases, type Release } from "./releases.ts";
+import {
+  entryPointsOf,
+  installRelease,
+  publicTypesOf,
+  releases,
+  type Release,
+} from "./releases.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 
@@ -48,18 +54,22 @@ const typeArguments: Readonly<Record<string, string>> = {
 
 test.for(releases)("a type of %s can be read and written as it was", async (release) => {
   using installed = installRelease(release);
-  const then = declarationsIn(join(installed.folder, "dist"));
-  const checks = entries.flatMap((entry) => checksOf(entry, then));
-  const imports = entries.flatMap((entry) =>
+  const entryPoints = [...entryPointsOf(installed.folder)];
+  expect([...entryPointsOf(root)]).toEqual(expect.arrayContaining(entryPoints));
+  const paths = entryPoints.map(([, path]) => path);
+  const then = declarationsOf(installed.folder);
+  const checks = paths.flatMap((path) => checksOf(path, then));
+  const imports = paths.flatMap((path) =>
     ["then", "now", "full"].map(
-      (age) => `import type * as ${age}_${entry} from "./${age}/${entry}/index.js";`,
+      (age) =>
+        `import type * as ${age}_${dirname(path)} from "./${age}/${path.replace(".d.ts", ".js")}";`,
     ),
   );
   const text = [...checks.map(({ line }) => line), ...imports].join("\n");
   await using project = await projectOf(new Map([["checks.ts", text]]));
   await symlink(join(root, "node_modules", "zod"), join(project.folder, "node_modules", "zod"));
   await write(join(project.folder, "then"), then);
-  const now = declarationsIn(join(root, "dist"));
+  const now = declarationsOf(root);
   await write(join(project.folder, "now"), now);
   await write(join(project.folder, "full"), new Map(now).set("protocol/added.d.ts", asRead(then)));
 
@@ -88,9 +98,9 @@ function asRead(release: ReadonlyMap<string, string>): string {
 }
 
 /** The declarations that the entry points reach, by path. */
-function declarationsIn(dist: string): ReadonlyMap<string, string> {
-  const paths = publicTypesIn(dist);
-  return new Map(paths.map((path) => [path, comparable(readFileSync(join(dist, path), "utf8"))]));
+function declarationsOf(folder: string): ReadonlyMap<string, string> {
+  const read = (path: string) => readFileSync(join(folder, "dist", path), "utf8");
+  return new Map(publicTypesOf(folder).map((path) => [path, comparable(read(path))]));
 }
 
 /** Removes what makes two copies of a package differ, and the lists of names that every version may extend. */
@@ -106,9 +116,10 @@ function comparable(text: string): string {
     .replace(/type ErrorCode = .*;/, "type ErrorCode = string;");
 }
 
-function checksOf(entry: string, files: ReadonlyMap<string, string>) {
+function checksOf(path: string, files: ReadonlyMap<string, string>) {
+  const entry = dirname(path);
   const everything = [...files.values()].join("");
-  const lists = files.get(`${entry}/index.d.ts`)?.matchAll(/^export (type )?\{(.*?)\}/gms) ?? [];
+  const lists = files.get(path)?.matchAll(/^export (type )?\{(.*?)\}/gms) ?? [];
   return [...lists].flatMap(([, isType, names = ""]) =>
     (names.match(/\w+/g) ?? []).flatMap((name) => {
       const check = (how: string, from: string, to: string) => ({
