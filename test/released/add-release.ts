@@ -1,13 +1,14 @@
 // Stores what the tests need of a release. First add its version to `releases`, and then run
 //
-//     npm run add-release -- VERSION PACKAGE.tgz DATA.tar.xz
+//     npm run add-release -- VERSION PACKAGE.tgz DATA.tar.xz [FILE…]
 //
 // PACKAGE.tgz is from `npm pack`. DATA.tar.xz is a data directory with unfinished work, whose processes were killed.
+// Further files are stored under their own names, such as a dump of PostgreSQL and the app that made the data.
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { askAll, type Recorded } from "./ask.ts";
 import {
@@ -20,12 +21,13 @@ import {
   type Release,
 } from "./releases.ts";
 
-const [version, packed, data] = process.argv.slice(2);
+const [version, packed, data, ...more] = process.argv.slice(2);
 const release = releases.find((one) => one === version);
 if (!release || !packed || !data) throw new Error("Give a listed version, a package and its data.");
 mkdirSync(fileOf(release, ""), { recursive: true });
 storePackage(packed, fileOf(release, "package.tar.xz"));
 writeFileSync(fileOf(release, "data.tar.xz"), readFileSync(data));
+for (const file of more) writeFileSync(fileOf(release, basename(file)), readFileSync(file));
 writeFileSync(fileOf(release, "answers.json"), linesOf(await record(release)));
 
 /** Keeps the code and the public types. Sources, maps, bundles and the dashboard would make it five times as large. */

@@ -37,7 +37,7 @@ export async function askAll(place: Place, lastBatch: number): Promise<Record<st
     ({ id, state }) => state !== "running" && old.some(({ job }) => job === id),
   );
   answers["jobs"] = quiet;
-  for (const { id, state } of quiet) {
+  for (const { id, state, app } of quiet) {
     const job = `/v1/jobs/${String(id)}`;
     answers[job] = await ask(job);
     answers[`${job}/tasks`] = (await ask<Items>(`${job}/tasks?limit=20`)).items;
@@ -47,6 +47,7 @@ export async function askAll(place: Place, lastBatch: number): Promise<Record<st
       "state",
     );
     answers[`${job}/logs`] = (await ask<Items>(`${job}/logs`)).items;
+    if (app !== undefined) answers[`${job}/steps`] = await ask(`${job}/steps`);
     if (state === "succeeded") {
       answers[`${job}/results`] = shortened("", await (await get(place, `${job}/results`)).text());
     }

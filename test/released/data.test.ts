@@ -9,11 +9,16 @@ import { startGatewayProcess } from "../processes/gateway-process.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { askAll, recordedFor } from "./ask.ts";
 import { batchesOf, releases, unpackData, type Release } from "./releases.ts";
+import { expectShopToContinue, startShopWorker } from "./shop.ts";
 
 /** What each data directory holds besides its recorded responses, and how its unfinished work ends. */
 const stories: Record<Release, (cluster: ProcessCluster) => Promise<void>> = {
   "0.1.0": pausedJobEnds,
   "0.6.0": everyKindOfWorkGoesOn,
+  "0.7.0": async (cluster) => {
+    await startShopWorker(cluster);
+    await expectShopToContinue(cluster);
+  },
 };
 
 test.for(releases)(

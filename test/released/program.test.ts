@@ -1,4 +1,5 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { programsIn, projectOf } from "../tools/document-programs.ts";
 import { fileOf, installRelease, releases } from "./releases.ts";
@@ -25,6 +26,9 @@ describe.for(releases)("the programs of %s", (release) => {
     await using project = await projectOf(files);
     expect(await project.compile(...asLibrary)).toBe("");
     expect(programs).not.toEqual([]);
+    // A worker loads an app in TypeScript with the project's own tsx.
+    const tsx = join("node_modules", "tsx");
+    symlinkSync(join(import.meta.dirname, "..", "..", tsx), join(project.folder, tsx));
     // The warning about a field that arrives empty has a test of its own.
     const env = { NODE_OPTIONS: "--disable-warning=SKEIN_UNSENT" };
     for (const file of programs) expect(await project.run(file, env), file).toBe(`${lastLine}\n`);

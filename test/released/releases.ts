@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { openJournal, type StoredBatch } from "skein/journal";
 
-export const releases = ["0.1.0", "0.6.0"] as const;
+export const releases = ["0.1.0", "0.6.0", "0.7.0"] as const;
 export type Release = (typeof releases)[number];
 
 export interface Installed extends Disposable {

@@ -40,6 +40,7 @@ const known: Record<Release, readonly string[]> = {
   ],
   // A `run` of that release may insist on the members that `TaskContext` gained after 0.1.0.
   "0.6.0": ["write TaskOptions"],
+  "0.7.0": [],
 };
 
 /** The arguments of the generic types, unless they are one object. */
@@ -52,6 +53,17 @@ const typeArguments: Readonly<Record<string, string>> = {
   CannotBeSent: '"why"',
 };
 
+/**
+ * The compiler cannot compare two copies of a conditional type whose argument is open. So these stand in for the
+ * types that a producer reads from an app, and the programs cover the real ones.
+ */
+const plainAppTypes = `import type { JobToEnqueue } from "../client/named/types.js";
+  export type TaskName<App> = string;
+  export type InputOf<App, Name> = App;
+  export type ResultOf<App, Name> = App;
+  export type InputAnd<Input, Options> = [input: Input, options?: Options];
+  export type JobOf<App> = JobToEnqueue<string, App>;`;
+
 test.for(releases)("a type of %s can be read and written as it was", async (release) => {
   using installed = installRelease(release);
   const entryPoints = [...entryPointsOf(installed.folder)];
@@ -60,7 +72,7 @@ test.for(releases)("a type of %s can be read and written as it was", async (rele
   const then = declarationsOf(installed.folder);
   const checks = paths.flatMap((path) => checksOf(path, then));
   const imports = paths.flatMap((path) =>
-    ["then", "now", "full"].map(
+    ["then", "now", "thenFull", "nowFull"].map(
       (age) =>
         `import type * as ${age}_${dirname(path)} from "./${age}/${path.replace(".d.ts", ".js")}";`,
     ),
@@ -68,10 +80,15 @@ test.for(releases)("a type of %s can be read and written as it was", async (rele
   const text = [...checks.map(({ line }) => line), ...imports].join("\n");
   await using project = await projectOf(new Map([["checks.ts", text]]));
   await symlink(join(root, "node_modules", "zod"), join(project.folder, "node_modules", "zod"));
-  await write(join(project.folder, "then"), then);
-  const now = declarationsOf(root);
-  await write(join(project.folder, "now"), now);
-  await write(join(project.folder, "full"), new Map(now).set("protocol/added.d.ts", asRead(then)));
+  const ages = new Map([
+    ["then", then],
+    ["now", declarationsOf(root)],
+  ]);
+  for (const [age, files] of ages) {
+    await write(join(project.folder, age), files);
+    const full = new Map(files).set("protocol/added.d.ts", asRead(then));
+    await write(join(project.folder, `${age}Full`), full);
+  }
 
   const said = await project.compile();
   expect(said.match(/^(?!checks\.ts| |$).*/gm)).toBeNull();
@@ -84,14 +101,15 @@ test.for(releases)("a type of %s can be read and written as it was", async (rele
 
 /** A program reads the added members that its release has as if they were required. It knows no others. */
 function asRead(release: ReadonlyMap<string, string>): string {
-  const namesIn = (text = "") => {
+  const namesIn = (text: string) => {
     const members = [...text.matchAll(/^ +(?:readonly )?(\w+)[?:(<]/gm)];
     return [...new Set(members.map(([, name]) => `"${name}"`))].join(" | ") || "never";
   };
   // The context has gained members whose names a release uses for other things, such as `name` and `step`.
   const context = release.get("sdk/task-context.d.ts") ?? release.get("sdk/task.d.ts");
+  const steps = release.get("sdk/step-context.d.ts");
   return `type Known<T> = "lastCheckpoint" extends keyof T
-      ? ${namesIn(context)}
+      ? ${namesIn([context, steps].join(""))}
       : ${namesIn([...release.values()].join(""))};
     export type Added<T> = Partial<Omit<T, Known<T>>> & Pick<T, keyof T & Known<T>>;
     export type AddedList<T> = T;`;
@@ -100,14 +118,19 @@ function asRead(release: ReadonlyMap<string, string>): string {
 /** The declarations that the entry points reach, by path. */
 function declarationsOf(folder: string): ReadonlyMap<string, string> {
   const read = (path: string) => readFileSync(join(folder, "dist", path), "utf8");
-  return new Map(publicTypesOf(folder).map((path) => [path, comparable(read(path))]));
+  const files = new Map(publicTypesOf(folder).map((path) => [path, comparable(read(path))]));
+  return files.set("producer/app-types.d.ts", plainAppTypes);
 }
 
-/** Removes what makes two copies of a package differ, and the lists of names that every version may extend. */
+/**
+ * Removes what makes two copies of a package differ, and the lists of names that every version may extend.
+ * `StepValue` is a conditional type too, so it is compared only by itself.
+ */
 function comparable(text: string): string {
   return text
     .replaceAll(/const (\w+): unique symbol/g, 'const $1: "$1"')
     .replaceAll("#private;", "")
+    .replaceAll("StepValue<Awaited<Value>>", "{ stepValue: Value }")
     .replaceAll(
       /export declare class (?!StoredFile|FileSlice|SkeinError)(\w+)/g,
       "export type $1<T = 0> = any; export declare const $1: any; declare class $1_",
@@ -118,7 +141,6 @@ function comparable(text: string): string {
 
 function checksOf(path: string, files: ReadonlyMap<string, string>) {
   const entry = dirname(path);
-  const everything = [...files.values()].join("");
   const lists = files.get(path)?.matchAll(/^export (type )?\{(.*?)\}/gms) ?? [];
   return [...lists].flatMap(([, isType, names = ""]) =>
     (names.match(/\w+/g) ?? []).flatMap((name) => {
@@ -126,17 +148,26 @@ function checksOf(path: string, files: ReadonlyMap<string, string>) {
         name: `${how} ${name}`,
         line: `{ const _: ${to} = null! as ${from}; }`,
       });
-      const [then, now, full] = [
-        `then_${entry}.${name}`,
-        `now_${entry}.${name}`,
-        `full_${entry}.${name}`,
+      const valueIn = (age: string) => `typeof ${age}_${entry}.${name}`;
+      if (!isType) return [check("use", valueIn("nowFull"), valueIn("thenFull"))];
+      const given = `<${typeArguments[name] ?? "{ a: number[] }"}>`;
+      const type = isGeneric(name, path, files) ? name + given : name;
+      const typeIn = (age: string) => `${age}_${entry}.${type}`;
+      return [
+        check("read", typeIn("nowFull"), typeIn("thenFull")),
+        check("write", typeIn("then"), typeIn("now")),
       ];
-      if (!isType) return [check("use", `typeof ${full}`, `typeof ${then}`)];
-      const isGeneric = new RegExp(`export (interface|type) ${name}<`).test(everything);
-      const given = isGeneric ? `<${typeArguments[name] ?? "{ a: number[] }"}>` : "";
-      return [check("read", full + given, then + given), check("write", then + given, now + given)];
     }),
   );
+}
+
+/** Follows the re-exports, because two modules may have a type of the same name. */
+function isGeneric(name: string, path: string, files: ReadonlyMap<string, string>): boolean {
+  const text = files.get(path) ?? "";
+  const reexport = new RegExp(`export type \\{[^}]*\\b${name}\\b[^}]*\\} from "(.+)\\.[jt]s"`);
+  const [, from] = reexport.exec(text) ?? [];
+  if (from !== undefined) return isGeneric(name, join(dirname(path), `${from}.d.ts`), files);
+  return new RegExp(`export (interface|type) ${name}<`).test(text);
 }
 
 async function write(folder: string, files: ReadonlyMap<string, string>): Promise<void> {

@@ -102,6 +102,14 @@ export class Postgres implements AsyncDisposable {
     return stdout.split("\n").filter(Boolean);
   }
 
+  /** Loads the text that pg_dump has written. */
+  async restore(dump: string): Promise<void> {
+    const file = join(this.folder, "dump.sql");
+    // An older psql does not know these two commands.
+    await writeFile(file, dump.replaceAll(/^\\(un)?restrict .*$/gm, ""));
+    await this.#run("psql", [this.url, "-qX", "--set=ON_ERROR_STOP=1", "--file", file]);
+  }
+
   /** Changes a setting of the running server. */
   async set(name: string, value: string): Promise<void> {
     await this.query(`ALTER SYSTEM SET ${name} = '${value}'`);

@@ -1,0 +1,134 @@
+// What 0.7.0 stored in PostgreSQL, and the SQL that its programs send. test/released has the rest of that release.
+
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import pg from "pg";
+import type { Skein } from "skein";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Closer } from "../../../src/lib/closer.ts";
+import { fileOf, installRelease } from "../../released/releases.ts";
+import { expectShopToContinue, startShopWorker } from "../../released/shop.ts";
+import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { ProcessCluster } from "../process-cluster.ts";
+
+const open = new Closer();
+let postgres: Postgres;
+let db: pg.Client;
+let oldProducer: typeof import("skein/producer");
+
+// Masters keep the function that they find. So the dump has the one of 0.7.0, and a new schema has today's.
+const schemas = [
+  { schema: "skein", origin: "the dump of 0.7.0" },
+  { schema: "jobs", origin: "a new schema" },
+];
+
+describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => {
+  beforeAll(async () => {
+    postgres = open.use(await Postgres.start());
+    const dump = execFileSync("xz", ["-dc", fileOf("0.7.0", "postgres.sql.xz")]);
+    await postgres.restore(dump.toString());
+    db = new pg.Client(postgres.tcpUrl());
+    await db.connect();
+    open.defer(() => db.end());
+    const release = installRelease("0.7.0");
+    open.defer(() => release[Symbol.dispose]());
+    oldProducer = await import(join(release.folder, "dist", "producer", "index.js"));
+  });
+  afterAll(() => open[Symbol.asyncDispose]());
+
+  describe.for(schemas)("with $origin", ({ schema }) => {
+    let cluster: ProcessCluster;
+    let skein: Skein;
+
+    beforeAll(async () => {
+      const journal = postgres.journalUrl({ schema });
+      cluster = open.use(await ProcessCluster.start({ workers: 0, cpus: 4, journal }));
+      await startShopWorker(cluster);
+      skein = open.use(await cluster.connect());
+    });
+
+    const enqueue = async (args: string) =>
+      String((await db.query(`select ${schema}.enqueue(${args}) as id`)).rows[0].id);
+
+    /** A job exists only once the leader has read its row. */
+    async function jobOf(task: string, id: string) {
+      await expect.poll(() => skein.job(task, id).view()).toBeDefined();
+      return skein.job(task, id);
+    }
+    const greetingOf = async (id: string) => (await jobOf("greet", id)).result();
+
+    if (schema === "skein") {
+      test("a master on an empty disk has all the data, and the suspended job ends", async () => {
+        await expectShopToContinue(cluster);
+      });
+
+      test("the row that waited in the outbox becomes a job", async () => {
+        expect(await greetingOf("o1")).toBe("new hello outbox");
+      });
+    }
+
+    test("the function enqueue has the parameters, defaults and result that it had", async () => {
+      // The cast fails for an overload, which would also break the documented grant.
+      const own = `'${schema}.enqueue'::regproc`;
+      const parts = `pg_get_function_arguments(${own}), pg_get_function_result(${own})`;
+      expect(await postgres.query(`select ${parts}`)).toEqual([
+        "task text, input json DEFAULT 'null'::json, id text DEFAULT NULL::text, options json DEFAULT '{}'::json|text",
+      ]);
+    });
+
+    test("a call in SQL returns the job's id, and its options hold", async () => {
+      const call = `'order', '{"id": 8}', id => '8', options => '{"delay": "5m", "priority": 3}'`;
+      expect(await enqueue(call)).toBe("8");
+      const order = await jobOf("order", "8");
+      expect(await order.view()).toMatchObject({ state: "waiting", priority: 3, by: ":outbox" });
+      expect(await order.view()).toHaveProperty("due");
+
+      const random = await enqueue(`'greet', '{"name": "Ada"}'::jsonb::json`);
+      expect(await greetingOf(random)).toBe("new hello Ada");
+      expect(await (await jobOf("charge", await enqueue("'charge'"))).result()).toBe("new new");
+    });
+
+    test("a statement of that release's producer makes one job at a commit, and none at a rollback", async () => {
+      const jobs = oldProducer.createProducer({ schema });
+      for (const [id, name, end] of [
+        ["undone", "nobody", "rollback"],
+        ["once", "Grace", "commit"],
+        ["once", "a repeat", "commit"],
+        ["last", "Alan", "commit"],
+      ] as const) {
+        const { text, values } = jobs.sql("greet", { name }, { id, tenant: "acme" });
+        await db.query("begin");
+        expect((await db.query(text, values)).rows).toEqual([{ id }]);
+        await db.query(end);
+      }
+      expect(await greetingOf("last")).toBe("new hello Alan");
+      expect(await greetingOf("once")).toBe("new hello Grace");
+      expect(await skein.job("greet", "once").view()).toMatchObject({ tenant: "acme" });
+      await expect(skein.job("greet", "undone").view()).rejects.toMatchObject({
+        code: "not_found",
+      });
+    });
+
+    test.for([
+      "'not a name'",
+      "'greet', null",
+      "'greet', to_json(repeat('x', 262144))",
+      "'greet', id => ''",
+      "'greet', options => '[]'",
+    ])("enqueue(%s) is refused as an invalid parameter", async (args) => {
+      await expect(enqueue(args)).rejects.toMatchObject({ code: "22023" });
+    });
+
+    test("another role can enqueue after the two documented grants, and can read nothing", async () => {
+      const role = `shop_${schema}`;
+      const asRole = (sql: string) => postgres.query(`set role ${role}; ${sql}`);
+      const call = `select ${schema}.enqueue('greet', '{"name": "role"}', id => 'granted')`;
+      await postgres.query(`create role ${role}; grant usage on schema ${schema} to ${role}`);
+      await expect(asRole(call)).rejects.toThrow("permission denied");
+      await postgres.query(`grant execute on function ${schema}.enqueue to ${role}`);
+      expect(await asRole(call)).toEqual(["granted"]);
+      expect(await greetingOf("granted")).toBe("new hello role");
+      await expect(asRole(`select from ${schema}.outbox`)).rejects.toThrow("permission denied");
+    });
+  });
+});
