@@ -1629,6 +1629,12 @@ export const limits = {
    */
   stepsMax: 1_000,
   /**
+   * The gaps between the tasks that one retry repeats. The new job lists them, so that each task keeps its keys.
+   * @reached The retry runs, but `ctx.stepKey` throws `too_large` in it. Retry the job with `--from-start`.
+   * @user
+   */
+  retryGapsMax: 10_000,
+  /**
    * The inline values of one task's steps and events. A value above 16 KiB is stored, and counts only with its
    * reference.
    * @reached The task fails with `too_large`, which is final. An event is refused with `too_large`.

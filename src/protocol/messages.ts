@@ -10,7 +10,7 @@ import type { Measured, SlotSample } from "./compute/slot-samples.ts";
 import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
 import type { Devices, Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
-import type { FollowUp, Manifest, ServedFunction, WorkerInfo } from "./model.ts";
+import type { FollowUp, Manifest, RangeOrigin, ServedFunction, WorkerInfo } from "./model.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
 import type { AttemptSuspension } from "./outcome-block.ts";
 
@@ -322,6 +322,8 @@ export interface StartRange extends AttemptRange {
   readonly suspectPerSlot?: number;
   /** The failures that count against `attemptsMax` so far. Absent for a first attempt, and from older masters. */
   readonly failures?: number;
+  /** Absent if the seed of the keys is the job's id. */
+  readonly origin?: RangeOrigin;
 }
 
 /** One common start of a gang. All members get the same. */

@@ -252,6 +252,28 @@ export interface JobSpec {
   readonly environment?: JobEnvironment | undefined;
   /** A task reuses the result of an equal one that was computed at most `ageMs` ago. */
   readonly cache?: { readonly ageMs: number } | undefined;
+  /** The leader sets this for a retry and for an invoked child. Any other job's seed is its id. */
+  readonly origin?: Origin | undefined;
+}
+
+/** What a job's `ctx.stepKey` is derived from (Q13). */
+export interface Origin {
+  /** It is empty if a retry had too many gaps to keep its keys. */
+  readonly seed: string;
+  /** From each of these tasks on, the original number of a task is its own plus the offset. Before them it is its own. */
+  readonly runs?: readonly (readonly [task: number, offset: number])[] | undefined;
+  /** The steps whose successes a retry has discarded, and how often. */
+  readonly renewed?: readonly (readonly [name: string, generation: number])[] | undefined;
+}
+
+/** The origin of one task, with its original number. */
+export interface TaskOrigin extends Omit<Origin, "runs"> {
+  readonly task: number;
+}
+
+/** The origin of consecutive tasks that have the same offset. */
+export interface RangeOrigin extends Omit<Origin, "runs"> {
+  readonly offset: number;
 }
 
 // ── apps ─────────────────────────────────────────────────────────────────────────────────

@@ -25,9 +25,18 @@ export interface StepContext {
    * before a `catch` can begin another step. Each step gets the task's `retry.attempts`.
    *
    * @example
-   * const charge = await ctx.step("charge", () => stripe.charges.create(order, { idempotencyKey: ctx.job }));
+   * const idempotencyKey = ctx.stepKey("charge");
+   * const charge = await ctx.step("charge", () => stripe.charges.create(order, { idempotencyKey }));
    */
   readonly step: <Value>(name: string, run: () => Value) => Promise<StepValue<Awaited<Value>>>;
+  /**
+   * Returns the idempotency key of the step with this name, as a UUID. It is the same in every attempt and in every
+   * retry of the job, and differs between tasks. It changes only in a retry from the start, and when a retry
+   * discards the step's success. Providers expire keys, often after 24 hours, so a later retry is not protected.
+   *
+   * @throws SkeinError `not_yet` until all masters and the worker run 0.8.0
+   */
+  readonly stepKey: (name: string) => string;
   /**
    * Waits for a duration, or until a date or its text with a zone, up to 5 years.
    * The end is recorded once, by the leader's clock.

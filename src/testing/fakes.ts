@@ -8,6 +8,8 @@ import { buffer } from "node:stream/consumers";
 import { saveFile } from "../files/save.ts";
 import { openSource, refOf } from "../files/source.ts";
 import { StoredFile } from "../files/stored-file.ts";
+import { stepKey } from "../lib/step-key.ts";
+import { checkStepName } from "../protocol/apps/step-name.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { RetryAfter } from "../protocol/data/retry-after.ts";
@@ -63,6 +65,10 @@ export function fakeTaskContext<Setup = undefined>(
       const value = await run();
       // The type says what the copy makes of it.
       return (value === undefined ? value : copied(value)) as StepValue<Awaited<Value>>;
+    },
+    stepKey(name) {
+      checkStepName(name);
+      return stepKey({ seed: given.job ?? own.job, task: given.task ?? own.task }, name);
     },
     sleep: async () => {},
     waitFor: async () => null,

@@ -244,3 +244,17 @@ test("a fake context runs steps at once, and has no events", async () => {
   await sleep("s", "9d");
   expect([await step("a", () => 1), await waitFor("e", { timeout: "1d" })]).toEqual([1, null]);
 });
+
+test("a step's key is the same in every attempt, and each child has its own", async () => {
+  const child = defineTask({ name: "child", run: (_: number, ctx) => ctx.stepKey("charge") });
+  const own = new Set<string>();
+  const parent = defineTask({
+    name: "parent",
+    run: async (_: null, ctx) => {
+      own.add(ctx.stepKey("charge"));
+      return [await ctx.invoke("one", child, 0), ...(await ctx.invokeAll("all", child, [0, 0]))];
+    },
+  });
+  const { result, attempts } = await runTask(parent, null);
+  expect([attempts, own.size, new Set([...own, ...result]).size]).toEqual([3, 1, 4]);
+});

@@ -86,7 +86,8 @@ async function runWith(
     });
   }
   const json = encodeValue(input ?? null);
-  const runChild = (invocation: Invocation) => childResults(invocation, options, enqueued);
+  const runChild = (invocation: Invocation) =>
+    childResults(invocation, base.stepKey(invocation.name), options, enqueued);
   const port = new MemorySteps({ events: eventsOf(options), runChild });
   const { attempts: attemptsMax = 1, finalErrors = [] } = task.policy.retry ?? {};
   const skein = options.context?.skein ?? memorySkein(enqueued);
@@ -174,16 +175,22 @@ async function checked(task: AnyTask, json: string): Promise<unknown> {
 
 async function childResults(
   invocation: Invocation,
+  seed: string,
   { children = {}, context }: RunTaskOptions,
   enqueued: JobToEnqueue[],
 ): Promise<unknown[]> {
   const { name, input, isMany } = invocation;
   const task = invokedTask(invocation);
   const standIn = [name, task.name].find((one) => Object.hasOwn(children, one));
-  const inherited = { children, ...(context?.skein && { context: { skein: context.skein } }) };
+  const inherited = context?.skein && { skein: context.skein };
+  const optionsOf = (index: number): RunTaskOptions => ({
+    children,
+    context: { ...inherited, stepKey: fakeTaskContext({ job: seed, task: index }).stepKey },
+  });
   const results: unknown[] = [];
   for (const one of isMany ? (input as Iterable<unknown>) : [input]) {
-    if (standIn === undefined) results.push((await runWith(task, one, inherited, enqueued)).result);
+    if (standIn === undefined)
+      results.push((await runWith(task, one, optionsOf(results.length), enqueued)).result);
     else {
       const value = await checked(task, encodeValue(one ?? null));
       results.push(copied(await children[standIn]?.(value as never)));

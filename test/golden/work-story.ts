@@ -10,7 +10,6 @@ import type { State } from "../../src/core/state.ts";
 import { calendar } from "../../src/master/controllers/schedules/calendar.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { endReasons } from "../../src/protocol/model.ts";
-import { workerOf } from "../../src/core/columns.ts";
 import type { ReportRequest } from "../../src/core/jobs/report.ts";
 import { encodeOutcomes } from "../../src/protocol/outcome-block.ts";
 

@@ -22,6 +22,7 @@ export function commonOf(spec: JobSpec): JobSettings {
     overlap: _overlap,
     childOf: _childOf,
     scheduled: _scheduled,
+    origin: _origin,
     ...common
   } = spec;
   const concurrency = spec.concurrency && { ...spec.concurrency, key: "" };
@@ -70,7 +71,11 @@ const commonNames = Object.keys({
 export function rareOf(spec: JobSettings): RareFields | null {
   const { traceparent, after, unique, childOf, scheduled, parent, retryOf, concurrency } = spec;
   const some = traceparent ?? unique ?? childOf ?? scheduled ?? parent ?? retryOf ?? concurrency;
-  if ((spec.tenant ?? some) === null && after.length === 0 && spec.overlap === undefined)
+  if (
+    (spec.tenant ?? spec.origin ?? some) === null &&
+    after.length === 0 &&
+    spec.overlap === undefined
+  )
     return null;
   return {
     ...(traceparent !== undefined && { traceparent }),
@@ -80,6 +85,7 @@ export function rareOf(spec: JobSettings): RareFields | null {
     ...(spec.tenant !== undefined && { tenant: spec.tenant }),
     ...(childOf && { childOf }),
     ...(scheduled && { scheduled }),
+    ...(spec.origin && { origin: spec.origin }),
     ...(parent !== null && { parent }),
     ...(retryOf !== null && { retryOf }),
     ...(concurrency && { key: concurrency.key }),

@@ -16,4 +16,5 @@ type RareName =
   | "childOf"
   | "scheduled"
   | "parent"
+  | "origin"
   | "retryOf";

@@ -57,6 +57,16 @@ test.each<[spec: Partial<JobSpec>, level: number, v: number]>([
   }
 });
 
+test("a job with an origin needs level 8, and its origin is no part of its kind", () => {
+  const spec = { origin: { seed: "a" } };
+  expect(clusterAt(7).trySubmit({ spec })).toMatchObject({ code: "not_yet" });
+  const cluster = clusterAt(8);
+  cluster.submit({ spec });
+  cluster.submit({ spec: { origin: { seed: "b" } } });
+  expect(cluster.state.kinds.byKey.size).toBe(1);
+  expect(encodeState(cluster.state)).toMatchObject({ version: 8 });
+});
+
 test("this build reads every level that it writes", () => {
   const levels = Object.values(entryLevels).flatMap((versions) => Object.values(versions));
   expect(Math.max(...levels)).toBeLessThanOrEqual(featureLevels[1]);

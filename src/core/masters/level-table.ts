@@ -119,7 +119,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 };
 
 /** Field → the level that a spec needs if the field is set. A function gives the level if it depends on the value. */
-const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) => number)>> = {
+const specLevels = {
   task: 1,
   code: ({ code }) => (code.kind === "app" ? 7 : 1),
   queue: 1,
@@ -153,7 +153,8 @@ const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) =
   tenant: 7,
   environment: 7,
   cache: 7,
-};
+  origin: 8,
+} satisfies Record<keyof JobSpec, number | ((spec: JobSettings) => number)>;
 
 /** The level from which on this version of an entry may be written. */
 export function levelOf<Kind extends EntryKind>(kind: Kind, v?: VersionOf<Kind>): number;
@@ -181,6 +182,7 @@ export function entryLevel(entry: Entry): number {
   const own = levelOf(entry.kind, entry.v);
   if (entry.kind === "jobCreated" || entry.kind === "kindAdded")
     return Math.max(own, specLevel(entry.spec));
+  if (entry.kind === "jobAdded" && entry.rare?.origin) return specLevels.origin;
   if (entry.kind === "tokenMade" && entry.role === "producer") return roleLevel(entry.role);
   if (entry.kind !== "scheduleChanged" || entry.change.kind !== "set") return own;
   return Math.max(own, scheduleLevel(entry.change.settings));

@@ -13,7 +13,8 @@ import type { JobKind, MasterRun, MasterStart } from "../../protocol/messages.ts
 import type { Round, RunExtras, RunRecord } from "../../protocol/messages.ts";
 import { expandRun, runProtocol } from "../../protocol/run-message.ts";
 import { roundOf } from "./rounds.ts";
-import type { Code, Serves } from "../../protocol/model.ts";
+import { endOfRun, taskOrigin } from "../../core/steps/origin.ts";
+import type { Code, RangeOrigin, Serves } from "../../protocol/model.ts";
 import { upstreamResults, type RecentBlocks } from "./upstream-results.ts";
 import type { Definition } from "../../core/apps/app.ts";
 import { policyOf, type Policy } from "../../core/apps/policy.ts";
@@ -116,6 +117,7 @@ function runMessages(
       const results = recent && upstreamResults(state, job, inputs, recent);
       let extras = suspect === undefined ? common : { ...common, suspectPerSlot: suspect };
       if (attempt > 1) extras = { failures: failuresOf(job, first), ...extras };
+      if (job.spec.origin) extras = { origin: rangeOrigin(job, first), ...extras };
       if (results) extras = { results, ...extras };
       const record = [
         kind,
@@ -151,6 +153,7 @@ export function orderBytes(message: MasterRun | MasterStart): number {
 function bytesOf(record: RunRecord): number {
   const [, , , labels, , , , , inputs, extras] = record;
   let bytes = Buffer.byteLength(labels) + rangeBytes(inputs, extras?.round);
+  if (extras?.origin) bytes += JSON.stringify(extras.origin).length;
   for (const [id, values] of extras?.results ?? [])
     bytes += values.reduce((sum, { length }) => sum + length + 4, id.length + 8);
   return bytes;
@@ -190,6 +193,11 @@ function extrasOf(job: Job, start: AssignedRange, clusterToken: string): RunExtr
   const round = job.gang && roundOf(clusterToken, job, start.attempt);
   if (traceparent === undefined && !round) return null;
   return { ...(traceparent !== undefined && { traceparent }), ...(round && { round }) };
+}
+
+function rangeOrigin(job: Job, first: number): RangeOrigin {
+  const { task, ...origin } = taskOrigin(job, first);
+  return { ...origin, offset: task - first };
 }
 
 export function describeKind(job: Job, unseal = cannotOpen, policy: Policy = job.spec): JobKind {
@@ -243,7 +251,8 @@ function piecesOf(job: Job, start: AssignedRange) {
   let first = start.first;
   while (first < over) {
     const part = present(partOf(job, first), "the part of an assigned task");
-    const end = endOfAlike(job, first, Math.min(over, part.first + part.count));
+    const runEnd = job.spec.origin ? endOfRun(job.spec.origin, first) : over;
+    const end = endOfAlike(job, first, Math.min(over, runEnd, part.first + part.count));
     const inputs = present(inputsOf(job, first, end - first), "the inputs of an assigned task");
     pieces.push({ first, count: end - first, inputs });
     first = end;

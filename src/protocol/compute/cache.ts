@@ -35,5 +35,13 @@ export function withheldVariables(argv: readonly string[]): string[] {
  * What keeps a result out of the cache: the members of `ctx` that no key covers, output that cannot be replayed, and a
  * request to stop, after which a task may return half of its work.
  */
-export const unstoredReasons = ["kept", "skein", "task", "labels", "stdout", "stopped"] as const;
+export const unstoredReasons = [
+  "kept",
+  "skein",
+  "task",
+  "labels",
+  "stepKey",
+  "stdout",
+  "stopped",
+] as const;
 export type UnstoredReason = (typeof unstoredReasons)[number];

@@ -185,7 +185,7 @@ export interface AssignedAttempt extends SlotAttempt {
 }
 
 export function assigned(
-  { job: owner, attempt, fence, round, suspectPerSlot, failures }: Assignment,
+  { job: owner, attempt, fence, round, suspectPerSlot, failures, origin }: Assignment,
   task: number,
   input: Uint8Array,
   weight: number,
@@ -198,6 +198,7 @@ export function assigned(
     input,
     round,
     failures,
+    origin,
     owner,
     weight,
     suspectPerSlot,
@@ -215,6 +216,7 @@ export interface Assignment {
   readonly round?: Round | undefined;
   readonly suspectPerSlot?: number | undefined;
   readonly failures?: number | undefined;
+  readonly origin?: SlotAttempt["origin"];
 }
 
 export interface AttemptKey {

@@ -44,7 +44,16 @@ export class OrderQueue {
     for (let i = 0; i <= range.count; i++) {
       if (i < range.count && isNew(range.first + i)) continue;
       if (i > from) {
-        const { attempt, fence, inputs, round, suspectPerSlot, failures, first: base } = range;
+        const {
+          attempt,
+          fence,
+          inputs,
+          round,
+          suspectPerSlot,
+          failures,
+          origin,
+          first: base,
+        } = range;
         const order = {
           job,
           attempt,
@@ -52,6 +61,7 @@ export class OrderQueue {
           round,
           suspectPerSlot,
           failures,
+          origin,
           inputs,
           offsets,
           base,
@@ -71,7 +81,16 @@ export class OrderQueue {
   /** Puts attempts that a slot dropped back at the front, in their original order. */
   pushFront(attempts: readonly AssignedAttempt[]): void {
     for (const dropped of attempts.toReversed()) {
-      const { owner: job, task: base, attempt, fence, round, failures, input: inputs } = dropped;
+      const {
+        owner: job,
+        task: base,
+        attempt,
+        fence,
+        round,
+        failures,
+        origin,
+        input: inputs,
+      } = dropped;
       const offsets = Uint32Array.of(0, inputs.length + 1);
       this.#putFirst({
         job,
@@ -79,6 +98,7 @@ export class OrderQueue {
         fence,
         round,
         failures,
+        origin,
         inputs,
         offsets,
         base,

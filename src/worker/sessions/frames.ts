@@ -176,10 +176,13 @@ const round = fields({
   workers: maybe(listOf(isCount)),
 });
 const isPositive: Check = (value) => isCount(value) && value > 0;
+const generation: Check = (value) =>
+  Array.isArray(value) && isString(value[0]) && isCount(value[1]);
 const rangeExtras = {
   round: maybe(round),
   suspectPerSlot: maybe(isPositive),
   failures: maybe(isCount),
+  origin: maybe(fields({ seed: isString, offset: isCount, renewed: maybe(listOf(generation)) })),
 };
 const startRange = fields({
   ...rangeChecks,

@@ -16,7 +16,7 @@
 
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messages.ts";
-import type { Devices, Manifest } from "../../protocol/model.ts";
+import type { Devices, Manifest, RangeOrigin } from "../../protocol/model.ts";
 import type { UnstoredReason } from "../../protocol/compute/cache.ts";
 
 /** One attempt for a slot. `input` is a line of JSON without its line end, references resolved. */
@@ -30,6 +30,7 @@ export interface SlotAttempt {
   readonly round?: Round | undefined;
   /** As in `StartRange`. */
   readonly failures?: number | undefined;
+  readonly origin?: RangeOrigin | undefined;
 }
 
 /** A value is JSON, or a stored payload if `storedBit` is set. */

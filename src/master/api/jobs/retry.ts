@@ -3,6 +3,8 @@
 // key resumes the same job. If the job has not ended, its tasks that ask are retried in place instead (F9).
 
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
+import { stepsLevel } from "../../../core/masters/feature-level.ts";
+import { originOfRetry } from "../../../core/steps/origin.ts";
 import { crc32 } from "node:zlib";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
@@ -139,8 +141,12 @@ async function submitRetry(
       hint: "There is nothing to retry; submit a new job to run it again.",
     });
   }
-  const decision = await decisionFor(context, request, source, { first, key });
   const fromStart = request.fromStart === true || request.again === true;
+  const hasKeys = master.loop.peek(({ featureLevel }) => featureLevel >= stepsLevel);
+  const keepsKeys = hasKeys && !fromStart && code.kind !== "command";
+  const { origin: _origin, ...plain } = source.spec;
+  const spec = keepsKeys ? { ...plain, origin: originOfRetry(source, tasks) } : plain;
+  const decision = await decisionFor(context, request, { ...source, spec }, { first, key });
   const steps = await stepsForRetry(master, { number, ...source }, fromStart);
   await securePayloads(master, steps?.payloads ?? [], { retryOf: source.id });
   // The core does not know a job that has gone meanwhile. Its retry would lack the steps, and keep deleted data.

@@ -32,6 +32,7 @@ import { smallOutcomes } from "./small-outcomes.ts";
 import { readSubmit, type SubmitBody } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
+import { invokedOrigin } from "../records/invoked-origin.ts";
 import { resolveHead } from "./named-head.ts";
 
 /** A submit that came alone or in a group. */
@@ -127,11 +128,13 @@ async function decide<Answer>(
     outlive: head.outlive,
     waits,
   };
+  const resolved = after.length === 0 ? traced : { ...traced, after };
+  const origin = parent && master.loop.peek((state) => invokedOrigin(state, { id, spec, parent }));
   const decision: SubmitRequest & Request = {
     kind: "submit",
     actor: bearer,
     id,
-    spec: after.length === 0 ? traced : { ...traced, after },
+    spec: origin ? { ...resolved, origin } : resolved,
     open: head.open,
     key,
     parts,

@@ -20,6 +20,7 @@ const obstacles: Record<UnstoredReason, string> = {
   kept: `its process used ctx.kept, ${unseen}`,
   task: `its function read ctx.task, ${unseen}`,
   labels: `its function read ctx.labels, ${unseen}`,
+  stepKey: `its function called ctx.stepKey, ${unseen}`,
   skein: "its function used ctx.skein, a step or a checkpoint. Cache its children instead",
   stdout: "its stdout was more than 4 KiB or was not text. Write that to a file in $SKEIN_OUT",
   stopped: "it was told to stop while it ran, so it may not have finished its work",

@@ -12,6 +12,7 @@ import { SlotSkein } from "./slot-skein.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
 import { isWrapOf } from "./slot-wrap.ts";
 import type { Halt } from "../steps/step-port.ts";
+import type { RangeOrigin } from "../../../protocol/model.ts";
 import type { StepRun } from "../steps/step-run.ts";
 
 export interface RunnerAttempt {
@@ -25,6 +26,8 @@ export interface RunnerAttempt {
   readonly input: string;
   /** The task's failures that count against `retry.attempts`. */
   failures: number;
+  /** Set for a retry and for an invoked child. */
+  readonly origin?: RangeOrigin | undefined;
   /** Only a command has its pass from the start. */
   readonly pass?: AttemptPass | undefined;
   /** When the task's own code began, by performance.now(). */
@@ -80,6 +83,7 @@ export function attemptsIn(message: SlotGive, told: SlotJob | undefined): Runner
         fence: message.fences[i] ?? 0,
         input: lines[i] ?? "",
         failures: message.failures?.[i] ?? 0,
+        origin: message.origins?.[i] ?? undefined,
         pass: message.passes?.[i],
         startedAt: 0,
         abort: undefined,

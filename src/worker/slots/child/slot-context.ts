@@ -20,6 +20,7 @@ import {
   skeinOf,
 } from "./slot-attempt.ts";
 import type { AttemptFiles } from "./slot-files.ts";
+import { stepKeyOf } from "./slot-keys.ts";
 import type { SlotJob } from "../shared/wire.ts";
 import type { TaskDefinition } from "./slot-module.ts";
 import { encodeSave } from "./slot-result.ts";
@@ -138,6 +139,15 @@ export class SlotTaskContext {
 
   get step(): SlotStepCalls["step"] {
     return (name, act) => this.#steps().step(name, act);
+  }
+
+  get stepKey(): (name: string) => string {
+    return (name) => {
+      const attempt = this.#attempt;
+      const key = stepKeyOf(attempt, name);
+      if (attempt.job.isCached) this.#runner.outbox.uncacheable(attempt.seq, "stepKey");
+      return key;
+    };
   }
 
   get sleep(): SlotStepCalls["sleep"] {

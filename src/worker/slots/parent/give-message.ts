@@ -43,6 +43,9 @@ export function giveMessage(
     fences: sent.map(({ given }) => given.fence),
     inputs: inputsOf(sent),
     ...(sent.some(({ given }) => given.attempt > 1) && { failures: sent.map(failuresOf) }),
+    ...(sent.some(({ given }) => given.origin) && {
+      origins: sent.map(({ given }) => given.origin ?? null),
+    }),
     ...(job.code.kind !== "command" && { jobs: JSON.stringify(jobsAmong(sent)) }),
     ...(passes && job.passes && { passes: sent.map((entry) => passOf(entry, passes)) }),
     ...(round && {

@@ -4,7 +4,13 @@
 
 import type { LayoutEntry } from "../../../protocol/data/layout.ts";
 import type { Round } from "../../../protocol/messages.ts";
-import type { Amounts, CommandCode, Labels, TaskError } from "../../../protocol/model.ts";
+import type {
+  Amounts,
+  CommandCode,
+  Labels,
+  RangeOrigin,
+  TaskError,
+} from "../../../protocol/model.ts";
 import type { AttemptPass, SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
 
 // ── worker to slot ───────────────────────────────────────────────────────────────────────
@@ -52,6 +58,8 @@ export interface SlotGive {
   readonly fences: readonly number[];
   /** The counted failures of each task so far. Absent if all are first attempts. */
   readonly failures?: readonly number[];
+  /** The origin of each task. Absent if none has one. */
+  readonly origins?: readonly (RangeOrigin | null)[];
   /** The JSON of the `GivenJob`s that the attempts belong to, in order. All have the code of the last `job`. */
   readonly jobs?: string;
   /** Only commands get their passes this way, one for each attempt. */

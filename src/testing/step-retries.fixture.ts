@@ -1,0 +1,30 @@
+// Tasks for step-retries.test.ts. They note their effects in a ledger in the folder that their input names.
+
+import { appendFileSync, existsSync } from "node:fs";
+import { join } from "node:path";
+import { defineTask } from "../sdk/index.ts";
+
+export interface Item {
+  readonly folder: string;
+  readonly name: string;
+}
+
+function note({ folder, name }: Item, effect: string, key: string): void {
+  appendFileSync(join(folder, "ledger"), `${effect} ${name}\t${key}\n`);
+}
+
+/** Its second step fails while a file with the item's name exists. */
+export const bill = defineTask({
+  name: "bill",
+  async run(item: Item, { step, stepKey }) {
+    const key = stepKey("charge");
+    await step("charge", () => note(item, "charge", key));
+    await step("receipt", () => {
+      note(item, "receipt", stepKey("receipt"));
+      if (existsSync(join(item.folder, item.name))) throw new Error(`no receipt for ${item.name}`);
+    });
+    return item.name;
+  },
+});
+
+export const keyed = defineTask({ name: "keyed", run: (_: null, ctx) => ctx.stepKey("a") });

@@ -1,0 +1,23 @@
+// `ctx.stepKey`. The order brings all that it needs, so it asks no master (Q13).
+
+import { stepKey } from "../../../lib/step-key.ts";
+import { checkStepName } from "../../../protocol/apps/step-name.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { count } from "../../../protocol/text.ts";
+import type { RunnerAttempt } from "./slot-attempt.ts";
+
+/** @throws SkeinError `invalid`, `not_yet` or `too_large` */
+export function stepKeyOf({ job, task, origin }: RunnerAttempt, name: string): string {
+  checkStepName(name);
+  if (job.stepsVersion !== 2) {
+    const message = "ctx.stepKey needs version 0.8.0 on all masters and on this worker.";
+    throw new SkeinError("not_yet", message, { hint: "Upgrade them, and restart the worker." });
+  }
+  const { seed = job.job, offset = 0, renewed } = origin ?? {};
+  if (seed !== "") return stepKey({ seed, task: task + offset, renewed }, name);
+  const message = `This retry has lost the keys of its steps, because its tasks had more than ${count(limits.retryGapsMax)} gaps between them.`;
+  throw new SkeinError("too_large", message, {
+    hint: "If the tasks may run with new keys, retry the job with --from-start.",
+  });
+}
