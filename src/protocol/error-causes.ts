@@ -83,6 +83,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "A task submitted a job, or waited for one, after it was cancelled or its worker was declared lost.",
   cannot_wait:
     "A task may wait only for its own children. No child may need a device, a license or a concurrency key while a task above it keeps one. The members of a gang may not wait.",
+  replay_diverged:
+    "A `catch` looked for a class or a field that the recorded error of a step lacks, and then did not make the calls that it had made in the first run.",
   too_deep:
     "A task submitted a child below the greatest depth, usually by a recursion without end.",
   unknown_service:

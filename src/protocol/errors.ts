@@ -260,6 +260,13 @@ export const errorKinds = {
     "The task could wait forever",
     "Submit the job with `detached`, and let another job come `after` it.",
   ),
+  replay_diverged: kind(
+    409,
+    5,
+    false,
+    "A replay took another branch than the first run",
+    "Declare the classes of the errors that the task catches, deploy, and retry the job.",
+  ),
   too_deep: kind(
     409,
     5,

@@ -41,7 +41,7 @@ function contextWithAliases<Context extends object>(ctx: Context): Context {
   const get = (_: Context, name: string | symbol): unknown => {
     if (name === "checkpoint") return Reflect.get(ctx, "save");
     if (name === "lastCheckpoint") return Reflect.get(ctx, "saved");
-    if (/^(step|sleep|waitFor|invoke(All)?)$/.test(String(name))) {
+    if (/^(step|sleep|waitFor|stopWaiting|invoke(All)?)$/.test(String(name))) {
       const message = `This worker is too old for ctx.${String(name)}: upgrade it to Skein 0.7.0 or later`;
       return () => Promise.reject(new Error(message));
     }

@@ -26,6 +26,11 @@ export interface TaskOptions<
   readonly setup?: ((ctx: SetupContext) => Setup | Promise<Setup>) | undefined;
   /** The task's code. It gets one input, and what it returns is the result. */
   readonly run: (input: Input, ctx: Context) => Output | Promise<Output>;
+  /**
+   * The error classes that a `catch` around a step tests with `instanceof`. A replay rebuilds a step's error with its
+   * class and its own data. With this option, even an empty list, the first run gets that rebuilt error too.
+   */
+  readonly errors?: readonly (abstract new (...parameters: never[]) => unknown)[] | undefined;
   /** The `import.meta.url` of the module that exports the task. Needed only if Skein cannot detect it. */
   readonly module?: string | undefined;
 }
@@ -72,7 +77,7 @@ export function defineTask<Input, Output, Setup = undefined, Name extends string
 export function defineTask(
   options: Definition<never, unknown, never> & { readonly input?: StandardSchemaV1 | undefined },
 ): Task<never, unknown> {
-  const { name, input, run, setup, module, ...policy } = options;
+  const { name, input, run, setup, errors, module, ...policy } = options;
   const task: Task<never, unknown> = {
     [taskMark]: true,
     kind: "function",
@@ -81,6 +86,7 @@ export function defineTask(
     input,
     run: runWithAliases(run),
     setup,
+    ...(errors !== undefined && { errors: checkErrors(name, errors) }),
   };
   const defined = withModule(withCodec(task), module ?? callerUrl(defineTask));
   // A slot notes the definitions of its bundle, so that it finds a child that is not exported.
@@ -151,6 +157,22 @@ function checkName(name: string): string {
   throw new SkeinError("invalid", `${JSON.stringify(name)} is not a valid task name.`, {
     hint: "Use letters, digits and _ . : @ # -, at most 128, beginning with a letter or digit.",
   });
+}
+
+function checkErrors(
+  task: string,
+  errors: NonNullable<TaskOptions<never, never, never>["errors"]>,
+) {
+  const isList = Array.isArray(errors) && errors.every((one) => typeof one === "function");
+  if (isList && new Set(errors.map(({ name }) => name)).size === new Set(errors).size)
+    return errors;
+  throw new SkeinError(
+    "invalid",
+    `The errors of ${task} must be a list of classes with different names.`,
+    {
+      hint: "Write errors: [CardError]. A recorded error finds its class by the name.",
+    },
+  );
 }
 
 /** The URL of the file that called `callee`, taken from the call stack. */

@@ -57,6 +57,15 @@ export interface StepContext {
     options: { readonly timeout: Duration | Date },
   ) => Promise<Value | null>;
   /**
+   * Closes the wait for an event, as after a race that it has lost. It returns the event if that has arrived, and
+   * the task must then handle it. Otherwise it returns null, as does the wait itself, and any sender gets `late`.
+   *
+   * @example
+   * const payment = await ctx.stopWaiting<Payment>("paid");
+   * if (payment) await ctx.step("refund", () => refund(payment));
+   */
+  readonly stopWaiting: <Value = unknown>(name: string) => Promise<Value | null>;
+  /**
    * Runs a child with its own retries, and records its result.
    *
    * @throws SkeinError `task_failed`, which is final for this task unless it is caught

@@ -72,6 +72,7 @@ export function fakeTaskContext<Setup = undefined>(
     },
     sleep: async () => {},
     waitFor: async () => null,
+    stopWaiting: async () => null,
     invoke: noChildren,
     invokeAll: noChildren,
     checkpoint,

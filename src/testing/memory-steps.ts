@@ -1,8 +1,7 @@
 // The leader's part of steps for `runTask`: the records of one task in memory, under a virtual clock.
 
 import { SkeinError } from "../protocol/errors.ts";
-import { limits } from "../protocol/limits.ts";
-import type { StepAsk, StepRecord } from "../protocol/model.ts";
+import { isWaitType, type StepAsk, type StepRecord } from "../protocol/model.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
 import { toTaskError } from "../worker/slots/shared/task-errors.ts";
 import { never, type Invocation, type StepAnswer } from "../worker/slots/steps/step-port.ts";
@@ -22,6 +21,8 @@ export class MemorySteps implements StepPort {
   readonly records: StepRecord[] = [];
   /** The virtual time that has passed. */
   elapsedMs = 0;
+  /** The failures that count against `retry.attempts`, which records set as they do in the core (Q3). */
+  failures = 0;
   readonly #startWall = Date.now();
 
   constructor(around: Surroundings) {
@@ -32,21 +33,43 @@ export class MemorySteps implements StepPort {
     // Nothing happens while an attempt runs, so every wait restarts the function.
     if (wait) return never();
     for (const ask of add) this.#add(ask);
-    const bytes = this.records.reduce((sum, { value }) => sum + value.length, 0);
-    if (bytes > limits.stepBytesMax) {
-      const message = `The steps and events of a task may have ${limits.stepBytesMax / 1_048_576} MiB of inline values.`;
-      throw new SkeinError("too_large", message, { hint: "Return less from its steps." });
-    }
     return { records: this.records.slice(after), holdsUp: true };
   }
 
   #add(ask: StepAsk): void {
-    const { type, name } = ask;
+    const { type, name, call } = ask;
     const now = this.#startWall + this.elapsedMs;
     const value = "value" in ask ? ask.value : String(ask.at ?? now + (ask.ms ?? 0));
-    const record = { type, name, value };
+    const isOver = (type === "wait" || type === "stopped") && this.#hasEnded(name);
+    if (type === "stopped" && !isOver) this.#end({ type: "wait", name, value });
+    const record = {
+      type: type === "wait" && isOver ? "received" : type,
+      name,
+      value,
+      call,
+    } as const;
     this.records.push(record);
-    if (type !== "value" && type !== "error") this.#waits.push(record);
+    if (isWaitType(record.type)) this.#waits.push(record);
+    if (call?.tries !== undefined) this.failures = call.tries - 1;
+    else if (type === "value" || type === "error") this.failures = 0;
+  }
+
+  #hasEnded(event: string): boolean {
+    const isEnd = ({ type, value }: StepRecord) =>
+      type === "event" || (type === "over" && value === "wait");
+    return this.records.some((record) => record.name === event && isEnd(record));
+  }
+
+  /** A given event ends its wait in place of the timeout. */
+  #end({ type, name }: StepRecord): void {
+    const event = type === "wait" ? this.#around.events.get(name) : undefined;
+    this.#waits = this.#waits.filter((one) => one.type !== type || one.name !== name);
+    this.failures = 0;
+    this.records.push(
+      event === undefined
+        ? { type: "over", name, value: type }
+        : { type: "event", name, value: event },
+    );
   }
 
   /** Ends the next wait. Given events and children take no time, so they go before any deadline. */
@@ -57,17 +80,10 @@ export class MemorySteps implements StepPort {
     const next =
       this.#waits.find(atOnce) ?? this.#waits.toSorted((a, b) => +a.value - +b.value).at(0);
     if (!next) return;
-    const { type, name, value } = next;
-    this.#waits = this.#waits.filter((one) => one !== next);
-    const event = type === "wait" ? events.get(name) : undefined;
-    if (type === "child") await this.#children.get(value)?.catch(() => {});
-    else if (event === undefined)
-      this.elapsedMs = Math.max(this.elapsedMs, +value - this.#startWall);
-    this.records.push(
-      event === undefined
-        ? { type: "over", name, value: type }
-        : { type: "event", name, value: event },
-    );
+    if (next.type === "child") await this.#children.get(next.value)?.catch(() => {});
+    else if (!atOnce(next))
+      this.elapsedMs = Math.max(this.elapsedMs, +next.value - this.#startWall);
+    this.#end(next);
   }
 
   async store(json: string): Promise<string> {

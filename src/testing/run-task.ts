@@ -1,6 +1,7 @@
 // Runs a task without a cluster, on the slot's own code for schemas, values and steps.
 
 import type { JobToEnqueue } from "../client/named/types.ts";
+import { asError } from "../lib/as-error.ts";
 import { validateJson } from "../lib/validate-json.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
@@ -14,10 +15,14 @@ import type { InputSchema } from "../worker/slots/child/slot-module.ts";
 import { issuesText } from "../worker/slots/shared/input-issues.ts";
 import { isFinalError } from "../worker/slots/shared/task-errors.ts";
 import { stepCallsOf } from "../worker/slots/steps/step-calls.ts";
-import { Halt, Suspended, type Invocation } from "../worker/slots/steps/step-port.ts";
+import { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts";
+import { defaultsIn, restoreDefaults } from "../worker/slots/steps/input-defaults.ts";
+import { thrownOfLine } from "../worker/slots/steps/step-errors.ts";
+import { Halt } from "../worker/slots/steps/step-halts.ts";
+import { Suspended, type Invocation } from "../worker/slots/steps/step-port.ts";
 import { StepRun } from "../worker/slots/steps/step-run.ts";
-import { errorOfLine } from "../worker/slots/steps/step-values.ts";
 import { fakeTaskContext, fileInMemory } from "./fakes.ts";
+import { activeResources, lateCallOf, quietMs } from "./late-calls.ts";
 import { asInSlot, memorySkein } from "./memory-skein.ts";
 import { MemorySteps } from "./memory-steps.ts";
 
@@ -99,25 +104,34 @@ async function runWith(
     port,
     attemptsMax,
     finalErrors,
-    failures: 0,
     base: { ...base, setup },
   };
   let told = 0;
   for (let attempts = 1; ; attempts++) {
     const value = await checked(task, json);
+    const defaults = defaultsIn(decode(json), value);
+    const recorded = port.records.find(({ type }) => type === "defaults");
+    if (recorded) restoreDefaults(value, defaults, recorded.value);
+    const given = {
+      input: value,
+      defaults: defaults.length > 0 ? JSON.stringify(defaults) : undefined,
+    };
+    const resources = activeResources();
     let result: unknown;
     try {
-      result = await asInSlot(skein, () => attempt(trial, value, attempts));
+      result = await asInSlot(skein, () => attempt(trial, given, attempts));
     } catch (error) {
       if (isRetryAfter(error) && told++ < limits.retriesLaterMax) continue;
-      if (++trial.failures >= attemptsMax || isFinalError(error, finalErrors)) throw error;
+      if (++port.failures >= attemptsMax || isFinalError(error, finalErrors)) throw error;
       continue;
     }
-    if (result instanceof Halt) await port.advance();
-    else {
-      const { elapsedMs } = port;
-      return { result: copied(result), steps: await stepsOf(port), enqueued, attempts, elapsedMs };
+    if (!(result instanceof Halt)) {
+      const steps = await stepsOf(port, task);
+      return { result: copied(result), steps, enqueued, attempts, elapsedMs: port.elapsedMs };
     }
+    const late = trial.abandoned && (await lateCallOf(trial.abandoned, resources));
+    if (late === undefined) await port.advance();
+    else port.records.push({ type: "woken", name: late, value: "late" });
   }
 }
 
@@ -127,37 +141,58 @@ interface Trial {
   readonly attemptsMax: number;
   readonly finalErrors: readonly string[];
   readonly base: TaskContext<unknown>;
-  failures: number;
+  /** The function of the last attempt, if that was suspended provisionally. */
+  abandoned?: AbandonedFunction | undefined;
 }
 
 /** Resolves to a `Halt` at a suspension. */
-function attempt(trial: Trial, input: unknown, number: number): Promise<unknown> {
-  const { task, port, finalErrors, base } = trial;
+function attempt(
+  trial: Trial,
+  { input, defaults }: { readonly input: unknown; readonly defaults: string | undefined },
+  number: number,
+): Promise<unknown> {
+  const { task, port, finalErrors, attemptsMax, base } = trial;
   return new Promise((resolve, reject) => {
     const suspension = new AbortController();
-    const isLast = () => trial.failures + 1 >= trial.attemptsMax;
-    const run = new StepRun({
+    const isLast = () => port.failures + 1 >= attemptsMax;
+    let abandoned: AbandonedFunction | undefined;
+    let isStarting = true;
+    const run: StepRun = new StepRun({
       port,
+      code: "test",
+      errors: task.errors,
+      defaults,
       finalErrors,
+      attemptsMax,
       isLast,
       encode: encodeValue,
       decode,
       lingerMs: 0,
-      onFinished: () => void (trial.failures = 0),
+      quietMs,
+      isStarting: () => isStarting,
+      warn: (text) => console.error(`[skein] ${text}`),
+      onProgress() {},
+      onLate: (name) => abandoned?.acted(name),
       onHalt(halt) {
-        suspension.abort(new Suspended());
+        // Only the function and its promise refer to `run`.
+        abandoned = halt.isProvisional ? new AbandonedFunction(number, run, undefined) : undefined;
+        trial.abandoned = abandoned;
+        const abort = () => suspension.abort(new Suspended());
+        if (abandoned) abandoned.abort(abort);
+        else abort();
         resolve(halt);
       },
     });
     const signal = AbortSignal.any([base.signal, suspension.signal]);
     const context = { ...base, ...stepCallsOf(run), attempt: number, fence: number, signal };
-    Object.defineProperty(context, "isLastAttempt", { get: isLast });
+    Object.defineProperty(context, "isLastAttempt", { get: () => run.isLastTry ?? isLast() });
     (async () => task.run?.(input as never, context as never))()
       .then(
         (value) => run.finish({ value }),
         (error: unknown) => run.finish({ error }),
       )
       .then(resolve, reject);
+    isStarting = false;
   });
 }
 
@@ -204,13 +239,14 @@ function eventsOf({ events = {} }: RunTaskOptions): Map<string, string> {
   return new Map(given.map(([name, value]) => [name, JSON.stringify(value)]));
 }
 
-async function stepsOf(port: MemorySteps): Promise<RanStep[]> {
+async function stepsOf(port: MemorySteps, { errors = [] }: AnyTask): Promise<RanStep[]> {
   const invoked = new Set(
     port.records.filter(({ type }) => type === "child").map(({ name }) => name),
   );
   const stepOf = async ({ type, name, value }: StepRecord): Promise<RanStep[]> => {
     const kind = invoked.has(name) ? "child" : "step";
-    if (type === "error") return [{ name, kind, error: errorOfLine(value) }];
+    if (type === "error")
+      return [{ name, kind, error: asError(thrownOfLine(value, { declared: errors })) }];
     if (type === "event") return [{ name, kind: "event", value: JSON.parse(value) }];
     if (type === "over" && value === "sleep") return [{ name, kind: "sleep" }];
     if (type === "over" && value === "wait") return [{ name, kind: "event", value: null }];

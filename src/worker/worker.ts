@@ -315,6 +315,7 @@ class WorkerProcess implements Life {
       issuePass: (attempt) => this.#data.issuePass(attempt),
       openPasses: () => this.#data.openPasses(),
       onUnstored: (at, why) => this.#unstored.set(at, why),
+      onFollowUps: (followUps) => this.agent.followUp(followUps),
       forgetResults: (hashes) => this.#data.results.forget(hashes),
       isLeaving: () => this.agent.draining,
     });
@@ -378,6 +379,7 @@ class WorkerProcess implements Life {
       {
         clock: systemClock,
         executor: withCache(this.#health, { http: this.#http, data: this.#data, support }),
+        stepping: this.#executor,
         app: this.#app,
         devices: this.#devices,
         spool,

@@ -16,6 +16,7 @@ import { SimReplica } from "./services/replica.ts";
 import { SimSharedSlot } from "./sharing/slot.ts";
 import type { WorkerPlan } from "./worker-plan.ts";
 import type { World } from "./world.ts";
+import type { FollowUp } from "../../src/protocol/model.ts";
 
 export interface SimInput {
   readonly n: number;
@@ -54,6 +55,7 @@ export class SimExecutor implements Executor {
   readonly process: Process;
   readonly plan: WorkerPlan;
   readonly data: WorkerBlobs | undefined;
+  onFollowUp: (followUp: FollowUp) => void = () => {};
 
   constructor(world: World, process: Process, plan: WorkerPlan, data?: WorkerBlobs) {
     this.data = data;
@@ -309,6 +311,8 @@ export class SimSlot implements Slot {
       input,
       node: plan.id,
       process,
+      code: this.#loaded?.version ?? "",
+      followUp: (followUp) => this.#executor.onFollowUp(followUp),
       isRunning: () => this.#alive && this.running === running,
       done: (code, said) => void (running.cancelCode === undefined && this.#end(code, said)),
     });

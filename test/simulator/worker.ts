@@ -144,6 +144,7 @@ export class WorkerLife {
         onExit: (reason) => this.#exited(reason),
       },
     );
+    this.executor.onFollowUp = (followUp) => this.agent.followUp([followUp]);
     for (const master of world.masters) this.#dial(master, 0);
   }
 

@@ -24,6 +24,7 @@ import type { Step } from "../text/wrap.ts";
 import type { DeletedView } from "../../protocol/apps/deleted-view.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { bulkOptions } from "../invocation/lists.ts";
+import { stepNotes } from "../../protocol/apps/step-notes.ts";
 
 interface ChangeOptions extends ClusterOptions {
   readonly at?: string;
@@ -173,7 +174,7 @@ export function stepsTable(steps: readonly StepView[], cli: Cli): string {
     [
       { title: "STEP", cell: ({ name }) => name, shrinks: true },
       { title: "KIND", cell: ({ kind }) => kind },
-      { title: "STATE", cell: ({ state }) => state.replace("_", " ") },
+      { title: "STATE", cell: stateOf },
       { title: "DETAIL", cell: detailOf, shrinks: true },
     ],
     steps.slice(-shownMax),
@@ -182,7 +183,14 @@ export function stepsTable(steps: readonly StepView[], cli: Cli): string {
   return earlier > 0 ? `${rows}The first ${earlier} steps are left out. --json has all.\n` : rows;
 }
 
-function detailOf({ state, until, child, value, stored, error }: StepView): string {
+function stateOf(step: StepView): string {
+  const state = step.state.replace("_", " ");
+  const notes = stepNotes(step);
+  return notes.length > 0 ? `${state} (${notes.join(", ")})` : state;
+}
+
+function detailOf({ state, until, child, value, stored, unrecorded, error }: StepView): string {
+  if (unrecorded !== undefined) return cut(`not recorded: ${unrecorded}`);
   if (error) return cut(`${error.name}: ${error.message}`);
   if (stored) return `${stored.size} bytes, stored`;
   if (value !== undefined) return cut(JSON.stringify(value));

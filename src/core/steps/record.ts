@@ -77,7 +77,11 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
 function abortedJob(state: State, request: RecordStepsRequest): Job | undefined {
   const { task, attempt, asks } = request;
   const job = state.jobs.get(request.job);
-  if (!job || job.spec.serves || !asks.every(({ type, call }) => type === "value" && call))
+  if (
+    !job ||
+    job.spec.serves ||
+    !asks.every(({ type, call }) => (type === "value" && call) || type === "defaults")
+  )
     return undefined;
   const worker = workerOf(job.tasks, task);
   const isAborted = job.stopping !== null && isCurrent(job, task, attempt, worker);
@@ -190,7 +194,9 @@ export function checkRoom(
   }
   const bytes = records.reduce((sum, { value }) => sum + value.length, steps.bytes);
   // A step's outcome is an effect that has happened. Its attempt begins no other step beyond the limit.
-  const areOutcomes = records.every(({ type, call }) => call && outcomeTypes.includes(type));
+  const areOutcomes = records.every(
+    ({ type, call }) => (call && outcomeTypes.includes(type)) || type === "defaults",
+  );
   if (bytes > limits.stepBytesMax && !areOutcomes) {
     const most = limits.stepBytesMax / 1_048_576;
     const message = `The steps and events of a task may have ${most} MiB of inline values.`;

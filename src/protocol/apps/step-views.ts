@@ -26,7 +26,16 @@ export const stepSchema = z.object({
   /** The recorded value as JSON, with its tags. A large one has `stored` instead. */
   value: z.unknown().optional(),
   stored: z.object({ hash: z.string(), size: z.int() }).optional(),
+  /** Why the step's value could not be recorded. */
+  unrecorded: z.string().optional(),
+  /** The error of its latest try. A step that has tries left is `failed` until the next one ends. */
   error: z.object({ name: z.string(), message: z.string() }).optional(),
+  /** How often the step has thrown. */
+  failures: z.int().optional(),
+  /** The task has closed this wait with `ctx.stopWaiting`. */
+  stopped: z.literal(true).optional(),
+  /** A replay of the same code did not reach this call, or gave up waiting for it. */
+  skipped: z.literal(true).optional(),
 });
 export type StepView = z.infer<typeof stepSchema>;
 

@@ -21,14 +21,19 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
-import { endReasons, type JournalPosition, type WorkerInfo } from "../../protocol/model.ts";
+import {
+  endReasons,
+  type FollowUp,
+  type JournalPosition,
+  type WorkerInfo,
+} from "../../protocol/model.ts";
 import type { Blobs } from "../data/blobs.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
 import { ReportOutbox } from "../reports/outbox.ts";
 import { Reports, type Spool } from "../reports/reports.ts";
 import type { SessionNumber } from "../sessions/session.ts";
-import type { AppOffer, Executor } from "../slots/executor.ts";
+import type { AppOffer, Executor, SteppingSlots } from "../slots/executor.ts";
 import { WorkerAttempts } from "./attempts.ts";
 import type { DevicePool } from "./devices.ts";
 import { Leaving } from "./leaving.ts";
@@ -37,6 +42,7 @@ import { ProgressHints } from "./progress.ts";
 export interface AgentPorts {
   readonly clock: Clock;
   readonly executor: Executor;
+  readonly stepping?: SteppingSlots;
   readonly app?: AppOffer | undefined;
   readonly devices?: DevicePool | undefined;
   readonly spool: Spool;
@@ -93,7 +99,9 @@ export class Agent {
         keepsBlobs: ports.blobs?.delaysDrain ?? false,
         hasLeader: this.#leader !== undefined,
         hasReplicas: this.#attempts.replicas.count > 0,
+        owesFollowUps: ports.stepping?.owesFollowUps ?? false,
       }),
+      handOver: (on) => ports.stepping?.handOver(on),
       giveBack: (on) => this.#attempts.giveBack(on),
       kill: () => this.#attempts.cancelRunning(false),
       stopReplicas: () => this.#attempts.replicas.cancelAll(endReasons.drained.code, false),
@@ -334,6 +342,12 @@ export class Agent {
       if (this.#attempts.replicas.takeNews()) this.#sayServing();
       this.#leaving.check();
     });
+  }
+
+  /** Reports what became of the functions that provisional suspensions have abandoned. */
+  followUp(followUps: readonly FollowUp[]): void {
+    for (const one of followUps) this.#reports.followUp(one);
+    this.#turnSoon();
   }
 
   /** Call this when the answer of `AgentPorts.port` has changed. */

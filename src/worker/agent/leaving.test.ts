@@ -3,7 +3,8 @@ import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { Leaving } from "./leaving.ts";
 
 test("a cordon that the leader repeats does not lift the deadline of the worker's own drain", () => {
-  const ports = { leftovers: vi.fn(), giveBack() {}, kill() {}, stopReplicas() {}, end() {} };
+  const acts = { giveBack() {}, handOver() {}, kill() {}, stopReplicas() {}, end() {} };
+  const ports = { leftovers: vi.fn().mockReturnValue({}), ...acts };
   const leaving = new Leaving({ clock: new HandClock(), ...ports });
   leaving.begin({ exit: true, own: true, deadlineMs: 10_000, reason: "SIGTERM" });
   leaving.begin({ exit: false, own: false, deadlineMs: 0, reason: "cordoned" });

@@ -1,6 +1,7 @@
 // Drains the worker and decides when it may exit.
 //
-// A drain returns unstarted attempts and lets the rest finish. The leader can start a drain and cancel it. A
+// A drain returns unstarted attempts, and lets the rest finish or hands them over between two steps.
+// The leader can start a drain and cancel it. A
 // drain that the worker starts itself (on a signal) cannot be cancelled. An ailing worker also returns
 // unstarted attempts until it recovers, but it does not exit.
 //
@@ -23,6 +24,8 @@ export interface Leftovers {
   readonly keepsBlobs: boolean;
   readonly hasLeader: boolean;
   readonly hasReplicas: boolean;
+  /** A slot has yet to say what became of a suspended function. */
+  readonly owesFollowUps: boolean;
 }
 
 export interface LeavingOptions {
@@ -30,6 +33,8 @@ export interface LeavingOptions {
   readonly leftovers: () => Leftovers;
   /** Starts or stops returning unstarted attempts. */
   readonly giveBack: (on: boolean) => void;
+  /** Starts or stops ending attempts between two steps. */
+  readonly handOver: (on: boolean) => void;
   /** Cancels the running attempts. */
   readonly kill: () => void;
   /** Cancels the running replicas. */
@@ -50,6 +55,8 @@ export interface DrainRequest {
 const leaveMs = 5_000;
 /** How many times it waits that long while a leader is connected. */
 const waitsMax = 6;
+/** A slot answers at once unless a task blocks it. Without its answer, the leader wakes the suspended tasks later. */
+const followUpsMs = 3_000;
 
 export class Leaving {
   readonly #o: LeavingOptions;
@@ -58,6 +65,7 @@ export class Leaving {
   #until = 0;
   #waiting: CancelTimer | undefined;
   #alone: CancelTimer | undefined;
+  #followUpTimer: CancelTimer | undefined;
   #waits = 0;
   #ended = false;
   #ails = false;
@@ -101,6 +109,15 @@ export class Leaving {
     this.#deadline =
       wish.deadlineMs > 0 ? clock.after(wish.deadlineMs, () => this.#expire()) : undefined;
     this.#o.giveBack(true);
+    // A cordon only keeps new work away.
+    this.#o.handOver(this.#wish.exit || wish.deadlineMs > 0);
+    if (this.#o.leftovers().owesFollowUps)
+      this.#followUpTimer ??= clock.after(followUpsMs, () => this.#stopAwaitingFollowUps());
+  }
+
+  #stopAwaitingFollowUps(): void {
+    this.#followUpTimer = undefined;
+    this.check();
   }
 
   #expire(): void {
@@ -115,6 +132,7 @@ export class Leaving {
     this.#wish = undefined;
     this.#deadline?.();
     this.#o.giveBack(this.#ails);
+    this.#o.handOver(false);
   }
 
   /** Exits if nothing is left. Call this whenever an attempt ends or a report is recorded. */
@@ -156,7 +174,8 @@ export class Leaving {
 
   get #done(): boolean {
     if (this.#wish?.exit !== true || this.#ended) return false;
-    const { held, pending, keepsBlobs } = this.#o.leftovers();
+    const { held, pending, keepsBlobs, owesFollowUps } = this.#o.leftovers();
+    if (owesFollowUps && this.#followUpTimer) return false;
     // After a signal the worker does not wait for copies, because each blob has another one (B11).
     if (keepsBlobs && !this.#wish.own && !this.#isOverdue) return false;
     return held === 0 && !pending;
@@ -169,6 +188,7 @@ export class Leaving {
     this.#deadline?.();
     this.#waiting?.();
     this.#alone?.();
+    this.#followUpTimer?.();
     const { unrecorded } = this.#o.leftovers();
     const left = unrecorded === 0 ? "" : `; ${unrecorded} reports stay in the spool`;
     this.#o.end(`${this.#wish?.reason ?? "ended"}${left}`);

@@ -93,10 +93,11 @@ export class AppLoader {
       );
     }
     const { app, tasks } = manifestOf(files.entry, described.exports);
-    const manifest = { app, version: this.#versionOf(hashOf(files, { app, tasks })), tasks };
+    const codeHash = hashOf(files, { app, tasks });
+    const manifest = { app, version: this.#versionOf(codeHash), tasks };
     checkSize(manifest);
     this.#warn(files, described.exports.commands);
-    const announced = { app, namesHash: hashOfNames(tasks) };
+    const announced = { app, namesHash: hashOfNames(tasks), codeHash };
     return {
       kind: "loaded",
       manifest,

@@ -111,6 +111,13 @@ export interface Executor {
   start(job: LeasingJob, id: number, handlers: SlotHandlers): Slot;
 }
 
+/** What a drain asks of all slots whose attempts may have steps. */
+export interface SteppingSlots {
+  /** Starts or stops handing attempts over between two steps. A start also settles all provisional suspensions. */
+  handOver(on: boolean): void;
+  readonly owesFollowUps: boolean;
+}
+
 /** The version of an app that the slots run now. */
 export interface AppOffer {
   readonly manifest: Manifest;

@@ -34,7 +34,7 @@ import { RealPipes } from "./shared/real-pipes.ts";
 import { cell, phase, RowBuffer } from "./shared/rows.ts";
 import { errorJson, toTaskError } from "./shared/task-errors.ts";
 import type { SlotJob, ToSlot } from "./shared/wire.ts";
-import { isSuspension } from "./steps/step-port.ts";
+import { suspensionBehind } from "./steps/step-port.ts";
 
 const mib = 1_048_576;
 const isShared = process.argv.at(-1) === "shared";
@@ -103,6 +103,9 @@ function take(message: ToSlot): void {
       return runner.abort(message);
     case "answer":
       return runner.files.answered(message);
+    case "drain":
+      runner.drain(message.on);
+      return message.on ? runner.abandoned.settle() : undefined;
     case "stop":
       return leave("stopped");
     default:
@@ -135,7 +138,8 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   // The same holds for a call of `ctx.skein` that nobody awaits.
   if (error instanceof SkeinError && error.code === "attempt_over") return;
   // And for whatever was given the signal of a suspended attempt.
-  if (isSuspension(error)) return;
+  const suspension = suspensionBehind(error);
+  if (suspension) return suspension.wasUncaught();
   const what = origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
   const problem = toTaskError(error);
   const message = `${what}: ${problem.message}`;
@@ -147,7 +151,8 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
     const reason = loading ? endReasons.load : endReasons.error;
     runner.end(running, reason.code, errorJson({ ...problem, message }));
   }
-  leave(message);
+  // The error may have ended the read of an abandoned function, so none of those is confirmed.
+  leave(message, { confirms: false });
 }
 
 function replaceIfUnfit({ isSpoiled }: Runner): void {
@@ -163,8 +168,9 @@ function interrupted(): void {
   if (seq !== undefined) outbox.send({ kind: "interrupted", seq });
 }
 
-function leave(reason: string): void {
+function leave(reason: string, { confirms = true } = {}): void {
   runner.close();
+  if (confirms && runner.abandoned.size > 0) runner.abandoned.settle();
   outbox.send({ kind: "leaving", reason });
   slotEnd.abort(new Error(`the slot ends: ${reason}`));
   socket.removeAllListeners("close");

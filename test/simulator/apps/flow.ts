@@ -8,7 +8,7 @@ import { propose, toError } from "../../../src/master/deciding/loop/propose.ts";
 import { isRetryAfter, RetryAfter } from "../../../src/protocol/data/retry-after.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
 import { limits } from "../../../src/protocol/limits.ts";
-import { endReasons, stepLabel } from "../../../src/protocol/model.ts";
+import { endReasons, stepLabel, type FollowUp } from "../../../src/protocol/model.ts";
 import type { SlotAttempt } from "../../../src/worker/slots/executor.ts";
 import { errorFields } from "../../../src/worker/slots/shared/error-fields.ts";
 import { isFinalError } from "../../../src/worker/slots/shared/task-errors.ts";
@@ -22,13 +22,17 @@ import type { SimApps } from "../world.ts";
 import { SimCaller } from "./caller.ts";
 import { callOf } from "./context.ts";
 import { drawStages, type Act, type Stage } from "./plans.ts";
+import type { Halt } from "../../../src/worker/slots/steps/step-halts.ts";
 
 export interface FlowOptions {
   readonly given: SlotAttempt;
   readonly input: SimInput;
   readonly node: string;
   readonly process: Process;
+  /** The version of the app that the slot has loaded. */
+  readonly code: string;
   readonly isRunning: () => boolean;
+  readonly followUp: (followUp: FollowUp) => void;
   /** `value` is the JSON of an error or a suspension. */
   readonly done: (code: number, value?: string) => void;
 }
@@ -60,12 +64,31 @@ export class SimFlow {
       timers: { soon: (fire) => void after(0, fire), after },
       encode: (value) => JSON.stringify(value),
       decode: (json): unknown => JSON.parse(json),
+      code: job.stepsVersion === 2 ? options.code : undefined,
       finalErrors: [],
+      attemptsMax: job.stepsVersion === 2 ? job.attemptsMax : undefined,
       lingerMs: limits.stepLingerMs,
+      quietMs: limits.stepQuietMs,
+      warn: (text) => apps.world.fail(`a function that keeps the rules is warned: ${text}`),
+      onLate: (name) => this.#followUp("late", name),
       isLast: () => failures + 1 >= (job.attemptsMax ?? Infinity),
-      onFinished: () => void (failures = 0),
-      onHalt: ({ code, value }) => after(0, () => options.done(code, value)),
+      onProgress: () => void (failures = 0),
+      onHalt: (halt) => after(0, () => this.#halted(halt)),
     });
+  }
+
+  /** These functions have no read beside a wait. The follow-up is sometimes lost or wrong, which costs an attempt. */
+  #halted({ code, value, isProvisional }: Halt): void {
+    const { random } = this.#apps;
+    this.#o.done(code, value);
+    if (!isProvisional || random.float() < 0.05) return;
+    const kind = random.float() < 0.9 ? "idle" : "unconfirmed";
+    const ms = random.float() * 10_000;
+    this.#o.process.clock.after(ms, () => this.#followUp(kind, ""));
+  }
+
+  #followUp(kind: FollowUp["kind"], name: string): void {
+    this.#o.followUp({ ...this.#name, kind, name });
   }
 
   async run(): Promise<void> {
@@ -154,12 +177,19 @@ export class SimFlow {
     });
   }
 
-  async #exchange({ after, request = 0, add = [], wait }: StepRequest): Promise<StepAnswer> {
+  async #exchange({
+    after,
+    request = 0,
+    add = [],
+    wait,
+    version,
+  }: StepRequest): Promise<StepAnswer> {
     if (wait) await this.#pause(pollMs);
     const usual = callOf("POST");
     // The route reads no more of a pass than its attempt.
     const bearer = { ...usual.bearer, pass: this.#name as never };
-    const call = { ...usual, bearer, params: undefined, query: {}, body: { after, request, add } };
+    const body = { after, request, add, version };
+    const call = { ...usual, bearer, params: undefined, query: {}, body };
     // It never sends its response by itself.
     return (await this.#caller.call(({ context }) =>
       handleAttemptSteps(context, call),

@@ -48,8 +48,8 @@ export const appMutants: readonly Mutant[] = [
   ),
   one(
     "suspension: a wait that ended while it was under way wakes nobody",
-    "src/core/steps/deadlines.ts",
-    " || steps.lastEnd > seenBy(value)",
+    "src/core/steps/suspensions.ts",
+    " || steps.lastEnd > (suspension?.seen ?? 0)",
     "",
     6_000_005,
   ),

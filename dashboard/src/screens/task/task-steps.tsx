@@ -1,6 +1,7 @@
 // The steps, waits and events of a task, in the order in which they were recorded.
 
 import { Link } from "@tanstack/react-router";
+import { stepNotes } from "../../../../src/protocol/apps/step-notes.ts";
 import type { StepView } from "../../../../src/protocol/apps/step-views.ts";
 import { shownInput } from "../../../../src/protocol/data/decode.ts";
 import { count, shortId, sizeText } from "../../../../src/protocol/text.ts";
@@ -30,7 +31,7 @@ export function TaskSteps({ job, task }: { readonly job: string; readonly task: 
 }
 
 function Step({ step }: { readonly step: StepView }) {
-  const { name, kind, state, ended, until, child, value, stored, error } = step;
+  const { name, kind, state, ended, until, child, value, stored, unrecorded, error } = step;
   const recorded = value === undefined ? "" : JSON.stringify(value);
   // An event is plain JSON from outside, so what looks like a tag in it is none.
   const json = kind === "event" ? recorded : shownInput(recorded);
@@ -42,7 +43,7 @@ function Step({ step }: { readonly step: StepView }) {
         </b>
         <State state={state} />
         <span className="dim">
-          {kinds[kind]}
+          {[kinds[kind], ...stepNotes(step)].join(", ")}
           {ended === null ? null : (
             <>
               , <Ago at={ended} />
@@ -63,6 +64,11 @@ function Step({ step }: { readonly step: StepView }) {
       {error ? <p className="tone-bad" dir="auto">{`${error.name}: ${error.message}`}</p> : null}
       {json ? <code dir="auto">{json.slice(0, valueCharsMax)}</code> : null}
       {stored ? <p className="note">A stored value of {sizeText(stored.size)}.</p> : null}
+      {unrecorded === undefined ? null : (
+        <p className="note" dir="auto">
+          Its value could not be recorded: {unrecorded}
+        </p>
+      )}
     </li>
   );
 }

@@ -3,7 +3,7 @@
 import { isEnded } from "../../../core/columns.ts";
 import type { StepsView, StepView } from "../../../protocol/apps/step-views.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
-import type { TaskError } from "../../../protocol/model.ts";
+import type { StepType, TaskError } from "../../../protocol/model.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { readLine } from "../data/kept-line.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -32,7 +32,11 @@ function itemsOf(records: readonly ArchivedStep[]): StepView[] {
   const items = new Map<string, StepView>();
   for (const record of records) {
     const { type, name, value } = record;
+    if (type === "skipped") {
+      for (const item of items.values()) if (item.name === name) item.skipped = true;
+    }
     const kind = kindOf(record, items.has(`child ${name}`));
+    if (kind === undefined) continue;
     const key = `${kind} ${name}`;
     const item = items.get(key) ?? { name, kind, state: "waiting", began: null, ended: null };
     items.set(key, item);
@@ -40,24 +44,37 @@ function itemsOf(records: readonly ArchivedStep[]): StepView[] {
     if (type === "child") Object.assign(item, { began: at, child: value });
     else if (type === "sleep" || type === "wait") {
       Object.assign(item, { began: at, until: new Date(Number(value)).toISOString() });
-    } else Object.assign(item, { ended: item.ended ?? at }, endOf(record));
+    } else if (type === "stopped") item.stopped = true;
+    else if (type === "failed" || type === "exhausted") {
+      Object.assign(item, { ended: at, failures: (item.failures ?? 0) + 1 }, endOf(record));
+    } else {
+      // A step that succeeds after failed tries ends anew.
+      const ended = type === "value" && item.state === "failed" ? at : (item.ended ?? at);
+      delete item.error;
+      Object.assign(item, { ended }, endOf(record));
+    }
   }
   return [...items.values()];
 }
 
-function kindOf({ type, value }: ArchivedStep, isInvoke: boolean): StepView["kind"] {
-  if (type === "value" || type === "error") return isInvoke ? "child" : "step";
+/** Returns undefined for a record that is no item of its own. */
+function kindOf({ type, value }: ArchivedStep, isInvoke: boolean): StepView["kind"] | undefined {
+  if (stepEnds.includes(type)) return isInvoke ? "child" : "step";
   const wait = type === "over" ? value : type;
-  return wait === "sleep" || wait === "child" ? wait : "event";
+  if (wait === "sleep" || wait === "child") return wait;
+  return wait === "wait" || wait === "event" || wait === "stopped" ? "event" : undefined;
 }
 
-function endOf({ type, value }: ArchivedStep): Partial<StepView> {
+const stepEnds: readonly StepType[] = ["value", "error", "failed", "exhausted"];
+
+function endOf({ type, value, call }: ArchivedStep): Partial<StepView> {
   if (type === "over") return { state: value === "wait" ? "timed_out" : "done" };
-  if (type === "error") {
+  if (type !== "value" && type !== "event") {
     // A slot has written it.
     const { name = "Error", message = "" } = (parsed(value) ?? {}) as Partial<TaskError>;
     return { state: "failed", error: { name: String(name), message: String(message) } };
   }
+  if (call?.unusable !== undefined) return { state: "done", unrecorded: call.unusable };
   const { stored } = readLine(value);
   return { state: "done", ...(stored ? { stored } : { value: parsed(value) }) };
 }

@@ -68,7 +68,7 @@ const processMemory: Memory = {
 
 let collect: (() => void) | undefined;
 
-function collectGarbage(): void {
+export function collectGarbage(): void {
   if (!collect) {
     // Expose `gc` only briefly, so that tasks do not see a global that they lack elsewhere.
     setFlagsFromString("--expose-gc");

@@ -8,6 +8,7 @@ import type { SlotDescribed, SlotLeaving, SlotReady } from "../shared/wire.ts";
 import { adoptApp, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
 import type { TaskDefinition } from "./slot-module.ts";
 import type { Wrap } from "./slot-wrap.ts";
+import { codeDigest } from "../steps/code-digest.ts";
 
 const appMark = Symbol.for("skein.app");
 const stackLinesMax = 12;
@@ -24,6 +25,8 @@ export function takeAppOrder(): AppOrder | undefined {
 /** Returns the slot's first message. Never rejects. */
 export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribed | SlotLeaving> {
   const { file, announced } = order;
+  // The module may set variables that differ in each process.
+  const code = codeDigest(announced?.codeHash ?? "", process.env);
   try {
     // An import has no type.
     const load = () => import(pathToFileURL(file).href) as Promise<Record<string, unknown>>;
@@ -38,7 +41,7 @@ export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribe
         reason: "the app exports other tasks than the worker has announced",
       };
     }
-    adoptApp({ name: announced.app, wrap: apps[0]?.wrap, tasks });
+    adoptApp({ name: announced.app, code, wrap: apps[0]?.wrap, tasks });
     return { kind: "ready" };
   } catch (error) {
     return { kind: "leaving", reason: problemText(error) };

@@ -11,7 +11,10 @@ import type { SlotOutbox } from "./slot-outbox.ts";
 import { SlotSkein } from "./slot-skein.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
 import { isWrapOf } from "./slot-wrap.ts";
-import type { Halt } from "../steps/step-port.ts";
+import type { Default } from "../steps/input-defaults.ts";
+import type { Halt } from "../steps/step-halts.ts";
+import type { Suspended } from "../steps/step-port.ts";
+import type { AbandonedFunction, AbandonedFunctions } from "./abandoned-functions.ts";
 import type { RangeOrigin } from "../../../protocol/model.ts";
 import type { StepRun } from "../steps/step-run.ts";
 
@@ -47,14 +50,33 @@ export interface RunnerAttempt {
   suspended?: SlotSkein | undefined;
   /** Set once the task has asked for a step or a wait. */
   steps?: StepRun;
+  /** What the task's schema has added to the input. */
+  defaults?: readonly Default[];
+  /** The function has been called, and has not returned its promise yet. */
+  isStarting?: boolean;
+  /** The function's context and its promise, until the attempt is halted. */
+  context?: ContextHandle | undefined;
+  promise?: object | undefined;
+  /** Set by a provisional suspension. */
+  abandoned?: AbandonedFunction | undefined;
   /** Set while a `wrap` waits for the function. The attempt then ends when the wrapper has returned. */
   onHalt?: ((halt: Halt) => void) | undefined;
+}
+
+/** What the steps need of the function's context. */
+export interface ContextHandle {
+  /** Only the context refers to this object. */
+  readonly witness: object;
+  readonly abortSignal: (reason: Suspended) => void;
 }
 
 /** Only the first `end` or `endWithValue` of an attempt counts. */
 export interface AttemptHost {
   readonly outbox: SlotOutbox;
   readonly files: SlotFiles;
+  readonly abandoned: AbandonedFunctions;
+  /** The worker wants attempts to end between two steps. */
+  readonly isDraining: boolean;
   isRunning(attempt: RunnerAttempt): boolean;
   /** Runs `act` so that what it prints belongs to the attempt. */
   within<T>(attempt: RunnerAttempt, act: () => T): T;
@@ -107,7 +129,11 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     name: attempt.job.name,
     traceparent,
     files: host.filesOf(attempt),
-    successor: () => (isLeftBehind(host, attempt) ? undefined : skeinOf(host, attempt)),
+    successor() {
+      if (!isLeftBehind(host, attempt)) return skeinOf(host, attempt);
+      attempt.abandoned?.acted();
+      return undefined;
+    },
   });
   if (attempt.abort || !host.isRunning(attempt)) skein.end(attempt.abort?.reason);
   return (attempt.skein = skein);
@@ -126,6 +152,7 @@ export function isLastAttempt({ failures, job }: RunnerAttempt): boolean {
 export function abortRunning(attempt: RunnerAttempt, message: SlotAbort, files: SlotFiles): void {
   if (attempt.abort) return;
   attempt.abort = message;
+  attempt.steps?.abort(abortError(message));
   // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
   attempt.skein?.end(message.reason);
   attempt.onAbort?.(message);

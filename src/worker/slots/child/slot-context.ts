@@ -26,8 +26,9 @@ import type { TaskDefinition } from "./slot-module.ts";
 import { encodeSave } from "./slot-result.ts";
 import type { SlotSkein } from "./slot-skein.ts";
 import { stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
-import { never, Suspended } from "../steps/step-port.ts";
+import { never } from "../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
+import type { StepRun } from "../steps/step-run.ts";
 
 const progressMs = 50;
 
@@ -59,6 +60,7 @@ export class SlotTaskContext {
   readonly #definition: TaskDefinition;
   #controller: AbortController | undefined;
   #alone: SlotGang | undefined;
+  #witness: object | undefined;
 
   constructor(
     job: SlotJob,
@@ -120,7 +122,7 @@ export class SlotTaskContext {
   }
 
   get isLastAttempt(): boolean {
-    return isLastAttempt(this.#attempt);
+    return this.#attempt.steps?.isLastTry ?? isLastAttempt(this.#attempt);
   }
 
   retryAfter(when: RetryTime, options?: RetryAfterOptions): Error {
@@ -158,6 +160,10 @@ export class SlotTaskContext {
     return (name, options) => this.#steps().waitFor(name, options);
   }
 
+  get stopWaiting(): SlotStepCalls["stopWaiting"] {
+    return (name) => this.#steps().stopWaiting(name);
+  }
+
   get invoke(): SlotStepCalls["invoke"] {
     return (...call) => this.#steps().invoke(...call);
   }
@@ -167,16 +173,25 @@ export class SlotTaskContext {
   }
 
   #steps(): SlotStepCalls {
-    const abort = () => (this.#controller ??= new AbortController()).abort(new Suspended());
-    const attempt = this.#attempt;
-    return stepCallsOf(attempt.steps ?? beginSteps(this.#runner, attempt, this.#definition, abort));
+    return stepCallsOf(SlotTaskContext.stepsOf(this));
+  }
+
+  /** This is static, so that it is no member of `ctx`. */
+  static stepsOf(context: SlotTaskContext): StepRun {
+    const attempt = context.#attempt;
+    if (attempt.steps) return attempt.steps;
+    return beginSteps(context.#runner, attempt, context.#definition, {
+      witness: (context.#witness ??= {}),
+      abortSignal: (reason) => (context.#controller ??= new AbortController()).abort(reason),
+    });
   }
 
   /** What a suspended attempt has left behind must not act in the name of the next one. */
   #withFiles<T>(act: (files: AttemptFiles) => Promise<T>): Promise<T> {
     const attempt = this.#attempt;
-    if (isLeftBehind(this.#runner, attempt)) return never();
-    return act(this.#runner.filesOf(attempt));
+    if (!isLeftBehind(this.#runner, attempt)) return act(this.#runner.filesOf(attempt));
+    attempt.abandoned?.acted();
+    return never();
   }
 
   get save(): (step: number, value: unknown) => Promise<void> {

@@ -14,6 +14,7 @@ interface Asking {
   readonly seq: number;
   readonly abort: SlotAbort | undefined;
   readonly steps?: { readonly isHalted: boolean };
+  readonly abandoned?: { acted(): void } | undefined;
 }
 
 /** What one attempt does with stored files. */
@@ -26,8 +27,8 @@ export interface FilesHost {
   readonly running: Asking | undefined;
   isRunning(attempt: Asking): boolean;
   readonly isInSetup: boolean;
-  /** The code that is being executed was left behind by a suspended attempt. */
-  readonly isSuspended?: boolean;
+  /** The suspended attempt that has left behind the code that is being executed. */
+  readonly halted?: Asking | undefined;
   /** Called when a question has failed for a reason that later attempts do not share. */
   spoil(): void;
 }
@@ -107,7 +108,8 @@ export class SlotFiles implements FileAccess, Asker {
       }
       if (!by || !this.#host.isRunning(by)) {
         // It gets no answer, so that it cannot make the slot retire.
-        if (by ? by.steps?.isHalted : this.#host.isSuspended) return;
+        const asker = by ?? this.#host.halted;
+        if (asker?.steps?.isHalted) return asker.abandoned?.acted();
         const why = "stored files can be used only while a task runs. Await the call";
         throw this.#unanswered(by?.seq ?? 0, why);
       }
@@ -129,8 +131,8 @@ export class SlotFiles implements FileAccess, Asker {
     this.#pending.delete(answer.id);
     if ("value" in answer) pending.resolve(answer.value);
     else if (this.#host.isRunning(pending.by)) pending.reject(errorOf(answer.refusal));
-    else if (!pending.by.steps?.isHalted)
-      pending.reject(this.#unanswered(pending.by.seq, answer.refusal.message));
+    else if (pending.by.steps?.isHalted) pending.by.abandoned?.acted();
+    else pending.reject(this.#unanswered(pending.by.seq, answer.refusal.message));
   }
 
   /** An attempt that is being ended does not wait for data. */

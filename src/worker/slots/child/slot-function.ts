@@ -27,9 +27,10 @@ import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
 import type { SlotJob } from "../shared/wire.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { issuesText } from "../shared/input-issues.ts";
-import { Halt } from "../steps/step-port.ts";
+import { defaultsIn, restoreDefaults } from "../steps/input-defaults.ts";
+import { Halt } from "../steps/step-halts.ts";
 import type { FunctionEnd } from "../steps/step-run.ts";
-import { suspendSkein, untilHalt } from "./slot-steps.ts";
+import { endHalted, suspendSkein, untilHalt } from "./slot-steps.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -132,12 +133,12 @@ export class FunctionRunner {
     }
     try {
       const schema = ready.task.input?.["~standard"];
-      if (!schema) return this.#call(ready, attempt, input);
+      if (!schema) return this.#call(attempt, input, this.#contextOf(attempt));
       const validated = validateJson((value) => schema.validate(value), input);
       if (!isThenable(validated))
-        return this.#callValidated(ready, attempt, validated as Validated);
+        return this.#callValidated(attempt, input, validated as Validated);
       validated.then(
-        (value) => this.#callValidated(ready, attempt, value as Validated),
+        (value) => this.#callValidated(attempt, input, value as Validated),
         (error: unknown) => this.#fail(attempt, error),
       );
     } catch (error) {
@@ -145,15 +146,33 @@ export class FunctionRunner {
     }
   }
 
-  #callValidated(ready: Prepared, attempt: RunnerAttempt, validated: Validated): void {
+  #callValidated(attempt: RunnerAttempt, given: unknown, validated: Validated): void {
     if (this.#runner.endsUnstarted(attempt)) return;
-    if (validated.issues) this.#refuse(attempt, issuesText(validated.issues));
-    else this.#call(ready, attempt, validated.value);
+    if (validated.issues) return this.#refuse(attempt, issuesText(validated.issues));
+    const { value } = validated;
+    const context = this.#contextOf(attempt);
+    const { job, origin } = attempt;
+    const defaults = (attempt.defaults = defaultsIn(given, value));
+    const mayHaveRecords = job.stepsVersion === 2 && (attempt.attempt > 1 || origin !== undefined);
+    if (defaults.length === 0 || !mayHaveRecords || job.isCached)
+      return this.#call(attempt, value, context);
+    void SlotTaskContext.stepsOf(context)
+      .recordedDefaults()
+      .then((recorded) => {
+        if (attempt.steps?.isHalted || this.#runner.endsUnstarted(attempt)) return;
+        if (recorded !== undefined) restoreDefaults(value, defaults, recorded);
+        this.#call(attempt, value, context);
+      });
   }
 
-  #call(ready: Prepared, attempt: RunnerAttempt, input: unknown): void {
-    const context = new SlotTaskContext(attempt.job, attempt, this.#runner, ready);
+  #contextOf(attempt: RunnerAttempt): SlotTaskContext {
+    return new SlotTaskContext(attempt.job, attempt, this.#runner, this.#ready);
+  }
+
+  #call(attempt: RunnerAttempt, input: unknown, context: SlotTaskContext): void {
+    const ready = this.#ready;
     let result: unknown;
+    attempt.isStarting = true;
     try {
       const { trace } = attempt;
       result = trace
@@ -161,8 +180,11 @@ export class FunctionRunner {
         : runTask(ready, attempt, input, context);
     } catch (error) {
       return this.#threw(attempt, error);
+    } finally {
+      attempt.isStarting = false;
     }
     if (!isThenable(result)) return this.#returned(attempt, result);
+    attempt.promise ??= result;
     result.then(
       (value) => this.#returned(attempt, value),
       (error: unknown) => this.#threw(attempt, error),
@@ -183,7 +205,7 @@ export class FunctionRunner {
   #endSteps(attempt: RunnerAttempt, end: FunctionEnd): void {
     const succeed = (value: unknown) =>
       value instanceof Halt
-        ? void suspendSkein(attempt).then(() => this.#runner.end(attempt, value.code, value.value))
+        ? void suspendSkein(attempt).then(() => endHalted(this.#runner, attempt, value))
         : this.#succeed(attempt, value);
     const fail = (error: unknown) => this.#fail(attempt, error);
     if (!slotApp()?.wrap) attempt.steps?.finish(end).then(succeed, fail);

@@ -14,6 +14,7 @@ import { slotFolder } from "./own-folder.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model.ts";
 import type { InputIssue } from "../shared/input-issues.ts";
+import type { ErrorClass } from "../steps/error-shape.ts";
 
 const taskMark = Symbol.for("skein.task");
 
@@ -57,6 +58,7 @@ export interface TaskDefinition {
     readonly retry?: { readonly attempts?: number };
   };
   readonly [codecMark]?: ValueCodec;
+  readonly errors?: readonly ErrorClass[] | undefined;
   setup?(ctx: unknown): unknown;
   run?(input: unknown, ctx: unknown): unknown;
 }
@@ -74,6 +76,8 @@ export class ModuleProblem extends Error {
 
 export interface SlotApp {
   readonly name: string;
+  /** From `codeDigest`. */
+  readonly code: string;
   readonly wrap: Wrap | undefined;
   readonly tasks: readonly TaskDefinition[];
 }

@@ -26,6 +26,8 @@ import type {
   SlotValue,
 } from "../shared/wire.ts";
 import { UseMeter } from "./use-meter.ts";
+import { AbandonedFunctions } from "./abandoned-functions.ts";
+import { drainSteps } from "./slot-steps.ts";
 
 const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
@@ -47,6 +49,8 @@ export interface RunnerOptions {
 export class Runner implements AttemptHost {
   readonly outbox: SlotOutbox;
   readonly files: SlotFiles = new SlotFiles(this);
+  readonly abandoned = new AbandonedFunctions((message) => this.outbox.send(message));
+  isDraining = false;
   readonly #rows: RowBuffer;
   readonly #cells: Int32Array;
   readonly #meter: UseMeter;
@@ -138,6 +142,11 @@ export class Runner implements AttemptHost {
     const keep = Math.max(this.#head, this.#queue.length - count);
     const dropped = this.#queue.splice(keep);
     this.outbox.send({ kind: "dropped", seqs: dropped.map((attempt) => attempt.seq) });
+  }
+
+  drain(on: boolean): void {
+    this.isDraining = on;
+    if (this.#running) drainSteps(this.#running, on);
   }
 
   abort(message: SlotAbort): void {

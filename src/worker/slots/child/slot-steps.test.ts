@@ -25,12 +25,13 @@ function attempt(
   };
   const spy = vi.spyOn(SlotSkein.prototype, "stepPort").mockReturnValue({ exchange } as StepPort);
   onTestFinished(() => spy.mockRestore());
-  adoptApp({ name: "shop", tasks: [], wrap: (ctx, next) => wrap(ctx as Ctx, next) });
+  adoptApp({ name: "shop", code: "", tasks: [], wrap: (ctx, next) => wrap(ctx as Ctx, next) });
   const files = { kept: async () => "kept", ask: () => Promise.reject(new Error("no pass")) };
   return new Promise((resolve) => {
     let isRunning = true;
     const host = {
       files,
+      abandoned: { watch() {} },
       filesOf: () => files,
       isRunning: () => isRunning,
       within: (_: unknown, act: () => unknown) => act(),

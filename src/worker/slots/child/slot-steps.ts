@@ -1,43 +1,99 @@
 // Connects the steps of an attempt to its slot, and ends an attempt that they have halted.
 
+import { basename } from "node:path";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Halt } from "../steps/step-port.ts";
+import { codeDigest } from "../steps/code-digest.ts";
+import type { Halt } from "../steps/step-halts.ts";
+import { Suspended } from "../steps/step-port.ts";
 import { StepRun } from "../steps/step-run.ts";
-import { type AttemptHost, isLastAttempt, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
-import type { TaskDefinition } from "./slot-module.ts";
+import { AbandonedFunction } from "./abandoned-functions.ts";
+import {
+  abortError,
+  type AttemptHost,
+  type ContextHandle,
+  isLastAttempt,
+  type RunnerAttempt,
+  skeinOf,
+} from "./slot-attempt.ts";
+import { slotApp, type TaskDefinition } from "./slot-module.ts";
 import { serialise } from "./slot-result.ts";
 import { isWrapOf, outsideWrap } from "./slot-wrap.ts";
 
-/** `abortSignal` aborts `ctx.signal`. */
 export function beginSteps(
   host: AttemptHost,
   attempt: RunnerAttempt,
   task: TaskDefinition,
-  abortSignal: () => void,
+  context: ContextHandle,
 ): StepRun {
   const codec = task[codecMark];
-  const halt = async (how: Halt) => {
-    // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
-    await suspendSkein(attempt);
-    outsideWrap(abortSignal);
-    if (attempt.onHalt) attempt.onHalt(how);
-    else host.end(attempt, how.code, how.value);
-  };
-  return (attempt.steps = new StepRun({
+  const { job, round } = attempt;
+  const isCurrent = job.stepsVersion === 2;
+  attempt.context = context;
+  const steps = new StepRun({
     port: skeinOf(host, attempt).stepPort(),
+    code: isCurrent ? codeOf(attempt) : undefined,
     encode: (value) => (codec ? codec.encode(value) : serialise(value)),
     decode: (json): unknown => (codec ? codec.decode(json, host.files.makeFile) : JSON.parse(json)),
-    finalErrors: attempt.job.finalErrors,
-    lingerMs: limits.stepLingerMs,
+    errors: task.errors,
+    defaults: attempt.defaults?.length ? JSON.stringify(attempt.defaults) : undefined,
+    finalErrors: job.finalErrors,
+    // A gang counts its failures by rounds.
+    attemptsMax: isCurrent && !round ? job.attemptsMax : undefined,
     isLast: () => isLastAttempt(attempt),
+    lingerMs: limits.stepLingerMs,
+    quietMs: limits.stepQuietMs,
+    isStarting: () => attempt.isStarting === true,
     isWrap: () => isWrapOf(attempt),
-    onFinished() {
-      // A gang counts its failures by rounds.
-      if (!attempt.round) attempt.failures = 0;
-    },
-    onHalt: (how) => void host.within(attempt, () => halt(how)),
-  }));
+    warn: (text) => host.within(attempt, () => console.error(`[skein] ${text}`)),
+    onProgress: () => void (round ?? (attempt.failures = 0)),
+    onHalt: (how) => void host.within(attempt, () => halt(host, attempt, how)),
+    onLate: (name) => attempt.abandoned?.acted(name),
+  });
+  if (attempt.abort) steps.abort(abortError(attempt.abort));
+  attempt.steps = steps;
+  if (host.isDraining) drainSteps(attempt, true);
+  return steps;
+}
+
+/** The members of a gang restart together, so none is handed over by itself. */
+export function drainSteps({ steps, round }: RunnerAttempt, on: boolean): void {
+  if (!round) steps?.drain(on);
+}
+
+let bundleCode: string | undefined;
+
+/** A slot runs one app or one bundle, whose file is named by its hash. */
+function codeOf({ job: { code } }: RunnerAttempt): string {
+  const file = code.kind === "function" ? code.file : "";
+  return slotApp()?.code ?? (bundleCode ??= codeDigest(basename(file)));
+}
+
+async function halt(host: AttemptHost, attempt: RunnerAttempt, how: Halt): Promise<void> {
+  const { context, promise } = attempt;
+  // The attempt may stay in memory, as the context of a pooled connection. It must not keep the function there.
+  attempt.context = attempt.promise = attempt.onAbort = undefined;
+  const isWatched = how.isProvisional && context !== undefined;
+  const abandoned = isWatched
+    ? new AbandonedFunction(attempt.seq, context.witness, promise)
+    : undefined;
+  attempt.abandoned = abandoned;
+  // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
+  await suspendSkein(attempt);
+  const abort = () => outsideWrap(() => context?.abortSignal(suspensionOf(abandoned)));
+  if (abandoned) abandoned.abort(abort);
+  else abort();
+  if (attempt.onHalt) attempt.onHalt(how);
+  else endHalted(host, attempt, how);
+}
+
+function suspensionOf(abandoned: AbandonedFunction | undefined): Suspended {
+  return new Suspended(() => abandoned?.acted());
+}
+
+export function endHalted(host: AttemptHost, attempt: RunnerAttempt, { code, value }: Halt): void {
+  host.end(attempt, code, value);
+  if (attempt.abandoned) host.abandoned.watch(attempt.abandoned);
 }
 
 /** Ends the calls of `ctx.skein` so far. An app's `wrap` may then get a new one, which must be ended too. */
@@ -53,7 +109,9 @@ export async function suspendSkein(attempt: RunnerAttempt): Promise<void> {
 export async function untilHalt(attempt: RunnerAttempt, run: () => unknown): Promise<unknown> {
   attempt.steps?.checkNext();
   const halted = new Promise((resolve) => (attempt.onHalt = resolve));
-  const ended = (async () => run())().then(
+  const promise = (async () => run())();
+  attempt.promise = promise;
+  const ended = promise.then(
     (value) => attempt.steps?.finish({ value }) ?? value,
     (error: unknown) => attempt.steps?.finish({ error }) ?? Promise.reject(error),
   );

@@ -25,6 +25,7 @@ import type { ForgetResults, IssuePass, OnUnstored } from "./slot-support.ts";
 import type { SlotSupport, StoreResult } from "./slot-support.ts";
 import type { SlotCode } from "../shared/wire.ts";
 import { UseWatch } from "./use-watch.ts";
+import type { SteppingSlots } from "../executor.ts";
 
 const recycleAfterDefault = 100_000;
 /** Very short tasks reach that count every second, and starting slots would take much of the CPU. */
@@ -43,6 +44,7 @@ export interface ExecutorOptions {
   readonly storeResult: StoreResult;
   readonly forgetResults?: ForgetResults;
   readonly onUnstored?: OnUnstored;
+  readonly onFollowUps?: SlotSupport["onFollowUps"];
   readonly openFiles?: OpenTaskFiles;
   readonly issuePass?: IssuePass;
   readonly openPasses?: SlotSupport["openPasses"];
@@ -64,7 +66,7 @@ export interface ExecutorOptions {
 
 type Waits = (job: JobId, task: TaskNumber, attempt: number) => boolean;
 
-export interface SlotExecutor extends Executor {
+export interface SlotExecutor extends Executor, SteppingSlots {
   readonly logs: AttemptLogs;
   /** What the slots share with those of replicas. */
   readonly support: SlotSupport;
@@ -117,6 +119,7 @@ class ProcessExecutor implements SlotExecutor {
       storeResult,
       forgetResults,
       onUnstored,
+      onFollowUps: options.onFollowUps ?? (() => {}),
       sandbox,
       app: options.app,
       devices: options.devices,
@@ -211,6 +214,14 @@ class ProcessExecutor implements SlotExecutor {
       return waits(job, task, attempt);
     };
     return readLog(query, onPart, { logs: this.#support.logs, isHeld });
+  }
+
+  handOver(on: boolean): void {
+    for (const slot of this.#slots) slot.handOver(on);
+  }
+
+  get owesFollowUps(): boolean {
+    return [...this.#slots].some(({ owesFollowUps }) => owesFollowUps);
   }
 
   async close(): Promise<void> {

@@ -96,6 +96,10 @@ export class ProcessSlot implements Slot {
     return this.#process.livePid;
   }
 
+  get owesFollowUps(): boolean {
+    return this.#process.followUps.areOwed;
+  }
+
   get ownBytes(): number | undefined {
     return this.#process.ownBytes;
   }
@@ -176,6 +180,8 @@ export class ProcessSlot implements Slot {
         return this.#onStored(message);
       case "question":
         return void this.#process.files.answer(this.#queue.find(message.seq), message);
+      case "followUps":
+        return this.#process.followUps.said(message);
       case "read":
         return this.#process.files.read(message.path);
       case "log":
@@ -208,6 +214,7 @@ export class ProcessSlot implements Slot {
     const entry = this.#end(row.seq, row.micros);
     if (!entry) return;
     this.#items.push(rowItem(entry, row));
+    this.#process.followUps.ended(entry, row);
     this.#process.files.ended(entry);
   }
 
@@ -313,6 +320,10 @@ export class ProcessSlot implements Slot {
 
   // ── 5. stop ────────────────────────────────────────────────────────────────────────────
 
+  handOver(on: boolean): void {
+    this.#process.handOver(on || this.#stopping);
+  }
+
   stop(force: boolean): void {
     this.#stopping = true;
     this.#process.isForced ||= force;
@@ -321,7 +332,10 @@ export class ProcessSlot implements Slot {
     if (force) {
       this.#leaving ??= "it was stopped by force";
       this.#killer.kill();
-    } else this.#leaveIfIdle();
+      return;
+    }
+    if (this.#queue.openCount > 0) this.#process.handOver(true);
+    this.#leaveIfIdle();
   }
 
   /** Retires the slot. Held attempts are dropped, sent attempts finish, and then the process exits. */

@@ -106,6 +106,10 @@ export class SharedSlot implements Slot {
     return this.#process.livePid;
   }
 
+  get owesFollowUps(): boolean {
+    return this.#process.followUps.areOwed;
+  }
+
   get ownBytes(): number | undefined {
     return this.#process.ownBytes;
   }
@@ -201,6 +205,8 @@ export class SharedSlot implements Slot {
         return this.#onValue(message);
       case "question":
         return void this.#process.files.answer(this.#open.get(message.seq), message);
+      case "followUps":
+        return this.#process.followUps.said(message);
       case "read":
         return this.#process.files.read(message.path);
       case "log":
@@ -240,6 +246,7 @@ export class SharedSlot implements Slot {
     const entry = this.#end(row.seq);
     if (!entry) return;
     this.#items.push(rowItem(entry, row));
+    this.#process.followUps.ended(entry, row);
     this.#process.files.ended(entry);
   }
 
@@ -373,6 +380,10 @@ export class SharedSlot implements Slot {
 
   // ── retiring ───────────────────────────────────────────────────────────────────────────
 
+  handOver(on: boolean): void {
+    this.#process.handOver(on || this.#deadline !== undefined);
+  }
+
   /** Without `force`, the attempts have `retireMs` to end. */
   stop(force: boolean): void {
     this.#process.isForced ||= force;
@@ -391,6 +402,7 @@ export class SharedSlot implements Slot {
     this.#deadline ??= this.#support.clock.after(limits.retireMs, () =>
       this.#kill({ reason: endReasons.slotDied, message }),
     );
+    if (this.#open.size > 0) this.#process.handOver(true);
     this.#retire(why);
     this.#leaveIfDone();
   }

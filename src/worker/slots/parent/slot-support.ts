@@ -17,6 +17,7 @@ import type { LocalInputs } from "./local-inputs.ts";
 import type { MemoryWatch } from "./memory-watch.ts";
 import type { SandboxOptions } from "./sandbox.ts";
 import type { UseWatch } from "./use-watch.ts";
+import type { OnFollowUps } from "./follow-ups.ts";
 
 /** Stores a result or output as a payload. The caller may remove a source file once this resolves. */
 export type StoreResult = (
@@ -64,6 +65,7 @@ export interface SlotSupport {
   readonly storeResult: StoreResult;
   readonly forgetResults: ForgetResults;
   readonly onUnstored: OnUnstored;
+  readonly onFollowUps: OnFollowUps;
   readonly openFiles: OpenTaskFiles;
   readonly issuePass: IssuePass;
   /** Resolves to undefined if commands must do without passes. Never rejects. */

@@ -19,7 +19,12 @@ export interface AppOrder {
   /** The real path of the module. */
   readonly file: string;
   /** What the worker has announced. Without it, the slot describes the module and runs nothing. */
-  readonly announced?: { readonly app: string; readonly namesHash: string };
+  readonly announced?: {
+    readonly app: string;
+    readonly namesHash: string;
+    /** The hash of its files and settings. A worker before 0.8.0 omits it. */
+    readonly codeHash?: string;
+  };
 }
 
 /** What a module exports. The values are a user's, and nothing has checked them yet. */

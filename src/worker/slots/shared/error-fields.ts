@@ -27,7 +27,7 @@ export function errorFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> 
     // A getter is not called, because it may throw.
     const value: unknown = Object.getOwnPropertyDescriptor(thrown, name)?.value;
     if (elsewhere.has(name) || !isPlain(value)) continue;
-    if (typeof value === "string" && secretName.test(name)) continue;
+    if (typeof value === "string" && isSecretName(name)) continue;
     const isShort = String(value).length <= limits.errorFieldCharsMax;
     const size = isShort ? Buffer.byteLength(JSON.stringify([name, value])) : Infinity;
     if (kept.length === limits.errorFieldsMax || bytes + size > bytesMax) cut = true;
@@ -37,6 +37,10 @@ export function errorFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> 
     }
   }
   return { ...(kept.length > 0 && { fields: Object.fromEntries(kept) }), ...(cut && { cut }) };
+}
+
+export function isSecretName(name: string): boolean {
+  return secretName.test(name);
 }
 
 function isPlain(value: unknown): value is string | number | boolean {

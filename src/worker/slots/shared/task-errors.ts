@@ -25,7 +25,7 @@ export function toTaskError(thrown: unknown): TaskError {
   const stack = stackOf(thrown);
   return {
     name: textOr(thrown.name, "Error"),
-    message: textOr(thrown.message, ""),
+    message: messageOf(thrown),
     ...(stack === "" ? {} : { stack }),
     ...(typeof thrown.hint === "string" ? { hint: thrown.hint.slice(0, hintCharsMax) } : {}),
   };
@@ -44,11 +44,27 @@ interface ErrorLike {
   readonly stack?: unknown;
   readonly cause?: unknown;
   readonly hint?: unknown;
+  readonly errors?: unknown;
 }
 
 function isErrorLike(thrown: unknown): thrown is ErrorLike {
   // Not instanceof: an error may come from another realm (node:vm).
   return typeof thrown === "object" && thrown !== null && "message" in thrown;
+}
+
+const innerErrorsMax = 5;
+
+/** An `AggregateError` often has no message, as when every address of a host has refused a connection. */
+function messageOf({ name, message, errors }: ErrorLike): string {
+  const own = textOr(message, "");
+  if (name !== "AggregateError" || !Array.isArray(errors) || errors.length === 0) return own;
+  const inner = errors
+    .slice(0, innerErrorsMax)
+    .map((error: unknown) =>
+      isErrorLike(error) ? textOr(error.message, "") : shortInspect(error),
+    );
+  if (errors.length > innerErrorsMax) inner.push(`and ${errors.length - innerErrorsMax} more`);
+  return own === "" ? inner.join("; ") : `${own}: ${inner.join("; ")}`;
 }
 
 function stackOf(thrown: ErrorLike): string {

@@ -144,6 +144,12 @@ export interface SlotAbort {
   readonly graceMs: number;
 }
 
+/** Starts or stops handing attempts over between two steps. The slot answers a start with its last `followUps`. */
+export interface SlotDrain {
+  readonly kind: "drain";
+  readonly on: boolean;
+}
+
 /** Tells the slot to exit. */
 export interface SlotStop {
   readonly kind: "stop";
@@ -154,7 +160,15 @@ export interface SlotPing {
   readonly kind: "ping";
 }
 
-export type ToSlot = SlotPing | SlotJob | SlotGive | SlotDrop | SlotAbort | SlotStop | SlotAnswer;
+export type ToSlot =
+  | SlotPing
+  | SlotJob
+  | SlotGive
+  | SlotDrop
+  | SlotAbort
+  | SlotDrain
+  | SlotStop
+  | SlotAnswer;
 
 // ── slot to worker ───────────────────────────────────────────────────────────────────────
 
@@ -260,6 +274,15 @@ export interface SlotLeaving {
   readonly reason: string;
 }
 
+/** What became of the functions that provisional suspensions have abandoned, by the numbers of their attempts. */
+export interface SlotFollowUps {
+  readonly kind: "followUps";
+  readonly idle: readonly number[];
+  readonly late: readonly (readonly [seq: number, name: string])[];
+  /** The slot watches no other one any longer. */
+  readonly isLast?: true;
+}
+
 /** What only a shared slot says. */
 export type SharedNews =
   | { readonly kind: "pong" }
@@ -286,6 +309,7 @@ export type FromSlot =
   | SlotDropped
   | SlotGroup
   | SlotInterrupted
+  | SlotFollowUps
   | SlotLeaving;
 
 /** Results up to this size go through the pipe. Larger ones are passed as files. */

@@ -11,6 +11,7 @@ export function stepCallsOf(run: StepRun) {
     sleep: (name: string, time: unknown) => run.wait("sleep", name, time),
     waitFor: (name: string, options?: { readonly timeout?: unknown }) =>
       run.wait("wait", name, options?.timeout),
+    stopWaiting: (name: string) => run.stopWaiting(name),
     invoke: invoking(false),
     invokeAll: invoking(true),
   };

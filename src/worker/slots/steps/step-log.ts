@@ -3,9 +3,14 @@
 // One request that records is under way at a time, and the asks that come meanwhile share the next one. So the
 // leader knows a repeat by one number, and many parallel steps need few appends.
 
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { StepAsk, StepRecord } from "../../../protocol/model.ts";
+import { countedStepTypes } from "../../../protocol/model.ts";
+import type { StepAsk, StepRecord, WaitType } from "../../../protocol/model.ts";
 import type { StepAnswer, StepPort, StepRequest } from "./step-port.ts";
+
+/** `wait` is a `waitFor`, `child` an `invoke`, and `stop` a `stopWaiting`. */
+export type CallType = "step" | "stop" | WaitType;
 
 export interface Known extends StepRecord {
   readonly n: number;
@@ -22,22 +27,37 @@ const pollMs = 20_000;
 
 export class StepLog {
   readonly #port: StepPort;
+  readonly #version: Pick<StepRequest, "version">;
   readonly #known = new Map<string, Known>();
+  /** How often each step has thrown since the task was last retried by hand. */
+  readonly #tries = new Map<string, number>();
   readonly #queue: Queued[] = [];
+  readonly #records: Known[] = [];
   #requests = 0;
   #isSending = false;
   #opening: Promise<unknown> | undefined;
-  count = 0;
-  /** The records that count toward the limit of steps. */
+  /** The number of records that earlier attempts have left, once they are read. */
+  inherited: number | undefined;
+  /** What counts toward the limits: the steps and waits, and the size of their inline values. */
   used = 0;
+  bytes = 0;
 
-  constructor(port: StepPort) {
+  constructor(port: StepPort, isCurrent: boolean) {
     this.#port = port;
+    this.#version = isCurrent ? { version: 2 } : {};
+  }
+
+  get records(): readonly Known[] {
+    return this.#records;
+  }
+
+  get count(): number {
+    return this.#records.length;
   }
 
   /** Reads what earlier attempts have recorded. It also shows that this attempt is still the current one. */
   open(): Promise<unknown> {
-    return (this.#opening ??= this.#exchange({}));
+    return (this.#opening ??= this.#exchange({}).then(() => (this.inherited = this.count)));
   }
 
   /** Resolves when there are new records, or after a while. */
@@ -50,8 +70,40 @@ export class StepLog {
     return this.#known.get(`${type}\n${name}`);
   }
 
+  /** The value or the last error of a step or an `invoke`. */
   finished(name: string): Known | undefined {
-    return this.find("value", name) ?? this.find("error", name);
+    return this.find("value", name) ?? this.find("exhausted", name) ?? this.find("error", name);
+  }
+
+  /** The record at which a call ends. The order of these records decides races. */
+  endOf(type: CallType, name: string): Known | undefined {
+    switch (type) {
+      case "step":
+        return this.finished(name);
+      case "stop":
+        return this.find("stopped", name);
+      case "sleep":
+        return this.find("over sleep", name);
+      case "wait":
+        return (
+          this.find("received", name) ?? this.find("event", name) ?? this.find("over wait", name)
+        );
+      case "child":
+        return this.find("over child", name) ?? this.finished(name);
+    }
+  }
+
+  /** Whether an earlier attempt has got as far with this call as a record can show. */
+  has(type: CallType, name: string): boolean {
+    if (this.find(type, name)) return true;
+    const end = this.endOf(type, name);
+    if (type !== "wait" || end?.type === "received" || !end) return end !== undefined;
+    // Version 0.7.0 recorded no wait whose event was there. If it ran afterward, it may have used the event's position.
+    return !this.#version.version || this.#records.slice(end.n).some(isOfOldWorker);
+  }
+
+  triesOf(name: string): number {
+    return this.#tries.get(name) ?? 0;
   }
 
   /** Resolves when the ask is durable, and this log has all records up to it. */
@@ -62,6 +114,11 @@ export class StepLog {
     });
   }
 
+  /** Sends the ask with the next one, so that it costs no request. */
+  addLater(ask: StepAsk): void {
+    this.#queue.push({ ask, resolve() {}, reject() {} });
+  }
+
   async #sendAll(): Promise<void> {
     this.#isSending = true;
     // The calls of one `Promise.all` share a request.
@@ -69,20 +126,34 @@ export class StepLog {
     while (this.#queue.length > 0) {
       const batch = this.#queue.splice(0, this.#fitting());
       try {
-        const add = batch.map(({ ask }) => ask);
-        const answer = await this.#exchange({ request: ++this.#requests, add });
-        for (const { resolve } of batch) resolve(answer);
+        await this.#send(batch);
       } catch (error) {
-        for (const { reject } of batch) reject(error);
+        await this.#rescueValues(batch, error);
       }
     }
     this.#isSending = false;
   }
 
+  async #send(batch: readonly Queued[]): Promise<void> {
+    const add = batch.map(({ ask }) => ask);
+    const answer = await this.#exchange({ request: ++this.#requests, add });
+    for (const { resolve } of batch) resolve(answer);
+  }
+
+  /** The leader refuses a request as a whole, and a finished step must not be lost with a wait beside it. */
+  async #rescueValues(batch: readonly Queued[], error: unknown): Promise<void> {
+    const values = batch.filter(({ ask }) => ask.type === "value" && !this.finished(ask.name));
+    if (values.length > 0 && values.length < batch.length && isRefusal(error)) {
+      // Whatever is still unsettled gets the first error below.
+      await this.#send(values).catch(() => {});
+    }
+    for (const { reject } of batch) reject(error);
+  }
+
   #fitting(): number {
     let chars = 0;
     const over = this.#queue.findIndex(({ ask }) => {
-      chars += 200 + ask.name.length + ("value" in ask ? ask.value.length : 0);
+      chars += 400 + 3 * ask.name.length + ("value" in ask ? ask.value.length : 0);
       return chars > requestCharsMax;
     });
     return over < 0 ? this.#queue.length : Math.max(1, over);
@@ -90,13 +161,38 @@ export class StepLog {
 
   async #exchange(request: Omit<StepRequest, "after">): Promise<StepAnswer> {
     const after = this.count;
-    const answer = await this.#port.exchange({ after, ...request });
+    const answer = await this.#port.exchange({ after, ...request, ...this.#version });
     // A poll and a write may both bring a record.
-    for (const { type, name, value } of answer.records.slice(this.count - after)) {
-      const key = `${type === "over" ? `over ${value}` : type}\n${name}`;
-      this.#known.set(key, { n: ++this.count, type, name, value });
-      if (type !== "over" && type !== "event" && type !== "child") this.used++;
-    }
+    for (const record of answer.records.slice(this.count - after)) this.#learn(record);
     return answer;
   }
+
+  #learn({ type, name, value, call }: StepRecord): void {
+    const known = { n: this.count + 1, type, name, value, call };
+    const key = `${type === "over" ? `over ${value}` : type}\n${name}`;
+    this.#records.push(known);
+    if (!this.#known.has(key)) this.#known.set(key, known);
+    if (countedStepTypes.includes(type)) this.used++;
+    this.bytes += value.length;
+    if (type === "failed" || type === "exhausted") this.#tries.set(name, this.triesOf(name) + 1);
+    if (type === "reset") this.#reset();
+  }
+
+  /** An error that the function has continued past stays, because later steps may depend on it. */
+  #reset(): void {
+    for (const name of this.#tries.keys()) {
+      if (!this.find("error", name)) this.#known.delete(`exhausted\n${name}`);
+    }
+    this.#tries.clear();
+  }
+}
+
+function isOfOldWorker({ type, call }: StepRecord): boolean {
+  return !call && (countedStepTypes.includes(type) || type === "child");
+}
+
+/** Whether the leader has certainly recorded nothing of the request. */
+function isRefusal(error: unknown): boolean {
+  const codes = ["attempt_over", "cannot_wait", "invalid", "too_large"];
+  return error instanceof SkeinError && codes.includes(error.code);
 }

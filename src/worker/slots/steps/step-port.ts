@@ -1,6 +1,9 @@
 // What the steps of an attempt need from outside. A slot connects this to the leader, and `runTask` to memory.
 
+import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { StepAsk, StepRecord } from "../../../protocol/model.ts";
+import type { ErrorClass } from "./error-shape.ts";
+import type { Halt } from "./step-halts.ts";
 
 /** The body of POST /v1/attempt/steps. */
 export interface StepRequest {
@@ -8,6 +11,7 @@ export interface StepRequest {
   readonly request?: number;
   readonly add?: StepAsk[];
   readonly wait?: number;
+  readonly version?: 2;
 }
 
 export interface StepAnswer {
@@ -34,6 +38,7 @@ export interface StepPort {
   submit(invocation: Invocation): Promise<string>;
   /** The results of a child that has ended. @throws SkeinError `task_failed` */
   results(child: string): Promise<readonly unknown[]>;
+  ready?(): Promise<void> | undefined;
 }
 
 export interface StepTimers {
@@ -43,48 +48,69 @@ export interface StepTimers {
   after(ms: number, fire: () => void): () => void;
 }
 
+export const nodeTimers: StepTimers = {
+  soon: (fire) => void setImmediate(fire),
+  after(ms, fire) {
+    const timer = setTimeout(fire, ms);
+    return () => clearTimeout(timer);
+  },
+};
+
 export interface StepHost {
   readonly port: StepPort;
   /** The simulator has its own. */
   readonly timers?: StepTimers;
+  /** From `codeDigest`. It is undefined below feature level 8, where only the records of 0.7.0 can be written. */
+  readonly code: string | undefined;
   readonly encode: (value: unknown) => string;
   readonly decode: (json: string) => unknown;
+  /** The classes that the task has declared. */
+  readonly errors?: readonly ErrorClass[] | undefined;
+  /** The JSON of what the schema has added to the input, if anything. */
+  readonly defaults?: string | undefined;
   readonly finalErrors: readonly string[];
-  readonly lingerMs: number;
-  /** Whether an error would now be the task's last. */
+  /** The tries that each step gets. Without it, steps share the task's failures, and `isLast` decides. */
+  readonly attemptsMax: number | undefined;
+  /** Whether an error outside a step would now be the task's last. */
   readonly isLast: () => boolean;
+  readonly lingerMs: number;
+  readonly quietMs: number;
+  /** Whether the function was called in this task of the event loop, and has not awaited anything yet. */
+  readonly isStarting?: () => boolean;
   /** Whether the code that is being executed is the app's `wrap`, and not the function. */
   readonly isWrap?: () => boolean;
-  /** Called when a step is newly recorded, which gives the task all its attempts again. */
-  readonly onFinished: () => void;
+  /** Returns a function that lets the timeouts continue. */
+  readonly pauseTimeouts?: (why: string) => () => void;
+  /** Writes a line to the attempt's log. */
+  readonly warn: (text: string) => void;
+  /** Called when a step has finished or a wait has ended, which gives the task all its attempts again. */
+  readonly onProgress: () => void;
   /** Called at most once. The function's promise then never counts. */
   readonly onHalt: (halt: Halt) => void;
-}
-
-/** The end of an attempt whose function neither returns nor throws. */
-export class Halt {
-  /** An end reason's code, and the JSON that goes with it. */
-  readonly code: number;
-  readonly value: string;
-
-  constructor(code: number, value: string) {
-    this.code = code;
-    this.value = value;
-  }
+  /** Called when the function still acts after a halt. `name` is that of a call which a replay can wait for, or empty. */
+  readonly onLate: (name: string) => void;
 }
 
 /** The reason of `ctx.signal` when the attempt is suspended. */
 export class Suspended extends Error {
   override readonly name = "AbortError";
+  readonly #onUncaught: (() => void) | undefined;
 
-  constructor() {
-    super("the task is suspended, and a later attempt goes on with it");
+  constructor(onUncaught?: () => void) {
+    super("the task is suspended, and a later attempt continues it");
+    this.#onUncaught = onUncaught;
+  }
+
+  /** Call this if nothing has handled the error. It has then ended a read in a branch that nobody awaits yet. */
+  wasUncaught(): void {
+    this.#onUncaught?.();
   }
 }
 
 /** Node's own functions wrap the reason of a signal. */
-export function isSuspension(error: unknown): boolean {
-  return error instanceof Suspended || (error instanceof Error && error.cause instanceof Suspended);
+export function suspensionBehind(error: unknown): Suspended | undefined {
+  const reasons = [error, error instanceof Error && error.cause];
+  return reasons.find((reason) => reason instanceof Suspended);
 }
 
 /** Each is a new promise, so that those who wait for it can be collected. */

@@ -5,7 +5,8 @@ import { expect, test } from "vitest";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { decodeValue } from "../../../protocol/data/decode.ts";
 import { endReasons, type StepRecord } from "../../../protocol/model.ts";
-import type { Halt, StepPort, StepRequest } from "./step-port.ts";
+import type { Halt } from "./step-halts.ts";
+import type { StepPort, StepRequest } from "./step-port.ts";
 import { StepRun } from "./step-run.ts";
 
 const hour = 3_600_000;
@@ -22,7 +23,10 @@ function attempt(
     async exchange(request) {
       requests.push(request);
       if (refusal) throw refusal;
-      for (const ask of request.add ?? []) records.push({ value: "0", ...ask });
+      for (const ask of request.add ?? []) {
+        const isEarly = records.some(({ type, name }) => type === "event" && name === ask.name);
+        records.push({ value: "0", ...ask, ...(isEarly && { type: "received" }) });
+      }
       if (request.wait && records.length === request.after)
         await new Promise<void>((resolve) => (wake = resolve));
       return { records: records.slice(request.after), holdsUp: false };
@@ -33,8 +37,9 @@ function attempt(
     results: async () => [42],
   };
   const codec = { encode: JSON.stringify, decode: (json: string) => decodeValue(json, String) };
-  const rest = { finalErrors: [], isLast: () => false, onFinished() {} };
-  const run = new StepRun({ port, ...codec, ...rest, lingerMs, onHalt });
+  const tries = { finalErrors: [], attemptsMax: 3, isLast: () => false, onProgress() {} };
+  const rest = { code: "v1", quietMs: hour, warn() {}, onLate() {} };
+  const run = new StepRun({ port, ...codec, ...tries, ...rest, lingerMs, onHalt });
   const happen = async (record: StepRecord) => {
     await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
     records.push(record);

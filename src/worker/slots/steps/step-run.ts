@@ -1,232 +1,246 @@
-// The steps and waits of one attempt: `ctx.step`, `ctx.sleep`, `ctx.waitFor` and `ctx.invoke`.
+// The steps and waits of one attempt: `ctx.step`, `ctx.sleep`, `ctx.waitFor`, `ctx.stopWaiting` and `ctx.invoke`.
+// This file decides when a call begins, when it is settled, and when the attempt ends. step-work.ts does the rest.
 //
-// - A call gets its value only from a record, and calls are settled one at a time in the order of those records.
-//   So a later attempt sees what the first one saw, also in a race.
-// - An error that a retry could mend dooms the attempt. Every later call throws it, and the attempt fails with it
-//   whatever the function does. A last or final error is recorded only when the function goes on after it (Q3).
-// - The attempt ends or is suspended only while no step runs. A suspension settles nothing, ever (Q5).
+// - A call gets its outcome only from a record, and calls are settled one at a time in the order of those records.
+//   So a later attempt sees what the first one saw, also in a race (Q10).
+// - A retryable error or an abort dooms the attempt. Every later call throws it, no step begins, and the attempt
+//   fails with it whatever the function does (Q3, Q12).
+// - The attempt ends, is suspended or is handed over only while no step runs. A halt settles nothing, ever (Q5).
 // - Nothing waits for what cannot come. A step that outlives the function loses the waits that it may await, and
-//   an app's `wrap` loses its calls when it goes on after the function.
+//   an app's `wrap` loses its calls when it continues after the function.
 
-import { AsyncLocalStorage } from "node:async_hooks";
-import { clearTimeout, setImmediate, setTimeout } from "node:timers";
-import { checkStepName } from "../../../protocol/apps/step-name.ts";
-import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
+import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { endReasons, type StepAsk, type WaitType } from "../../../protocol/model.ts";
-import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
+import { CallOrder, keyOf } from "./call-order.ts";
+import { Patience } from "./patience.ts";
+import { StepErrors } from "./step-errors.ts";
 import { StepLog, type Known } from "./step-log.ts";
-import { Halt, isSuspension, never, type Invocation, type StepHost } from "./step-port.ts";
-import type { StepTimers } from "./step-port.ts";
-import { deadlineOf, errorLine, errorOfLine, finalIfLasting } from "./step-values.ts";
-import { invalid, jsonOf, lineOf } from "./step-values.ts";
-
-interface Call {
-  readonly name: string;
-  readonly type: "step" | WaitType;
-  readonly resolve: (value: unknown) => void;
-  readonly reject: (error: unknown) => void;
-  isMany: boolean;
-  /** The record that settles it, once that is known. */
-  end: Known | undefined;
-  /** How many calls had been settled before it. If more are now, the function may have gone on without it. */
-  readonly settledBefore: number;
-  /** Set for a new child. It may end soon, unless it needs what this attempt holds. */
-  child: "quick" | "heldUp" | undefined;
-}
+import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
+import { never, nodeTimers, suspensionBehind } from "./step-port.ts";
+import type { Invocation, StepHost, StepTimers } from "./step-port.ts";
+import * as texts from "./step-texts.ts";
+import { finalIfLasting } from "./step-values.ts";
+import { StepWork, type Call, type CallRequest } from "./step-work.ts";
 
 export type FunctionEnd = { readonly value: unknown } | { readonly error: unknown };
-
-/** The step whose function is running. What that function has left behind keeps this context. */
-const inStep = new AsyncLocalStorage<{ run: StepRun | undefined; readonly name: string }>();
-
-const nodeTimers: StepTimers = {
-  soon: (fire) => void setImmediate(fire),
-  after(ms, fire) {
-    const timer = setTimeout(fire, ms);
-    return () => clearTimeout(timer);
-  },
-};
 
 export class StepRun {
   readonly #host: StepHost;
   readonly #timers: StepTimers;
   readonly #log: StepLog;
-  readonly #names = new Set<string>();
-  /** The calls that only wait for their record, or for their turn. */
-  readonly #open = new Set<Call>();
-  /** Last or final errors of steps, which the function has not survived yet. */
-  #unrecorded: { readonly name: string; readonly error: unknown }[] = [];
-  #recording: Promise<unknown> | undefined;
-  readonly #recorded = new Map<unknown, string>();
+  readonly #order: CallOrder;
+  readonly #patience: Patience;
+  readonly #errors: StepErrors;
+  readonly #work: StepWork;
+  /** The calls that are not settled, and have no step's function running. */
+  readonly #calls = new Set<Call>();
+  /** Each rejects a call of the app's `wrap`. */
+  readonly #refusalsOfWrap: (() => void)[] = [];
   #doom: { readonly error: unknown } | undefined;
   /** Running steps, and requests that record. */
   #busy = 0;
-  #runningSteps = 0;
-  /** The error of the waits that were open when the function ended while a step ran. */
-  #cutOff: SkeinError | undefined;
-  /** Each rejects a call of the app's `wrap`. */
-  readonly #refusalsOfWrap: (() => void)[] = [];
+  #marking: Promise<unknown> | undefined;
   #settled = 0;
   #isTurnDue = false;
   #isSettling = false;
   #isPolling = false;
-  #stopLingering: (() => void) | undefined;
+  #isDraining = false;
+  #isAborted = false;
+  /** The function has done nothing for `quietMs`, so no read of it is under way. */
+  #isQuiet = false;
+  #stopWaiting: (() => void) | undefined;
   /** Set once the function has returned or thrown. */
-  #onQuiet: (() => void) | undefined;
+  #onIdle: (() => void) | undefined;
   #isOver = false;
   isHalted = false;
 
   constructor(host: StepHost) {
     this.#host = host;
     this.#timers = host.timers ?? nodeTimers;
-    this.#log = new StepLog(host.port);
+    const log = (this.#log = new StepLog(host.port, host.code !== undefined));
+    const order = (this.#order = new CallOrder(log, host.code ?? ""));
+    this.#patience = new Patience(log, (name) => order.hasReached(name));
+    const errors = (this.#errors = new StepErrors(host.errors, (gap) => {
+      if (!this.#onIdle) host.warn(texts.gapWarning(gap));
+    }));
+    const doom = { error: () => this.#doom, condemn: (error: unknown) => this.#condemn(error) };
+    this.#work = new StepWork({ host, log, order, errors, doom, isAborted: () => this.#isAborted });
   }
 
   step(name: string, act: unknown): Promise<unknown> {
-    return this.#call("step", name, async (call) => {
-      if (this.#log.finished(name)) return true;
-      if (typeof act !== "function")
-        throw invalid(
-          `The step ${JSON.stringify(name)} has no function.`,
-          "Write ctx.step(name, () => …).",
-        );
-      checkRoom(this.#log.used);
-      const scope: { run: StepRun | undefined; name: string } = { run: this, name };
-      let value: unknown;
-      this.#runningSteps++;
-      try {
-        value = await inStep.run(scope, (): unknown => act());
-      } catch (error) {
-        return this.#failed(call, error);
-      } finally {
-        scope.run = undefined;
-        this.#runningSteps--;
-      }
-      await this.#finished({ type: "value", name, value: await lineOf(this.#host, name, value) });
-      return true;
-    });
+    return this.#call({ type: "step", name, act });
   }
 
   /** `type` is "wait" for an event. */
   wait(type: "sleep" | "wait", name: string, when: unknown): Promise<unknown> {
-    return this.#call(type, name, async (call) => {
-      if (this.#log.find(type, name) ?? this.#endOf(call)) return true;
-      await this.#log.add({ type, name, ...deadlineOf(name, when) });
-      return true;
-    });
+    return this.#call({ type, name, when });
+  }
+
+  stopWaiting(name: string): Promise<unknown> {
+    return this.#call({ type: "stop", name });
   }
 
   invoke(invocation: Invocation): Promise<unknown> {
-    const { name, isMany } = invocation;
-    return this.#call("child", name, async (call) => {
-      call.isMany = isMany;
-      if (this.#log.find("child", name) ?? this.#log.finished(name)) return true;
-      checkRoom(this.#log.used);
-      let child: string;
-      try {
-        child = await this.#host.port.submit(invocation);
-      } catch (error) {
-        return this.#failed(call, finalIfLasting(error));
-      }
-      const { holdsUp } = await this.#log.add({ type: "child", name, value: child });
-      call.child = holdsUp ? "heldUp" : "quick";
-      return true;
-    });
+    return this.#call({ type: "child", name: invocation.name, invocation });
+  }
+
+  /** Whether an error of the running step would be its last. Undefined outside a step. */
+  get isLastTry(): boolean | undefined {
+    return this.#work.isLastTry;
+  }
+
+  /** The JSON of the input's defaults that an earlier attempt has recorded. Never rejects. */
+  async recordedDefaults(): Promise<string | undefined> {
+    await this.#whileBusy(() => this.#log.open());
+    return this.#log.find("defaults", texts.defaultsName)?.value;
+  }
+
+  /** Call this before the attempt's signal aborts, so that no `catch` can begin a step. */
+  abort(error: unknown): void {
+    this.#isAborted = true;
+    this.#condemn(error);
+    this.#turnSoon();
+  }
+
+  /** While the worker drains, no new call begins. The attempt ends as soon as it would need one. */
+  drain(on: boolean): void {
+    this.#isDraining = on;
+    this.#turnSoon();
   }
 
   /** Call this when the function has ended. It settles as the attempt must end, and never after a halt. */
   async finish(end: FunctionEnd): Promise<unknown> {
     if (this.isHalted) {
-      if ("error" in end && !isSuspension(end.error)) logLate(end.error);
-      return never();
+      if ("error" in end && !suspensionBehind(end.error))
+        this.#host.warn(texts.lateError(end.error));
+      return this.#late("");
     }
-    if ("value" in end) this.#recordErrors();
+    this.#checkEnd(end);
+    if ("value" in end) this.#markErrors();
     await new Promise<void>((resolve) => {
-      this.#onQuiet = resolve;
+      this.#onIdle = resolve;
       this.#turnSoon();
     });
     if (this.#doom) throw this.#doom.error;
     if ("value" in end) return end.value;
-    const line = this.#recorded.get(end.error);
-    throw line === undefined ? end.error : errorOfLine(line);
+    throw this.#errors.failureOf(end.error);
   }
 
   /** Call this when a `wrap` calls `next`. The function's end waits for all steps, so none may wait for it. */
   checkNext(): void {
-    const scope = inStep.getStore();
-    if (scope?.run !== this) return;
-    const message = `The app's wrap called next() inside the step ${JSON.stringify(scope.name)}.`;
-    throw invalid(message, "Call next() before the step or after it.");
+    const step = this.#work.runningStep;
+    if (step) throw texts.nextInsideStep(step.name);
   }
 
-  /** Call this when a `wrap` goes on after the function. Its open calls would never settle. */
+  /** Call this when a `wrap` continues after the function. Its open calls would never settle. */
   releaseWrap(): void {
     for (const refuse of this.#refusalsOfWrap.splice(0)) refuse();
   }
 
   // ── beginning ──────────────────────────────────────────────────────────────────────────
 
-  /** `begin` returns false if it has rejected the call. What it throws dooms the attempt. */
-  #call(
-    type: Call["type"],
-    name: string,
-    begin: (call: Call) => Promise<boolean>,
-  ): Promise<unknown> {
+  #call(request: CallRequest): Promise<unknown> {
+    const { type, name } = request;
     const isOfWrap = this.#host.isWrap?.() === true;
-    if (this.isHalted && !isOfWrap) return never();
-    const scope = inStep.getStore();
-    const outer = scope?.run === this ? scope.name : undefined;
+    if (this.isHalted && !isOfWrap) return this.#late(type === "stop" ? "" : name);
     const promise = new Promise((resolve, reject) => {
       if (this.#doom) return reject(this.#doom.error);
       if (isOfWrap) {
-        const refuse = () => reject(tooLateForWrap(name));
+        const refuse = () => reject(texts.tooLateForWrap(name));
         if (this.isHalted || this.#isOver) return refuse();
         this.#refusalsOfWrap.push(refuse);
       }
-      if (this.#onQuiet && outer === undefined) return reject(tooLate(name));
-      const call: Call = {
-        name,
-        type,
-        resolve,
-        reject,
-        isMany: false,
-        end: undefined,
-        settledBefore: this.#settled,
-        child: undefined,
-      };
-      const begun = this.#work(async () => {
-        this.#checkCall(call, outer);
-        if (!this.#onQuiet) this.#recordErrors();
-        await this.#log.open();
-        await this.#recording;
-        if (!this.#doom && (await begin(call)) && !this.#doom) this.#open.add(call);
-      });
-      void begun.then(() => this.#doom && !this.isHalted && reject(this.#doom.error));
+      const parent = this.#work.runningStep;
+      if (this.#onIdle && !parent) return reject(texts.tooLate(name));
+      try {
+        this.#reach(request, parent, { resolve, reject });
+      } catch (error) {
+        this.#broke(error);
+        reject(error);
+      }
     });
     // A call may be awaited later than it fails. The attempt's outcome does not depend on a handler.
     promise.catch(() => {});
     return promise;
   }
 
-  #checkCall({ name, type }: Call, outer: string | undefined): void {
+  /** @throws SkeinError `invalid`, `too_large` */
+  #reach(
+    request: CallRequest,
+    parent: Call | undefined,
+    ends: Pick<Call, "resolve" | "reject">,
+  ): void {
+    const { type, name } = request;
     checkStepName(name);
-    const shown = JSON.stringify(name);
-    if (this.#names.has(name)) {
-      const hint = "Give each step its own name. In a loop, add the number of the round.";
-      throw invalid(`The name ${shown} is used for two steps.`, hint);
-    }
+    const key = keyOf(type, name);
+    if (this.#order.hasReached(key)) throw texts.usedTwice(name);
     // Parallel steps would all begin before the first is recorded.
-    checkRoom(this.#names.size);
-    this.#names.add(name);
-    if (type === "step" || outer === undefined) return;
-    const message = `${shown} waits inside the step ${JSON.stringify(outer)}.`;
-    throw invalid(message, "A step runs in one process. Wait before it or after it.");
+    if (this.#order.reached >= limits.stepsMax) throw texts.tooManySteps();
+    if (parent && type !== "step") throw texts.waitInsideStep(name, parent.name);
+    const burst = this.#order.reach(key, parent ? "nested" : this.#company());
+    const settledBefore = this.#settled;
+    const call: Call = { name, key, request, parent, burst, settledBefore, state: "new", ...ends };
+    if (parent) parent.hasNested = true;
+    this.#isQuiet = false;
+    this.#calls.add(call);
+    if (!this.#onIdle) this.#markErrors();
+    void this.#whileBusy(async () => {
+      await this.#log.open();
+      await this.#marking;
+      const isNew = !this.#log.has(type, name);
+      if (burst && burst.cause === undefined) this.#patience.readEnded(isNew);
+      if (isNew) await this.#begin(call);
+      else call.state = "open";
+    });
+  }
+
+  #company(): "first" | "alone" | "beside" {
+    if (this.#host.isStarting?.()) return "first";
+    const isAwaited = (call: Call) => !call.parent && call.settledBefore === this.#settled;
+    return [...this.#calls, ...this.#work.running].some(isAwaited) ? "beside" : "alone";
+  }
+
+  async #begin(call: Call): Promise<void> {
+    const isStep = call.request.type === "step";
+    const ready = isStep && !this.#doom ? this.#host.port.ready?.() : undefined;
+    if (ready) await ready;
+    // Nothing is awaited from here to the step's function, so an abort cannot come in between.
+    if (this.#doom || this.isHalted) return;
+    if (!call.parent && (this.#isHandingOver || this.#missingAfterGap().length > 0)) {
+      call.state = "held";
+      return;
+    }
+    if (isStep) this.#calls.delete(call);
+    try {
+      if (await this.#work.begin(call)) {
+        call.state = "open";
+        this.#calls.add(call);
+      } else this.#dropRejected(call);
+    } catch (error) {
+      this.#broke(error);
+    }
+    this.#rejectIfDoomed(call);
+  }
+
+  #rejectIfDoomed(call: Call): void {
+    if (!this.#doom || this.isHalted) return;
+    this.#calls.delete(call);
+    call.reject(this.#doom.error);
+  }
+
+  #dropRejected(call: Call): void {
+    this.#calls.delete(call);
+    this.#settled++;
+  }
+
+  /** A replay could take another branch than an attempt that has caught an irreplaceable error, so that one stays. */
+  get #isHandingOver(): boolean {
+    return this.#isDraining && !this.#errors.isIrreplaceable;
   }
 
   /** Never rejects. */
-  async #work(act: () => Promise<unknown>): Promise<void> {
+  async #whileBusy(act: () => Promise<unknown>): Promise<void> {
     this.#busy++;
     this.#turnSoon();
     try {
@@ -239,32 +253,39 @@ export class StepRun {
     }
   }
 
-  async #finished(ask: StepAsk): Promise<void> {
-    await this.#log.add(ask);
-    this.#host.onFinished();
+  #late(name: string): Promise<never> {
+    const isAwaitable = isStepName(name) && !this.#order.hasReached(name);
+    this.#host.onLate(isAwaitable ? name : "");
+    return never();
   }
 
   // ── failing ────────────────────────────────────────────────────────────────────────────
 
-  #failed(call: Call, error: unknown): false {
-    const { finalErrors, isLast } = this.#host;
-    const staysFailed = !isRetryAfter(error) && (isLast() || isFinalError(error, finalErrors));
-    if (staysFailed && !this.#doom) this.#unrecorded.push({ name: call.name, error });
-    else if (!this.#cutOff || error !== this.#cutOff) this.#condemn(error);
-    this.#settled++;
-    call.reject(error);
-    return false;
+  #markErrors(): void {
+    if (!this.#errors.hasUnmarked || this.#doom) return;
+    const marks = this.#work.markErrors();
+    this.#marking = this.#whileBusy(() => marks);
   }
 
-  /** The function has survived these errors, so later attempts must meet them too. */
-  #recordErrors(): void {
-    if (this.#unrecorded.length === 0 || this.#doom) return;
-    const asks = this.#unrecorded.splice(0).map(({ name, error }) => {
-      const value = errorLine(error);
-      this.#recorded.set(error, value);
-      return this.#finished({ type: "error", name, value });
-    });
-    this.#recording = this.#work(() => Promise.all(asks));
+  /** The calls that followed a replayed error in the first run, if the function has looked into a gap of that error. */
+  #missingAfterGap() {
+    const { gap } = this.#errors;
+    return gap ? this.#order.followersOf(gap.step, gap.n) : [];
+  }
+
+  #checkEnd(end: FunctionEnd): void {
+    // Any other error may be that of a read, which the next attempt does not meet.
+    const mayBeGap =
+      "value" in end || end.error instanceof TypeError || this.#errors.isOutcome(end.error);
+    if (mayBeGap && this.#diverge()) return;
+    const missed = "value" in end && !this.#doom && this.#order.missedBySequence();
+    if (missed) this.#host.warn(texts.skippedWarning(missed.name));
+  }
+
+  #diverge(): boolean {
+    const [missing] = this.#missingAfterGap();
+    if (missing && this.#errors.gap) this.#broke(texts.diverged(this.#errors.gap, missing.name));
+    return missing !== undefined;
   }
 
   /** Handles an error that is not the user's function's. */
@@ -273,23 +294,21 @@ export class StepRun {
       return this.#condemn(finalIfLasting(error));
     // Without all records, the function would repeat what it has done (Q7).
     this.#doom ??= { error };
-    const { name, code } = endReasons.noInput;
-    this.#halt(new Halt(code, errorJson({ name, message: error.message, hint: error.hint })));
+    this.#halt(lacksRecords(error));
   }
 
   #condemn(error: unknown): void {
     if (this.isHalted || this.#isOver) return;
     this.#doom ??= { error };
-    for (const call of this.#open) call.reject(this.#doom.error);
-    this.#open.clear();
+    for (const call of this.#calls) call.reject(this.#doom.error);
+    this.#calls.clear();
   }
 
   // ── settling ───────────────────────────────────────────────────────────────────────────
 
   /** Each turn is a task of the event loop, so the function has reacted to one value before it gets the next. */
   #turnSoon(): void {
-    this.#stopLingering?.();
-    this.#stopLingering = undefined;
+    this.#stopWaiting?.();
     if (this.#isTurnDue) return;
     this.#isTurnDue = true;
     this.#timers.soon(() => {
@@ -299,86 +318,138 @@ export class StepRun {
   }
 
   #turn(): void {
-    if (this.isHalted || this.#isOver || this.#isSettling) return;
-    if (this.#onQuiet && this.#busy === 0) {
+    if (this.isHalted || this.#isOver) return;
+    // After an abort, only the values of steps are worth waiting for.
+    if (this.#onIdle && (this.#isAborted ? this.#work.unrecorded : this.#busy) === 0) {
       this.#isOver = true;
-      return this.#onQuiet();
+      return this.#onIdle();
     }
+    if (this.#isSettling || this.#doom) return;
+    const diverged = this.#order.takeDivergence();
+    if (diverged && !this.#errors.gap) this.#skip([diverged.name]);
+    this.#releaseHeld();
+    const awaited = this.#settleNext();
+    if (awaited === undefined || this.#calls.size === 0) return;
+    if (this.#onIdle) return this.#cutOffWaits();
+    if (this.#isHandingOver && this.#busy === 0) return this.#halt(handedOver());
+    if (awaited.length > 0) return this.#awaitReads(awaited);
+    if (this.#busy > 0) return this.#poll();
+    if (this.#errors.hasUnmarked) return this.#markErrors();
+    this.#suspendOrStay();
+  }
+
+  #releaseHeld(): void {
+    const held = [...this.#calls].filter(({ state }) => state === "held");
+    if (held.length === 0 || this.#isHandingOver || this.#onIdle) return;
+    const missing = this.#missingAfterGap();
+    if (missing.some((call) => this.#order.isLeftOut(call))) this.#diverge();
+    for (const call of missing.length === 0 ? held : []) {
+      call.state = "new";
+      void this.#whileBusy(() => this.#begin(call));
+    }
+  }
+
+  /** Returns undefined if it has settled a call. Otherwise it returns the calls that the next outcome waits for. */
+  #settleNext(): string[] | undefined {
+    const nested = this.#firstEnded(true);
+    const call = nested ?? this.#firstEnded(false);
+    if (!call?.end) return [];
+    const isFree = nested !== undefined || this.#onIdle !== undefined;
+    const awaited = isFree
+      ? []
+      : this.#order.awaitedBefore(call.request.type, call.name, call.end.n);
+    if (awaited.length > 0) return awaited.map(({ name }) => name);
+    void this.#settle(call, call.end);
+    return undefined;
+  }
+
+  #firstEnded(isNested: boolean): Call | undefined {
     let first: Call | undefined;
-    for (const call of this.#open) {
-      call.end ??= this.#endOf(call);
+    for (const call of this.#calls) {
+      if (call.state !== "open" || (call.parent !== undefined) !== isNested) continue;
+      call.end ??= this.#log.endOf(call.request.type, call.name);
       if (call.end && call.end.n < (first?.end?.n ?? Infinity)) first = call;
     }
-    if (first?.end) return void this.#settle(first, first.end);
-    if (this.#open.size === 0) return;
-    if (this.#onQuiet) return this.#cutOffWaits();
-    if (this.#busy > 0) return this.#poll();
-    if (this.#unrecorded.length > 0) return this.#recordErrors();
-    if (this.#isBlocked()) return this.#suspend();
-    this.#stopLingering ??= this.#timers.after(this.#host.lingerMs, () => this.#suspend());
-    this.#poll();
-  }
-
-  /** The function has ended, so nothing polls any more. A step that is cut off has not failed. */
-  #cutOffWaits(): void {
-    if (this.#runningSteps === 0) return;
-    this.#cutOff ??= new SkeinError("attempt_over", "The task returned or threw during this wait.");
-    for (const call of this.#open) call.reject(this.#cutOff);
-  }
-
-  #endOf({ type, name }: Call): Known | undefined {
-    const log = this.#log;
-    if (type === "step") return log.finished(name);
-    const over = log.find(`over ${type}`, name);
-    if (type === "sleep") return over;
-    return over ?? (type === "wait" ? log.find("event", name) : log.finished(name));
+    return first;
   }
 
   async #settle(call: Call, end: Known): Promise<void> {
     this.#isSettling = true;
-    await this.#work(async () => {
-      const record = call.type === "child" ? await this.#collect(call) : end;
-      const json = record && record.type !== "over" ? await jsonOf(this.#host, record.value) : "";
-      if (!this.#open.has(call) || this.isHalted) return;
-      if (record?.type === "error") call.reject(errorOfLine(json));
-      else if (call.type === "wait") call.resolve(json === "" ? null : this.#host.decode(json));
-      else if (record) call.resolve(json === "" ? undefined : this.#host.decode(json));
-      this.#open.delete(call);
+    await this.#whileBusy(async () => {
+      const outcome = await this.#work.outcomeOf(call, end);
+      if (!this.#calls.delete(call) || this.isHalted) return;
       this.#settled++;
+      this.#isQuiet = false;
+      if (!call.parent) this.#order.deliver(call.key, end.n);
+      if ("value" in outcome) call.resolve(outcome.value);
+      else call.reject(outcome.errorOf());
     });
     this.#isSettling = false;
   }
 
-  /** Records the result of a child that has ended. Returns undefined if it has rejected the call. */
-  async #collect(call: Call): Promise<Known | undefined> {
-    const { name } = call;
-    const known = this.#log.finished(name);
-    if (known) return known;
-    let results: readonly unknown[];
-    try {
-      results = await this.#host.port.results(this.#log.find("child", name)?.value ?? "");
-    } catch (error) {
-      if (!(error instanceof SkeinError && error.code === "task_failed")) throw error;
-      this.#failed(call, finalIfLasting(error));
-      return undefined;
-    }
-    const value = await lineOf(this.#host, name, call.isMany ? results : results[0]);
-    await this.#finished({ type: "value", name, value });
-    return this.#log.finished(name);
+  /** The function has ended, so nothing polls any more. A step that is cut off has not failed. */
+  #cutOffWaits(): void {
+    if (this.#work.running.size === 0) return;
+    const error = this.#work.cutOff();
+    for (const call of this.#calls) if (!call.parent) call.reject(error);
   }
 
   // ── waiting ────────────────────────────────────────────────────────────────────────────
 
-  /** After a race, the function may be busy with other work, which a suspension would put off until the loser ends. */
-  #isBlocked(): boolean {
-    const calls = [...this.#open];
+  #suspendOrStay(): void {
+    const unreached = this.#order.awaitedBySuspension().map(({ name }) => name);
+    const calls = [...this.#calls];
+    const mustWait = this.#patience.mustWait() || calls.some(({ state }) => state === "held");
+    if (unreached.length > 0 || (mustWait && !this.#isQuiet))
+      return this.#awaitReads([...unreached, ...this.#patience.lateNames]);
+    if (this.#isQuiet || this.#isBlocked(calls)) return this.#suspend();
+    this.#waitFor(this.#host.lingerMs, () => this.#suspend());
+  }
+
+  /** After a race, the function may be busy with other work, which a suspension would make it begin again. */
+  #isBlocked(calls: readonly Call[]): boolean {
     const surely = calls.filter(({ settledBefore }) => settledBefore === this.#settled);
     if (surely.some(({ child }) => child === "heldUp")) return true;
     return surely.length > 0 && !calls.some(({ child }) => child === "quick");
   }
 
+  /** Gives the function time to end its reads, and then gives up on the calls that it has not reached. */
+  #awaitReads(names: readonly string[]): void {
+    const giveUp = () => {
+      if (this.#diverge()) return;
+      this.#isQuiet = true;
+      this.#skip(names);
+      this.#turnSoon();
+    };
+    this.#waitFor(this.#host.quietMs, giveUp, texts.awaitedText(names));
+  }
+
+  #skip(names: readonly string[]): void {
+    const unique = [...new Set(names)];
+    for (const name of unique) this.#host.warn(texts.skippedWarning(name));
+    const asks = unique.map((name) => this.#log.add({ type: "skipped", name, value: "" }));
+    if (asks.length > 0) void this.#whileBusy(() => Promise.all(asks));
+  }
+
+  /** Calls `fire` unless something happens first. With `why`, the time does not count toward the attempt's timeouts. */
+  #waitFor(ms: number, fire: () => void, why?: string): void {
+    this.#poll();
+    if (this.#stopWaiting) return;
+    const resume = why === undefined ? undefined : this.#host.pauseTimeouts?.(why);
+    const cancel = this.#timers.after(ms, () => {
+      this.#stopWaiting?.();
+      fire();
+    });
+    this.#stopWaiting = () => {
+      this.#stopWaiting = undefined;
+      cancel();
+      resume?.();
+    };
+  }
+
   #poll(): void {
-    if (this.#isPolling) return;
+    const isWait = ({ request, state }: Call) => request.type !== "step" && state === "open";
+    if (this.#isPolling || ![...this.#calls].some(isWait)) return;
     this.#isPolling = true;
     const { count } = this.#log;
     const onAnswer = () => {
@@ -395,45 +466,17 @@ export class StepRun {
 
   #suspend(): void {
     if (this.#doom) return;
-    const names = [...this.#open].map(({ name }) => JSON.stringify(name));
-    const more = names.length > 3 ? ` and ${names.length - 3} more` : "";
-    const { name, code } = endReasons.suspended;
-    const message = `it waited for ${names.slice(0, 3).join(", ")}${more}`;
-    // The core reads `seen`, which must come first.
-    this.#halt(new Halt(code, JSON.stringify({ seen: this.#log.count, name, message })));
+    const names = [...this.#calls].map(({ name }) => name);
+    const isProvisional = this.#host.code !== undefined && !this.#isQuiet;
+    this.#halt(suspended(names, { seen: this.#log.count, isProvisional }));
   }
 
   #halt(halt: Halt): void {
     if (this.isHalted || this.#isOver) return;
     this.isHalted = true;
-    this.#stopLingering?.();
-    this.#open.clear();
+    this.#stopWaiting?.();
+    // Nothing here may keep the abandoned function in memory.
+    this.#calls.clear();
     this.#host.onHalt(halt);
   }
-}
-
-/** The leader checks this too, but only after a step has had its effect. */
-function checkRoom(used: number): void {
-  if (used < limits.stepsMax) return;
-  throw new SkeinError("too_large", `A task may have ${limits.stepsMax} steps.`, {
-    hint: "Let the task enqueue a successor that goes on with the work.",
-  });
-}
-
-function tooLate(name: string): SkeinError {
-  const message = `The step ${JSON.stringify(name)} was called after its task had returned or thrown.`;
-  return new SkeinError("attempt_over", message, { hint: "Await every step." });
-}
-
-function tooLateForWrap(name: string): SkeinError {
-  const message = `The app's wrap used the step or wait ${JSON.stringify(name)} after next() had ended.`;
-  return new SkeinError("attempt_over", message, {
-    hint: "Await it before next(), or do the work without a step.",
-  });
-}
-
-/** What a suspended attempt has left behind is nobody's failure. */
-export function logLate(error: unknown): void {
-  const { name, message } = toTaskError(error);
-  console.error(`[skein] An error after the task was suspended is ignored: ${name}: ${message}`);
 }

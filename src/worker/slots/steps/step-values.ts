@@ -1,13 +1,12 @@
-// Writes and reads the values and errors of steps, and checks the arguments of waits.
+// Writes and reads the values of steps, and checks the arguments of waits.
 
 import { parseDuration, type Duration } from "../../../protocol/data/duration.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { TaskError } from "../../../protocol/model.ts";
-import { errorFields } from "../shared/error-fields.ts";
-import { errorJson, toTaskError } from "../shared/task-errors.ts";
+import { toTaskError } from "../shared/task-errors.ts";
 import type { StepHost } from "./step-port.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
+import { invalid, unusable } from "./step-texts.ts";
 
 /** Another attempt would meet the same refusal. */
 const finalCodes: readonly ErrorCode[] = [
@@ -17,6 +16,7 @@ const finalCodes: readonly ErrorCode[] = [
   "cannot_wait",
   "bad_input",
   "task_failed",
+  "replay_diverged",
 ];
 
 /** Marks an error of Skein that no retry can mend. */
@@ -25,46 +25,43 @@ export function finalIfLasting(error: unknown): unknown {
   return lasts ? Object.assign(error, { final: true }) : error;
 }
 
-export function invalid(message: string, hint: string, cause?: unknown): SkeinError {
-  return new SkeinError("invalid", message, { hint, ...(cause !== undefined && { cause }) });
-}
-
-/** The line that stands for a value. It is copied at once. @throws SkeinError `invalid`, `too_large` */
-export async function lineOf(host: StepHost, name: string, value: unknown): Promise<string> {
+/** The line that stands for a value, or why there is none. The value is copied at once. */
+export async function lineOf(
+  host: StepHost,
+  name: string,
+  value: unknown,
+): Promise<string | { readonly unusable: string }> {
   if (value === undefined) return "";
   let json: string;
   try {
     json = host.encode(value);
-  } catch (cause) {
-    const why = toTaskError(cause).message;
-    const message = `The value of the step ${JSON.stringify(name)} cannot be recorded: ${why}`;
-    throw invalid(message, "A step can return whatever a task can.", cause);
+  } catch (error) {
+    return unusableFor(error);
   }
-  return Buffer.byteLength(json) <= limits.inlineBytesMax ? json : host.port.store(json, name);
+  if (Buffer.byteLength(json) <= limits.inlineBytesMax) return json;
+  return host.port.store(json, name).catch((error: unknown) => {
+    if (error instanceof SkeinError && error.code === "too_large") return unusableFor(error);
+    throw error;
+  });
+}
+
+function unusableFor(error: unknown): { readonly unusable: string } {
+  const [why = ""] = toTaskError(error).message.split("\n", 1);
+  return { unusable: why.slice(0, 500) };
+}
+
+/** Stands for a value that could not be recorded. A function that ignores it loses nothing, and any use of it throws. */
+export function unusableValue(name: string, why: string): object {
+  const refuse = (): never => {
+    throw finalIfLasting(unusable(name, why));
+  };
+  // `await` looks for `then`.
+  const get = (_: object, key: string | symbol) => (key === "then" ? undefined : refuse());
+  return new Proxy({}, { get, has: refuse, ownKeys: refuse, getPrototypeOf: refuse });
 }
 
 export async function jsonOf({ port }: StepHost, line: string): Promise<string> {
   return line.startsWith("@") ? port.load(line) : line;
-}
-
-interface RecordedError extends TaskError {
-  readonly cause?: Pick<TaskError, "name" | "message">;
-}
-
-export function errorLine(thrown: unknown): string {
-  const inner = thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : undefined;
-  const cause = inner && { name: inner.name.slice(0, 200), message: inner.message.slice(0, 500) };
-  const error: RecordedError = { ...toTaskError(thrown), ...errorFields(thrown) };
-  return errorJson({ ...error, ...(cause && { cause }) });
-}
-
-/** A recorded error is final, because another attempt would only read it again. */
-export function errorOfLine(json: string): Error {
-  // `errorLine` wrote it.
-  const { name, message, stack, hint, fields, cause } = JSON.parse(json) as RecordedError;
-  const options = cause && { cause: Object.assign(new Error(cause.message), { name: cause.name }) };
-  const own = { name, ...(stack && { stack }), ...(hint && { hint }), final: true };
-  return Object.assign(new Error(message, options), fields, own);
 }
 
 /** @throws SkeinError `invalid` */
@@ -76,6 +73,8 @@ export function deadlineOf(name: string, when: unknown): { ms: number } | { at: 
       'Write ctx.sleep(name, "1h") or ctx.waitFor(name, { timeout: "3d" }).',
     );
   }
+  // A late job gets this from `due - Date.now()`.
+  if (typeof when === "number" && when < 0 && Number.isFinite(when)) return { ms: 0 };
   // A date that a step has returned is text.
   const inText = typeof when === "string" ? exactTime(when) : undefined;
   const at = when instanceof Date ? when.getTime() : inText;

@@ -1,0 +1,44 @@
+// Finds out for `runTask` whether a suspended function is still in a read. A cluster can wait a minute for a late
+// call, but a test must continue at once if the function only awaits its wait.
+
+import { setImmediate, setTimeout } from "node:timers/promises";
+import type { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts";
+import { collectGarbage } from "../worker/slots/child/memory-room.ts";
+
+/** How long a read beside an open wait may take in a test. */
+export const quietMs = 3_000;
+const pollMs = 5;
+
+/** An open socket may be idle or in the middle of a query. */
+const sockets: ReadonlySet<string> = new Set(["TCPSocketWrap", "TCPWrap", "TLSWrap", "UDPWrap"]);
+
+/** What keeps the event loop alive now. Take it before the function starts. */
+export function activeResources(): readonly string[] {
+  return process.getActiveResourcesInfo();
+}
+
+/** Resolves to the name of the function's late call, or to undefined if it is idle. */
+export async function lateCallOf(
+  abandoned: AbandonedFunction,
+  before: readonly string[],
+): Promise<string | undefined> {
+  await setImmediate();
+  for (let waitMs = pollMs, left = quietMs; left > 0; left -= waitMs, waitMs *= 2) {
+    if (abandoned.late !== undefined || !mayBeReading(before)) break;
+    // A collection takes milliseconds, so it comes second.
+    collectGarbage();
+    if (abandoned.isCollected) break;
+    await setTimeout(Math.min(waitMs, left));
+  }
+  return abandoned.late;
+}
+
+function mayBeReading(before: readonly string[]): boolean {
+  const known = [...before];
+  return activeResources().some((resource) => {
+    const at = known.indexOf(resource);
+    if (at >= 0) known.splice(at, 1);
+    // This function runs inside an immediate.
+    return resource !== "Immediate" && (at < 0 || sockets.has(resource));
+  });
+}

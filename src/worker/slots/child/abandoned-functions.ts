@@ -1,0 +1,104 @@
+// Watches the functions that provisional suspensions have abandoned, and tells the worker what became of each (Q11).
+// One that makes a late call says so itself. Any other is idle once it has been quiet for a minute. A process that
+// is about to exit cannot wait for that, so it asks the garbage collector: what nothing refers to can never run again.
+//
+// Nothing here keeps a function in memory. One that only awaited its wait is collected like any other garbage.
+
+import { setImmediate } from "node:timers";
+import { systemClock, type CancelTimer, type Clock } from "../../../lib/clock.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { SlotFollowUps } from "../shared/wire.ts";
+import { collectGarbage } from "./memory-room.ts";
+
+const tickMs = 1_000;
+
+/** A function that can still return or throw keeps its witness alive, even if it no longer uses its context. */
+const witnesses = new WeakMap<object, object>();
+
+export class AbandonedFunction {
+  readonly seq: number;
+  readonly #witness: WeakRef<object>;
+  #phase: "left" | "aborting" | "aborted" = "left";
+  /** The name of its first late call. */
+  late: string | undefined;
+  onLate: (() => void) | undefined;
+
+  /** Only the function's context refers to `witness`. */
+  constructor(seq: number, witness: object, promise: object | undefined) {
+    this.seq = seq;
+    this.#witness = new WeakRef(witness);
+    if (promise) witnesses.set(promise, witness);
+  }
+
+  get isCollected(): boolean {
+    return this.#witness.deref() === undefined;
+  }
+
+  /** Aborts the function's signal by calling `abort`. */
+  abort(abort: () => void): void {
+    this.#phase = "aborting";
+    abort();
+    this.#phase = "aborted";
+    setImmediate(() => (this.#phase = "left"));
+  }
+
+  acted(name = ""): void {
+    // A listener of the signal only cleans up.
+    if (this.late !== undefined || this.#phase === "aborting") return;
+    // The `catch` of a read that the signal has ended makes a call that no replay should wait for.
+    this.late = this.#phase === "aborted" ? "" : name;
+    this.onLate?.();
+  }
+}
+
+export class AbandonedFunctions {
+  readonly #send: (message: SlotFollowUps) => void;
+  readonly #clock: Clock;
+  /** Each with the tick at which it is idle, oldest first. */
+  readonly #watched = new Map<AbandonedFunction, number>();
+  /** The time is counted in ticks, because another task may block the event loop, and with it the function's read. */
+  #ticks = 0;
+  #timer: CancelTimer | undefined;
+
+  constructor(send: (message: SlotFollowUps) => void, clock: Clock = systemClock) {
+    this.#send = send;
+    this.#clock = clock;
+  }
+
+  /** Call this once the attempt's outcome is on its way. */
+  watch(abandoned: AbandonedFunction): void {
+    const sayLate = () => {
+      if (!this.#watched.delete(abandoned)) return;
+      this.#send({ kind: "followUps", idle: [], late: [[abandoned.seq, abandoned.late ?? ""]] });
+    };
+    this.#watched.set(abandoned, this.#ticks + 1 + limits.stepQuietMs / tickMs);
+    if (abandoned.late !== undefined) return sayLate();
+    abandoned.onLate = sayLate;
+    this.#timer ??= this.#clock.after(tickMs, () => this.#tick());
+  }
+
+  /** Confirms what can be confirmed now. The worker takes all others for unconfirmed. */
+  settle(): void {
+    if (this.#watched.size > 0) collectGarbage();
+    const idle = [...this.#watched.keys()].filter(({ isCollected }) => isCollected);
+    this.#watched.clear();
+    this.#send({ kind: "followUps", idle: idle.map(({ seq }) => seq), late: [], isLast: true });
+  }
+
+  get size(): number {
+    return this.#watched.size;
+  }
+
+  #tick(): void {
+    this.#ticks++;
+    const idle: number[] = [];
+    for (const [abandoned, idleAt] of this.#watched) {
+      if (idleAt > this.#ticks) break;
+      this.#watched.delete(abandoned);
+      idle.push(abandoned.seq);
+    }
+    if (idle.length > 0) this.#send({ kind: "followUps", idle, late: [] });
+    this.#timer =
+      this.#watched.size > 0 ? this.#clock.after(tickMs, () => this.#tick()) : undefined;
+  }
+}

@@ -1,0 +1,52 @@
+// The provisional suspensions of one slot, seen from the worker. Each gets one follow-up, even if the process dies
+// (Q11). The slot names them by its own numbers, so a task cannot speak for another's attempts.
+
+import { isStepName } from "../../../protocol/apps/step-name.ts";
+import { suspensionIn } from "../../../protocol/apps/suspension.ts";
+import { endReasons, type FollowUp } from "../../../protocol/model.ts";
+import type { Row } from "../shared/rows.ts";
+import type { SlotFollowUps } from "../shared/wire.ts";
+import type { SentAttempt } from "./attempt-queue.ts";
+
+export type OnFollowUps = (followUps: readonly FollowUp[]) => void;
+
+export class FollowUps {
+  readonly #onFollowUps: OnFollowUps;
+  readonly #owed = new Map<number, Omit<FollowUp, "kind" | "name">>();
+
+  constructor(onFollowUps: OnFollowUps) {
+    this.#onFollowUps = onFollowUps;
+  }
+
+  get areOwed(): boolean {
+    return this.#owed.size > 0;
+  }
+
+  ended({ seq, job, given: { task, attempt } }: SentAttempt, { code, value }: Row): void {
+    if (code === endReasons.suspended.code && suspensionIn(value).isProvisional)
+      this.#owed.set(seq, { job: job.number, task, attempt });
+  }
+
+  said({ idle, late, isLast }: SlotFollowUps): void {
+    this.#give([
+      ...idle.flatMap((seq) => this.#take(seq, "idle")),
+      ...late.flatMap(([seq, name]) => this.#take(seq, "late", isStepName(name) ? name : "")),
+    ]);
+    if (isLast) this.giveUp();
+  }
+
+  /** Call this when the process can say no more. */
+  giveUp(): void {
+    this.#give([...this.#owed.keys()].flatMap((seq) => this.#take(seq, "unconfirmed")));
+  }
+
+  #take(seq: number, kind: FollowUp["kind"], name = ""): FollowUp[] {
+    const attempt = this.#owed.get(seq);
+    this.#owed.delete(seq);
+    return attempt ? [{ ...attempt, kind, name }] : [];
+  }
+
+  #give(followUps: readonly FollowUp[]): void {
+    if (followUps.length > 0) this.#onFollowUps(followUps);
+  }
+}

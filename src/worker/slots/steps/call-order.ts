@@ -1,0 +1,260 @@
+// Keeps a replay in the order of the first run (Q10). Outcomes are delivered in the order of their records. But the
+// function reaches a call only when the reads before it have ended, and those take another time in each attempt.
+// So before an outcome is delivered, the function must have reached the earlier calls that could race with it.
+//
+// A call that a deploy has removed is never reached, and looks exactly like one behind a slow read. Each record
+// therefore says how its call came about (`CallFacts`), and which code made it:
+//
+// - The same code makes the same calls, so a replay waits for all of them.
+// - Changed code waits only for a call that was seen to win against the outcome. A sequential flow has none.
+
+import { nextTick } from "node:process";
+import type { CallFacts, StepRecord } from "../../../protocol/model.ts";
+import { isSameCode } from "./code-digest.ts";
+import type { CallType, StepLog } from "./step-log.ts";
+
+/** The calls that the function makes without yielding to the event loop. */
+export interface Burst {
+  /** As in `CallFacts`. */
+  readonly cause: string | undefined;
+  /** The record whose outcome was delivered last. */
+  readonly delivered: number;
+  /** It follows a read that ran beside an open call, so that read may have begun at any time. */
+  readonly isSideBranch: boolean;
+  readonly keys: string[];
+}
+
+export interface RecordedCall {
+  readonly type: CallType;
+  readonly name: string;
+  readonly key: string;
+  /** The number of its first record. */
+  readonly n: number;
+  readonly facts: CallFacts;
+}
+
+/** A `stopWaiting` has the name of its wait. No name has a line break. */
+export function keyOf(type: CallType, name: string): string {
+  return type === "stop" ? `${name}\nstop` : name;
+}
+
+export class CallOrder {
+  readonly #log: StepLog;
+  readonly #code: string;
+  readonly #reached = new Set<string>();
+  /** By cause. */
+  readonly #bursts = new Map<string, Burst>();
+  /** The calls of earlier attempts, in the order of their first records. Nested steps are left out. */
+  readonly #recorded = new Map<string, RecordedCall>();
+  readonly #unreached = new Map<string, RecordedCall>();
+  /** By key, the recorded calls that its outcome led to. */
+  readonly #followers = new Map<string, string[]>();
+  #burst: Burst | undefined;
+  #delivered = 0;
+  #isLoaded = false;
+  /** The function has shown that it makes other calls than the same code made before. */
+  #hasDiverged = false;
+
+  constructor(log: StepLog, code: string) {
+    this.#log = log;
+    this.#code = code;
+  }
+
+  // ── what the function does ─────────────────────────────────────────────────────────────
+
+  hasReached(key: string): boolean {
+    return this.#reached.has(key);
+  }
+
+  get reached(): number {
+    return this.#reached.size;
+  }
+
+  /** Notes a call. A nested step belongs to no burst, because a finished step is replayed without it. */
+  reach(key: string, how: "nested" | "first" | "alone" | "beside"): Burst | undefined {
+    this.#reached.add(key);
+    this.#unreached.delete(key);
+    if (how === "nested") return undefined;
+    const burst =
+      this.#burst ?? this.#beginBurst(how === "first" ? "" : undefined, how === "beside");
+    burst.keys.push(key);
+    return burst;
+  }
+
+  /** Call this just before the function gets the outcome at record `n`. */
+  deliver(key: string, n: number): void {
+    this.#delivered = Math.max(this.#delivered, n);
+    this.#beginBurst(key, false);
+  }
+
+  #beginBurst(cause: string | undefined, isSideBranch: boolean): Burst {
+    const burst = { cause, delivered: this.#delivered, isSideBranch, keys: [] };
+    if (cause !== undefined) this.#bursts.set(cause, burst);
+    // A tick that is queued from a microtask runs once all microtasks have.
+    queueMicrotask(() => nextTick(() => void (this.#burst === burst && (this.#burst = undefined))));
+    return (this.#burst = burst);
+  }
+
+  /** The facts for a new record. */
+  factsOf(name: string, burst: Burst | undefined, parent: string | undefined): CallFacts {
+    const code = this.#code;
+    if (!burst) return { code, after: this.#log.count, parent };
+    const facts = { code, after: this.#afterOf(name, burst) };
+    if (burst.cause === undefined) return facts;
+    return { ...facts, cause: burst.cause, ...(burst.keys.length === 1 && { isOnly: true }) };
+  }
+
+  #afterOf(name: string, { delivered, isSideBranch }: Burst): number {
+    if (this.#log.find("woken", name)) return 0;
+    if (!isSideBranch) return Math.max(delivered, this.#log.inherited ?? 0);
+    // What this attempt has done without must not hold up the next one.
+    return Math.max(0, ...this.#unreachedCalls().map((call) => this.#endOf(call) ?? 0));
+  }
+
+  // ── what it has yet to do ──────────────────────────────────────────────────────────────
+
+  /** The calls that the function must reach before it gets the outcome at record `n`. */
+  awaitedBefore(type: CallType, name: string, n: number): RecordedCall[] {
+    const earlier = this.#expected(n).filter((call) => (this.#endOf(call) ?? n) < n);
+    if (earlier.length === 0) return earlier;
+    const after = (this.#recorded.get(keyOf(type, name))?.facts ?? this.#newFacts(type, name))
+      ?.after;
+    return earlier.filter((call) => this.#isOfThisCode(call) || this.#hasWon(call, after ?? n, n));
+  }
+
+  /** The calls that the function must reach before it may be suspended. Any other one wakes it as a late call. */
+  awaitedBySuspension(): RecordedCall[] {
+    return this.#expected(Infinity).filter((call) => this.#isOfThisCode(call));
+  }
+
+  /** The unreached calls that the function made after it had got the outcome at record `n`. */
+  followersOf(key: string, n: number): RecordedCall[] {
+    this.#load();
+    const later = [...this.#recorded.values()].filter(({ facts }) => facts.after >= n);
+    // A deploy may have changed any step, so only the first one of the branch counts.
+    const first = later.find(({ facts }) => facts.cause === key) ?? later[0];
+    const counts = (call: RecordedCall) =>
+      call === first || isSameCode(call.facts.code, this.#code);
+    return later.filter((call) => counts(call) && !this.#reached.has(call.key));
+  }
+
+  /** The first call of this code that the function has certainly left out. It is returned once. */
+  takeDivergence(): RecordedCall | undefined {
+    if (this.#hasDiverged || this.#load().size === 0) return undefined;
+    // Only the next few can have been left out so far, and a long replay must not search all for each step.
+    const near = this.#unreachedCalls(this.#delivered + nearRecords);
+    const call = near.find((one) => this.#isOfThisCode(one) && this.isLeftOut(one));
+    this.#hasDiverged = call !== undefined;
+    return call;
+  }
+
+  /** The first unreached call of this code, unless the function has ever had two calls open, of which one may lose a race. */
+  missedBySequence(): RecordedCall | undefined {
+    const missed = this.awaitedBySuspension()[0];
+    if (!missed) return undefined;
+    let ended = 0;
+    for (const call of this.#recorded.values()) {
+      if (call.facts.after < ended) return undefined;
+      ended = this.#endOf(call) ?? Infinity;
+    }
+    return missed;
+  }
+
+  /** Whether the function has made a call that followed this one, or another call in its place. */
+  isLeftOut(call: RecordedCall): boolean {
+    const { cause, isOnly, code } = call.facts;
+    const isNewer = (key: string) =>
+      (this.#recorded.get(key)?.n ?? Infinity) > (this.#endOf(call) ?? call.n);
+    const burst = cause === undefined ? undefined : this.#bursts.get(cause);
+    // The same code may make one of several calls later than before, if a cache has missed.
+    if ((isOnly ?? !isSameCode(code, this.#code)) && burst?.keys.some(isNewer)) return true;
+    return this.#hasReachedFollower(call.key);
+  }
+
+  #hasReachedFollower(key: string): boolean {
+    const followers = this.#followers.get(key) ?? [];
+    return followers.some((one) => this.#reached.has(one) || this.#hasReachedFollower(one));
+  }
+
+  /** The unreached calls before record `n` that may still come. One whose cause is unreached comes with that. */
+  #expected(n: number): RecordedCall[] {
+    return this.#unreachedCalls(n).filter((call) => {
+      const { cause = "" } = call.facts;
+      return (
+        !this.#unreached.has(cause) &&
+        !this.#log.find("skipped", call.name) &&
+        !this.isLeftOut(call)
+      );
+    });
+  }
+
+  /** Whether the call ended while another one was open, and the function may have continued without that one. */
+  #hasWon(call: RecordedCall, loserAfter: number, loserEnd: number): boolean {
+    const end = this.#endOf(call) ?? Infinity;
+    if (end <= loserAfter) return false;
+    const followsRead = call.facts.cause === undefined;
+    return [...this.#recorded.values()].some(({ facts: { after, cause, code } }) => {
+      if (after < end || !isSameCode(code, call.facts.code)) return false;
+      // After a read, nothing shows which of the two the function had waited for.
+      return after < loserEnd || cause === call.key || (followsRead && cause === undefined);
+    });
+  }
+
+  #isOfThisCode({ facts }: RecordedCall): boolean {
+    return !this.#hasDiverged && isSameCode(facts.code, this.#code);
+  }
+
+  #endOf({ type, name }: RecordedCall): number | undefined {
+    return this.#log.endOf(type, name)?.n;
+  }
+
+  #newFacts(type: CallType, name: string): CallFacts | undefined {
+    return (this.#log.find(type, name) ?? this.#log.endOf(type, name))?.call;
+  }
+
+  #unreachedCalls(before = Infinity): RecordedCall[] {
+    const calls: RecordedCall[] = [];
+    for (const call of this.#load().values()) {
+      if (call.n >= before) break;
+      calls.push(call);
+    }
+    return calls;
+  }
+
+  #load(): ReadonlyMap<string, RecordedCall> {
+    const { inherited, records } = this.#log;
+    if (this.#isLoaded || inherited === undefined) return this.#unreached;
+    this.#isLoaded = true;
+    for (const record of records.slice(0, inherited)) {
+      const { n, name, call: facts } = record;
+      const type = callTypes[record.type];
+      if (!type || !facts || facts.parent !== undefined) continue;
+      // A retry by hand has forgotten this error.
+      if (type === "step" && this.#log.finished(name) !== record) continue;
+      const call = { type, name, key: keyOf(type, name), n, facts };
+      if (!this.#recorded.has(call.key)) this.#add(call);
+    }
+    return this.#unreached;
+  }
+
+  #add(call: RecordedCall): void {
+    const { key, facts } = call;
+    // Only an earlier call can be a cause. Changed code may have swapped two, and that must not make a cycle.
+    if (facts.cause !== undefined && this.#recorded.has(facts.cause))
+      this.#followers.set(facts.cause, [...(this.#followers.get(facts.cause) ?? []), key]);
+    this.#recorded.set(key, call);
+    if (!this.#reached.has(key)) this.#unreached.set(key, call);
+  }
+}
+
+const nearRecords = 8;
+
+const callTypes: Partial<Record<StepRecord["type"], CallType>> = {
+  value: "step",
+  exhausted: "step",
+  sleep: "sleep",
+  wait: "wait",
+  received: "wait",
+  child: "child",
+  stopped: "stop",
+};

@@ -1,0 +1,230 @@
+// Copies what a step has thrown into JSON, and builds it again for a replay: its class and its own data.
+//
+// A copy has gaps: secrets, large and deep fields, and classes that the task has not declared. A replay that looks
+// into a gap may take another branch than the first run did, so the rebuilt error reports that.
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import { isSecretName } from "../shared/error-fields.ts";
+
+export type Shape =
+  | string
+  | number
+  | boolean
+  | null
+  | { readonly is: "undefined" }
+  | { readonly is: "date" | "bigint" | "number"; readonly text: string }
+  | { readonly is: "array"; readonly items: readonly Shape[] }
+  | ObjectShape;
+
+interface ObjectShape {
+  readonly is: "object" | "error";
+  /** Its class and those above it. A plain object has none. */
+  readonly classes: readonly string[];
+  readonly own: readonly (readonly [name: string, value: Shape, isEnumerable: boolean])[];
+  readonly dropped: readonly string[];
+}
+
+export type ErrorClass = abstract new (...parameters: never[]) => unknown;
+
+const bytesMax = 8_192;
+const depthMax = 5;
+const fieldsMax = 64;
+const textCharsMax = 1_024;
+/** HTTP clients keep credentials in these. */
+const neverKept: ReadonlySet<string> = new Set(["request", "config", "headers"]);
+/** A `Response` has these as getters, and a `catch` is most likely to ask for them. */
+const statusFields = ["status", "statusText", "ok"];
+
+const builtIn: readonly ErrorClass[] = [
+  Error,
+  AggregateError,
+  DOMException,
+  EvalError,
+  RangeError,
+  ReferenceError,
+  SyntaxError,
+  TypeError,
+  URIError,
+  SkeinError,
+];
+
+/** Keeps as many levels as fit. Returns undefined if not even the first does. */
+export function shapeOf(thrown: unknown): Shape | undefined {
+  for (let depth = depthMax; depth > 0; depth--) {
+    const room = { bytes: bytesMax };
+    try {
+      const shape = copy(thrown, depth, room);
+      if (room.bytes >= 0) return shape;
+    } catch {
+      // A proxy or a getter has thrown, and fewer levels may avoid it.
+    }
+  }
+  return undefined;
+}
+
+interface Room {
+  bytes: number;
+}
+
+/** Returns undefined for what cannot be kept. */
+function copy(value: unknown, depth: number, room: Room): Shape | undefined {
+  room.bytes -= 16;
+  if (typeof value === "string") {
+    if (value.length > textCharsMax) return undefined;
+    room.bytes -= Buffer.byteLength(JSON.stringify(value));
+    return value;
+  }
+  if (value === null || typeof value === "boolean") return value;
+  if (value === undefined) return { is: "undefined" };
+  if (typeof value === "number")
+    return Number.isFinite(value) ? value : { is: "number", text: `${value}` };
+  if (typeof value === "bigint") return { is: "bigint", text: `${value}` };
+  if (value instanceof Date) return { is: "date", text: `${value.getTime()}` };
+  if (typeof value !== "object" || depth === 0 || room.bytes < 0) return undefined;
+  if (!Array.isArray(value)) return copyObject(value, depth, room);
+  if (value.length > fieldsMax) return undefined;
+  const items = Array.from(value, (item) => copy(item, depth - 1, room));
+  return items.every((item) => item !== undefined) ? { is: "array", items } : undefined;
+}
+
+function copyObject(value: object, depth: number, room: Room): ObjectShape | undefined {
+  const isError = value instanceof Error;
+  const classes = classesOf(value);
+  const inherited = isError ? ["name", "message"] : value instanceof Response ? statusFields : [];
+  const names = new Set([...inherited, ...Object.getOwnPropertyNames(value)]);
+  // The record has the stack of the outermost error.
+  if (isError) names.delete("stack");
+  if (ArrayBuffer.isView(value) || (names.size > fieldsMax && !isError)) return undefined;
+  const own: [string, Shape, boolean][] = [];
+  const dropped: string[] = [];
+  for (const name of names) {
+    room.bytes -= name.length + 8;
+    // Any other getter is not called, because it may have an effect.
+    const field = inherited.includes(name)
+      ? { value: Reflect.get(value, name) }
+      : Object.getOwnPropertyDescriptor(value, name);
+    const isKept = field && "value" in field && mayKeep(name, field.value);
+    // An instance's objects are its insides, such as the socket of a response.
+    const below = isError || classes.length === 0 ? depth - 1 : 0;
+    const shape = isKept ? copy(field.value, below, room) : undefined;
+    if (shape === undefined) dropped.push(name);
+    else own.push([name, shape, Object.prototype.propertyIsEnumerable.call(value, name)]);
+  }
+  room.bytes -= classes.join().length + 48;
+  return { is: isError ? "error" : "object", classes, own, dropped };
+}
+
+function mayKeep(name: string, value: unknown): boolean {
+  if (typeof value === "number" || typeof value === "boolean") return true;
+  return !neverKept.has(name) && !isSecretName(name);
+}
+
+function classesOf(value: object): string[] {
+  const classes: string[] = [];
+  let prototype = Reflect.getPrototypeOf(value);
+  for (
+    ;
+    prototype && Reflect.getPrototypeOf(prototype);
+    prototype = Reflect.getPrototypeOf(prototype)
+  )
+    classes.push(prototype.constructor.name);
+  return classes;
+}
+
+/** Whether a rebuilt value would lack anything that the thrown one has. */
+export function hasGaps(shape: Shape | undefined): boolean {
+  if (typeof shape !== "object" || shape === null) return shape === undefined;
+  if (shape.is === "array") return shape.items.some(hasGaps);
+  if (!("own" in shape)) return false;
+  return (
+    shape.dropped.length > 0 ||
+    lostClass(shape, []) !== undefined ||
+    shape.own.some(([, value]) => hasGaps(value))
+  );
+}
+
+function lostClass(
+  { classes: [own] }: ObjectShape,
+  declared: readonly ErrorClass[],
+): string | undefined {
+  return [...declared, ...builtIn].some(({ name }) => name === own) ? undefined : own;
+}
+
+export interface Rebuilding {
+  readonly declared: readonly ErrorClass[];
+  /** Called with what the function has looked for, such as "the class CardError". Without it, gaps are not watched. */
+  readonly onGap?: ((what: string) => void) | undefined;
+}
+
+export function rebuild(shape: Shape, how: Rebuilding): unknown {
+  if (typeof shape !== "object" || shape === null) return shape;
+  switch (shape.is) {
+    case "undefined":
+      return undefined;
+    case "number":
+      return Number(shape.text);
+    case "bigint":
+      return BigInt(shape.text);
+    case "date":
+      return new Date(Number(shape.text));
+    case "array":
+      return shape.items.map((item) => rebuild(item, how));
+    case "object":
+    case "error":
+      return rebuildObject(shape, how);
+  }
+}
+
+function rebuildObject(shape: ObjectShape, how: Rebuilding): object {
+  const fields = new Map(shape.own.map(([name, value]) => [name, rebuild(value, how)]));
+  const known = [...how.declared, ...builtIn];
+  const [nearest] = shape.classes.flatMap((name) => known.find((one) => one.name === name) ?? []);
+  const made = instanceOf(shape.is === "error" ? (nearest ?? Error) : nearest, fields);
+  for (const [name, , enumerable] of shape.own) {
+    const value = fields.get(name);
+    Object.defineProperty(made, name, { value, enumerable, writable: true, configurable: true });
+  }
+  const lost = lostClass(shape, how.declared);
+  if (how.onGap && (lost !== undefined || shape.dropped.length > 0))
+    watchGaps(made, { lost, dropped: shape.dropped }, how.onGap);
+  return made;
+}
+
+/** No constructor of the task's is called, because its parameters are unknown. */
+function instanceOf(kind: ErrorClass | undefined, fields: ReadonlyMap<string, unknown>): object {
+  if (kind === DOMException)
+    return new DOMException(String(fields.get("message")), String(fields.get("name")));
+  const base = kind === Error || kind?.prototype instanceof Error ? Error : Object;
+  // Both return an object.
+  return Reflect.construct(base, [], kind ?? Object) as object;
+}
+
+/** `instanceof` and a lookup that misses both reach the prototype. So the error itself can remain a real one. */
+function watchGaps(
+  made: object,
+  { lost, dropped }: { readonly lost: string | undefined; readonly dropped: readonly string[] },
+  onGap: (what: string) => void,
+): void {
+  // `Object.create` is declared to return any.
+  const above = Object.create(Reflect.getPrototypeOf(made)) as object;
+  const look = (name: string | symbol) => {
+    if (typeof name === "symbol" || name === "then") return;
+    if (dropped.includes(name)) onGap(`the field ${name}`);
+    else if (lost !== undefined && !(name in above)) onGap(`the class ${lost}`);
+  };
+  const traps: ProxyHandler<object> = {
+    get(target, name, receiver): unknown {
+      look(name);
+      return Reflect.get(target, name, receiver);
+    },
+    has(target, name) {
+      look(name);
+      return Reflect.has(target, name);
+    },
+    getPrototypeOf(target) {
+      if (lost !== undefined) onGap(`the class ${lost}`);
+      return Reflect.getPrototypeOf(target);
+    },
+  };
+  Reflect.setPrototypeOf(made, new Proxy(above, traps));
+}

@@ -1,0 +1,156 @@
+// The errors that an attempt's calls end with. The function must see the same error in every attempt, or its `catch`
+// takes two branches. With `errors` in its definition, even the first run gets the rebuilt error. Without, the first
+// run gets the live one, and a replay that looks into a gap of its copy is held to the calls that followed (Q3).
+
+import { types } from "node:util";
+import type { TaskError } from "../../../protocol/model.ts";
+import { errorFields } from "../shared/error-fields.ts";
+import { errorJson, toTaskError } from "../shared/task-errors.ts";
+import {
+  hasGaps,
+  rebuild,
+  shapeOf,
+  type ErrorClass,
+  type Rebuilding,
+  type Shape,
+} from "./error-shape.ts";
+
+/** Version 0.7.0 wrote and reads only the fields of a `TaskError`, and `cause`. */
+interface RecordedError extends TaskError {
+  readonly cause?: Pick<TaskError, "name" | "message">;
+  readonly thrown?: Shape;
+  /** The first run got the error itself, and not a copy. */
+  readonly wasLive?: true;
+}
+
+/** A replayed error has lacked something that the function looked for. */
+export interface Gap {
+  readonly step: string;
+  /** The record at which the step ended. */
+  readonly n: number;
+  readonly what: string;
+}
+
+const retriedMessageChars = 200;
+
+export class StepErrors {
+  readonly #declared: readonly ErrorClass[] | undefined;
+  readonly #onGap: (gap: Gap) => void;
+  /** The last errors of calls in this attempt, by name, until they are delivered. */
+  readonly #live = new Map<string, { readonly error: unknown; readonly line: string }>();
+  /** What the function was given, each with its step and its record's value. */
+  readonly #delivered = new Map<
+    unknown,
+    { readonly step: string; readonly line: string; isFinal: boolean }
+  >();
+  /** The delivered errors that the function has not continued past. */
+  #unmarked: { readonly name: string; readonly value: string }[] = [];
+  /** The function holds an error that a replay could not give it again. */
+  isIrreplaceable = false;
+  gap: Gap | undefined;
+
+  constructor(declared: readonly ErrorClass[] | undefined, onGap: (gap: Gap) => void) {
+    this.#declared = declared;
+    this.#onGap = onGap;
+  }
+
+  /** Notes the last error of a call, and returns the value of its record. */
+  thrown(step: string, error: unknown): string {
+    const line = errorLine(error, this.#declared === undefined);
+    this.#live.set(step, { error, line });
+    return line;
+  }
+
+  /** The error that the function gets. `isMarked` says that an earlier attempt has continued past it. */
+  deliver(
+    step: string,
+    line: string,
+    { n, isMarked }: { readonly n: number; readonly isMarked: boolean },
+  ): unknown {
+    const live = this.#live.get(step);
+    const error = live && !this.#declared ? live.error : this.#rebuilt(step, line, n);
+    if (live && !this.#declared) this.isIrreplaceable ||= hasGaps(recordedIn(line).thrown);
+    this.#live.delete(step);
+    this.#delivered.set(error, { step, line, isFinal: !live });
+    if (!isMarked) this.#unmarked.push({ name: step, value: line });
+    return error;
+  }
+
+  #rebuilt(step: string, line: string, n: number): unknown {
+    const onGap = (what: string) => {
+      if (this.gap) return;
+      this.gap = { step, n, what };
+      this.#onGap(this.gap);
+    };
+    return thrownOfLine(line, { declared: this.#declared ?? [], onGap });
+  }
+
+  /** Whether the error is the outcome of another call, so that it would be the same in every try. */
+  isOutcome(error: unknown): boolean {
+    return this.#delivered.has(error);
+  }
+
+  get hasUnmarked(): boolean {
+    return this.#unmarked.length > 0;
+  }
+
+  /** Call this when the function has continued past its errors. Later attempts and retries must meet them too. */
+  takeUnmarked(): readonly { readonly name: string; readonly value: string }[] {
+    for (const delivered of this.#delivered.values()) delivered.isFinal = true;
+    return this.#unmarked.splice(0);
+  }
+
+  /** What the attempt fails with. A recorded error is final, because another attempt would only read it again. */
+  failureOf(error: unknown): unknown {
+    const delivered = this.#delivered.get(error);
+    if (!delivered?.isFinal) return error;
+    return finalErrorOf(recordedIn(delivered.line));
+  }
+}
+
+/** The value of a `failed` record. No replay reads it, so it only says what happened. */
+export function retriedLine(thrown: unknown): string {
+  const { name, message } = toTaskError(thrown);
+  return JSON.stringify({
+    name: name.slice(0, 100),
+    message: message.slice(0, retriedMessageChars),
+  });
+}
+
+function errorLine(thrown: unknown, wasLive: boolean): string {
+  const inner = thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : undefined;
+  const cause = inner && { name: inner.name.slice(0, 200), message: inner.message.slice(0, 500) };
+  const error: RecordedError = {
+    ...toTaskError(thrown),
+    ...errorFields(thrown),
+    ...(cause && { cause }),
+  };
+  return JSON.stringify({
+    ...recordedIn(errorJson(error)),
+    thrown: shapeOf(thrown),
+    ...(wasLive && { wasLive }),
+  });
+}
+
+export function thrownOfLine(line: string, { declared, onGap }: Rebuilding): unknown {
+  const recorded = recordedIn(line);
+  if (recorded.thrown === undefined) return finalErrorOf(recorded);
+  const thrown = rebuild(recorded.thrown, { declared, onGap: recorded.wasLive && onGap });
+  if (!types.isNativeError(thrown)) return thrown;
+  // A long message is not part of the shape.
+  const long = Object.hasOwn(thrown, "message") ? {} : { message: recorded.message };
+  for (const [name, value] of Object.entries({ ...long, stack: recorded.stack }))
+    Object.defineProperty(thrown, name, { value, writable: true, configurable: true });
+  return thrown;
+}
+
+function finalErrorOf({ name, message, stack, hint, fields, cause }: RecordedError): Error {
+  const options = cause && { cause: Object.assign(new Error(cause.message), { name: cause.name }) };
+  const own = { name, ...(stack && { stack }), ...(hint && { hint }), final: true };
+  return Object.assign(new Error(message, options), fields, own);
+}
+
+function recordedIn(line: string): RecordedError {
+  // `errorLine` wrote it.
+  return JSON.parse(line) as RecordedError;
+}

@@ -1,0 +1,115 @@
+// The errors and warnings for a function that misuses its steps. Each names the step and says what to do.
+
+import { skippedAdvice } from "../../../protocol/apps/step-name.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { toTaskError } from "../shared/task-errors.ts";
+import type { Gap } from "./step-errors.ts";
+
+/** The name of the record that has the input's defaults. */
+export const defaultsName = "input";
+
+const successorHint = "Let the task enqueue a successor that continues the work.";
+
+export function invalid(message: string, hint: string): SkeinError {
+  return new SkeinError("invalid", message, { hint });
+}
+
+export function noFunction(name: string): SkeinError {
+  return invalid(`The step ${quoted(name)} has no function.`, "Write ctx.step(name, () => …).");
+}
+
+export function usedTwice(name: string): SkeinError {
+  const hint = "Give each step its own name. In a loop, add the number of the round.";
+  return invalid(`The name ${quoted(name)} is used for two steps.`, hint);
+}
+
+export function waitInsideStep(name: string, step: string): SkeinError {
+  const message = `${quoted(name)} waits inside the step ${quoted(step)}.`;
+  return invalid(message, "A step runs in one process. Wait before it or after it.");
+}
+
+export function nextInsideStep(step: string): SkeinError {
+  const message = `The app's wrap called next() inside the step ${quoted(step)}.`;
+  return invalid(message, "Call next() before the step or after it.");
+}
+
+export function tooManySteps(): SkeinError {
+  const message = `A task may have ${limits.stepsMax} steps.`;
+  return new SkeinError("too_large", message, { hint: successorHint });
+}
+
+export function tooManyBytes(): SkeinError {
+  const message = `The steps and events of a task may have ${limits.stepBytesMax / 1_048_576} MiB of inline values.`;
+  return new SkeinError("too_large", message, {
+    hint: `Return less from its steps. Or: ${successorHint}`,
+  });
+}
+
+export function tooLate(name: string): SkeinError {
+  const message = `The step ${quoted(name)} was called after its task had returned or thrown.`;
+  return new SkeinError("attempt_over", message, { hint: "Await every step." });
+}
+
+export function tooLateForWrap(name: string): SkeinError {
+  const message = `The app's wrap used the step or wait ${quoted(name)} after next() had ended.`;
+  const hint = "Await it before next(), or do the work without a step.";
+  return new SkeinError("attempt_over", message, { hint });
+}
+
+export function cutOff(): SkeinError {
+  return new SkeinError("attempt_over", "The task returned or threw during this wait.");
+}
+
+export function notYet(what: string): SkeinError {
+  const message = `${what} needs masters and workers of version 0.8.0.`;
+  return new SkeinError("not_yet", message, {
+    hint: "Upgrade all masters, and restart this worker.",
+  });
+}
+
+export function unusable(name: string, why: string): SkeinError {
+  const message = `The value of the step ${quoted(name)} cannot be recorded: ${why}`;
+  return invalid(
+    message,
+    "Return only what you need of it, such as its status or its parsed body.",
+  );
+}
+
+export function unusableWarning(name: string, why: string): string {
+  return `The step ${quoted(name)} has finished, but its value cannot be recorded, so any use of it throws: ${why}`;
+}
+
+export function diverged({ step, what }: Gap, missing: string): SkeinError {
+  const message =
+    `A replay took another branch after the error of the step ${quoted(step)}, and did not reach ${quoted(missing)}. ` +
+    `The function looked for ${what}, which the recorded error lacks.`;
+  return new SkeinError("replay_diverged", message, { hint: gapAdvice });
+}
+
+export function gapWarning({ step, what }: Gap): string {
+  return `The function looked for ${what} in the recorded error of the step ${quoted(step)}, which lacks it. ${gapAdvice}`;
+}
+
+const gapAdvice =
+  "Declare the error's class with defineTask({ errors: [TheClass] }), or inspect the error inside the step and return what you need.";
+
+export function skippedWarning(name: string): string {
+  return `An earlier attempt called ${quoted(name)}, and this one has not. ${skippedAdvice}`;
+}
+
+export function awaitedText(names: readonly string[]): string {
+  const [first] = names;
+  const next = first === undefined ? "its next step" : quoted(first);
+  return `it is replaying, and waits for the function to reach ${next}`;
+}
+
+/** What a suspended attempt has left behind is nobody's failure. */
+export function lateError(error: unknown): string {
+  const { name, message } = toTaskError(error);
+  return `An error after the task was suspended is ignored: ${name}: ${message}`;
+}
+
+function quoted(name: string): string {
+  return JSON.stringify(name);
+}

@@ -1,0 +1,272 @@
+// Does what a call stands for: it runs a step's function, begins a wait or submits a child, and records that. It also
+// turns a call's last record into its outcome. step-run.ts decides when.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { CallFacts, StepAsk } from "../../../protocol/model.ts";
+import { isFinalError } from "../shared/task-errors.ts";
+import type { Burst, CallOrder } from "./call-order.ts";
+import { retriedLine, type StepErrors } from "./step-errors.ts";
+import type { Known, StepLog } from "./step-log.ts";
+import type { Invocation, StepAnswer, StepHost } from "./step-port.ts";
+import * as texts from "./step-texts.ts";
+import { deadlineOf, finalIfLasting, jsonOf, lineOf, unusableValue } from "./step-values.ts";
+
+export type CallRequest = { readonly name: string } & (
+  | { readonly type: "step"; readonly act: unknown }
+  | { readonly type: "sleep" | "wait"; readonly when: unknown }
+  | { readonly type: "stop" }
+  | { readonly type: "child"; readonly invocation: Invocation }
+);
+
+export interface Call {
+  readonly name: string;
+  readonly key: string;
+  readonly request: CallRequest;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: unknown) => void;
+  /** The step in whose function it was made. Only a call without one has a burst. */
+  readonly parent: Call | undefined;
+  readonly burst: Burst | undefined;
+  /** How many calls had been settled before it. If more are now, the function may have continued without it. */
+  readonly settledBefore: number;
+  /** A held call may not begin yet. An open one only waits for its record, or for its turn. */
+  state: "new" | "held" | "open";
+  /** The record that settles it, once that is known. */
+  end?: Known | undefined;
+  hasNested?: boolean;
+  /** Set for a new child. It may end soon, unless it needs what this attempt holds. */
+  child?: "quick" | "heldUp";
+}
+
+/** An error is built only when it is delivered, because from then on the function may continue past it. */
+export type Outcome = { readonly value: unknown } | { readonly errorOf: () => unknown };
+
+export interface StepWorkOptions {
+  readonly host: StepHost;
+  readonly log: StepLog;
+  readonly order: CallOrder;
+  readonly errors: StepErrors;
+  readonly doom: {
+    error(): { readonly error: unknown } | undefined;
+    condemn(error: unknown): void;
+  };
+  readonly isAborted: () => boolean;
+}
+
+/** The step whose function is running. What that function has left behind keeps this context. */
+const inStep = new AsyncLocalStorage<{ call: Call | undefined }>();
+
+export class StepWork {
+  readonly #o: StepWorkOptions;
+  /** The steps whose functions are running. */
+  readonly running = new Set<Call>();
+  /** The steps that have begun, and whose outcomes are not recorded yet. */
+  unrecorded = 0;
+  #cutOff: SkeinError | undefined;
+  #hasBegun = false;
+
+  constructor(options: StepWorkOptions) {
+    this.#o = options;
+  }
+
+  /** The step whose code is being executed. */
+  get runningStep(): Call | undefined {
+    const call = this.running.size > 0 ? inStep.getStore()?.call : undefined;
+    return call && this.running.has(call) ? call : undefined;
+  }
+
+  get isLastTry(): boolean | undefined {
+    const call = this.runningStep;
+    return call && this.#isLastTry(call.name);
+  }
+
+  /** The error for the waits that are open when the function ends while a step runs. */
+  cutOff(): SkeinError {
+    return (this.#cutOff ??= texts.cutOff());
+  }
+
+  // ── beginning ──────────────────────────────────────────────────────────────────────────
+
+  /** Returns false if it has rejected the call. What it throws dooms the attempt. */
+  async begin(call: Call): Promise<boolean> {
+    const { request, name } = call;
+    this.#checkRoom();
+    this.#noteDefaults();
+    switch (request.type) {
+      case "step":
+        this.unrecorded++;
+        return this.#runStep(call, request.act).finally(() => this.unrecorded--);
+      case "child":
+        return this.#submit(call, request.invocation);
+      case "stop":
+        if (this.#o.host.code === undefined) throw texts.notYet("ctx.stopWaiting");
+        await this.#record(call, { type: "stopped", name, value: "" });
+        return true;
+      case "sleep":
+      case "wait":
+        await this.#record(call, { type: request.type, name, ...deadlineOf(name, request.when) });
+        return true;
+    }
+  }
+
+  /** The leader checks this too, but only after a step has had its effect. */
+  #checkRoom(): void {
+    const { log } = this.#o;
+    if (log.used >= limits.stepsMax) throw texts.tooManySteps();
+    if (log.bytes > limits.stepBytesMax) throw texts.tooManyBytes();
+  }
+
+  #noteDefaults(): void {
+    if (this.#hasBegun) return;
+    this.#hasBegun = true;
+    const { host, log } = this.#o;
+    const value = host.code === undefined ? undefined : host.defaults;
+    if (value !== undefined && !log.find("defaults", texts.defaultsName))
+      log.addLater({ type: "defaults", name: texts.defaultsName, value });
+  }
+
+  async #runStep(call: Call, act: unknown): Promise<boolean> {
+    if (typeof act !== "function") throw texts.noFunction(call.name);
+    const scope: { call: Call | undefined } = { call };
+    let value: unknown;
+    let thrown: { readonly error: unknown } | undefined;
+    this.running.add(call);
+    try {
+      value = await inStep.run(scope, (): unknown => act());
+    } catch (error) {
+      thrown = { error };
+    }
+    scope.call = undefined;
+    this.running.delete(call);
+    if (thrown) return this.#threw(call, thrown.error);
+    await this.#recordValue(call, value);
+    return true;
+  }
+
+  async #submit(call: Call, invocation: Invocation): Promise<boolean> {
+    let child: string;
+    try {
+      child = await this.#o.host.port.submit(invocation);
+    } catch (error) {
+      // Without the history of the child, the task would repeat what that has done (Q7).
+      if (error instanceof SkeinError && error.code === "archive_gone") throw error;
+      return this.#threw(call, finalIfLasting(error));
+    }
+    const { holdsUp } = await this.#record(call, { type: "child", name: call.name, value: child });
+    call.child = holdsUp ? "heldUp" : "quick";
+    return true;
+  }
+
+  // ── recording ──────────────────────────────────────────────────────────────────────────
+
+  #record(call: Call, ask: StepAsk, more?: Partial<CallFacts>): Promise<StepAnswer> {
+    const { host, log, order } = this.#o;
+    if (host.code === undefined) return log.add(ask);
+    const facts = order.factsOf(call.name, call.burst, call.parent?.name);
+    return log.add({ ...ask, call: more ? { ...facts, ...more } : facts });
+  }
+
+  /** The effect has happened, so a value that cannot be recorded must not make the step run again. */
+  async #recordValue(call: Call, value: unknown): Promise<void> {
+    const { host } = this.#o;
+    const { name } = call;
+    const line = await lineOf(host, name, value);
+    if (typeof line === "string") await this.#record(call, { type: "value", name, value: line });
+    else if (host.code === undefined) throw texts.unusable(name, line.unusable);
+    else {
+      host.warn(texts.unusableWarning(name, line.unusable));
+      await this.#record(call, { type: "value", name, value: "" }, line);
+    }
+    host.onProgress();
+  }
+
+  async #threw(call: Call, error: unknown): Promise<boolean> {
+    const { host, log, errors, doom, isAborted } = this.#o;
+    const { name } = call;
+    const doomed = doom.error();
+    const isCutOff = this.#cutOff !== undefined && error === this.#cutOff;
+    // A nested step that is retried fails the step around it, which has not used a try of its own.
+    const isEcho = doomed && (error === doomed.error || call.hasNested === true);
+    const isCounted = !isCutOff && !isEcho && !isAborted() && !isRetryAfter(error);
+    const isFinal = () => errors.isOutcome(error) || isFinalError(error, host.finalErrors);
+    const isLast = isCounted && (this.#isLastTry(name) || isFinal());
+    if (!isLast && !isCutOff) doom.condemn(error);
+    const tries = log.triesOf(name) + 1;
+    if (isLast && host.code !== undefined) {
+      const value = errors.thrown(name, error);
+      // Beside a step that is being retried, this count must not make the task's failure its last.
+      await this.#record(call, { type: "exhausted", name, value }, doomed ? {} : { tries });
+      return true;
+    }
+    if (isCounted && host.code !== undefined)
+      await this.#record(call, { type: "failed", name, value: retriedLine(error) }, { tries });
+    if (isLast) call.reject(errors.deliver(name, errors.thrown(name, error), unmarked));
+    else call.reject(error);
+    return false;
+  }
+
+  #isLastTry(name: string): boolean {
+    const { host, log } = this.#o;
+    const { attemptsMax } = host;
+    return attemptsMax === undefined ? host.isLast() : log.triesOf(name) + 1 >= attemptsMax;
+  }
+
+  /** The function has continued past its errors, so a retry of the job must meet them too. */
+  async markErrors(): Promise<void> {
+    const { host, log, errors } = this.#o;
+    const facts = host.code === undefined ? {} : { call: { code: host.code, after: log.count } };
+    await Promise.all(
+      errors.takeUnmarked().map((mark) => log.add({ type: "error", ...mark, ...facts })),
+    );
+    host.onProgress();
+  }
+
+  // ── outcomes ───────────────────────────────────────────────────────────────────────────
+
+  async outcomeOf(call: Call, end: Known): Promise<Outcome> {
+    const { host, log } = this.#o;
+    const { request, name } = call;
+    if (end.n > (log.inherited ?? 0) && (end.type === "over" || end.type === "event"))
+      host.onProgress();
+    if (request.type === "sleep") return { value: undefined };
+    if (request.type === "wait" || request.type === "stop") {
+      const event = log.find("event", name);
+      return { value: event ? host.decode(await jsonOf(host, event.value)) : null };
+    }
+    if (request.type === "child" && !log.finished(name)) {
+      const failure = await this.#collect(call, request.invocation);
+      if (failure !== undefined) return this.#failure(name, failure, end);
+    }
+    const { type, value, call: facts } = log.finished(name) ?? end;
+    if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
+    const json = await jsonOf(host, value);
+    if (type !== "value") return this.#failure(name, json, end);
+    return { value: json === "" ? undefined : host.decode(json) };
+  }
+
+  #failure(name: string, line: string, { n }: Known): Outcome {
+    const { log, errors } = this.#o;
+    const isMarked = log.find("error", name) !== undefined;
+    return { errorOf: () => errors.deliver(name, line, { n, isMarked }) };
+  }
+
+  /** Records the result of a child that has ended. If that has failed, it returns the error's line instead. */
+  async #collect(call: Call, { isMany }: Invocation): Promise<string | undefined> {
+    const { host, log, errors } = this.#o;
+    let results: readonly unknown[];
+    try {
+      results = await host.port.results(log.find("child", call.name)?.value ?? "");
+    } catch (error) {
+      if (!(error instanceof SkeinError && error.code === "task_failed")) throw error;
+      return errors.thrown(call.name, finalIfLasting(error));
+    }
+    await this.#recordValue(call, isMany ? results : results[0]);
+    return undefined;
+  }
+}
+
+/** Below feature level 8, an error has no record until the function has continued past it. */
+const unmarked = { n: 0, isMarked: false };
