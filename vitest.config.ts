@@ -11,6 +11,7 @@ const files = {
   /** Repeated kills, lost machines, upgrades under load, and a chaos round for every nemesis. */
   long: [
     "test/chaos/rounds.test.ts",
+    "bench/failover/world.test.ts",
     "test/processes/{master,worker,both}-killed.test.ts",
     "test/processes/{snapshot-restart,stopped-in-commit,commands-document}.test.ts",
     "test/processes/compute/real-programs.test.ts",

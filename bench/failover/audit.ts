@@ -3,9 +3,11 @@
  *
  * - Lost: an acknowledged task lacks its correct outcome, according to its client or the cluster.
  * - Doubled: a task has two outcomes, or a submit created two jobs.
- * - Restarted: a task started twice or has a second attempt, although its worker stayed alive. A second
- *   attempt is correct for a task that was assigned to a killed worker but had not started.
+ * - Restarted: a task started twice, or the cluster gave up one of its attempts, although its worker stayed
+ *   alive. An attempt number above 1 does not show that. A task that was sent ahead and then recalled starts
+ *   for the first time under a new number (W8). So does one that was assigned to a killed worker.
  */
+import type { Start } from "./notes.ts";
 import { resultOf } from "./tasks.ts";
 import type { World } from "./world.ts";
 
@@ -43,16 +45,17 @@ export async function audit(world: World, excused: ReadonlySet<string>): Promise
     wrong.push(`${total} jobs, but ${load.jobs.size} were acknowledged`);
   doubled += Math.max(0, total - load.jobs.size);
   notes.read();
-  const starts = new Map<string, number>();
-  for (const { task } of notes.starts) starts.set(task, (starts.get(task) ?? 0) + 1);
-  const { deathsFrom } = world;
-  const again = notes.starts.filter(({ attempt, at }) => attempt > 1 && at < deathsFrom);
-  const second = new Set(again.map(({ task }) => task));
-  for (const [task, count] of starts) if (count > 1) second.add(task);
-  const restarted = [...second].filter((task) => !excused.has(task));
-  for (const task of restarted) wrong.push(`${task} was started again: ${starts.get(task)}`);
-  const never = load.tasks - starts.size;
-  if (never !== 0) wrong.push(`${load.tasks} tasks, but ${starts.size} were started`);
+  const restarted = await findRestarted(notes.starts, {
+    excused,
+    deathsFrom: world.deathsFrom,
+    async attemptsOf(task) {
+      const [job = "", number] = task.split("/");
+      return (await skein.client.task(job, Number(number))).attempts;
+    },
+  });
+  wrong.push(...restarted);
+  const started = new Set(notes.starts.map(({ task }) => task)).size;
+  if (started !== load.tasks) wrong.push(`${load.tasks} tasks, but ${started} were started`);
   const shown = wrong.slice(0, sentencesMax);
   const { size } = load.jobs;
   return {
@@ -63,6 +66,38 @@ export async function audit(world: World, excused: ReadonlySet<string>): Promise
     restarted: restarted.length,
     wrong: shown,
   };
+}
+
+export interface RestartEvidence {
+  readonly excused: ReadonlySet<string>;
+  /** When the first worker was killed. */
+  readonly deathsFrom: number;
+  /** The cluster's record of a task's attempts. */
+  attemptsOf(
+    task: string,
+  ): Promise<readonly { readonly attempt: number; readonly state: string }[]>;
+}
+
+/** Describes each restarted task. Only user code counts the starts, so the cluster's record cannot excuse one. */
+export async function findRestarted(
+  starts: readonly Pick<Start, "task" | "attempt" | "at">[],
+  evidence: RestartEvidence,
+): Promise<string[]> {
+  const counts = new Map<string, number>();
+  for (const { task } of starts) counts.set(task, (counts.get(task) ?? 0) + 1);
+  const found = new Map<string, string>();
+  for (const { task, attempt, at } of starts) {
+    if (evidence.excused.has(task)) continue;
+    const count = counts.get(task) ?? 0;
+    if (count > 1) found.set(task, `${task} started ${count} times`);
+    else if (attempt > 1 && at < evidence.deathsFrom) {
+      const earlier = (await evidence.attemptsOf(task)).filter((one) => one.attempt < attempt);
+      if (earlier.filter(({ state }) => state === "given_back").length === attempt - 1) continue;
+      const ends = earlier.map(({ state }) => state).join(", ") || "no recorded attempt";
+      found.set(task, `${task} started as attempt ${attempt}, after: ${ends}`);
+    }
+  }
+  return [...found.values()];
 }
 
 /** Checks the outcomes that the cluster reports for a job. */

@@ -20,6 +20,8 @@ export interface LoadOptions {
   /** The interval between jobs of short tasks. */
   readonly jobEveryMs: number;
   readonly longs: number;
+  /** The run time of long tasks. */
+  readonly longMs: { readonly min: number; readonly max: number };
 }
 
 export interface Submit {
@@ -27,8 +29,6 @@ export interface Submit {
   readonly ackedAt: number;
 }
 
-/** The run time of long tasks, chosen so that every round finds some running. */
-const longMs = { min: 5_000, max: 15_000 };
 const shortMs = { min: 10, max: 40 };
 export const jobTasks = 4;
 
@@ -118,7 +118,7 @@ export class Load {
   }
 
   async #long(): Promise<void> {
-    const { random } = this.#options;
+    const { random, longMs } = this.#options;
     await this.#map(this.#inputs(1, () => between(random, longMs.min, longMs.max)));
   }
 

@@ -8,7 +8,7 @@ import { ProcessCluster, until } from "../../test/processes/process-cluster.ts";
 import type { MasterProcess } from "../../test/processes/master-process.ts";
 import { EtcdCluster } from "../../test/tools/etcd.ts";
 import { monotonicMs } from "../clock.ts";
-import { Load } from "./load.ts";
+import { Load, type LoadOptions } from "./load.ts";
 import { LogLines } from "./log-lines.ts";
 import { Notes } from "./notes.ts";
 import { between, randomFrom, type Random } from "../random.ts";
@@ -21,6 +21,8 @@ export const slots = 4;
 export const submitEveryMs = 25;
 export const jobEveryMs = 80;
 export const longs = 3;
+/** The run time of long tasks, chosen so that every round finds some running. */
+const longMsDefault = { min: 5_000, max: 15_000 };
 
 /** A random wait above `limits.termMinMs`. In a younger term, a cut connection does not trigger an election. */
 const settleMs = { min: 600, max: 1_100 };
@@ -42,7 +44,7 @@ export class World implements AsyncDisposable {
   readonly #etcd: EtcdCluster | undefined;
   #ended = false;
 
-  static async start(engine: Engine, seed: number): Promise<World> {
+  static async start(engine: Engine, seed: number, longMs = longMsDefault): Promise<World> {
     const etcd = engine === "etcd" ? await EtcdCluster.start() : undefined;
     const logs = new LogLines();
     try {
@@ -55,7 +57,16 @@ export class World implements AsyncDisposable {
       });
       const skein = await cluster.connect();
       const version = etcd ? `etcd ${(await etcd.status(0)).version}` : "SQLite";
-      return new World({ engine, version, cluster, skein, logs, etcd, random: randomFrom(seed) });
+      return new World({
+        engine,
+        version,
+        cluster,
+        skein,
+        logs,
+        etcd,
+        longMs,
+        random: randomFrom(seed),
+      });
     } catch (error) {
       await etcd?.[Symbol.asyncDispose]();
       throw error;
@@ -65,6 +76,7 @@ export class World implements AsyncDisposable {
   private constructor(
     parts: Pick<World, "engine" | "version" | "cluster" | "skein" | "logs" | "random"> & {
       readonly etcd: EtcdCluster | undefined;
+      readonly longMs: LoadOptions["longMs"];
     },
   ) {
     this.engine = parts.engine;
@@ -76,7 +88,7 @@ export class World implements AsyncDisposable {
     this.#etcd = parts.etcd;
     const file = join(this.cluster.dir, "notes");
     this.notes = new Notes(file);
-    const rates = { submitEveryMs, jobEveryMs, longs };
+    const rates = { submitEveryMs, jobEveryMs, longs, longMs: parts.longMs };
     this.load = new Load(this.skein, { notes: file, random: this.random, ...rates });
   }
 

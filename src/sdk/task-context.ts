@@ -43,7 +43,10 @@ export interface TaskContext<Setup = undefined> extends SetupContext, Added<Task
   readonly labels: Readonly<Record<string, string>>;
   /** The task's number within the job, from 0. */
   readonly task: number;
-  /** 1 for the first try. */
+  /**
+   * Starts at 1 and grows with every assignment to a worker. A task that was moved to another worker before it
+   * started has a higher number in its first run, so this does not count runs or failures.
+   */
   readonly attempt: number;
   /**
    * A fencing token that increases with every attempt of the task. Pass it to the systems you write to, so
