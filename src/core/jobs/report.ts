@@ -51,7 +51,7 @@ import { noteEnds } from "../placement/small-jobs.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { replicaEnded } from "../services/replica-ends.ts";
-import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
+import { settlePaired, settlePairedLater, stopJob, sweep } from "./stop.ts";
 import { noteSlotDeath } from "./suspects.ts";
 import { heedRetryAfter, noteRetryLater } from "../rates/retry-later.ts";
 import { mayFitOtherVersion, policyOf } from "../apps/policy.ts";
@@ -232,6 +232,10 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
     else if (verdict === "ask") {
       tryAgain(turn, worker, job, item);
       askTasks(turn, job, item.task, 1, item.code & ~storedBit);
+    } else if (job.stopping && code === endReasons.suspended.code) {
+      // A suspension is no outcome. The sweep has not reached this task yet, and would have given it this one.
+      sweep(turn, job, task, 1, job.stopping.reason);
+      released.push(task);
     } else {
       final.push(item);
       const failed = endReason(item.code & ~storedBit).state === "failed";

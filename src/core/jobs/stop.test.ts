@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { limits } from "../../protocol/limits.ts";
+import { decodeOutcomes, encodeOutcomes, outcomeItem } from "../../protocol/outcome-block.ts";
 import { Cluster } from "../cluster.fixture.ts";
 import { decide, openTurn } from "../machine.ts";
 
@@ -15,6 +16,25 @@ describe("a cancelled job", () => {
     expect(cluster.letters(next)).toBe("r");
     cluster.report(worker, job, [{ task: 0, code: endReasons.cancelled.code }]);
     expect([cluster.letters(job), cluster.letters(next)]).toEqual(["CC", "a"]);
+  });
+
+  it("ends as cancelled, not as suspended, if an attempt suspends before its task is swept", () => {
+    const cluster = new Cluster();
+    const worker = cluster.workerOf(cluster.worker("w"));
+    const job = cluster.submit();
+    const turn = openTurn(cluster.state, 1, cluster.time, cluster.time);
+    turn.swept = limits.sliceTasksMax;
+    decide(turn, { kind: "cancelJob", job: job.number, reason: "cancelled" });
+    const { code } = endReasons.suspended;
+    const item = { task: 0, attempt: 1, code, micros: 1, logBytes: 0, value: new Uint8Array(0) };
+    const blocks = [{ job: job.number, bytes: encodeOutcomes([item]) }];
+    const from = { worker: worker.number, incarnation: worker.info.incarnation, n: 1 };
+    decide(turn, { kind: "report", ...from, blocks, returned: [] });
+    const codes = turn.effects.flatMap((effect) =>
+      effect.kind === "outcomes" ? outcomeItem(decodeOutcomes(effect.block), 0).code : [],
+    );
+    expect(codes).toEqual([endReasons.cancelled.code]);
+    expect([cluster.letters(job), worker.activeCount]).toEqual(["C", 0]);
   });
 
   it("is one of many in a turn that ends no more tasks than a turn has time for; the next ones go on", () => {
