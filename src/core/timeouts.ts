@@ -16,6 +16,7 @@ import { freePayloads } from "./data/payloads.ts";
 import { dueOf, stateOf } from "./columns.ts";
 import { noteHolders } from "./data/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
+import { mayAwaitSweep } from "./flows/families.ts";
 import { isAsking } from "./flows/asks.ts";
 import { resumeKey } from "./rates/key-pauses.ts";
 import { fireRate } from "./rates/rates.ts";
@@ -233,6 +234,7 @@ function retireSome(turn: Turn, fresh: ReadonlySet<number>): void {
       state.finished.size > limits.finishedJobsMax || state.finishedTasks > limits.finishedTasksMax;
     const old = job !== undefined && turn.time - job.endedTime > limits.finishedMs;
     if (!job || (!crowded && !old) || retired >= 256 + fresh.size) return;
+    if (mayAwaitSweep(state, job)) return;
     if (fresh.has(number)) continue;
     emit(turn, { kind: "retired", v: 1, job: number });
     retired++;

@@ -265,6 +265,32 @@ describe("no hook is fired by", () => {
     ]);
   });
 
+  test("a deleted child whose sweep comes some turns after its parent's", () => {
+    const cluster = new HookCluster();
+    const parent = cluster.submit();
+    const child = cluster.child(parent, { waits: false });
+    cluster.set("refund", { on: ["job.cancelled"] });
+    /** A turn that has already ended this many tasks, as in a large deletion. */
+    const busyTurn = (swept: number) => ({
+      ...openTurn(cluster.state, 1, cluster.time, cluster.time),
+      swept,
+    });
+    const jobs = [parent, child];
+    const among = new Set(jobs.map(({ number }) => number));
+    const request = { kind: "deleteJobs", step: "remove", jobs, among, asked: 0 } as const;
+    decide(busyTurn(limits.sliceTasksMax - 1), request);
+    const { number: worker, info } = cluster.workerOf(1);
+    const returned = [{ job: parent.number, first: 0, count: 1, attempt: 1 }];
+    const from = { worker, incarnation: info.incarnation, n: 1 };
+    const turn = busyTurn(limits.sliceTasksMax);
+    decide(turn, { kind: "report", ...from, blocks: [], returned });
+    expire(turn);
+    cluster.wait(1);
+    cluster.wait(1);
+    expect([child.ended, cluster.state.jobs.has(parent.number)]).toEqual(["cancelled", false]);
+    expect(cluster.state.hooks.get("refund")).toMatchObject({ jobs: 1, waiting: [] });
+  });
+
   test("a child, unless its parent has succeeded", () => {
     const cluster = new HookCluster();
     cluster.set("refund", { on: ["job.failed", "job.cancelled"] });

@@ -18,8 +18,12 @@ describe("the simulator with an app", () => {
     expect(unmet).toEqual([]);
   });
 
-  it("finds nothing wrong in the seed in which a deposed leader called a live job missing", async () => {
-    const result = await runAnySeed(6_004_163);
+  it.each([
+    [6_004_163, "a deposed leader called a live job missing"],
+    [6_007_040, "a deleted job ended as suspended"],
+    [6_007_049, "a deleted child outlasted its parent and fired a hook"],
+  ])("finds nothing wrong in seed %i, in which %s", async (seed) => {
+    const result = await runAnySeed(seed);
     expect(result.failure && failureText(result)).toBeFalsy();
   });
 });
