@@ -12,9 +12,12 @@ export interface AppOptions {
    * Surrounds the `run` of each attempt, and must call `next`. That rejects with the task's error, and resolves at a
    * success or a suspension. A wrapper cannot change the outcome, except by throwing.
    */
-  readonly wrap?:
-    | ((ctx: Required<TaskContext<unknown>>, next: () => Promise<void>) => unknown)
-    | undefined;
+  readonly wrap?: Wrapper["wrap"] | undefined;
+}
+
+/** As a method, it also accepts a wrapper that was compiled against a release whose context has fewer members. */
+interface Wrapper {
+  wrap(this: void, ctx: Required<TaskContext<unknown>>, next: () => Promise<void>): unknown;
 }
 
 /**
