@@ -93,7 +93,7 @@ export interface JobClient {
     options?: CallOptions & { readonly waitMs?: number | undefined },
   ): Promise<JobView>;
   cancelJob(job: string, body?: RouteBody<"cancelJob">, options?: CallOptions): Promise<JobView>;
-  /** Only a named job takes `fromStart` and `again`. */
+  /** Only a named job takes `again`. */
   retryJob(
     job: string,
     options?: CallOptions & NonNullable<RouteBody<"retryJob">>,
@@ -238,9 +238,9 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
     },
     cancelJob: (job, body = {}, options) =>
       ask("cancelJob", { params: { job }, json: body }, options),
-    retryJob: (job, { fromStart, again, ...options } = {}) =>
+    retryJob: (job, { fromStart, again, from, later, ...options } = {}) =>
       keys.use(options.signal, (key) =>
-        ask("retryJob", { params: { job }, json: { fromStart, again }, key }, options),
+        ask("retryJob", { params: { job }, json: { fromStart, again, from, later }, key }, options),
       ),
     cancelJobs: (body, options) => ask("cancelJobs", { json: body, waitMs: bulkMs }, options),
     retryJobs: (body, options = {}) =>

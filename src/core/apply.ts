@@ -13,7 +13,7 @@ import { applyLeading } from "./masters/lead.ts";
 import { applyWorkerLost } from "./workers/lose-worker.ts";
 import { applyMoved } from "./masters/move-journal.ts";
 import { applyNameSet } from "./data/names.ts";
-import { applyForgotten, applyPayloadsFreed } from "./data/payloads.ts";
+import { applyForgotten, applyKeptLonger, applyPayloadsFreed } from "./data/payloads.ts";
 import { applyQueueSet } from "./jobs/queue.ts";
 import { applyWorkerRegistered } from "./workers/register.ts";
 import { applyAttemptFailed, applyOutcomes, applyReleased, applyReported } from "./jobs/report.ts";
@@ -78,6 +78,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyRetired(state, entry, effects);
     case "forgotten":
       return applyForgotten(state, entry, effects);
+    case "keptLonger":
+      return applyKeptLonger(state, entry);
     case "jobsDeleted":
       return applyJobsDeleted(state, entry, effects);
     case "assigned":

@@ -187,6 +187,12 @@ export interface Retired {
   readonly v: 1;
   readonly job: JobNumber;
 }
+/** The stored payloads of these retired jobs stay as if the jobs had ended now. */
+export interface KeptLonger {
+  readonly kind: "keptLonger";
+  readonly v: 1;
+  readonly jobs: readonly JobNumber[];
+}
 /** The archive no longer keeps these retired jobs, so their stored payloads are released. */
 export interface Forgotten {
   readonly kind: "forgotten";
@@ -550,6 +556,7 @@ export type Entry =
   | DelayEnded
   | Retired
   | Forgotten
+  | KeptLonger
   | JobsDeleted
   | Assigned
   | Outcomes

@@ -17,7 +17,8 @@ import type {
 import { lose, type LoseWorkerRequest } from "./workers/lose-worker.ts";
 import { moveJournal, type MoveJournalRequest } from "./masters/move-journal.ts";
 import { keep, removeName, type KeepRequest, type RemoveNameRequest } from "./data/names.ts";
-import { freePayloads, type FreePayloadsRequest } from "./data/payloads.ts";
+import { freePayloads, keepLonger } from "./data/payloads.ts";
+import type { FreePayloadsRequest, KeepLongerRequest } from "./data/payloads.ts";
 import { setQueue, type SetQueueRequest } from "./jobs/queue.ts";
 import { settleHeld, type SettleHeldRequest } from "./workers/reconcile.ts";
 import { register, type RegisterRequest } from "./workers/register.ts";
@@ -114,6 +115,7 @@ type Command =
   | RecordStepsRequest
   | SendEventRequest
   | FreePayloadsRequest
+  | KeepLongerRequest
   | ChangeStoreRequest
   | KeepRequest
   | RemoveNameRequest
@@ -171,6 +173,7 @@ export interface Answers {
   readonly drain: Answer;
   readonly forgetWorker: Answer;
   readonly freePayloads: ReturnType<typeof freePayloads>;
+  readonly keepLonger: Answer;
   readonly resultsWait: Answer;
   readonly changeStore: Answer;
   readonly keep: Answer;
@@ -287,6 +290,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return sendEvent(turn, request);
     case "freePayloads":
       return freePayloads(turn, request);
+    case "keepLonger":
+      return keepLonger(turn, request);
     case "resultsWait":
       return resultsWait(turn, request);
     case "changeStore":

@@ -18,7 +18,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   not_found:
     "No job, task, worker, or queue has this id. It may have been removed: jobs leave the archive when their retention ends.",
   archive_gone:
-    "The job has ended and was retired to this master's archive, which has since been lost or replaced.",
+    "The job has ended and was retired to this master's archive, which has since been lost or replaced. A retry also gets this if an invoked child that it needs was deleted.",
   history_gone:
     "A moment is rebuilt from a snapshot and all batches after it. This master has deleted some of them, never had them, or cannot read them. `--history` sets how much a master keeps.",
   ambiguous: "You can shorten an id to its first digits only if they match a single job.",
@@ -63,7 +63,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   not_leading:
     "Standbys serve reads, but only the leader accepts changes. Right now another master leads, or none does.",
   stalled:
-    "The journal has not accepted or confirmed anything for a while. Its disk or engine is hanging, PostgreSQL is away, or etcd has lost its majority.",
+    "The journal has not accepted or confirmed anything for a while. Its disk or engine is hanging, PostgreSQL is away, or etcd has lost its majority. A retry also gets this while a cancelled attempt has not stopped.",
   outcome_unknown:
     "The connection to the journal was lost during the write, so the request may or may not be stored. Resending it with the same key is safe, because it takes effect only once.",
   journal_full:

@@ -1635,6 +1635,11 @@ export const limits = {
    */
   retryGapsMax: 10_000,
   /**
+   * How long a retry waits for cancelled attempts to stop. Until then they may still record a step.
+   * @reached `stalled`; clients repeat the request.
+   */
+  retryWaitMs: 8_000,
+  /**
    * The inline values of one task's steps and events. A value above 16 KiB is stored, and counts only with its
    * reference.
    * @reached The task fails with `too_large`, which is final. An event is refused with `too_large`.

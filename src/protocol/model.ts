@@ -357,6 +357,7 @@ export const stepTypes = [
   "woken",
   "skipped",
   "defaults",
+  "invoked",
 ] as const;
 export type StepType = (typeof stepTypes)[number];
 
@@ -375,6 +376,7 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `woken` ends a provisional suspension, and has a `WakeCause`. Its name is that of the late call, or empty.
  * - `skipped` names a recorded call that a replay did not reach. It is empty.
  * - `defaults` has the values that the task's schema added to its input.
+ * - `invoked` has the id of an invoke's first child, so that a retry finds it (Q14). Attempts ignore it.
  */
 export interface StepRecord {
   readonly type: StepType;

@@ -50,8 +50,10 @@ export const jobSchema = z.object({
   retryOf: z.string().nullable(),
   /** The id that the caller of an enqueue gave it. It is the job's own id if the caller gave none. */
   callerId: z.string().optional(),
-  /** The job that retries this named one, and has its caller's id now. */
+  /** The only retry of a named job, an invoked child, or a job with unfinished invokes. It has the caller's id now. */
   retriedBy: z.string().optional(),
+  /** In the response to a retry: what the new job will not do as its caller may expect. */
+  warnings: z.array(z.string()).optional(),
   after: z.array(
     z.object({ job: z.string(), mode: z.enum(["all", "each"]), on: z.literal("ended").optional() }),
   ),
@@ -204,6 +206,8 @@ export const whySchema = z.object({
   change: z.array(z.object({ text: z.string(), command: z.string() })),
   /** How each finished attempt ended, and why the task was retried. */
   attempts: z.array(z.object({ attempt: z.int(), worker: z.string(), text: z.string() })),
+  /** For a failed task: the step or wait whose recorded failure a plain retry would replay. `from` runs it again. */
+  retryFrom: z.string().optional(),
   /** With `waited=true`: what the task waited for before it started. `ms` of a reason is an estimate (X10). */
   waited: z
     .object({

@@ -41,6 +41,7 @@ export type { SqlOptions, SqlStatement } from "../client/named/types.ts";
 export type {
   JobHandle,
   JobProgress,
+  JobRetryOptions,
   LogOptions,
   MomentOptions,
   ResultsOptions,

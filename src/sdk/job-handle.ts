@@ -14,6 +14,7 @@ import type {
   WhyView,
 } from "../client/index.ts";
 import { onAbort } from "../client/wait.ts";
+import type { NamedRetryOptions } from "../client/named/types.ts";
 import type { Given } from "../client/past-types.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
@@ -55,6 +56,10 @@ export interface ResultsOptions extends WaitOptions {
    */
   readonly whole?: boolean | undefined;
 }
+
+/** The options of `job.retry()`. `from` needs a job in which exactly one task did not succeed. */
+export interface JobRetryOptions
+  extends WaitOptions, Pick<NamedRetryOptions, "fromStart" | "from" | "later"> {}
 
 /** What `job.progress()` yields. */
 export interface JobProgress {
@@ -264,14 +269,15 @@ export class JobHandle<out Output> {
   }
 
   /**
-   * Creates a new job from the inputs whose tasks did not succeed. Its tasks are renumbered from 0. If the
-   * job has not ended, its held tasks get another attempt instead, and the handle is for the same job.
+   * Creates a new job from the inputs whose tasks did not succeed. Its tasks are renumbered from 0, and keep
+   * their finished steps. If the job has not ended, its held tasks get another attempt instead, and the
+   * handle is for the same job.
    *
    * @example
    * const again = await job.retry();
    * const all = await again.results({ whole: true }); // includes the earlier successes, in input order
    */
-  async retry(options: WaitOptions = {}): Promise<JobHandle<Output>> {
+  async retry(options: JobRetryOptions = {}): Promise<JobHandle<Output>> {
     const job = await this.#client.retryJob(this.id, options);
     return new JobHandle(this.#client, job.id, { isNew: !job.id.startsWith(this.id) });
   }

@@ -28,3 +28,25 @@ export const bill = defineTask({
 });
 
 export const keyed = defineTask({ name: "keyed", run: (_: null, ctx) => ctx.stepKey("a") });
+
+export const payroll = defineTask({
+  name: "payroll",
+  run: (all: Item[], ctx) => ctx.invokeAll("bills", bill, all),
+});
+
+export const company = defineTask({
+  name: "company",
+  run: (all: Item[], ctx) => ctx.invoke("payroll", payroll, all),
+});
+
+export const order = defineTask({
+  name: "order",
+  async run(item: Item, ctx) {
+    try {
+      return await ctx.invoke("bill", bill, item);
+    } catch (error) {
+      await ctx.step("notify", () => note(item, "notify", ctx.stepKey("notify")));
+      throw error;
+    }
+  },
+});

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import type { Skein } from "../sdk/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
-import { bill, keyed, type Item } from "./step-retries.fixture.ts";
+import { bill, company, keyed, payroll, type Item } from "./step-retries.fixture.ts";
 
 let cluster: TestCluster;
 let skein: Skein;
@@ -58,6 +58,7 @@ test.each([1, 4])(
     failing("e");
     const third = await retried(second);
     await skein.job(await retried(third, { fromStart: true })).wait();
+    expect(counted("charge", "abcde")).toBe("1/1 1/1 1/1 1/1 2/2");
     expect(counted("receipt", "abcde")).toBe("1/1 3/1 1/1 2/1 4/2");
     expect(new Set("abcde".split("").flatMap((name) => keysOf(`receipt ${name}`))).size).toBe(6);
   },
@@ -66,4 +67,52 @@ test.each([1, 4])(
 test("the cache does not reuse a result that may depend on a key", async () => {
   const run = () => skein.run(keyed, null, { cache: true });
   expect(await run()).not.toBe(await run());
+});
+
+test.each(["bundled", "named"])(
+  "the children of a %s flow keep their progress at every depth, through several retries",
+  async (how) => {
+    failing("bde");
+    const all = items("abcde");
+    let id =
+      how === "named"
+        ? (await skein.enqueue("company", all)).jobId
+        : (await skein.submit(company, all)).id;
+    for (const names of ["be", "b", ""]) {
+      expect((await skein.job(id).wait()).state).toBe("failed");
+      failing(names);
+      id = await retried(id);
+    }
+    expect(await skein.job(id).results()).toEqual([["a", "b", "c", "d", "e"]]);
+    expect(counted("charge", "abcde")).toBe("1/1 1/1 1/1 1/1 1/1");
+    expect(counted("receipt", "abcde")).toBe("1/1 4/1 1/1 2/1 3/1");
+  },
+);
+
+test("a parent's retry uses the manual retry of a child whose inputs came in parts", async () => {
+  failing("c");
+  const all = items("abcde").map((item) => ({ ...item, padding: "x".repeat(60_000) }));
+  const { job } = await skein.submit(payroll, all);
+  await job.wait();
+  failing("");
+  const [child] = (await skein.client.steps(job.id)).items;
+  await skein.job(await retried(child?.child ?? "")).wait();
+  expect(await (await job.retry()).results()).toEqual([["a", "b", "c", "d", "e"]]);
+  expect(counted("receipt", "abcde")).toBe("1/1 1/1 2/1 1/1 1/1");
+});
+
+test("a plain retry replays a caught error, and a retry from its step continues the child", async () => {
+  failing("a");
+  const job = skein.job("order", (await skein.enqueue("order", { folder, name: "a" })).id);
+  await expect(job.result()).rejects.toThrow("no receipt");
+  failing("");
+  expect((await job.retry()).warnings).toEqual([expect.stringContaining("--from bill")]);
+  await expect(job.result()).rejects.toThrow("no receipt");
+  await job.retry({ from: "bill", later: "keep" });
+  expect(await job.result()).toBe("a");
+  expect(["charge", "receipt", "notify"].map((one) => counted(one, "a"))).toEqual([
+    "1/1",
+    "2/1",
+    "1/1",
+  ]);
 });

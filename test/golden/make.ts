@@ -71,7 +71,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   for (const key of ["stripe", "mail"])
     add(term, { kind: "keyPaused", v: 1, key, until: state.time + 60_000, by: "4f2a" });
   add(term, { kind: "keyResumed", v: 1, key: "mail" });
-  for (const entry of failedBuilds(state)) add(term, entry);
+  for (const entry of [...failedBuilds(state), keptLonger(state)]) add(term, entry);
   tellOfStore((entry) => add(term, entry));
   const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
   add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });
@@ -114,6 +114,10 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const elected = { term: term + 1, id: "m2", incarnation: "1", addresses };
   add(term + 1, { kind: "elected", v: 1, ...elected, digest: digestOf(state) });
   return made;
+}
+
+function keptLonger({ kept }: State): Entry {
+  return { kind: "keptLonger", v: 1, jobs: [...kept.keys()].slice(0, 1) };
 }
 
 function hookOnTroubles(): Entry {

@@ -37,8 +37,17 @@ export async function showJob(
   else {
     const table = done.length > 0 ? `${stepsTable(done, cli)}\n` : "";
     const failure = await failureFields(job, reader, cli);
-    cli.print(jobPage(job, { failure, use: use ? useFields(use) : [] }, table, cli));
+    const from = present && done.length > 0 ? await retryFromOf(job, present, cli) : undefined;
+    const next = cli.steps([...sendSteps(job), ...steps(job, from), ...childSteps(job)]);
+    cli.print(`${jobPage(job, { failure, use: use ? useFields(use) : [] }, cli)}\n${table}${next}`);
   }
+}
+
+async function retryFromOf(job: JobView, client: Client, cli: Cli): Promise<string | undefined> {
+  if (job.state !== "failed") return undefined;
+  // The page is worth showing without this advice.
+  const why = await client.why(job.id, 0, { signal: cli.io.signal }).catch(() => undefined);
+  return why?.retryFrom;
 }
 
 async function useOfJob(job: JobView, client: Client, cli: Cli): Promise<JobUseView | undefined> {
@@ -85,7 +94,6 @@ async function failureFields(job: JobView, reader: Reader, cli: Cli): Promise<Pa
 function jobPage(
   job: JobView,
   { failure, use }: Record<"failure" | "use", readonly PageField[]>,
-  stepsText: string,
   cli: Cli,
 ): string {
   const style = cli.out;
@@ -95,7 +103,7 @@ function jobPage(
     .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, however it ends` : mode})`)
     .join(", ");
   const { asks, childOf, children, memoryRaisedMiB: raised } = job;
-  const page = fieldList(
+  return fieldList(
     [
       ["job", job.id],
       ["caller's id", job.callerId === job.id ? undefined : job.callerId],
@@ -141,10 +149,9 @@ function jobPage(
     ],
     style,
   );
-  return `${page}\n${stepsText}${cli.steps([...sendSteps(job), ...steps(job), ...childSteps(job)])}`;
 }
 
-function steps(job: JobView): readonly Step[] {
+function steps(job: JobView, from: string | undefined): readonly Step[] {
   const id = shortId(job.id);
   if (job.retriedBy) return [["its retry", `skein job get ${shortId(job.retriedBy)}`]];
   if (job.state === "succeeded") {
@@ -152,7 +159,7 @@ function steps(job: JobView): readonly Step[] {
     return [["results", `skein results ${id}`], ...(job.retryOf === null ? [] : [whole])];
   }
   const why: Step = ["why", `skein why ${id}`];
-  if (hasEnded(job)) return [why, ...failedSteps(job)];
+  if (hasEnded(job)) return [why, ...failedSteps(job, from)];
   return [why, ...(job.asks ? askingSteps(job) : []), ["cancel", `skein job cancel ${id}`]];
 }
 

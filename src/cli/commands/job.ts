@@ -2,7 +2,7 @@
 
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
@@ -161,15 +161,19 @@ function sayCancelled(before: JobView, dryRun: boolean, cli: Cli): void {
 interface RetryOptions extends ClusterOptions, BulkOptions {
   readonly fromStart?: true;
   readonly again?: true;
+  readonly from?: string;
+  readonly later?: "keep" | "repeat";
 }
 
 function defineRetry(retry: Command, cli: Cli): void {
   const about =
     "Retry the tasks that did not succeed, as a new job.\n" +
     "If the job has not ended, its held tasks get another attempt in the same job.\n" +
-    "A named job is retried only once. Its retry takes over its caller's id and its finished steps.";
+    "The retry keeps finished steps, also those of invoked children, and replays errors that were caught.\n" +
+    "A named job is retried only once. Its retry takes over its caller's id.";
   described(retry, about, [
     "skein job retry 4f2a",
+    "skein job retry 4f2a --from ship --later keep",
     "skein job retry - < ids.txt",
     "skein job retry --filter 'state:failed created>2h' --expect 12",
   ]);
@@ -180,7 +184,14 @@ function defineRetry(retry: Command, cli: Cli): void {
           retry
             .argument("[job...]", 'ids, or "-" for ids on stdin')
             .option("--failed", "retry only unsuccessful tasks (always the case)")
-            .option("--from-start", "for a named job: repeat its finished steps too")
+            .option("--from <step>", "run this step or wait again, and discard what followed it")
+            .addOption(
+              new Option(
+                "--later <what>",
+                "with --from: for the later steps that succeeded",
+              ).choices(["keep", "repeat"]),
+            )
+            .option("--from-start", "repeat its finished steps too, with new keys")
             .option("--again", "for a named job: run it from its start even if it succeeded"),
         ),
       ),
@@ -188,13 +199,8 @@ function defineRetry(retry: Command, cli: Cli): void {
   ).action(async (words: readonly string[], options: RetryOptions) => {
     const { changeMatching, checkSelection } = await import("../invocation/bulk-jobs.ts");
     checkSelection(words, options);
-    const { fromStart, again } = options;
-    if (again && options.filter !== undefined) {
-      throw usageError(
-        "--again takes ids, and no --filter.",
-        "Pipe them in: `skein job retry - --again`.",
-      );
-    }
+    const { fromStart, again, from, later } = options;
+    checkRetryOptions(options);
     const client = await cli.client(options);
     const { signal } = cli.io;
     if (options.filter !== undefined) {
@@ -218,19 +224,38 @@ function defineRetry(retry: Command, cli: Cli): void {
         if (!options.json) cli.say(`Would retry ${tasks} of job ${shortId(old.id)}.`);
         return old;
       }
-      const job = await client.retryJob(old.id, { signal, fromStart, again });
-      if (job.state === "cancelled" && job.after.length > 0) {
-        if (!options.json) sayStillBlocked(old, job, cli);
-        return job;
-      }
-      const { ok } = cli.err.symbols;
-      const whose = job.id === old.id ? "that asked" : `of ${shortId(old.id)}`;
-      const text = `${ok} Job ${shortId(job.id)} retries ${tasks} ${whose}.`;
-      if (!options.json) cli.sayNext(text, ...retriedSteps(old, job));
+      const job = await client.retryJob(old.id, { signal, fromStart, again, from, later });
+      if (!options.json) sayRetried(old, job, { tasks, from }, cli);
       return job;
     });
     if (options.json) cli.json({ dryRun: options.dryRun ?? false, items: jobs });
   });
+}
+
+function checkRetryOptions({ filter, again, from, later }: RetryOptions): void {
+  if (later !== undefined && from === undefined)
+    throw usageError("--later has no meaning without --from.", "Name the step with --from.");
+  if (filter === undefined || (!again && from === undefined)) return;
+  const [flag, value] = again ? ["--again", ""] : ["--from", " STEP"];
+  throw usageError(
+    `${flag} takes ids, and no --filter.`,
+    `Pipe them in: \`skein job retry - ${flag}${value}\`.`,
+  );
+}
+
+function sayRetried(
+  old: JobView,
+  job: JobView,
+  { tasks, from }: { readonly tasks: string; readonly from: string | undefined },
+  cli: Cli,
+): void {
+  if (job.state === "cancelled" && job.after.length > 0) return sayStillBlocked(old, job, cli);
+  const { ok, warn } = cli.err.symbols;
+  const whose = job.id === old.id ? "that asked" : `of ${shortId(old.id)}`;
+  const where = from === undefined ? "" : `, from ${JSON.stringify(from)}`;
+  const warnings = (job.warnings ?? []).map((one) => `\n${warn} ${one}`).join("");
+  const text = `${ok} Job ${shortId(job.id)} retries ${tasks} ${whose}${where}.${warnings}`;
+  cli.sayNext(text, ...retriedSteps(old, job));
 }
 
 /** A retry depends on the same jobs as the original, even if those have been retried since. */

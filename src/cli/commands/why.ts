@@ -13,7 +13,7 @@ import { readOptions, described, jsonOption } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
-import { jobCountsText } from "../text/job-text.ts";
+import { jobCountsText, retryStep } from "../text/job-text.ts";
 import { adviceText, linesOf, type Step } from "../text/wrap.ts";
 
 const workersShown = 6;
@@ -141,7 +141,7 @@ function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   const alone = why.reasons.every(({ text }) => why.verdict.includes(text));
   const steps: readonly Step[] = [
     ["logs", `skein logs ${shortId(job)}/${task}`],
-    ["retry", `skein job retry ${shortId(job)}`],
+    retryStep(job, "retryFrom" in why ? why.retryFrom : undefined),
   ];
   const next = why.state === "failed" ? cli.steps(steps) : "";
   return [

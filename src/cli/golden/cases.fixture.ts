@@ -198,6 +198,9 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   "job retry": [
     line("job retry 9b03"),
     line("job retry a5c5"),
+    line("job retry 9b03 --from ship --later keep"),
+    line("job retry 9b03 --later keep"),
+    line("job retry --filter state:failed --from ship"),
     line("job retry --filter state:succeeded --again"),
     line("job retry --filter state:failed --dry-run"),
   ],

@@ -1,5 +1,6 @@
 // Task counts and suggested next steps, shared by the commands that show jobs.
 
+import { shellWord } from "../../protocol/command-line.ts";
 import type { JobView, TaskView } from "../../client/index.ts";
 import { isEndState, taskStates } from "../../protocol/model.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
@@ -53,14 +54,20 @@ export interface FailedJob {
 }
 
 /** Suggests commands for a job that did not succeed. */
-export function failedSteps(job: FailedJob): readonly Step[] {
+export function failedSteps(job: FailedJob, from?: string): readonly Step[] {
   const id = shortId(job.id);
   const bad = job.counts.failed > 0 ? "failed" : "cancelled";
   const look: Step =
     job.tasks === 1
       ? ["logs", `skein logs ${id}`]
       : ["which", `skein task list ${id} --state ${bad}`];
-  return [look, ["retry", `skein job retry ${id}`]];
+  return [look, retryStep(id, from)];
+}
+
+/** `from` names the step whose failure a plain retry would replay. */
+export function retryStep(job: string, from: string | undefined): Step {
+  const where = from === undefined ? "" : ` --from ${shellWord(from)}`;
+  return ["retry", `skein job retry ${shortId(job)}${where}`];
 }
 
 /** The API keeps the states `backoff` and `assigned` for these tasks, which would hide what they wait for. */

@@ -62,8 +62,8 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
     // Types do not cross the wire, so trust the task's definition.
     result: (options = {}) => resultOf(shared, read, `${path}/result`, options) as Promise<Output>,
     cancel: async (options = {}) => change("POST", "/cancel", {}, options),
-    retry: async (options = {}) =>
-      change("POST", "/retry", { fromStart: options.fromStart, again: options.again }, options),
+    retry: async ({ fromStart, again, from, later, ...options } = {}) =>
+      change("POST", "/retry", { fromStart, again, from, later }, options),
     change: async (wanted, options = {}) => {
       const json = { ...wanted, at: timeText(wanted.at) };
       checkPlain(json, "The change");

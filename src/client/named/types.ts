@@ -92,6 +92,10 @@ export interface NamedRetryOptions extends NamedCallOptions {
   readonly fromStart?: boolean | undefined;
   /** Also runs a job that has succeeded, from its start. */
   readonly again?: boolean | undefined;
+  /** Runs this step or wait again. Its records and all later ones are discarded, except events. */
+  readonly from?: string | undefined;
+  /** What becomes of the steps that succeeded after `from`. It is required if there are any. */
+  readonly later?: "keep" | "repeat" | undefined;
 }
 
 /** The job of a task that has a caller's id. Making this handle sends nothing. */

@@ -2,11 +2,13 @@
 
 import { bytesPerPayload, bytesPerUse } from "../columns.ts";
 import type { Effect } from "../effect.ts";
-import type { Forgotten, PayloadsFreed } from "../entry.ts";
+import type { Forgotten, KeptLonger, PayloadsFreed } from "../entry.ts";
 import { freeAt, unmarkBlob, unuse } from "./payload-uses.ts";
 import type { Answer } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
 import { strikeFreed } from "../store/change.ts";
 
 /** Releases a retiring job's bundle. Its other payloads are kept as long as the archive references them. */
@@ -34,6 +36,29 @@ export function forgetKept(state: State, job: number): void {
   for (const [hash, uses] of kept) unuse(state, hash, uses);
   state.bytes -= kept.length * bytesPerUse;
   state.kept.delete(job);
+}
+
+export interface KeepLongerRequest {
+  readonly kind: "keepLonger";
+  /** Invoked children that the archive keeps beyond their time, because a retry may need them (Q14). */
+  readonly jobs: readonly number[];
+}
+
+export function keepLonger(turn: Turn, request: KeepLongerRequest): Answer {
+  const tooEarly = checkLevel(turn.state, levelOf("keptLonger"), "that a job is kept longer");
+  if (tooEarly) return tooEarly;
+  const jobs = request.jobs.filter((job) => turn.state.kept.has(job));
+  if (jobs.length > 0) emit(turn, { kind: "keptLonger", v: 1, jobs });
+  return { ok: true };
+}
+
+export function applyKeptLonger({ kept, wall }: State, entry: KeptLonger): void {
+  for (const job of entry.jobs) {
+    const payloads = kept.get(job);
+    // The map is in the order in which jobs are forgotten.
+    kept.delete(job);
+    if (payloads) kept.set(job, { ...payloads, endedWall: wall });
+  }
 }
 
 export interface FreePayloadsRequest {

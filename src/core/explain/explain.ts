@@ -1,6 +1,7 @@
 // Explains the state of a task. Every task that is not running gets at least one reason, taken from the same
 // filter or rule that holds it back (P6, S5). For forecasts, see outlook.ts.
 
+import { awaitsInputs } from "../flows/children.ts";
 import {
   endReason,
   endReasons,
@@ -240,6 +241,8 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
     const seconds = Math.ceil(left / 1000);
     reasons.push(reason("delay", `It was submitted with a delay, ${seconds} s of which are left.`));
   }
+  if (awaitsInputs(job))
+    reasons.push(reason("dependency", "It waits until its parent has sent all inputs."));
   if (job.gang && (job.open || reasons.length === 0))
     reasons.push(reason("gang", memberText(job, task)));
   if (reasons.length === 0)

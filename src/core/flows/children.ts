@@ -37,6 +37,14 @@ export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent)
   });
 }
 
+/**
+ * An invoked child that comes in parts starts only when it has all of them. So one that never gets them has had
+ * no effects, and can be replaced (Q14). `addChild` marks it with `ifClientGone`.
+ */
+export function awaitsInputs({ open, spec }: Job): boolean {
+  return open && spec.ifClientGone === "cancel" && Boolean(spec.childOf && spec.origin);
+}
+
 /** Refuses a child that could hang its parent, or that breaks a limit. */
 export function checkChild(
   state: State,

@@ -1,4 +1,4 @@
-// Decides an enqueue, and the retry of a named job. The state knows only the ids of its own jobs. The leader asks
+// Decides an enqueue, and a job's only retry. The state knows only the ids of its own jobs. The leader asks
 // the archive for the others before it submits, and that answer holds only in the term in which it was given (I2).
 
 import type { Effect } from "../effect.ts";

@@ -35,7 +35,9 @@ import { refuseVersion, stopJob } from "./stop.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { noteUnderway } from "./underway.ts";
 import type { Enqueued } from "../ids/entries.ts";
-import { copySteps, type StepsCopy } from "../steps/copy.ts";
+import type { StepsCopy } from "../steps/copy.ts";
+import { addRecords } from "../steps/record.ts";
+import { awaitsInputs } from "../flows/children.ts";
 
 export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";
@@ -50,11 +52,9 @@ export interface SubmitRequest extends NamesBlobs {
   readonly strictQueues: boolean;
   /** Set if the submit came with a pass. */
   readonly parent?: Parent | undefined;
-  /** What a retry takes over from the job that it repeats. */
-  readonly steps?: StepsCopy | undefined;
   /** The run of a schedule, which is accepted although its queue is full (C3). */
   readonly due?: boolean | undefined;
-  /** Set for an enqueue, and for the retry of a named job. */
+  /** Set for an enqueue, and for a retry that must be its job's only one. */
   readonly enqueued?: Enqueued | undefined;
 }
 
@@ -63,6 +63,8 @@ export interface PartInput {
   readonly count: number;
   readonly sum: number;
   readonly payloads: readonly string[];
+  /** What the tasks of a retry take over from those that they repeat (Q9). */
+  readonly steps?: readonly StepsCopy[] | undefined;
 }
 
 /** Refuses a new job that is not valid, or has no room. */
@@ -103,7 +105,6 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   }
   for (const [part, input] of request.parts.entries()) addPart(turn, job, part, input, request);
   if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job });
-  if (request.steps) copySteps(turn, job, request.steps, request);
   if (failed) stopJob(turn, job, "upstream");
   return job;
 }
@@ -302,9 +303,14 @@ function addPart(
     sum,
     payloads,
   };
-  if (input.payloads.length === 0) return emit(turn, entry);
-  const blobs = blobsAmong(turn.state, input.payloads, new Set(admitted.blobs));
+  const blobs =
+    payloads.length === 0 ? payloads : blobsAmong(turn.state, payloads, new Set(admitted.blobs));
   emit(turn, blobs.length === 0 ? entry : { ...entry, v: 2, blobs });
+  if (!input.steps) return;
+  // They are in the part's batch, so no task runs without its records.
+  const first = jobNumbered(turn.state, job).tasks.count - count;
+  for (const { at, ...copy } of input.steps)
+    addRecords(turn, { job, task: first + at, ...copy, blobs: admitted.blobs });
 }
 
 export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]): void {
@@ -343,7 +349,7 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   });
 }
 
-/** Nothing holds back the job's tasks: no dependency, no delay, no stop, no service, no gang. */
+/** Nothing holds back the job's tasks: no dependency, no delay, no stop, no service, no gang, no missing input. */
 function isFree(state: State, job: Job): boolean {
   return (
     job.waitsFor.size === 0 &&
@@ -351,7 +357,8 @@ function isFree(state: State, job: Job): boolean {
     job.wakeTime <= state.time &&
     job.stopping === null &&
     !job.spec.serves &&
-    !job.gang
+    !job.gang &&
+    !awaitsInputs(job)
   );
 }
 
@@ -387,6 +394,7 @@ export function close(turn: Turn, request: CloseRequest): Answer {
 
 export function applyJobClosed(state: State, entry: JobClosed, effects: Effect[]): void {
   const job = jobNumbered(state, entry.job);
+  if (awaitsInputs(job)) state.unsettled.set(job.number, 0);
   job.open = false;
   noteUnderway(state, job);
   state.touched.jobs.add(job.number);

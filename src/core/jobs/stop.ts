@@ -3,6 +3,7 @@
 // tasks then end in slices, to keep turns short (K7). A running attempt holds its amounts until its worker
 // reports that it is over.
 
+import { awaitsInputs } from "../flows/children.ts";
 import { limits } from "../../protocol/limits.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { endReason, endReasons, taskState, type Dependency } from "../../protocol/model.ts";
@@ -194,7 +195,7 @@ export function settle(turn: Turn, job: Job, first: number, count: number): void
   if (job.stopping !== null || job.ended !== "" || job.spec.serves) return;
   const verdict = waitsForJobs(turn.state, job);
   if (verdict === "failed") return stopJob(turn, job.number, "upstream");
-  if (verdict === "waits" || job.wakeTime > turn.time) return;
+  if (verdict === "waits" || job.wakeTime > turn.time || awaitsInputs(job)) return;
   if (job.gang) return job.open || job.gang.round > 0 ? undefined : settleGang(turn, job);
   const over = Math.min(first + count, job.tasks.count);
   let from = first;

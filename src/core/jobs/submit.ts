@@ -22,6 +22,7 @@ import {
   stepBody,
 } from "../flows/children.ts";
 import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
+import { addRecords } from "../steps/record.ts";
 import { enqueue } from "../ids/enqueue.ts";
 
 export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
@@ -33,7 +34,12 @@ export function submit(turn: Turn, request: SubmitRequest): Submitted {
   if (parent && !job) return attemptOver(parent);
   const known = key === null ? null : findKey(state, key);
   if (known?.ok === false) return known;
-  if (request.enqueued && !known) return enqueue(turn, request, request.enqueued, submitJob);
+  if (request.enqueued && !known) {
+    const retriesChild = parent && job && request.enqueued.retries !== undefined;
+    return enqueue(turn, request, request.enqueued, (_, timed) =>
+      retriesChild ? submitFrom(turn, timed, job, parent) : submitJob(turn, timed),
+    );
+  }
   if (!parent || !job || job.spec.serves) {
     return known ? { ...known, isNew: false } : submitJob(turn, request);
   }
@@ -76,14 +82,23 @@ function claim(
 function addChild(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
   const { state } = turn;
   const { task, attempt, body } = parent;
-  const spec = childSpec(state, request.spec, job, parent);
+  const inParts = request.open;
+  // Of all children, only the invoked ones have an origin.
+  const step = request.spec.origin && request.spec.labels[stepLabel];
+  const ifClientGone = inParts ? "cancel" : "close";
+  const own = step === undefined ? request.spec : ({ ...request.spec, ifClientGone } as const);
+  const spec = childSpec(state, own, job, parent);
   const asChild = { ...request, spec };
   makeRoom(turn, job, parent);
   const refusal = checkChild(state, spec, job, parent) ?? checkJob(turn, asChild);
   if (refusal) return refusal;
   const child = createJob(turn, asChild);
-  const inParts = request.open;
   emit(turn, { kind: "childAdded", v: 1, job: job.number, task, attempt, child, body, inParts });
+  // The attempt may end before it records its wait, and a retry of the parent must still find the child (Q14).
+  if (step !== undefined && spec.retryOf === null) {
+    const records = [{ type: "invoked", name: step, value: request.id }] as const;
+    addRecords(turn, { job: job.number, task, records });
+  }
   return { ok: true, job: child, isNew: true };
 }
 

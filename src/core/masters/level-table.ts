@@ -42,6 +42,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   delayEnded: { 1: 7 },
   retired: { 1: 1 },
   forgotten: { 1: 1 },
+  keptLonger: { 1: 8 },
   jobsDeleted: { 1: 7 },
   queueSet: { 1: 1, 2: 5, 3: 7 },
   keysForgotten: { 1: 1, 2: 5 },

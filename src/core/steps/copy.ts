@@ -1,38 +1,85 @@
-// Gives the retry of a job the steps and events of the job that it repeats (Q9).
+// Selects the records that the retry of a task begins with (Q9).
 
-import { isWaitType, type StepRecord } from "../../protocol/model.ts";
-import type { NamesBlobs } from "../data/blobs.ts";
-import type { Turn } from "../turn.ts";
-import { addRecords } from "./record.ts";
+import type { StepRecord } from "../../protocol/model.ts";
 
+/** The records of one task of a part. */
 export interface StepsCopy {
+  /** The task's place in its part. */
+  readonly at: number;
   readonly records: readonly StepRecord[];
   /** The stored payloads that the values name. */
   readonly payloads: readonly string[];
 }
 
-/** Call it in the turn that creates the job, before the job can be placed. */
-export function copySteps(turn: Turn, job: number, copy: StepsCopy, { blobs }: NamesBlobs): void {
-  if (copy.records.length === 0 || turn.state.jobs.get(job)?.stopping !== null) return;
-  addRecords(turn, { job, task: 0, ...copy, blobs });
+/**
+ * Keeps all that the function has continued past. A child belongs to the old job, so a finished invoke becomes a
+ * step at the place of its child's end, which decides races. One without a value only names its child (Q14).
+ */
+export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
+  const outcomes = outcomesIn(all);
+  const began = lastByName(all.filter(({ type }) => type === "child"));
+  const ended = lastByName(all.filter(isChildsEnd));
+  // Jobs from before 0.8.0 have no `invoked` records.
+  const children = new Map([...began, ...lastByName(all.filter(({ type }) => type === "invoked"))]);
+  return rewritten(all, (record) => {
+    const { type, name, value } = record;
+    const outcome = outcomes.get(name) ?? [];
+    if (isChildsEnd(record)) return outcome.map((one) => withCallOf(began.get(name), one));
+    if (type === "child" || type === "invoked") {
+      const isNeeded = children.get(name) === record && outcome[0]?.type !== "value";
+      return isNeeded ? [{ type: "invoked", name, value }] : [];
+    }
+    if (type === "value" || type === "exhausted" || type === "error")
+      return outcome.includes(record) && !ended.has(name) ? [record] : [];
+    return type === "failed" || type === "reset" || type === "woken" ? [] : [record];
+  });
 }
 
-/**
- * The records that a retry begins with. A child belongs to the old job, so an `invoke` is kept only if it has
- * finished. Its value then takes the place of the child's end, which decides races.
- */
-export function recordsForRetry(all: readonly StepRecord[], fromStart: boolean): StepRecord[] {
-  if (fromStart) return all.filter(({ type }) => type === "event");
-  const isFinished = ({ type }: StepRecord) => type === "value" || type === "error";
-  const finished = new Map(all.filter(isFinished).map((record) => [record.name, record]));
-  const invoked = new Set(all.filter(isChildsEnd).map(({ name }) => name));
-  return all.flatMap((record) => {
-    if (isChildsEnd(record)) return finished.get(record.name) ?? [];
-    if (isWaitType(record.type)) return record.type === "child" ? [] : record;
-    return isFinished(record) && invoked.has(record.name) ? [] : record;
+/** Replaces each record by any number of others, and renumbers the positions that their calls name. */
+export function rewritten(
+  all: readonly StepRecord[],
+  replace: (record: StepRecord, index: number) => readonly StepRecord[],
+): StepRecord[] {
+  const kept: StepRecord[] = [];
+  const keptUpTo = all.map((record, i) => kept.push(...replace(record, i)));
+  return kept.map((record) => {
+    const { call } = record;
+    if (!call || call.after === 0) return record;
+    // 0 would stand for a side branch.
+    const after = Math.max(1, keptUpTo[call.after - 1] ?? kept.length);
+    return { ...record, call: { ...call, after } };
   });
+}
+
+/** By name: a value, or an error with the last try that led to it. */
+function outcomesIn(all: readonly StepRecord[]): Map<string, readonly StepRecord[]> {
+  const outcomes = new Map<string, readonly StepRecord[]>();
+  const lastTries = new Map<string, StepRecord>();
+  for (const record of all) {
+    const { type, name } = record;
+    if (type === "exhausted") lastTries.set(name, record);
+    const lastTry = type === "error" && lastTries.get(name);
+    if (lastTry) outcomes.set(name, [lastTry, record]);
+    else if (type === "value" || type === "error") outcomes.set(name, [record]);
+  }
+  return outcomes;
+}
+
+function lastByName(records: readonly StepRecord[]): Map<string, StepRecord> {
+  return new Map(records.map((record) => [record.name, record]));
 }
 
 function isChildsEnd({ type, value }: StepRecord): boolean {
   return type === "over" && value === "child";
+}
+
+/** The `child` record knows how the call was made, and the outcome knows only what came of it. */
+function withCallOf(child: StepRecord | undefined, outcome: StepRecord): StepRecord {
+  if (!child?.call) return outcome;
+  const { tries, unusable } = outcome.call ?? {};
+  const own = {
+    ...(tries !== undefined && { tries }),
+    ...(unusable !== undefined && { unusable }),
+  };
+  return { ...outcome, call: { ...child.call, ...own } };
 }

@@ -11,7 +11,6 @@ import { openTurn } from "../machine.ts";
 import { pastLevel } from "../masters/feature-level.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { expire } from "../timeouts.ts";
-import { recordsForRetry } from "./copy.ts";
 import { StepCluster } from "./steps.fixture.ts";
 import { isSuspended, stepsOf } from "./steps.ts";
 
@@ -303,30 +302,24 @@ describe("an invoked child", () => {
   });
 });
 
-test("a retry keeps steps, events and deadlines, and invokes again what has not finished", () => {
-  const deadline = String(1_700_000_000_000 + 6_000);
-  const all: StepRecord[] = [
-    { type: "child", name: "done", value: "1" },
-    { type: "child", name: "failed", value: "2" },
-    { type: "over", name: "done", value: "child" },
+test("each task of a retry gets its records with its part, and keeps its deadlines", () => {
+  const records: StepRecord[] = [
     { type: "event", name: "paid", value: "1" },
-    { type: "over", name: "failed", value: "child" },
-    value("done"),
-    { type: "sleep", name: "s", value: deadline },
+    { type: "exhausted", name: "a", value: "{}", call: { code: "c", after: 1, tries: 3 } },
+    { type: "sleep", name: "s", value: String(1_700_000_000_000 + 6_000) },
   ];
-  const names = (fromStart: boolean) => recordsForRetry(all, fromStart).map(({ name }) => name);
-  expect([names(false), names(true)]).toEqual([["done", "paid", "s"], ["paid"]]);
   const cluster = new StepCluster();
-  const steps = { records: recordsForRetry(all, false), payloads: [] };
-  const usual = {
-    id: "f".repeat(16),
-    open: false,
-    key: null,
-    archived: new Map(),
-    strictQueues: false,
-  };
-  cluster.ask({ kind: "submit", ...usual, spec: plainSpec, parts: [lines(1)], steps });
-  expect(stepsOf(cluster.job(1), 0)).toMatchObject({ count: 3, events: ["paid"] });
+  const usual = { id: "f".repeat(16), open: false, key: null, strictQueues: false };
+  const parts = [lines(2), { ...lines(2), steps: [{ at: 1, records, payloads: [] }] }];
+  cluster.ask({ kind: "submit", ...usual, archived: new Map(), spec: plainSpec, parts });
+  const job = cluster.job(1);
+  expect([0, 1, 2, 3].map((task) => stepsOf(job, task)?.count)).toEqual([
+    undefined,
+    undefined,
+    undefined,
+    3,
+  ]);
+  expect(job.tasks.run?.failures[3] ?? 0).toBe(0);
   cluster.wait(5_000);
   expect(cluster.recorded).toEqual(["over s"]);
 });

@@ -268,8 +268,9 @@ export class ApiWorld {
     id = "w1",
     amounts: Record<string, number> = { cpu: 4_000 },
     manifest?: Manifest,
+    labels: WorkerInfo["labels"] = {},
   ): Promise<number> {
-    const info = workerInfo(id, amounts);
+    const info = { ...workerInfo(id, amounts), labels };
     const request = { kind: "register", info, manifest, otherAnswers: false, started: [] } as const;
     return (await propose(this.master, request)).worker;
   }

@@ -65,12 +65,16 @@ const changeSchema = z
   .strictObject({ at: at.optional(), priority: priority.optional() })
   .refine((body) => (body.at ?? body.priority) !== undefined, "give at, priority or both");
 
-/** What the retry of a named job takes. */
+/** What a retry takes. Only a named job takes `again`. */
 export const namedRetryFields = {
   /** The new job repeats the steps that the old one had finished. It still gets the events. */
   fromStart: z.boolean().optional(),
   /** Also runs a job that has succeeded, from its start. */
   again: z.boolean().optional(),
+  /** Runs this step or wait again. Its records and all later ones are discarded, except events. */
+  from: z.string().min(1).max(limits.stepNameCharsMax).optional(),
+  /** What becomes of the steps that succeeded after `from`. It is required if there are any. */
+  later: z.enum(["keep", "repeat"]).optional(),
 };
 
 const resultQuery = z.object({

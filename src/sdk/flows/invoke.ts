@@ -49,3 +49,14 @@ export function invokedTask({ name, task, options }: Invocation): Task<unknown, 
     },
   );
 }
+
+/** The results of a child that may be a retry, with the successes of its earlier runs in their places (Q14). */
+export async function mergedResults(skein: Skein, child: string): Promise<unknown[]> {
+  try {
+    return await skein.job(child).results({ whole: true });
+  } catch (cause) {
+    if (!(cause instanceof SkeinError && cause.code === "not_found")) throw cause;
+    const hint = "Cancel the job. Retry it with --from-start, if all of its steps may run again.";
+    throw new SkeinError("archive_gone", cause.message, { cause, hint });
+  }
+}

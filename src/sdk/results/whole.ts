@@ -68,19 +68,22 @@ export async function lineageOf(
   job: string,
   options: CallOptions,
 ): Promise<readonly [string, ...string[]]> {
-  const { id, retryOf } = await client.job(job, options);
-  let lineage: readonly [string, ...string[]] = [id];
-  for (let older = retryOf; older !== null;) {
-    const view = await client.job(older, options).catch((error: unknown) => {
-      throw forgotten(older, lineage[0], error);
+  let newer = await client.job(job, options);
+  let lineage: readonly [string, ...string[]] = [newer.id];
+  while (newer.retryOf !== null) {
+    const { retryOf } = newer;
+    const older = await client.job(retryOf, options).catch((error: unknown) => {
+      throw forgotten(retryOf, lineage[0], error);
     });
-    lineage = [view.id, ...lineage];
-    older = view.retryOf;
+    // `again` has repeated a success, and replaces its result.
+    if (older.state === "succeeded" && newer.tasks > 0) break;
+    lineage = [older.id, ...lineage];
+    newer = older;
   }
   return lineage;
 }
 
-function forgotten(older: string | null, job: string, cause: unknown): unknown {
+function forgotten(older: string, job: string, cause: unknown): unknown {
   if (!(cause instanceof SkeinError && cause.code === "not_found")) return cause;
   const message = `Job ${older}, which job ${job} retries, is no longer kept.`;
   const hint = "Its results are gone. Omit `whole` to get only the results of the retry.";

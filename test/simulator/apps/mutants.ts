@@ -14,15 +14,22 @@ export const appMutants: readonly Mutant[] = [
   one(
     "retry: one that comes twice makes a second job",
     "src/master/api/jobs/retry-named.ts",
-    "if (retriedBy !== undefined) return",
-    "if (false) return",
+    "if (retriedBy === undefined) return",
+    "if (true) return",
     6_000_002,
   ),
   one(
     "retry: the new job lacks the steps and events of the old one",
-    "src/core/steps/copy.ts",
-    "copy.records.length === 0 ||",
-    "true ||",
+    "src/core/jobs/create.ts",
+    "if (!input.steps) return;",
+    "if (true) return;",
+    6_000_005,
+  ),
+  one(
+    "retry: the new job has other keys than the old one",
+    "src/core/steps/origin.ts",
+    "seed: job.spec.origin?.seed ?? job.id,",
+    "seed: `${job.id}+`,",
     6_000_005,
   ),
   one(

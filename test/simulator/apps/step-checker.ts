@@ -4,6 +4,7 @@ import type { Effect } from "../../../src/core/effect.ts";
 import type { AttemptFailed, Entry } from "../../../src/core/entry.ts";
 import { policyOf } from "../../../src/core/apps/policy.ts";
 import type { AttemptName } from "../../../src/core/flows/flow.ts";
+import { stepsLevel } from "../../../src/core/masters/feature-level.ts";
 import { isSuspended } from "../../../src/core/steps/steps.ts";
 import { endReason, endReasons, isWaitType } from "../../../src/protocol/model.ts";
 import type { EventOutcome, StepRecord } from "../../../src/protocol/model.ts";
@@ -31,7 +32,12 @@ interface Flow {
   /** The last record that ended a wait, and the last that a suspended attempt had read. */
   lastEnd: number;
   seen: number;
+  /** The seed that a retry has taken over. */
+  seed?: string | undefined;
 }
+
+/** What belongs to the attempts and children of one job, and must not reach its retry. */
+const forgottenTypes: readonly StepRecord["type"][] = ["failed", "reset", "woken", "child"];
 
 function slotOf({ type }: StepRecord): string {
   if (type === "value" || type === "error") return "step";
@@ -147,14 +153,22 @@ export class StepChecker {
     if (value === "wait") counts.timeouts++;
   }
 
-  /** A retry begins with all events of the job that it repeats, and with all finished steps or none (Q9). */
+  /** A retry begins with all events of the job that it repeats, and with all finished steps and its keys, or neither (Q9, Q13). */
   copied(from: number, to: number, isAnew: boolean): void {
     const kept = (job: number, slot: string) =>
       [...this.#flowOf(job).records]
         .filter(([key]) => key.startsWith(slot))
         .map(([key, { value }]) => `${key}: ${value}`)
         .toSorted();
+    const { shadow, jobs } = this.#apps.world.checker;
+    const seed = this.#flowOf(from).seed ?? jobs.get(from)?.id;
+    const flow = this.#flowOf(to);
+    flow.seed = shadow.jobs.get(to)?.spec.origin?.seed;
+    const keepsKeys = !isAnew && shadow.featureLevel >= stepsLevel;
+    this.#check(flow.seed === (keepsKeys ? seed : undefined), `Q13: job ${to} has the wrong seed`);
     this.#copies.push(() => {
+      const stale = [...flow.records.values()].find(({ type }) => forgottenTypes.includes(type));
+      this.#check(!stale, `Q9: job ${to} begins with a record of type ${stale?.type}`);
       const wanted = [...kept(from, "event"), ...(isAnew ? [] : kept(from, "step"))];
       const same = wanted.join() === [...kept(to, "event"), ...kept(to, "step")].join();
       this.#check(

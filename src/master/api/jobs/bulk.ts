@@ -130,7 +130,8 @@ export async function fittingJobs(
       if (job.number <= upTo && !(skipsRetried && job.retriedBy)) found.set(job.number, job);
     }
   }
-  const fitting = [...found.values()];
+  const all = [...found.values()];
+  const fitting = eligible === retriable ? withoutInvoked(all) : all;
   checkCount(fitting.length, expectedCount);
   const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));
   const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
@@ -138,6 +139,12 @@ export async function fittingJobs(
   const others =
     own.length === 0 ? 0 : (await listJobs(context, { filter, limit: 1 }, states, ofOthers)).total;
   return { fitting, note: joined(leftAlone(versions), leftToOwners(others)) };
+}
+
+/** The retry of a parent retries its invoked children, and would be refused while their own retries run (Q14). */
+function withoutInvoked(jobs: readonly Match[]): Match[] {
+  const ids = new Set(jobs.map(({ id }) => id));
+  return jobs.filter(({ invokedBy = "" }) => !ids.has(invokedBy));
 }
 
 export function joined(...notes: (string | undefined)[]): string | undefined {

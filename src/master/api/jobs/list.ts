@@ -14,7 +14,7 @@ import {
   type Term,
 } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
-import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
+import { endStates, isEndState, jobStates, stepLabel } from "../../../protocol/model.ts";
 import type { EndState, JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsQuery } from "../../storage/archive/archive.ts";
@@ -63,7 +63,10 @@ export async function listJobs(
 }
 
 /** What a bulk change needs to know of a job. */
-export type Match = Pick<JobView, "id" | "number" | "tasks" | "by" | "retriedBy">;
+export type Match = Pick<JobView, "id" | "number" | "tasks" | "by" | "retriedBy"> & {
+  /** The id of its parent, if it has ended and was made by an `invoke`. */
+  readonly invokedBy?: string | undefined;
+};
 
 /** The jobs that one read of the archive returns to `matchingJobs`. */
 const matchesAtOnce = 4_000;
@@ -86,8 +89,9 @@ export async function matchingJobs(
   const ended = { ...ofArchive(terms, states), order: "newest", limit: matchesAtOnce } as const;
   for (let beyond = Number.MAX_SAFE_INTEGER; ended.states.length > 0;) {
     const { items } = await master.archive.jobs({ ...ended, beyond });
-    for (const { id, number, tasks, by, retriedBy } of items.map(viewOfRow)) {
-      found.set(number, { id, number, tasks, by, retriedBy });
+    for (const { id, number, tasks, by, retriedBy, labels, childOf } of items.map(viewOfRow)) {
+      const invokedBy = stepLabel in labels ? childOf?.job : undefined;
+      found.set(number, { id, number, tasks, by, retriedBy, invokedBy });
       beyond = number;
     }
     if (items.length < matchesAtOnce) break;

@@ -1,7 +1,6 @@
-// The retry of a named job is a new job that takes over the caller's id. A job has at most one retry, so a second
-// request returns the first's (I3).
+// The retry of a named job is a new job that takes over the caller's id. Such a job has at most one retry, so a second
+// request returns the first's (I3). The same holds for an invoked child, and for a job with unfinished invokes (Q14).
 
-import type { Enqueued } from "../../../core/ids/entries.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
@@ -9,29 +8,13 @@ import { IdLocks } from "../http/id-locks.ts";
 import { findJob, isNotFound, seeJob } from "./lookup.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
-export interface NamedRetry {
-  readonly fromStart?: boolean | undefined;
-  readonly again?: boolean | undefined;
-}
-
-/** `submit` makes the new job. The old one must have ended. */
-export async function retryNamed(
+/** Returns the retry that the job has already, if it may have only one. */
+export async function onlyRetryOf(
   context: ApiContext,
-  number: number,
-  { again = false }: NamedRetry,
-  submit: (enqueued: Enqueued) => Promise<JobView>,
-): Promise<JobView> {
-  const see = (job: number) => seeJob(context, job, jobView, viewOfRow);
-  return holdingLineOf(context, number, async () => {
-    const term = context.master.loop.peek((state) => state.term);
-    const { id, callerId, retriedBy, state } = await see(number);
-    if (retriedBy !== undefined) return see(await findRetry(context, id, retriedBy));
-    if (state === "succeeded" && !again) {
-      const hint = `To run it once more from its start: \`skein job retry ${id} --again\`, or the option again.`;
-      throw new SkeinError("conflict", `Job ${id} has succeeded.`, { hint });
-    }
-    return submit({ callerId: callerId ?? "", term, atWall: 0, retries: number });
-  });
+  { id, retriedBy }: JobView,
+): Promise<JobView | undefined> {
+  if (retriedBy === undefined) return undefined;
+  return seeJob(context, await findRetry(context, id, retriedBy), jobView, viewOfRow);
 }
 
 /** Keeps the retries and deletions of one job apart, and apart from the enqueues with its caller's id. */

@@ -29,10 +29,10 @@ import { awaitEnd, type JobWait } from "./long-poll.ts";
 import { seeJob } from "./lookup.ts";
 import { securePayloads } from "./named-payloads.ts";
 import { smallOutcomes } from "./small-outcomes.ts";
-import { readSubmit, type SubmitBody } from "./submit-body.ts";
+import { readSubmit, type SubmitBody, type SubmitHead } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
-import { invokedOrigin } from "../records/invoked-origin.ts";
+import { invokeOf, retryInvoked } from "./retrying/invoked.ts";
 import { resolveHead } from "./named-head.ts";
 
 /** A submit that came alone or in a group. */
@@ -92,7 +92,7 @@ async function decide<Answer>(
   onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,
 ): Promise<Answer> {
   const { master } = context;
-  const { lines, bearer, bytes, waits } = submission;
+  const { lines, bearer, bytes } = submission;
   checkCapacity(master);
   context.poisoned.check(bytes);
   const head = resolveHead(master, submission.head);
@@ -118,23 +118,14 @@ async function decide<Answer>(
   const id = newJobId();
   const parts = toParts(lines, head.payloads);
   const { spec: traced, span } = traceSubmit(submission.traceparent, spec, id);
-  const { pass } = bearer;
-  const parent = pass && {
-    job: pass.job,
-    task: pass.task,
-    attempt: pass.attempt,
-    body: key?.fingerprint ?? hash("sha256", source.content),
-    inherits: head.inherits,
-    outlive: head.outlive,
-    waits,
-  };
+  const parent = parentOf(submission, head, key);
   const resolved = after.length === 0 ? traced : { ...traced, after };
-  const origin = parent && master.loop.peek((state) => invokedOrigin(state, { id, spec, parent }));
+  const invoke = parent && master.loop.peek((state) => invokeOf(state, { id, spec, parent }));
   const decision: SubmitRequest & Request = {
     kind: "submit",
     actor: bearer,
     id,
-    spec: origin ? { ...resolved, origin } : resolved,
+    spec: invoke ? { ...resolved, origin: invoke.origin } : resolved,
     open: head.open,
     key,
     parts,
@@ -142,6 +133,12 @@ async function decide<Answer>(
     strictQueues: master.settings.strictQueues,
     parent,
   };
+  const job = invoke?.mayRetry ? await retryInvoked(context, invoke, decision) : undefined;
+  if (job !== undefined) {
+    span?.end();
+    // The child has its original inputs, and `skipped` tells the client to send no more.
+    return onAccepted({ ok: true, job, isNew: false, skipped: true });
+  }
   return new Promise((resolve, reject) => {
     requestSubmit(context, decision, bytes.length + 512, (answer) => {
       span?.end();
@@ -153,6 +150,18 @@ async function decide<Answer>(
       resolve(onAccepted(answer));
     });
   });
+}
+
+function parentOf(
+  submission: Submission,
+  { inherits, outlive }: SubmitHead,
+  key: SubmitRequest["key"],
+): SubmitRequest["parent"] {
+  const { bearer, waits } = submission;
+  if (!bearer.pass) return undefined;
+  const { job, task, attempt } = bearer.pass;
+  const body = key?.fingerprint ?? hash("sha256", contentOf(submission));
+  return { job, task, attempt, body, inherits, outlive, waits };
 }
 
 /** What a repeat must have in common with the first submit (K8). It may come from another folder. */

@@ -1,44 +1,37 @@
-// Reads what the retry of a job takes over from its steps (Q9). The copy is one entry, so that the new job never
+// Reads the records of a task that is retried, and packs the copy (Q9). The copy is one entry, so that the task never
 // runs with half of it. Values that would make that entry too large are stored first.
 
 import { Readable } from "node:stream";
-import { recordsForRetry, type StepsCopy } from "../../../core/steps/copy.ts";
+import type { StepsCopy } from "../../../core/steps/copy.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
-import type { JobSpec, StepRecord, StoredPayload } from "../../../protocol/model.ts";
+import type { StepRecord, StoredPayload } from "../../../protocol/model.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { rangesText } from "../../storage/store-error.ts";
-import { mayLackLast, wholeRecords } from "./whole-records.ts";
-
-interface Repeated {
-  readonly number: number;
-  readonly id: string;
-  readonly spec: JobSpec;
-  readonly tasks: number;
-}
+import { mayLackLast } from "./whole-records.ts";
 
 /** A reference is about this long, so a shorter value stays inline. */
 const referenceBytes = 128;
 
-/** Returns undefined if the job has nothing to copy. @throws SkeinError `archive_gone` */
-export async function stepsForRetry(
+export const fromStartHint = "Retry it with --from-start, if all of its steps may run again.";
+
+/** @throws SkeinError `archive_gone` if the archive may lack the task's last records */
+export async function checkLastRecords(
   master: Master,
-  { number: job, id, spec, tasks }: Repeated,
-  fromStart: boolean,
-): Promise<StepsCopy | undefined> {
-  if (tasks !== 1 || spec.gang || spec.code.kind === "command") return undefined;
-  const all = fromStart
-    ? (await master.archive.steps(job, 0, 0)).map(({ n: _n, wall: _wall, ...record }) => record)
-    : await wholeRecords(master, { job, task: 0 }, { after: 0, count: 0 });
-  const needsAll = !fromStart && (all.length > 0 || spec.code.kind === "app");
-  if (needsAll && (await mayLackLast(master, job, 0))) {
-    const message = `Steps of job ${id} may be missing: the archive lacks batches ${rangesText(master.archive.lacks)}.`;
-    const hint = "Retry it with --from-start, if all of its steps may run again.";
-    throw new SkeinError("archive_gone", message, { hint });
-  }
-  const records = await shrunk(master, recordsForRetry(all, fromStart));
-  if (records.length === 0) return undefined;
+  { number, id }: { readonly number: number; readonly id: string },
+  task: number,
+): Promise<void> {
+  if (!(await mayLackLast(master, number, task))) return;
+  const message = `Steps of job ${id} may be missing: the archive lacks batches ${rangesText(master.archive.lacks)}.`;
+  throw new SkeinError("archive_gone", message, { hint: fromStartHint });
+}
+
+export async function packedCopy(
+  master: Master,
+  all: readonly StepRecord[],
+): Promise<Omit<StepsCopy, "at">> {
+  const records = await shrunk(master, all);
   return { records, payloads: [...new Set(records.flatMap(payloadsOf))] };
 }
 
@@ -59,7 +52,8 @@ async function shrunk({ relay }: Master, records: readonly StepRecord[]): Promis
   const largestFirst = [...records.entries()].toSorted(
     ([a], [b]) => (sizes[b] ?? 0) - (sizes[a] ?? 0),
   );
-  for (const [i, { type, name, value }] of largestFirst) {
+  for (const [i, record] of largestFirst) {
+    const { type, value } = record;
     const size = sizes[i] ?? 0;
     if (bytes <= limits.partBytesMax || size <= referenceBytes) break;
     if (value.startsWith("@")) continue;
@@ -68,7 +62,7 @@ async function shrunk({ relay }: Master, records: readonly StepRecord[]): Promis
     const inside = type === "value" ? filesIn(json) : [];
     const files = inside.map((file) => ({ $skein: "File", hash: file.hash, size: file.size }));
     const reference = { stored: { hash, size }, ...(files.length > 0 && { files }) };
-    result[i] = { type, name, value: `@${JSON.stringify(reference)}` };
+    result[i] = { ...record, value: `@${JSON.stringify(reference)}` };
     bytes -= size - referenceBytes;
   }
   return result;

@@ -32,6 +32,7 @@ function itemsOf(records: readonly ArchivedStep[]): StepView[] {
   const items = new Map<string, StepView>();
   for (const record of records) {
     const { type, name, value } = record;
+    if (type === "invoked") continue;
     const kind = kindOf(record, items.has(`child ${name}`));
     const key = `${kind} ${name}`;
     const item = items.get(key) ?? { name, kind, state: "waiting", began: null, ended: null };

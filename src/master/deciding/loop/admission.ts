@@ -66,12 +66,9 @@ const nothing: readonly string[] = [];
 
 function namedBy(request: Request): readonly string[] {
   if (request.kind === "report") return request.blocks.flatMap(namedByBlock);
-  if (request.kind === "submit") {
-    const named = namedByParts(request.parts);
-    return request.steps ? [...named, ...request.steps.payloads] : named;
-  }
+  if (request.kind === "submit") return namedByParts(request.parts);
   if (request.kind === "recordSteps") return request.payloads;
-  if (request.kind === "part") return request.input.payloads;
+  if (request.kind === "part") return namedByPart(request.input);
   if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
   if (request.kind === "setService") return filesOf(request.change);
   if (request.kind === "setSchedule") return request.settings.input.payloads;
@@ -79,9 +76,11 @@ function namedBy(request: Request): readonly string[] {
 }
 
 function namedByParts(parts: readonly PartInput[]): readonly string[] {
-  return parts.length === 1
-    ? (parts[0]?.payloads ?? nothing)
-    : parts.flatMap((part) => part.payloads);
+  return parts.length === 1 && parts[0] ? namedByPart(parts[0]) : parts.flatMap(namedByPart);
+}
+
+function namedByPart({ payloads, steps }: PartInput): readonly string[] {
+  return steps ? [...payloads, ...steps.flatMap((copy) => copy.payloads)] : payloads;
 }
 
 /** The stored values of a block, and the files inside its values. */

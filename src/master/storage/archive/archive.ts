@@ -30,7 +30,7 @@ import type { RanTask } from "./ran-tasks.ts";
 import type { EventFacts, EventKind, EventLevel } from "../../../protocol/event.ts";
 import type { EventView } from "../../../protocol/views.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
-import type { ArchivedStep, StepsRecorded } from "./step-records.ts";
+import type { StepReads, StepsRecorded } from "./step-records.ts";
 import type { FactReads, FactsRecorded } from "./attempt-facts.ts";
 
 export interface Archive extends ArchiveReads {
@@ -54,7 +54,7 @@ export interface Archive extends ArchiveReads {
   onTrouble(listener: (trouble: StoreError | undefined) => void): () => void;
   /** Resolves when everything that was added before the call is durable. */
   flush(): Promise<void>;
-  /** Works in slices, so other calls are not blocked. Never deletes a job that is not retired. */
+  /** Works in slices, so other calls are not blocked. Never deletes a job that is not retired, or that a retry may need. */
   prune(query: PruneQuery): Promise<Pruned>;
   /** Writes everything added so far to a new file, for another master. An archive in memory lacks this. */
   copyTo?(path: string): Promise<void>;
@@ -62,13 +62,11 @@ export interface Archive extends ArchiveReads {
 }
 
 /** Every read. The archive's thread serves them, and sends `results` as one block (sqlite/wire.ts). */
-export interface ArchiveReads extends FactReads {
+export interface ArchiveReads extends FactReads, StepReads {
   /** The blocks after a position, in recorded order. The first is returned even if it exceeds `bytesMax`. */
   blocks(job: JobNumber, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]>;
   results(job: JobNumber, query: ResultsQuery): Promise<ResultsPage>;
   task(job: JobNumber, task: TaskNumber): Promise<TaskRecord>;
-  /** The records of a task's steps whose numbers are above `after`, in order. */
-  steps(job: JobNumber, task: TaskNumber, after: number): Promise<readonly ArchivedStep[]>;
   /** Input lines, verbatim. Returns fewer than `count` if they exceed 8 MiB or are missing. */
   inputs(job: JobNumber, first: TaskNumber, count: number): Promise<InputLines>;
   /** Ended tasks in recorded order. */

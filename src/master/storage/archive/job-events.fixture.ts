@@ -12,7 +12,7 @@ export interface TestJob {
   readonly priority?: number;
   readonly labels?: Labels;
   readonly own?: Partial<
-    Pick<JobSpec, "unique" | "tenant" | "scheduled"> & {
+    Pick<JobSpec, "unique" | "tenant" | "scheduled" | "retryOf"> & {
       readonly childOf: object;
       readonly callerId: string;
     }

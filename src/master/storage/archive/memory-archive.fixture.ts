@@ -53,7 +53,8 @@ import { taskStreamPicture } from "./pictures/task-stream.ts";
 import { ranTasksOf, type RanTask } from "./ran-tasks.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { CallerJob } from "./archive.ts";
-import { bytesOfRecords, type ArchivedStep } from "./step-records.ts";
+import { bytesOfRecords } from "./step-records.ts";
+import { MemoryStepRecords } from "./memory-steps.fixture.ts";
 import { MemoryFacts } from "./memory-facts.fixture.ts";
 
 export class MemoryArchiveDisk {
@@ -70,7 +71,10 @@ export class MemoryArchive implements Archive {
   readonly #lines = new Map<number, Map<number, Uint8Array>>();
   readonly #attempts: { seq: number; job: number; task: number; record: AttemptRecord }[] = [];
   readonly #happened: { queue: string; wall: number; what: "submitted" | EndState }[] = [];
-  #steps: { job: number; task: number; record: ArchivedStep }[] = [];
+  readonly #steps = new MemoryStepRecords(() => [...this.#jobs.values()].map(({ row }) => row));
+  readonly steps = this.#steps.after;
+  readonly steppedTasks = this.#steps.tasks;
+  readonly neededChildren = this.#steps.needed;
   readonly #facts = new MemoryFacts();
   readonly facts = this.#facts.of;
   readonly use = this.#facts.use;
@@ -171,8 +175,7 @@ export class MemoryArchive implements Archive {
         return this.#grow(job, 64 + (event.error?.length ?? 0));
       }
       case "steps":
-        for (const [i, one] of event.records.entries())
-          this.#steps.push({ ...event, record: { n: event.first + i, wall, ...one } });
+        this.#steps.add(event, wall);
         return this.#grow(event.job, bytesOfRecords(event));
       case "facts": {
         const id = this.#jobs.get(event.job)?.row.id;
@@ -263,11 +266,6 @@ export class MemoryArchive implements Archive {
       items.push(item);
     }
     return { items, missing, next: until };
-  }
-
-  async steps(job: number, task: number, after: number): Promise<readonly ArchivedStep[]> {
-    const own = this.#steps.filter((one) => one.job === job && one.task === task);
-    return own.map(({ record }) => record).filter(({ n }) => n > after);
   }
 
   async task(job: number, task: number): Promise<TaskRecord> {
@@ -447,6 +445,7 @@ export class MemoryArchive implements Archive {
       const old = endedBefore !== undefined && (row.ended ?? 0) < endedBefore;
       const much = this.#bytes() > Math.max(bytesMax, floor);
       if (!old && !much) break;
+      if (this.#steps.isNeeded(row.number)) continue;
       this.#drop(row.number);
       this.#disk.pruned.add(row.number);
       this.#disk.prunedUntil = Math.max(this.#disk.prunedUntil, row.ended ?? 0);
@@ -459,7 +458,7 @@ export class MemoryArchive implements Archive {
     this.#jobs.delete(job);
     this.#lines.delete(job);
     this.#facts.drop(job);
-    this.#steps = this.#steps.filter((one) => one.job !== job);
+    this.#steps.drop(job);
     this.#blocks = this.#blocks.filter((block) => block.job !== job);
     const kept = this.#attempts.filter((attempt) => attempt.job !== job);
     this.#attempts.splice(0, this.#attempts.length, ...kept);

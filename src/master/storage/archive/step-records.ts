@@ -3,6 +3,15 @@
 import type { JobNumber, TaskNumber } from "../../../protocol/ids.ts";
 import type { StepRecord } from "../../../protocol/model.ts";
 
+export interface StepReads {
+  /** The records of a task's steps whose numbers are above `after`, in order. */
+  steps(job: JobNumber, task: TaskNumber, after: number): Promise<readonly ArchivedStep[]>;
+  /** The tasks of a job that have records, ascending. */
+  steppedTasks(job: JobNumber): Promise<readonly TaskNumber[]>;
+  /** Those of these jobs that the retry of a parent may need (needed-children.ts). */
+  neededChildren(jobs: readonly JobNumber[]): Promise<readonly JobNumber[]>;
+}
+
 /** The records first … first + records.length - 1 of a task. */
 export interface StepsRecorded {
   readonly kind: "steps";

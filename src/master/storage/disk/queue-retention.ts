@@ -47,8 +47,11 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
   let deleted = 0;
   for await (const rows of pagesOf(archive, { terms, states })) {
     const due: JobName[] = [];
-    // An original that outlived its retry would get the caller's id back, and could be retried a second time.
-    for (const row of rows) due.push(...(await originalsOf(archive, row)).toReversed(), row);
+    const needed = new Set(await archive.neededChildren(rows.map(({ number }) => number)));
+    for (const row of rows.filter(({ number }) => !needed.has(number))) {
+      // An original that outlived its retry would get the caller's id back, and could be retried a second time.
+      due.push(...(await originalsOf(archive, row)).toReversed(), row);
+    }
     while (due.length > 0) {
       // Somebody who has set too short a time can still save the rest.
       if (keptMs() !== ms) return deleted;

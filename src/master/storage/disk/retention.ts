@@ -12,6 +12,7 @@ import type { LogStore } from "../logs/log-store.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { PayloadCopies } from "../../masters/payloads/payload-copies.ts";
 import type { History } from "../history/history.ts";
+import { keepNeededChildren } from "./child-retention.ts";
 import { expireByQueue } from "./queue-retention.ts";
 
 export interface RetentionOptions {
@@ -114,6 +115,7 @@ export class MasterRetention {
     // A lone master without work appends nothing, and only a new batch would otherwise lead to these two.
     await this.#options.history.prune();
     this.#options.snapshots.takeIfWanted();
+    if (loop.leads) await keepNeededChildren(this.#options, this.#options.retentionClock.wall());
     if (loop.leads) await this.#freeOrphans();
     this.#options.copies.forgetWanted(clock.now() - orphanMs);
   }

@@ -107,6 +107,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     name: attempt.job.name,
     traceparent,
     files: host.filesOf(attempt),
+    mayBeRetry: attempt.origin !== undefined,
     successor: () => (isLeftBehind(host, attempt) ? undefined : skeinOf(host, attempt)),
   });
   if (attempt.abort || !host.isRunning(attempt)) skein.end(attempt.abort?.reason);

@@ -29,6 +29,8 @@ export interface SlotSkeinOptions {
   readonly files: AttemptFiles;
   /** A replica has no result that could keep a file, so its `put` goes to the cluster. */
   readonly isReplica?: boolean;
+  /** Only a retry has invoked children that are retries. Finding that out costs a request for each. */
+  readonly mayBeRetry?: boolean;
   /** After a suspension, returns the connection that takes this one's place, if the caller may go on. */
   readonly successor?: () => SlotSkein | undefined;
 }
@@ -100,7 +102,11 @@ export class SlotSkein {
           const { submitInvoked } = await import("../../../sdk/flows/invoke.ts");
           return submitInvoked(skein, invocation);
         }),
-      results: (child) => this.#use((skein) => skein.job(child).results()),
+      results: (child) =>
+        this.#use(async (skein) => {
+          if (!this.#o.mayBeRetry) return skein.job(child).results();
+          return (await import("../../../sdk/flows/invoke.ts")).mergedResults(skein, child);
+        }),
     };
   }
 

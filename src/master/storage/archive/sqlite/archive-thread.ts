@@ -8,6 +8,8 @@
 //   in between.
 // - Reads see the open transaction, so only snapshots and trims wait for a commit.
 
+import { isNeededChild } from "../needed-children.ts";
+import type { Pruning } from "./job-table.ts";
 import { setImmediate as pause, setTimeout as sleep } from "node:timers/promises";
 import { notifyParent, serveCalls, type ThreadHandlers } from "../../../../lib/thread-calls.ts";
 import { endReasons } from "../../../../protocol/model.ts";
@@ -100,6 +102,11 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   task: (job, task) => readable().reads.task(job, task),
   steps: (job, task, after) => readable().store.records.after(job, task, after),
+  steppedTasks: (job) => readable().store.records.tasks(job),
+  neededChildren(jobs) {
+    const { store } = withJobsWritten();
+    return jobs.filter((job) => isNeeded(store, job));
+  },
   facts: (job, task) => readable().store.facts.of(job, task),
   use: (jobs) => readUse(readable().store.connection, jobs),
   cached: (by, key) => readable().store.facts.cached(by, key),
@@ -356,14 +363,17 @@ async function prune(query: PruneQuery): Promise<Pruned> {
   const { store, ends } = await withAllJobs();
   const { jobs, timeline } = store;
   const pruned = { jobs: 0, bytes: 0 };
+  let after: Pruning["after"] = [0, 0];
   await inSlices(() => {
     if (clearSlice(store)) return true;
     const before = jobs.bytes;
-    const gone = jobs.prune(query, sliceJobs);
+    const slice = { after, count: sliceJobs, isNeeded: (job: number) => isNeeded(store, job) };
+    const { gone, last } = jobs.prune(query, slice);
+    after = last ?? after;
     for (const job of gone) ends.drop(job);
     pruned.jobs += gone.length;
     pruned.bytes += before - jobs.bytes;
-    return gone.length > 0;
+    return last !== undefined;
   });
   await inSlices(() => jobs.hashes.sweepSlice());
   const { rowsMax } = query;
@@ -376,6 +386,12 @@ async function prune(query: PruneQuery): Promise<Pruned> {
   await shrink();
   eraseSoon();
   return pruned;
+}
+
+function isNeeded({ jobs, records }: ArchiveStore, job: number): boolean {
+  const row = (ref: number | string) =>
+    (typeof ref === "number" ? jobs.byNumber(ref) : jobs.byPrefix(ref))[0];
+  return isNeededChild({ row, invokers: (child) => records.invokers(child) }, job);
 }
 
 function clearSlice(store: ArchiveStore): boolean {

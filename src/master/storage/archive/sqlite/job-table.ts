@@ -14,8 +14,9 @@ import { bytesOfOldJob, encodeJob, ownAsRetried, type JobFacts } from "../job-js
 import { ownOfStored, ownTraits } from "../job-traits.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-maker.ts";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
-import { hashOfId, inHashes, JobHashes, numberOfKey, spanJobs } from "./job-hashes.ts";
-import { columnCount, newRow, storedStates, valuesOf, type Row } from "./job-row.ts";
+import { hashOfId, JobHashes, spanJobs } from "./job-hashes.ts";
+import { prepareAll, type Doomed } from "./job-statements.ts";
+import { newRow, storedStates, valuesOf, type Row } from "./job-row.ts";
 import { OldJobs, type OldRow } from "./old-jobs.ts";
 import { SharedTexts } from "./shared-texts.ts";
 import { endStateAt } from "./wire.ts";
@@ -33,12 +34,13 @@ type Group = readonly [queue: string, task: string, by: string, child: "true" | 
 /** The texts of the groups that the jobs of a kind are in. */
 type GroupsOfKind = Readonly<Record<"child" | "other", string>>;
 
-/** What deleting a job needs to know. Rows come as arrays, because the driver builds those much faster. */
-// oxfmt-ignore
-type Doomed = [
-  number: number, group: number, kind: number | null, state: number, ended: number, bytes: number,
-  spilled: number, retired: number,
-];
+/** One slice of a pruning. */
+export interface Pruning {
+  /** The last job of the slice before. Needed children stay, and must not be visited again. */
+  readonly after: readonly [ended: number, number: number];
+  readonly count: number;
+  readonly isNeeded: (child: number) => boolean;
+}
 
 /** A first part or block of up to this size is stored in the job's row. Larger ones would slow down scans. */
 const inRowBytesMax = 1_024;
@@ -384,21 +386,24 @@ export class JobTable implements JobsKnown {
 
   // ── deleting ─────────────────────────────────────────────────────────────────────────────
 
-  /** Deletes up to `count` of the flushed retired jobs that ended first, and returns their numbers. */
-  prune(query: PruneQuery, count: number): number[] {
+  /** Deletes up to `count` of the flushed retired jobs that ended first, and returns their numbers. `last` is absent at the end. */
+  prune(query: PruneQuery, { after, count, isNeeded }: Pruning) {
     const { endedBefore = 0, retiredBytesMin = 0 } = query;
     const bytesMax = Math.max(query.bytesMax ?? Infinity, this.#unretiredBytes + retiredBytesMin);
     const before = this.bytes > bytesMax ? Number.MAX_SAFE_INTEGER : endedBefore;
     const gone: number[] = [];
-    for (const job of this.#statements.oldest.all(before, count) as Doomed[]) {
-      const ended = job[4];
+    let last: Pruning["after"] | undefined;
+    for (const job of this.#statements.oldest.all(before, ...after, count) as Doomed[]) {
+      const [number, , , , ended, , , , mayBeInvoked] = job;
       if (ended >= endedBefore && this.bytes <= bytesMax) break;
+      last = [ended, number];
+      if (mayBeInvoked && isNeeded(number)) continue;
       if (gone.length === 0) begin(this.#connection);
       gone.push(this.#release(job));
       this.prunedUntil = Math.max(this.prunedUntil, ended);
     }
     if (gone.length > 0) this.#statements.remove.run(JSON.stringify(gone));
-    return gone;
+    return { gone, last };
   }
 
   /** Deletes one job, and returns its id. */
@@ -455,39 +460,5 @@ function toJobRow(
     endedIndex: row.ended_index,
     retired: row.retired > 0,
     ...more,
-  };
-}
-
-function prepareAll({ db }: ArchiveConnection) {
-  const doomed = (where: string) => {
-    const columns = "number, job_group, kind, state, ended, bytes, spilled, retired";
-    const statement = db.prepare(`SELECT ${columns} FROM job_rows WHERE ${where}`);
-    statement.setReturnArrays(true);
-    return statement;
-  };
-  const hashed =
-    `FROM spans CROSS JOIN hashes ON ${inHashes("span", "$first", "$last")} ` +
-    `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE id >= $from AND id < $to`;
-  const marks = Array.from({ length: columnCount }, () => "?");
-  return {
-    removeOne: db.prepare("DELETE FROM job_rows WHERE number = ?"),
-    insert: db.prepare(`INSERT OR FAIL INTO job_rows VALUES (${marks.join(", ")})`),
-    retire: db.prepare("UPDATE OR FAIL job_rows SET retired = 1 WHERE number = ?"),
-    setMeta: db.prepare("UPDATE meta SET value = ? WHERE key = ?"),
-    byNumber: db.prepare("SELECT * FROM job_rows WHERE number = ?"),
-    byId: db.prepare(`SELECT number ${hashed} ORDER BY span DESC LIMIT 1`),
-    byPrefix: db.prepare(
-      `SELECT DISTINCT number ${hashed} ORDER BY id LIMIT ${archiveLimits.jobsMatchedMax}`,
-    ),
-    // The second item of `progress` is the number of tasks.
-    endedBy: db.prepare(
-      `SELECT 1 ${hashed} AND span >= $span AND retired = 1 ` +
-        "AND iif(worker = $worker, progress ->> 1, 0) = 1 ORDER BY span DESC",
-    ),
-    oldest: doomed("retired = 1 AND ended < ? ORDER BY ended, number LIMIT ?"),
-    unretired: doomed("number = ? AND retired = 0"),
-    from: doomed("number >= ?"),
-    remove: db.prepare("DELETE FROM job_rows WHERE number IN (SELECT value FROM json_each(?))"),
-    leave: db.prepare("INSERT OR IGNORE INTO deleted VALUES (?)"),
   };
 }

@@ -163,6 +163,7 @@ export const stepRecords = `
     value TEXT NOT NULL
   ) STRICT;
   CREATE INDEX IF NOT EXISTS step_records_task ON step_records (job, task, n);
+  CREATE INDEX IF NOT EXISTS step_records_invoked ON step_records (value) WHERE type = 'invoked';
 `;
 
 /** The same holds for the facts about attempts. */

@@ -74,7 +74,7 @@ async function listed(filter: string): Promise<readonly number[]> {
 
 function pruneAll(endedBefore: number): void {
   store.jobs.flush();
-  while (store.jobs.prune({ endedBefore }, 2).length > 0);
+  while (store.jobs.prune({ endedBefore }, sliceOf(2)).gone.length > 0);
   while (store.clearSlice(2) || store.jobs.hashes.sweepSlice());
   store.commit();
 }
@@ -113,12 +113,12 @@ test("a running job that fills the archive leaves the newest retired jobs their 
   store.commit();
   restart();
   const query = { bytesMax: 4_000, retiredBytesMin: 1_000 };
-  store.jobs.prune(query, 100);
+  store.jobs.prune(query, sliceOf(100));
   expect(await listed("")).toEqual([1, 3, 4, 5]);
   add(endEvent(1, "succeeded"));
   store.commit();
   add({ kind: "retired", job: 1 });
-  store.jobs.prune(query, 100);
+  store.jobs.prune(query, sliceOf(100));
   expect(await listed("")).toEqual([]);
 });
 
@@ -238,3 +238,7 @@ test("a spec travels to the thread once, and again after many others", () => {
   sent({ task: "x".repeat(3_000_000) });
   expect([sent({ priority: 2 }), sent({}), sent({ priority: 2 })]).toEqual([true, true, false]);
 });
+
+function sliceOf(count: number) {
+  return { after: [0, 0], count, isNeeded: () => false } as const;
+}

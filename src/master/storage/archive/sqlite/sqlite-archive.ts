@@ -70,6 +70,8 @@ class SqliteArchive implements ArchiveFile {
   readonly use = this.#remote("use");
   readonly cached = this.#remote("cached");
   readonly steps = this.#remote("steps");
+  readonly steppedTasks = this.#remote("steppedTasks");
+  readonly neededChildren = this.#remote("neededChildren");
   readonly inputs = this.#remote("inputs");
   readonly endedTasks = this.#remote("endedTasks");
   readonly endedInOrder = this.#remote("endedInOrder");

@@ -24,6 +24,15 @@ export class StepTable {
     return rows.map(stepOf);
   }
 
+  tasks(job: number): number[] {
+    return (this.#statements.tasks.all(job) as { task: number }[]).map(({ task }) => task);
+  }
+
+  /** The jobs that have an `invoked` record with this id, and no value for that step. */
+  invokers(child: string): number[] {
+    return (this.#statements.invokers.all(child) as { job: number }[]).map(({ job }) => job);
+  }
+
   /** Deletes up to `rows` records of a job. */
   remove(job: number, rows: number) {
     return this.#statements.remove.run(job, rows);
@@ -47,6 +56,12 @@ function prepareAll({ db }: ArchiveConnection) {
     after: db.prepare(
       "SELECT n, wall, type, name, value, call FROM step_records " +
         "WHERE job = ? AND task = ? AND n > ? ORDER BY n",
+    ),
+    tasks: db.prepare("SELECT DISTINCT task FROM step_records WHERE job = ? ORDER BY task"),
+    invokers: db.prepare(
+      "SELECT job FROM step_records AS own WHERE type = 'invoked' AND value = ? AND NOT EXISTS " +
+        "(SELECT 1 FROM step_records WHERE job = own.job AND task = own.task AND n > own.n " +
+        "AND type = 'value' AND name = own.name)",
     ),
     remove: db.prepare(
       "DELETE FROM step_records WHERE seq IN (SELECT seq FROM step_records WHERE job = ? LIMIT ?)",

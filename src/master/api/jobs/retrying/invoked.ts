@@ -1,0 +1,101 @@
+// What the leader adds to the submit of an `invoke`: the seed of the child's keys (Q13), and in a retry the progress
+// of the earlier child (Q14). The attempt submits in the same way in either case.
+
+import type { SubmitRequest } from "../../../../core/jobs/create.ts";
+import type { Parent } from "../../../../core/flows/flow.ts";
+import { stepsLevel } from "../../../../core/masters/feature-level.ts";
+import type { State } from "../../../../core/state.ts";
+import { taskOrigin } from "../../../../core/steps/origin.ts";
+import { stepKey } from "../../../../lib/step-key.ts";
+import { stepLabel, type Origin, type StepRecord } from "../../../../protocol/model.ts";
+import { readState } from "../../../deciding/loop/propose.ts";
+import type { Master } from "../../../wiring/parts.ts";
+import type { ApiContext } from "../../http/handler.ts";
+import { IdLocks } from "../../http/id-locks.ts";
+import { wholeRecords } from "../../records/whole-records.ts";
+import { retriesChildren } from "./plan.ts";
+import { planChild, runsOf, type Run } from "./runs.ts";
+import { StillStopping, whenStopped } from "./stopping.ts";
+import { resumeRetry, submitRetry, type RetrySubmit } from "./submit-retry.ts";
+
+export interface Invoke {
+  readonly step: string;
+  readonly parent: Parent;
+  readonly parentId: string;
+  /** The core has no cryptographic hash, so it is derived here. */
+  readonly origin: Origin;
+  readonly mayRetry: boolean;
+}
+
+/** Returns undefined unless the submit is that of an `invoke`. */
+export function invokeOf(
+  { jobs, featureLevel }: State,
+  { id, spec, parent }: Pick<SubmitRequest, "id" | "spec" | "parent">,
+): Invoke | undefined {
+  const step = spec.labels[stepLabel];
+  const job = parent && !parent.outlive && featureLevel >= stepsLevel && jobs.get(parent.job);
+  if (step === undefined || !job) return undefined;
+  const above = taskOrigin(job, parent.task);
+  const origin = { seed: above.seed === "" ? id : stepKey(above, step) };
+  return { step, parent, parentId: job.id, origin, mayRetry: retriesChildren(job.spec) };
+}
+
+/**
+ * Returns the number of a child that retries the step's earlier one, or undefined if the submit makes a new child.
+ * If nothing is left to retry, that child has no tasks, and so ends at once.
+ */
+export async function retryInvoked(
+  context: ApiContext,
+  invoke: Invoke,
+  request: RetrySubmit,
+): Promise<number | undefined> {
+  const { master, idLocks, clock } = context;
+  const records = await wholeRecords(master, invoke.parent, { after: 0, count: 0 });
+  const record = records.findLast(({ type, name }) => type === "invoked" && name === invoke.step);
+  if (!record) return undefined;
+  // The attempt may repeat its request while the first is still being planned.
+  const lock = IdLocks.nameOf({ task: stepLabel, id: record.value });
+  return whenStopped(clock, () =>
+    idLocks.holding([lock], () => retryChild(context, invoke, record, request)),
+  );
+}
+
+async function retryChild(
+  context: ApiContext,
+  { step, parentId }: Invoke,
+  record: StepRecord,
+  request: RetrySubmit,
+): Promise<number | undefined> {
+  const { master } = context;
+  // This waits for the current batch, so the archive has all earlier retries.
+  const term = await readState(master, (state) => state.term);
+  const runs = await runsOf(master, record);
+  const at = runs.findIndex(({ spec }) => spec.childOf?.job === parentId);
+  if (at === 0 || (runs.length === 1 && (await hasNoProgress(master, runs[0])))) return undefined;
+  const own = runs[at];
+  if (own && !(await readState(master, ({ jobs }) => jobs.get(own.number)?.open)))
+    return own.number;
+  const last = runs.at(own ? at - 1 : -1) ?? runs[0];
+  // The parent's retry was checked for this. If a run has begun anyway, a refusal would count as the step's failure.
+  if (last.ended === null) throw new StillStopping(last.id);
+  const plan = await planChild(master, last, step);
+  if (own) {
+    await resumeRetry(context, plan, own);
+    return own.number;
+  }
+  // The new options apply, unless a deploy has changed the task, which the old inputs and steps do not fit.
+  const { labels, by } = request.spec;
+  const spec = request.spec.task === last.task ? request.spec : { ...last.spec, labels, by };
+  const enqueued = { callerId: "", term, atWall: 0, retries: last.number };
+  // A command has no keys, but the core knows an invoked child by its origin.
+  const planned = { ...plan, origin: plan.origin ?? request.spec.origin };
+  return (await submitRetry(context, planned, { ...request, spec, enqueued })).job;
+}
+
+/** Such a child is replaced, because it may lack inputs, or come after a job that was cancelled with it. */
+async function hasNoProgress({ archive }: Master, run: Run): Promise<boolean> {
+  if (run.ended === null || run.attempts > 0 || run.counts.succeeded > 0) return false;
+  // Without an attempt, its records are events.
+  const cameInParts = run.spec.ifClientGone === "cancel";
+  return cameInParts || (await archive.steppedTasks(run.number)).length === 0;
+}

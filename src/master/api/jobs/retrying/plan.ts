@@ -1,0 +1,171 @@
+// Plans the retry of a job that has ended: its tasks, their keys and their records. Manual retries and those of
+// invoked children both begin here. The records are read again when the parts are made, since they may not fit
+// in memory.
+
+import { isHeld, workerOf } from "../../../../core/columns.ts";
+import { offers } from "../../../../core/apps/versions.ts";
+import { checkLevel, stepsLevel } from "../../../../core/masters/feature-level.ts";
+import type { State, Worker } from "../../../../core/state.ts";
+import { originOfRetry } from "../../../../core/steps/origin.ts";
+import { planTask, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
+import type { RetryMode, TaskRetry } from "../../../../core/steps/retry-plan.ts";
+import { SkeinError } from "../../../../protocol/errors.ts";
+import {
+  stepsLabel,
+  type JobSpec,
+  type Origin,
+  type StepRecord,
+} from "../../../../protocol/model.ts";
+import type { Position } from "../../../../protocol/outcome-stream.ts";
+import { count } from "../../../../protocol/text.ts";
+import { readState, toError } from "../../../deciding/loop/propose.ts";
+import type { Archive } from "../../../storage/archive/archive.ts";
+import type { Master } from "../../../wiring/parts.ts";
+import { checkLastRecords } from "../../records/retry-copy.ts";
+import { wholeRecords } from "../../records/whole-records.ts";
+import { StillStopping } from "./stopping.ts";
+
+/** The job that is retried. */
+export interface Source {
+  readonly number: number;
+  readonly id: string;
+  readonly spec: JobSpec;
+}
+
+export interface RetryPlan {
+  readonly source: Source;
+  /** The tasks that run again, ascending. */
+  readonly tasks: Uint32Array;
+  readonly origin: Origin | undefined;
+  /** The `invoked` records of the children that the new job will retry. */
+  readonly invokes: readonly StepRecord[];
+  /** It has such children, but only workers of 0.7.0 serve it. Those invoke them from their start. */
+  readonly restartsChildren: boolean;
+  /** Returns undefined at once for a task without records. */
+  recordsOf(task: number): Promise<readonly StepRecord[]> | undefined;
+}
+
+/** @throws StillStopping, or SkeinError if the mode does not fit or records are missing */
+export async function planRetry(
+  master: Master,
+  source: Source,
+  tasks: Uint32Array,
+  mode: RetryMode,
+): Promise<RetryPlan> {
+  const { code, gang } = source.spec;
+  const keeps = mode.kind !== "fromStart" && code.kind !== "command";
+  const { hasLevel, isServed } = await readState(master, (state) => {
+    if (mode.kind === "from") checkFrom(state, source, tasks);
+    if (keeps) checkReleased(state, source, tasks);
+    return {
+      hasLevel: state.featureLevel >= stepsLevel,
+      isServed: hasNewWorker(state, source.spec),
+    };
+  });
+  const hasSteps = !gang && code.kind !== "command";
+  const stepped = new Set(hasSteps ? await master.archive.steppedTasks(source.number) : []);
+  const planOf = async (task: number): Promise<TaskRetry> => {
+    const plan = planTask(await recordsIn(master, source, task, mode), mode);
+    if (!plan.ok) throw toError(plan);
+    if (hasLevel) return plan;
+    return { ...plan, records: plan.records.filter(({ type }) => type !== "invoked") };
+  };
+  const renew: string[] = [];
+  const invokes: StepRecord[] = [];
+  const mayLack = keeps && hasSteps && master.archive.lacks.length > 0;
+  for (const task of tasks) {
+    if (mayLack && (stepped.has(task) || code.kind === "app"))
+      await checkLastRecords(master, source, task);
+    if (!stepped.has(task) && mode.kind !== "from") continue;
+    const plan = await planOf(task);
+    renew.push(...plan.renew);
+    invokes.push(...unfinishedInvokes(plan.records));
+  }
+  return {
+    source,
+    tasks,
+    origin: keeps && hasLevel ? originOfRetry(source, tasks, renew) : undefined,
+    invokes: isServed ? invokes : [],
+    restartsChildren: !isServed && invokes.length > 0,
+    recordsOf: (task) =>
+      stepped.has(task) ? planOf(task).then(({ records }) => records) : undefined,
+  };
+}
+
+/** The spec of the retry. Only a worker of 0.8.0 merges the results of a child's runs. */
+export function plannedSpec(given: JobSpec, { source, origin, invokes }: RetryPlan): JobSpec {
+  const { origin: _origin, childOf: _childOf, ...spec } = given;
+  const { [stepsLabel.name]: _label, ...others } = spec.needs.required;
+  const required = invokes.length > 0 ? { ...others, [stepsLabel.name]: stepsLabel.value } : others;
+  return {
+    ...spec,
+    needs: { ...spec.needs, required },
+    retryOf: source.id,
+    ...(origin && { origin }),
+  };
+}
+
+/** Whether `plannedSpec` has marked the job as one that retries its children. */
+export function retriesChildren({ retryOf, needs }: Pick<JobSpec, "retryOf" | "needs">): boolean {
+  return retryOf !== null && stepsLabel.name in needs.required;
+}
+
+/** Numbers of the tasks that failed or were cancelled, ascending. */
+export async function failedTasks(archive: Archive, job: number): Promise<Uint32Array> {
+  const found: number[] = [];
+  let after: Position | undefined;
+  do {
+    const page = await archive.endedTasks(job, {
+      states: ["failed", "cancelled"],
+      limit: 4_096,
+      ...(after && { after }),
+    });
+    for (const { task } of page.tasks) found.push(task);
+    after = page.next;
+  } while (after);
+  return Uint32Array.from(found).sort();
+}
+
+function checkFrom(state: State, { id, spec }: Source, tasks: Uint32Array): void {
+  const early = checkLevel(state, stepsLevel, "a retry from a step");
+  if (early) throw toError(early);
+  if (spec.gang || spec.code.kind === "command") {
+    const what = spec.gang
+      ? "a gang, whose retry repeats all steps"
+      : "a command, which has no steps";
+    throw new SkeinError("invalid", `Job ${id} is ${what}.`, { hint: "Retry it without --from." });
+  }
+  if (tasks.length <= 1) return;
+  const message = `Job ${id} has ${count(tasks.length)} tasks to retry, and --from applies to a single task.`;
+  throw new SkeinError("invalid", message, {
+    hint: "Retry it without --from to keep their finished steps, or with --from-start to repeat them.",
+  });
+}
+
+/** The attempt of a cancelled task may record a step until it is released (Q12). */
+function checkReleased(state: State, { number, id }: Source, tasks: Uint32Array): void {
+  const columns = state.jobs.get(number)?.tasks;
+  if (!columns || columns.held === 0 || state.featureLevel < stepsLevel) return;
+  const mayRecord = (task: number) =>
+    isHeld(columns, task) && isNew(state.workers.get(workerOf(columns, task)));
+  if (tasks.some(mayRecord)) throw new StillStopping(id);
+}
+
+/** Without any worker, the job waits for a new one. */
+function hasNewWorker(state: State, { code, task }: JobSpec): boolean {
+  const serving = [...state.workers.values()].filter(
+    (worker) => worker.state === "active" && (code.kind !== "app" || offers(state, worker, task)),
+  );
+  return serving.length === 0 || serving.some(isNew);
+}
+
+function isNew(worker: Worker | undefined): boolean {
+  return worker !== undefined && stepsLabel.name in worker.info.labels;
+}
+
+/** A retry from the start is the way out of a gap in the archive, so it takes the records that are there. */
+async function recordsIn(master: Master, { number: job }: Source, task: number, mode: RetryMode) {
+  if (mode.kind !== "fromStart") return wholeRecords(master, { job, task }, { after: 0, count: 0 });
+  const rows = await master.archive.steps(job, task, 0);
+  return rows.map(({ n: _n, wall: _wall, ...record }) => record);
+}

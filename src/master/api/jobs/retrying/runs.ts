@@ -1,0 +1,109 @@
+// Follows an invoked child through its retries (Q14). It has at most one, and so has a parent that needs it. So
+// the runs of both form chains, and no two jobs can continue the same child.
+
+import { SkeinError } from "../../../../protocol/errors.ts";
+import { stepLabel, type StepRecord } from "../../../../protocol/model.ts";
+import { readState } from "../../../deciding/loop/propose.ts";
+import { decodeJob, type JobJson } from "../../../storage/archive/job-json.ts";
+import type { Master } from "../../../wiring/parts.ts";
+import { fromStartHint } from "../../records/retry-copy.ts";
+import { failedTasks, planRetry, type RetryPlan, type Source } from "./plan.ts";
+import { StillStopping } from "./stopping.ts";
+
+/** A job as the archive has it. The counts of an unfinished one are those of its creation. */
+export type Run = JobJson;
+
+/** The child and its retries, oldest first. @throws SkeinError `archive_gone` */
+export async function runsOf(
+  master: Master,
+  { name, value: id }: StepRecord,
+): Promise<[Run, ...Run[]]> {
+  const find = async (job: string) => {
+    const run = await runWithId(master, job);
+    if (run) return run;
+    const message = `Job ${job}, which ran the step ${JSON.stringify(name)}, is no longer kept, so the step's progress is unknown.`;
+    throw new SkeinError("archive_gone", message, { hint: fromStartHint });
+  };
+  let last = await find(id);
+  const runs: [Run, ...Run[]] = [last];
+  while (last.retriedBy !== undefined) {
+    const next = await find(last.retriedBy);
+    if (isIncomplete(last, next)) break;
+    runs.push((last = next));
+  }
+  return runs;
+}
+
+type Counted = Pick<Run, "ended" | "tasks"> & {
+  readonly counts: Pick<Run["counts"], "succeeded">;
+};
+
+/** A retry that ended before it had all its tasks does not count, or the others could never run. */
+export function isIncomplete(job: Counted, retry: Counted): boolean {
+  return retry.ended !== null && retry.tasks < job.tasks - job.counts.succeeded;
+}
+
+/** Plans the retry of a child's last run. @throws SkeinError `conflict` if that is a manual retry under way */
+export async function planChild(master: Master, last: Run, step: string): Promise<RetryPlan> {
+  if (last.ended !== null)
+    return planRetry(master, last, await failedTasks(master.archive, last.number), {
+      kind: "resume",
+    });
+  const goesOn = await readState(master, ({ jobs }) => {
+    const job = jobs.get(last.number);
+    return job?.ended === "" && job.stopping === null;
+  });
+  // A child is cancelled soon after its parent's task has ended (F3).
+  if (!goesOn || last.spec.childOf) throw new StillStopping(last.id);
+  const message = `Job ${last.id} retries the child of the step ${JSON.stringify(step)}, and has not ended.`;
+  throw new SkeinError("conflict", message, {
+    hint: "Wait for it to end, or cancel it. The parent's retry then uses what it has finished.",
+  });
+}
+
+/**
+ * Checks now what the retry will need later, at any depth. When an invoke meets such a refusal, a `catch` may take
+ * it for the child's failure. Returns the names of the tasks whose children will start over.
+ */
+export async function checkChildren(master: Master, plan: RetryPlan): Promise<string[]> {
+  const restarting = new Set(plan.restartsChildren ? [plan.source.spec.task] : []);
+  for (const invoke of plan.invokes) {
+    const [first, ...retries] = await runsOf(master, invoke);
+    const inner = await planChild(master, retries.at(-1) ?? first, invoke.name);
+    for (const task of await checkChildren(master, inner)) restarting.add(task);
+  }
+  return [...restarting];
+}
+
+/** Refuses the manual retry of a child that the retry of a job above it may still invoke. */
+export async function checkParents(master: Master, source: Source): Promise<void> {
+  let job: Source | undefined = source;
+  while (job && isInvoked(job)) {
+    const { childOf, retryOf }: Source["spec"] = job.spec;
+    const above: Run | undefined = await runWithId(master, childOf?.job ?? retryOf ?? undefined);
+    const rival = childOf && above && (await unfinishedRetryOf(master, above));
+    if (rival) {
+      const message = `Job ${source.id} was invoked under job ${above.id}, whose retry ${rival.id} has not ended.`;
+      throw new SkeinError("conflict", message, {
+        hint: "That job retries the child when it reaches its step. Wait for it to end, or cancel it first.",
+      });
+    }
+    job = above;
+  }
+}
+
+/** This also holds for the manual retry of such a child. */
+export function isInvoked({ spec }: Pick<Source, "spec">): boolean {
+  return stepLabel in spec.labels;
+}
+
+async function unfinishedRetryOf(master: Master, job: Run): Promise<Run | undefined> {
+  let retry = await runWithId(master, job.retriedBy);
+  while (retry && retry.ended !== null) retry = await runWithId(master, retry.retriedBy);
+  return retry;
+}
+
+async function runWithId({ archive }: Master, id: string | undefined): Promise<Run | undefined> {
+  const [row] = id === undefined ? [] : await archive.job(id);
+  return row && decodeJob(row.json);
+}

@@ -1,0 +1,107 @@
+// Submits a planned retry. A large one is submitted in parts and then closed.
+
+import type { SubmitRequest } from "../../../../core/jobs/create.ts";
+import type { Submitted } from "../../../../core/jobs/submit.ts";
+import type { Request } from "../../../../core/machine.ts";
+import { propose, readState, toError, type Accepted } from "../../../deciding/loop/propose.ts";
+import type { Master } from "../../../wiring/parts.ts";
+import type { ApiContext } from "../../http/handler.ts";
+import { requestSubmit, resolveAfter } from "../dependencies.ts";
+import { jobIsGone, seeJob } from "../lookup.ts";
+import { securePayloads } from "../named-payloads.ts";
+import { piecesOf } from "../submit-body.ts";
+import { partsOf, type RetryPart } from "./parts.ts";
+import { plannedSpec, type RetryPlan } from "./plan.ts";
+
+/** The number of parts sent with the submit. They fit easily into one batch. */
+const partsAtOnce = 4;
+
+export type RetrySubmit = Omit<SubmitRequest & Request, "open" | "parts" | "archived">;
+
+/** The plan supplies the inputs, the dependencies and the origin, and `request` all the rest. */
+export async function submitRetry(
+  context: ApiContext,
+  plan: RetryPlan,
+  request: RetrySubmit,
+): Promise<Accepted<Submitted>> {
+  const { master } = context;
+  const { source } = plan;
+  const { code, environment } = request.spec;
+  const pieces = piecesOf(request.spec);
+  const files = code.kind === "function" ? [code.bundle, ...pieces] : pieces;
+  await securePayloads(master, files, { code, environment, retryOf: source.id });
+  const parts = partsOf(master, plan, pieces);
+  const first = await firstOf(parts);
+  // Drop task-by-task dependencies: the tasks are renumbered, and their upstream tasks have ended.
+  const whole = source.spec.after.filter(({ mode }) => mode === "all");
+  // A dependency that was pruned from the archive has ended too.
+  const { after, archived } = await resolveAfter(context, whole, "leave out");
+  for (const part of first.items) await secure(master, plan, part);
+  // The core does not know a job that has gone meanwhile. Its retry would lack the steps, and keep deleted data.
+  const isDeleted = await seeJob(
+    context,
+    source.number,
+    (_job, { deleting }) => deleting.has(source.number),
+    () => false,
+  );
+  if (isDeleted) throw jobIsGone();
+  const spec = { ...plannedSpec(request.spec, plan), after };
+  const decision = { ...request, spec, open: !first.done, parts: first.items, archived };
+  const bytes = first.items.reduce((sum, { size }) => sum + size, JSON.stringify(spec).length);
+  const answer = await new Promise<Submitted>((resolve) => {
+    requestSubmit(context, decision, bytes, resolve);
+  });
+  if (!answer.ok) throw toError(answer);
+  if (!first.done && !answer.skipped) await addRest(context, plan, answer.job, parts);
+  return answer;
+}
+
+/** Completes a retry that an earlier request has left open. */
+export async function resumeRetry(
+  context: ApiContext,
+  plan: RetryPlan,
+  job: Pick<RetryPlan["source"], "number" | "spec">,
+): Promise<void> {
+  const parts = partsOf(context.master, plan, piecesOf(job.spec));
+  await firstOf(parts);
+  await addRest(context, plan, job.number, parts);
+}
+
+async function firstOf(parts: AsyncGenerator<RetryPart>) {
+  const items: RetryPart[] = [];
+  while (items.length < partsAtOnce) {
+    const { done, value } = await parts.next();
+    if (done) return { items, done: true };
+    items.push(value);
+  }
+  return { items, done: false };
+}
+
+async function addRest(
+  context: ApiContext,
+  plan: RetryPlan,
+  job: number,
+  rest: AsyncGenerator<RetryPart>,
+): Promise<void> {
+  const { master } = context;
+  // The key may belong to an earlier retry that is already closed.
+  if (!(await readState(master, ({ jobs }) => jobs.get(job)?.open))) return;
+  let part = partsAtOnce;
+  context.watch.opened(job);
+  for await (const input of rest) {
+    await secure(master, plan, input);
+    await propose(master, { kind: "part", job, part: part++, input }, input.size + 256);
+    context.watch.touch(job);
+  }
+  await propose(master, { kind: "close", job, parts: part });
+}
+
+async function secure(master: Master, { source }: RetryPlan, part: RetryPart): Promise<void> {
+  const { id: retryOf, spec } = source;
+  await securePayloads(master, part.payloads, {
+    lines: part.bytes,
+    retryOf,
+    scratch: spec.scratch,
+  });
+  await securePayloads(master, part.steps?.flatMap(({ payloads }) => payloads) ?? [], { retryOf });
+}

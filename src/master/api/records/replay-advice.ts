@@ -1,0 +1,42 @@
+// Tells when a plain retry would only replay the recorded failure with which a task has ended (Q15).
+
+import { replayedFailures } from "../../../core/steps/retry-plan.ts";
+import { shellWord } from "../../../protocol/command-line.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { shortId } from "../../../protocol/text.ts";
+import type { Archive } from "../../storage/archive/archive.ts";
+import { errorMessage } from "../../storage/archive/error-message.ts";
+
+export interface Replayed {
+  readonly name: string;
+  /** A sentence whose subject is missing, such as `replays the recorded error of …`. */
+  readonly what: string;
+}
+
+const thrown: readonly number[] = [endReasons.error.code, endReasons.finalError.code];
+
+export async function replayedBy(
+  archive: Archive,
+  job: number,
+  task: number,
+): Promise<Replayed | undefined> {
+  const failures = replayedFailures(await archive.steps(job, task, 0));
+  if (failures.length === 0) return undefined;
+  const { outcome } = await archive.task(job, task);
+  if (!outcome || !thrown.includes(outcome.code)) return undefined;
+  const message = errorMessage(outcome.value);
+  const isRethrown = (json: string) =>
+    message !== undefined && errorMessage(Buffer.from(json)) === message;
+  const found = failures.find(({ value }) => isRethrown(value)) ?? failures.at(-1);
+  if (!found) return undefined;
+  const { type, name } = found;
+  const what =
+    type === "error"
+      ? `replays the recorded error of the step ${JSON.stringify(name)} instead of running it again`
+      : `replays the recorded timeout of ${JSON.stringify(name)} instead of waiting again`;
+  return { name, what };
+}
+
+export function fromCommand(job: string, name: string): string {
+  return `skein job retry ${shortId(job)} --from ${shellWord(name)}`;
+}

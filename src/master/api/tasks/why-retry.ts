@@ -1,0 +1,32 @@
+// Adds to the explanation of a failed task that a plain retry would replay its failure.
+
+import type { WhyView } from "../../../protocol/views.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { seeJob } from "../jobs/lookup.ts";
+import { jobView, viewOfRow } from "../jobs/view.ts";
+import { fromCommand, replayedBy } from "../records/replay-advice.ts";
+
+export async function withRetryAdvice(
+  context: ApiContext,
+  view: WhyView,
+  job: number,
+  task: number,
+): Promise<WhyView> {
+  if (view.state !== "failed") return view;
+  // `why` has already said so if the archive cannot be read.
+  const replayed = await replayedBy(context.master.archive, job, task).catch(() => undefined);
+  if (!replayed) return view;
+  const { id, tasks, counts, gang, retriedBy } = await seeJob(context, job, jobView, viewOfRow);
+  if (gang || retriedBy !== undefined) return view;
+  const isOnly = tasks - counts.succeeded === 1;
+  const way = isOnly
+    ? `If that is the cause, use \`${fromCommand(id, replayed.name)}\`.`
+    : "With several tasks to retry, only --from-start avoids that.";
+  const text = `A plain retry ${replayed.what}. ${way}`;
+  return {
+    ...view,
+    verdict: `${view.verdict} ${text}`,
+    reasons: [...view.reasons, { rule: "replay", text, workers: [] }],
+    ...(isOnly && { retryFrom: replayed.name }),
+  };
+}

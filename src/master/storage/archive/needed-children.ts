@@ -1,0 +1,26 @@
+// Decides which ended jobs must stay because the retry of a parent may need them (Q14). The `invoked` records say
+// so, and a retry has copies of them. So a child stays as long as its parent or a retry of that does.
+
+import { stepLabel } from "../../../protocol/model.ts";
+import type { JobRow } from "./archive.ts";
+import { decodeJob } from "./job-json.ts";
+
+export interface ChildLookups {
+  row(ref: number | string): JobRow | undefined;
+  /** The jobs that have an `invoked` record with this id, and no value for that step. */
+  invokers(child: string): readonly number[];
+}
+
+export function isNeededChild(lookups: ChildLookups, job: number): boolean {
+  const mayBeRetried = (number: number) => {
+    const parent = lookups.row(number);
+    return parent !== undefined && parent.state !== "succeeded";
+  };
+  // A record names the first child, whose retries have the rest of the results.
+  for (let row = lookups.row(job); row && stepLabel in row.labels;) {
+    if (lookups.invokers(row.id).some(mayBeRetried)) return true;
+    const { retryOf } = decodeJob(row.json);
+    row = retryOf ? lookups.row(retryOf) : undefined;
+  }
+  return false;
+}
