@@ -129,6 +129,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     name: attempt.job.name,
     traceparent,
     files: host.filesOf(attempt),
+    mayBeRetry: attempt.origin !== undefined,
     successor() {
       if (!isLeftBehind(host, attempt)) return skeinOf(host, attempt);
       attempt.abandoned?.acted();
