@@ -349,6 +349,7 @@ export const firstStepTypes = ["value", "error", "event", ...waitTypes, "over"] 
 
 export const stepTypes = [
   ...firstStepTypes,
+  "began",
   "failed",
   "exhausted",
   "reset",
@@ -370,11 +371,13 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `value` and `event`: JSON, or a reference line (see lines.ts). It is empty for undefined.
  * - `failed` is a try of a step that will be retried, and `exhausted` is its last one. `error` follows that once
  *   the function has continued past it. All three have the error as JSON. `reset` forgets the other two.
+ * - `began` is a step that was still running when the function continued, as after a race. It is empty.
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
  * - `over` ends a wait without an event, and has the type of that wait.
  * - `received` is a `waitFor` whose event was there already, and `stopped` is a `stopWaiting`. Both are empty.
  * - `woken` ends a provisional suspension, and has a `WakeCause`. Its name is that of the late call, or empty.
- * - `skipped` names a recorded call that a replay did not reach. It is empty.
+ * - `skipped` names a recorded call that a replay continued without, and has a `SkipCause`. Its outcome now stands
+ *   just behind the record `call.after`.
  * - `defaults` has the values that the task's schema added to its input.
  * - `invoked` has the id of an invoke's first child, so that a retry finds it (Q14). Attempts ignore it.
  */
@@ -394,8 +397,8 @@ export interface CallFacts {
   readonly after: number;
   /** The call whose outcome led to this one at once. It is empty for the function's start, and absent after a read. */
   readonly cause?: string | undefined;
-  /** Its cause led to no other call. */
-  readonly isOnly?: true | undefined;
+  /** Another call was open beside it. */
+  readonly isConcurrent?: true | undefined;
   /** The step that it is nested in. */
   readonly parent?: string | undefined;
   /** With `failed` and `exhausted`: how often the step has thrown, this time included. */
@@ -407,10 +410,14 @@ export interface CallFacts {
 /** The abandoned function has made a late call, or its process has not confirmed that it was idle. */
 export type WakeCause = "late" | "unconfirmed";
 
+/** The same code has not reached a call, or a deploy may have removed it. */
+export type SkipCause = "missed" | "deploy";
+
 export const valueAskTypes = [
   "value",
   "error",
   "child",
+  "began",
   "failed",
   "exhausted",
   "stopped",

@@ -80,12 +80,17 @@ function abortedJob(state: State, request: RecordStepsRequest): Job | undefined 
   if (
     !job ||
     job.spec.serves ||
-    !asks.every(({ type, call }) => (type === "value" && call) || type === "defaults")
+    !asks.every(({ type, call }) => (type === "value" && call) || isCompanion(type))
   )
     return undefined;
   const worker = workerOf(job.tasks, task);
   const isAborted = job.stopping !== null && isCurrent(job, task, attempt, worker);
   return isAborted || isHolding(job, task, attempt, worker) ? job : undefined;
+}
+
+/** Such a record is only sent along with another one. */
+function isCompanion(type: StepRecord["type"]): boolean {
+  return type === "defaults" || type === "began";
 }
 
 function isOfVersion2({ type, call }: Pick<StepRecord, "type" | "call">): boolean {
@@ -195,7 +200,7 @@ export function checkRoom(
   const bytes = records.reduce((sum, { value }) => sum + value.length, steps.bytes);
   // A step's outcome is an effect that has happened. Its attempt begins no other step beyond the limit.
   const areOutcomes = records.every(
-    ({ type, call }) => (call && outcomeTypes.includes(type)) || type === "defaults",
+    ({ type, call }) => (call && outcomeTypes.includes(type)) || isCompanion(type),
   );
   if (bytes > limits.stepBytesMax && !areOutcomes) {
     const most = limits.stepBytesMax / 1_048_576;

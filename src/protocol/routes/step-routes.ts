@@ -22,7 +22,7 @@ const call = z
       .string()
       .max(limits.stepNameCharsMax + 16)
       .optional(),
-    isOnly: z.literal(true).optional(),
+    isConcurrent: z.literal(true).optional(),
     parent: name.optional(),
     tries: z.int().min(1).optional(),
     unusable: z.string().max(1_000).optional(),

@@ -32,7 +32,7 @@ function itemsOf(records: readonly ArchivedStep[]): StepView[] {
   const items = new Map<string, StepView>();
   for (const record of records) {
     const { type, name, value } = record;
-    if (type === "skipped") {
+    if (type === "skipped" && value === "missed") {
       for (const item of items.values()) if (item.name === name) item.skipped = true;
     }
     const kind = kindOf(record, items.has(`child ${name}`));

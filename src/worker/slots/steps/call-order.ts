@@ -33,6 +33,9 @@ export interface RecordedCall {
   readonly facts: CallFacts;
 }
 
+/** The names of calls. */
+export type Rivals = Record<"awaited" | "passed", string[]>;
+
 /** A `stopWaiting` has the name of its wait. No name has a line break. */
 export function keyOf(type: CallType, name: string): string {
   return type === "stop" ? `${name}\nstop` : name;
@@ -83,7 +86,7 @@ export class CallOrder {
 
   /** Call this just before the function gets the outcome at record `n`. */
   deliver(key: string, n: number): void {
-    this.#delivered = Math.max(this.#delivered, n);
+    this.#delivered = Math.max(this.#delivered, Math.floor(n));
     this.#beginBurst(key, false);
   }
 
@@ -96,12 +99,9 @@ export class CallOrder {
   }
 
   /** The facts for a new record. */
-  factsOf(name: string, burst: Burst | undefined, parent: string | undefined): CallFacts {
-    const code = this.#code;
-    if (!burst) return { code, after: this.#log.count, parent };
-    const facts = { code, after: this.#afterOf(name, burst) };
-    if (burst.cause === undefined) return facts;
-    return { ...facts, cause: burst.cause, ...(burst.keys.length === 1 && { isOnly: true }) };
+  factsOf(name: string, burst: Burst | undefined, more: Partial<CallFacts>): CallFacts {
+    const facts = { code: this.#code, after: burst ? this.#afterOf(name, burst) : this.#log.count };
+    return Object.assign(facts, burst?.cause !== undefined && { cause: burst.cause }, more);
   }
 
   #afterOf(name: string, { delivered, isSideBranch }: Burst): number {
@@ -113,13 +113,20 @@ export class CallOrder {
 
   // ── what it has yet to do ──────────────────────────────────────────────────────────────
 
-  /** The calls that the function must reach before it gets the outcome at record `n`. */
-  awaitedBefore(type: CallType, name: string, n: number): RecordedCall[] {
-    const earlier = this.#expected(n).filter((call) => (this.#endOf(call) ?? n) < n);
-    if (earlier.length === 0) return earlier;
-    const after = (this.#recorded.get(keyOf(type, name))?.facts ?? this.#newFacts(type, name))
-      ?.after;
-    return earlier.filter((call) => this.#isOfThisCode(call) || this.#hasWon(call, after ?? n, n));
+  /**
+   * The unreached calls that ended before the outcome at record `n`, and may have raced with it. The function must
+   * reach the `awaited` ones first. The others must be skipped, or a replay that reaches them sooner would let them win.
+   */
+  rivalsOf(type: CallType, name: string, n: number): Rivals {
+    const rivals: Rivals = { awaited: [], passed: [] };
+    for (const call of this.#expected(n)) {
+      if ((this.#log.positionOf(call.type, call.name) ?? n) >= n) continue;
+      const end = this.#endOf(call) ?? n;
+      if (this.#isOfThisCode(call)) rivals.awaited.push(call.name);
+      else if (this.#overlaps(call, end, type, name))
+        rivals[this.#hasWon(call, end, n) ? "awaited" : "passed"].push(call.name);
+    }
+    return rivals;
   }
 
   /** The calls that the function must reach before it may be suspended. Any other one wakes it as a late call. */
@@ -138,37 +145,38 @@ export class CallOrder {
     return later.filter((call) => counts(call) && !this.#reached.has(call.key));
   }
 
-  /** The first call of this code that the function has certainly left out. It is returned once. */
+  /** The first call of this code that the function has certainly left out. It is returned once in the life of the task. */
   takeDivergence(): RecordedCall | undefined {
     if (this.#hasDiverged || this.#load().size === 0) return undefined;
     // Only the next few can have been left out so far, and a long replay must not search all for each step.
     const near = this.#unreachedCalls(this.#delivered + nearRecords);
     const call = near.find((one) => this.#isOfThisCode(one) && this.isLeftOut(one));
     this.#hasDiverged = call !== undefined;
-    return call;
+    return call && !this.#log.find("skipped missed", call.name) ? call : undefined;
   }
 
   /** The first unreached call of this code, unless the function has ever had two calls open, of which one may lose a race. */
   missedBySequence(): RecordedCall | undefined {
-    const missed = this.awaitedBySuspension()[0];
-    if (!missed) return undefined;
-    let ended = 0;
-    for (const call of this.#recorded.values()) {
-      if (call.facts.after < ended) return undefined;
-      ended = this.#endOf(call) ?? Infinity;
-    }
-    return missed;
+    const [missed] = this.awaitedBySuspension();
+    return missed && [...this.#recorded.values()].some(({ facts }) => facts.isConcurrent)
+      ? undefined
+      : missed;
   }
 
   /** Whether the function has made a call that followed this one, or another call in its place. */
   isLeftOut(call: RecordedCall): boolean {
-    const { cause, isOnly, code } = call.facts;
-    const isNewer = (key: string) =>
-      (this.#recorded.get(key)?.n ?? Infinity) > (this.#endOf(call) ?? call.n);
-    const burst = cause === undefined ? undefined : this.#bursts.get(cause);
+    const { cause, isConcurrent, code } = call.facts;
+    const isNew = (key: string) => {
+      // A late call has shown that it belongs to another branch.
+      if (this.#log.find("woken", key)) return false;
+      const other = this.#recorded.get(key);
+      if (!other) return true;
+      return other.n > call.n && !(isConcurrent && isSameCode(other.facts.code, code));
+    };
     // The same code may make one of several calls later than before, if a cache has missed.
-    if ((isOnly ?? !isSameCode(code, this.#code)) && burst?.keys.some(isNewer)) return true;
-    return this.#hasReachedFollower(call.key);
+    const mayComeLate = isConcurrent && isSameCode(code, this.#code);
+    const burst = cause === undefined || mayComeLate ? undefined : this.#bursts.get(cause);
+    return burst?.keys.some(isNew) === true || this.#hasReachedFollower(call.key);
   }
 
   #hasReachedFollower(key: string): boolean {
@@ -176,27 +184,35 @@ export class CallOrder {
     return followers.some((one) => this.#reached.has(one) || this.#hasReachedFollower(one));
   }
 
-  /** The unreached calls before record `n` that may still come. One whose cause is unreached comes with that. */
+  /** The unreached calls before record `n` that may still come. One whose cause is still to come comes with that. */
   #expected(n: number): RecordedCall[] {
     return this.#unreachedCalls(n).filter((call) => {
       const { cause = "" } = call.facts;
       return (
-        !this.#unreached.has(cause) &&
-        !this.#log.find("skipped", call.name) &&
+        (cause === "" || this.#bursts.has(cause)) &&
+        !this.#log.find("skipped missed", call.name) &&
         !this.isLeftOut(call)
       );
     });
   }
 
-  /** Whether the call ended while another one was open, and the function may have continued without that one. */
-  #hasWon(call: RecordedCall, loserAfter: number, loserEnd: number): boolean {
-    const end = this.#endOf(call) ?? Infinity;
-    if (end <= loserAfter) return false;
-    const followsRead = call.facts.cause === undefined;
-    return [...this.#recorded.values()].some(({ facts: { after, cause, code } }) => {
-      if (after < end || !isSameCode(code, call.facts.code)) return false;
+  /** Whether the call ended at record `end` while the other one was open. A step that a deploy has inserted only seems to. */
+  #overlaps({ facts }: RecordedCall, end: number, type: CallType, name: string): boolean {
+    const record = this.#log.find(type, name) ?? this.#log.endOf(type, name);
+    const other = this.#recorded.get(keyOf(type, name))?.facts ?? record?.call;
+    return (
+      other !== undefined &&
+      end > other.after &&
+      (facts.isConcurrent ?? other.isConcurrent) === true
+    );
+  }
+
+  /** Whether the function may have continued with this call's outcome before its rival ended at record `rivalEnd`. */
+  #hasWon({ key, facts }: RecordedCall, end: number, rivalEnd: number): boolean {
+    return [...this.#recorded.values()].some(({ facts: { after, cause } }) => {
       // After a read, nothing shows which of the two the function had waited for.
-      return after < loserEnd || cause === call.key || (followsRead && cause === undefined);
+      const isUnknown = facts.cause === undefined && cause === undefined;
+      return cause === key || (after >= end && (after < rivalEnd || isUnknown));
     });
   }
 
@@ -206,10 +222,6 @@ export class CallOrder {
 
   #endOf({ type, name }: RecordedCall): number | undefined {
     return this.#log.endOf(type, name)?.n;
-  }
-
-  #newFacts(type: CallType, name: string): CallFacts | undefined {
-    return (this.#log.find(type, name) ?? this.#log.endOf(type, name))?.call;
   }
 
   #unreachedCalls(before = Infinity): RecordedCall[] {
@@ -229,8 +241,6 @@ export class CallOrder {
       const { n, name, call: facts } = record;
       const type = callTypes[record.type];
       if (!type || !facts || facts.parent !== undefined) continue;
-      // A retry by hand has forgotten this error.
-      if (type === "step" && this.#log.finished(name) !== record) continue;
       const call = { type, name, key: keyOf(type, name), n, facts };
       if (!this.#recorded.has(call.key)) this.#add(call);
     }
@@ -250,6 +260,8 @@ export class CallOrder {
 const nearRecords = 8;
 
 const callTypes: Partial<Record<StepRecord["type"], CallType>> = {
+  began: "step",
+  failed: "step",
   value: "step",
   exhausted: "step",
   sleep: "sleep",

@@ -1,7 +1,7 @@
 // Decides whether an attempt may suspend at once, or must first wait for the read that an earlier suspension has
 // cut off (Q11). Only a task that was woken for such a read ever waits.
 
-import type { StepLog } from "./step-log.ts";
+import type { Known, StepLog } from "./step-log.ts";
 
 /** After this many wakes without a named call, only a quiet minute ends the attempt. So no task is woken forever. */
 const blindWakesMax = 3;
@@ -11,7 +11,7 @@ export class Patience {
   readonly #log: StepLog;
   readonly #hasReached: (name: string) => boolean;
   #until: "quiet" | "call" | "none" | undefined;
-  #lateNames: readonly string[] = [];
+  #lateCalls: readonly Known[] = [];
   #hasWaited = false;
 
   constructor(log: StepLog, hasReached: (name: string) => boolean) {
@@ -22,9 +22,9 @@ export class Patience {
   /** The late calls that the function has not made again. */
   get lateNames(): string[] {
     this.#load();
-    return this.#lateNames.filter(
-      (name) => !this.#hasReached(name) && !this.#log.find("skipped", name),
-    );
+    const isAwaited = ({ name, n }: Known) =>
+      !this.#hasReached(name) && (this.#log.find("skipped missed", name)?.n ?? 0) < n;
+    return this.#lateCalls.filter(isAwaited).map(({ name }) => name);
   }
 
   /** Call this when the attempt would otherwise suspend. */
@@ -43,9 +43,9 @@ export class Patience {
     if (this.#until !== undefined) return;
     const records = this.#log.records.slice(0, this.#log.inherited);
     const wakes = records.filter(({ type }) => type === "woken");
-    this.#lateNames = [...new Set(wakes.map(({ name }) => name))].filter((name) => name !== "");
+    this.#lateCalls = wakes.filter(({ name }) => name !== "");
     const latest = records.slice(records.findLastIndex(({ type }) => type !== "woken") + 1);
-    const isBlind = ({ name, value }: (typeof wakes)[number]) => name === "" && value === "late";
+    const isBlind = ({ name, value }: Known) => name === "" && value === "late";
     const unconfirmed = latest.filter(({ value }) => value === "unconfirmed").length;
     if (unconfirmed >= unconfirmedMax) this.#until = "quiet";
     else if (!latest.some(isBlind)) this.#until = "none";

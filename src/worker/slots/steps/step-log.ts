@@ -31,6 +31,8 @@ export class StepLog {
   readonly #known = new Map<string, Known>();
   /** How often each step has thrown since the task was last retried by hand. */
   readonly #tries = new Map<string, number>();
+  /** The new positions of skipped calls. */
+  readonly #moved = new Map<string, number>();
   readonly #queue: Queued[] = [];
   readonly #records: Known[] = [];
   #requests = 0;
@@ -65,7 +67,7 @@ export class StepLog {
     return this.#exchange({ wait: pollMs });
   }
 
-  /** The end of a wait is found as `over sleep`, `over wait` or `over child`. */
+  /** The end of a wait is found as `over sleep`, `over wait` or `over child`, and a skip as `skipped missed`. */
   find(type: string, name: string): Known | undefined {
     return this.#known.get(`${type}\n${name}`);
   }
@@ -75,7 +77,13 @@ export class StepLog {
     return this.find("value", name) ?? this.find("exhausted", name) ?? this.find("error", name);
   }
 
-  /** The record at which a call ends. The order of these records decides races. */
+  /** Where a call's outcome stands in the order that decides races. Undefined while it has none. */
+  positionOf(type: CallType, name: string): number | undefined {
+    const end = this.endOf(type, name);
+    return end && Math.max(end.n, this.#moved.get(name) ?? 0);
+  }
+
+  /** The record that ends a call. */
   endOf(type: CallType, name: string): Known | undefined {
     switch (type) {
       case "step":
@@ -169,9 +177,10 @@ export class StepLog {
 
   #learn({ type, name, value, call }: StepRecord): void {
     const known = { n: this.count + 1, type, name, value, call };
-    const key = `${type === "over" ? `over ${value}` : type}\n${name}`;
+    const key = `${type === "over" || type === "skipped" ? `${type} ${value}` : type}\n${name}`;
     this.#records.push(known);
-    if (!this.#known.has(key)) this.#known.set(key, known);
+    if (type === "skipped") this.#moved.set(name, (call?.after ?? 0) + 0.5);
+    if (type === "skipped" || !this.#known.has(key)) this.#known.set(key, known);
     if (countedStepTypes.includes(type)) this.used++;
     this.bytes += value.length;
     if (type === "failed" || type === "exhausted") this.#tries.set(name, this.triesOf(name) + 1);

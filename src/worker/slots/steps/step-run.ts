@@ -12,10 +12,11 @@
 import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { SkipCause } from "../../../protocol/model.ts";
 import { CallOrder, keyOf } from "./call-order.ts";
 import { Patience } from "./patience.ts";
 import { StepErrors } from "./step-errors.ts";
-import { StepLog, type Known } from "./step-log.ts";
+import { StepLog } from "./step-log.ts";
 import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
 import { never, nodeTimers, suspensionBehind } from "./step-port.ts";
 import type { Invocation, StepHost, StepTimers } from "./step-port.ts";
@@ -65,7 +66,8 @@ export class StepRun {
       if (!this.#onIdle) host.warn(texts.gapWarning(gap));
     }));
     const doom = { error: () => this.#doom, condemn: (error: unknown) => this.#condemn(error) };
-    this.#work = new StepWork({ host, log, order, errors, doom, isAborted: () => this.#isAborted });
+    const state = { isAborted: () => this.#isAborted, openCalls: () => this.#openCalls() };
+    this.#work = new StepWork({ host, log, order, errors, doom, ...state });
   }
 
   step(name: string, act: unknown): Promise<unknown> {
@@ -178,10 +180,12 @@ export class StepRun {
     // Parallel steps would all begin before the first is recorded.
     if (this.#order.reached >= limits.stepsMax) throw texts.tooManySteps();
     if (parent && type !== "step") throw texts.waitInsideStep(name, parent.name);
-    const burst = this.#order.reach(key, parent ? "nested" : this.#company());
+    const others = parent ? [] : this.#openCalls();
+    const burst = this.#order.reach(key, parent ? "nested" : this.#companyAmong(others));
     const settledBefore = this.#settled;
     const call: Call = { name, key, request, parent, burst, settledBefore, state: "new", ...ends };
     if (parent) parent.hasNested = true;
+    if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
     this.#isQuiet = false;
     this.#calls.add(call);
     if (!this.#onIdle) this.#markErrors();
@@ -191,14 +195,17 @@ export class StepRun {
       const isNew = !this.#log.has(type, name);
       if (burst && burst.cause === undefined) this.#patience.readEnded(isNew);
       if (isNew) await this.#begin(call);
-      else call.state = "open";
+      else Object.assign(call, { state: "open", hasRecord: true });
     });
   }
 
-  #company(): "first" | "alone" | "beside" {
+  #openCalls(): Call[] {
+    return [...this.#calls, ...this.#work.unrecorded].filter(({ parent }) => !parent);
+  }
+
+  #companyAmong(others: readonly Call[]): "first" | "alone" | "beside" {
     if (this.#host.isStarting?.()) return "first";
-    const isAwaited = (call: Call) => !call.parent && call.settledBefore === this.#settled;
-    return [...this.#calls, ...this.#work.running].some(isAwaited) ? "beside" : "alone";
+    return others.some(({ settledBefore }) => settledBefore === this.#settled) ? "beside" : "alone";
   }
 
   async #begin(call: Call): Promise<void> {
@@ -320,13 +327,14 @@ export class StepRun {
   #turn(): void {
     if (this.isHalted || this.#isOver) return;
     // After an abort, only the values of steps are worth waiting for.
-    if (this.#onIdle && (this.#isAborted ? this.#work.unrecorded : this.#busy) === 0) {
+    if (this.#onIdle && (this.#isAborted ? this.#work.unrecorded.size : this.#busy) === 0) {
       this.#isOver = true;
       return this.#onIdle();
     }
     if (this.#isSettling || this.#doom) return;
     const diverged = this.#order.takeDivergence();
-    if (diverged && !this.#errors.gap) this.#skip([diverged.name]);
+    if (diverged && !this.#errors.gap) this.#skip([diverged.name], "missed", 0);
+    if (this.#isSettling) return;
     this.#releaseHeld();
     const awaited = this.#settleNext();
     if (awaited === undefined || this.#calls.size === 0) return;
@@ -349,42 +357,45 @@ export class StepRun {
     }
   }
 
-  /** Returns undefined if it has settled a call. Otherwise it returns the calls that the next outcome waits for. */
+  /** Returns undefined if it has work for this turn. Otherwise it returns the calls that the next outcome waits for. */
   #settleNext(): string[] | undefined {
-    const nested = this.#firstEnded(true);
-    const call = nested ?? this.#firstEnded(false);
-    if (!call?.end) return [];
-    const isFree = nested !== undefined || this.#onIdle !== undefined;
-    const awaited = isFree
-      ? []
-      : this.#order.awaitedBefore(call.request.type, call.name, call.end.n);
-    if (awaited.length > 0) return awaited.map(({ name }) => name);
-    void this.#settle(call, call.end);
+    const next = this.#firstEnded(true) ?? this.#firstEnded(false);
+    if (!next) return [];
+    const { call, n } = next;
+    // A poll may bring a record before the response to its own request does.
+    const isOvertaken = ({ state, request, name }: Call) =>
+      state === "new" && (this.#log.positionOf(request.type, name) ?? n) < n;
+    if ([...this.#calls, ...this.#work.unrecorded].some(isOvertaken)) return undefined;
+    const isFree = call.parent !== undefined || this.#onIdle !== undefined;
+    const rivals = isFree ? undefined : this.#order.rivalsOf(call.request.type, call.name, n);
+    if (rivals?.awaited.length) return rivals.awaited;
+    if (rivals?.passed.length) this.#skip(rivals.passed, "deploy", n);
+    else void this.#settle(call, n);
     return undefined;
   }
 
-  #firstEnded(isNested: boolean): Call | undefined {
-    let first: Call | undefined;
+  #firstEnded(isNested: boolean): { readonly call: Call; readonly n: number } | undefined {
+    let first: { readonly call: Call; readonly n: number } | undefined;
     for (const call of this.#calls) {
       if (call.state !== "open" || (call.parent !== undefined) !== isNested) continue;
-      call.end ??= this.#log.endOf(call.request.type, call.name);
-      if (call.end && call.end.n < (first?.end?.n ?? Infinity)) first = call;
+      const n = (call.position ??= this.#log.positionOf(call.request.type, call.name));
+      if (n !== undefined && n < (first?.n ?? Infinity)) first = { call, n };
     }
     return first;
   }
 
-  async #settle(call: Call, end: Known): Promise<void> {
+  async #settle(call: Call, n: number): Promise<void> {
     this.#isSettling = true;
     await this.#whileBusy(async () => {
-      const outcome = await this.#work.outcomeOf(call, end);
+      const outcome = await this.#work.outcomeOf(call, n);
+      this.#isSettling = false;
       if (!this.#calls.delete(call) || this.isHalted) return;
       this.#settled++;
       this.#isQuiet = false;
-      if (!call.parent) this.#order.deliver(call.key, end.n);
+      if (!call.parent) this.#order.deliver(call.key, n);
       if ("value" in outcome) call.resolve(outcome.value);
       else call.reject(outcome.errorOf());
     });
-    this.#isSettling = false;
   }
 
   /** The function has ended, so nothing polls any more. A step that is cut off has not failed. */
@@ -418,17 +429,22 @@ export class StepRun {
     const giveUp = () => {
       if (this.#diverge()) return;
       this.#isQuiet = true;
-      this.#skip(names);
+      this.#skip(names, "missed", this.#firstEnded(false)?.n ?? this.#log.count);
       this.#turnSoon();
     };
     this.#waitFor(this.#host.quietMs, giveUp, texts.awaitedText(names));
   }
 
-  #skip(names: readonly string[]): void {
-    const unique = [...new Set(names)];
-    for (const name of unique) this.#host.warn(texts.skippedWarning(name));
-    const asks = unique.map((name) => this.#log.add({ type: "skipped", name, value: "" }));
-    if (asks.length > 0) void this.#whileBusy(() => Promise.all(asks));
+  /** Puts calls behind the outcome at `position`. Nothing is settled until that is durable. */
+  #skip(names: readonly string[], value: SkipCause, position: number): void {
+    if (names.length === 0) return;
+    const call = { code: this.#host.code ?? "", after: Math.ceil(position) };
+    const asks = [...new Set(names)].map((name) => {
+      if (value === "missed") this.#host.warn(texts.skippedWarning(name));
+      return this.#log.add({ type: "skipped", name, value, call });
+    });
+    this.#isSettling = true;
+    void this.#whileBusy(() => Promise.all(asks).then(() => (this.#isSettling = false)));
   }
 
   /** Calls `fire` unless something happens first. With `why`, the time does not count toward the attempt's timeouts. */

@@ -9,7 +9,7 @@ import type { CallFacts, StepAsk } from "../../../protocol/model.ts";
 import { isFinalError } from "../shared/task-errors.ts";
 import type { Burst, CallOrder } from "./call-order.ts";
 import { retriedLine, type StepErrors } from "./step-errors.ts";
-import type { Known, StepLog } from "./step-log.ts";
+import type { StepLog } from "./step-log.ts";
 import type { Invocation, StepAnswer, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { deadlineOf, finalIfLasting, jsonOf, lineOf, unusableValue } from "./step-values.ts";
@@ -34,9 +34,11 @@ export interface Call {
   readonly settledBefore: number;
   /** A held call may not begin yet. An open one only waits for its record, or for its turn. */
   state: "new" | "held" | "open";
-  /** The record that settles it, once that is known. */
-  end?: Known | undefined;
+  /** The number of the record that settles it, once that is known. */
+  position?: number | undefined;
   hasNested?: boolean;
+  hasRecord?: boolean;
+  isConcurrent?: true;
   /** Set for a new child. It may end soon, unless it needs what this attempt holds. */
   child?: "quick" | "heldUp";
 }
@@ -54,6 +56,8 @@ export interface StepWorkOptions {
     condemn(error: unknown): void;
   };
   readonly isAborted: () => boolean;
+  /** The calls that are not settled, without nested steps. */
+  readonly openCalls: () => readonly Call[];
 }
 
 /** The step whose function is running. What that function has left behind keeps this context. */
@@ -64,7 +68,7 @@ export class StepWork {
   /** The steps whose functions are running. */
   readonly running = new Set<Call>();
   /** The steps that have begun, and whose outcomes are not recorded yet. */
-  unrecorded = 0;
+  readonly unrecorded = new Set<Call>();
   #cutOff: SkeinError | undefined;
   #hasBegun = false;
 
@@ -97,8 +101,8 @@ export class StepWork {
     this.#noteDefaults();
     switch (request.type) {
       case "step":
-        this.unrecorded++;
-        return this.#runStep(call, request.act).finally(() => this.unrecorded--);
+        this.unrecorded.add(call);
+        return this.#runStep(call, request.act).finally(() => this.unrecorded.delete(call));
       case "child":
         return this.#submit(call, request.invocation);
       case "stop":
@@ -163,10 +167,27 @@ export class StepWork {
   // ── recording ──────────────────────────────────────────────────────────────────────────
 
   #record(call: Call, ask: StepAsk, more?: Partial<CallFacts>): Promise<StepAnswer> {
-    const { host, log, order } = this.#o;
+    const { host, log } = this.#o;
     if (host.code === undefined) return log.add(ask);
-    const facts = order.factsOf(call.name, call.burst, call.parent?.name);
-    return log.add({ ...ask, call: more ? { ...facts, ...more } : facts });
+    call.hasRecord = true;
+    const others = call.parent ? [] : this.#o.openCalls().filter((other) => other !== call);
+    for (const other of others) {
+      // A loser must leave a trace, or after a deploy it would look like a new step that has no rival.
+      if (
+        other.hasRecord ||
+        other.request.type !== "step" ||
+        other.settledBefore >= call.settledBefore
+      )
+        continue;
+      other.hasRecord = true;
+      log.addLater({ type: "began", name: other.name, value: "", call: this.#factsOf(other) });
+    }
+    return log.add({ ...ask, call: this.#factsOf(call, more) });
+  }
+
+  #factsOf({ name, burst, parent, isConcurrent }: Call, more?: Partial<CallFacts>): CallFacts {
+    const company = parent ? { parent: parent.name } : isConcurrent && { isConcurrent };
+    return this.#o.order.factsOf(name, burst, { ...company, ...more });
   }
 
   /** The effect has happened, so a value that cannot be recorded must not make the step run again. */
@@ -226,11 +247,10 @@ export class StepWork {
 
   // ── outcomes ───────────────────────────────────────────────────────────────────────────
 
-  async outcomeOf(call: Call, end: Known): Promise<Outcome> {
+  async outcomeOf(call: Call, n: number): Promise<Outcome> {
     const { host, log } = this.#o;
     const { request, name } = call;
-    if (end.n > (log.inherited ?? 0) && (end.type === "over" || end.type === "event"))
-      host.onProgress();
+    if (request.type !== "step" && n > (log.inherited ?? 0)) host.onProgress();
     if (request.type === "sleep") return { value: undefined };
     if (request.type === "wait" || request.type === "stop") {
       const event = log.find("event", name);
@@ -238,16 +258,16 @@ export class StepWork {
     }
     if (request.type === "child" && !log.finished(name)) {
       const failure = await this.#collect(call, request.invocation);
-      if (failure !== undefined) return this.#failure(name, failure, end);
+      if (failure !== undefined) return this.#failure(name, failure, n);
     }
-    const { type, value, call: facts } = log.finished(name) ?? end;
+    const { type, value = "", call: facts } = log.finished(name) ?? {};
     if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
     const json = await jsonOf(host, value);
-    if (type !== "value") return this.#failure(name, json, end);
+    if (type !== "value") return this.#failure(name, json, n);
     return { value: json === "" ? undefined : host.decode(json) };
   }
 
-  #failure(name: string, line: string, { n }: Known): Outcome {
+  #failure(name: string, line: string, n: number): Outcome {
     const { log, errors } = this.#o;
     const isMarked = log.find("error", name) !== undefined;
     return { errorOf: () => errors.deliver(name, line, { n, isMarked }) };

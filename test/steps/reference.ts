@@ -1,0 +1,74 @@
+// Runs a program once, with plain promises, in a process that never dies. It shares no code with Skein.
+
+import { Random } from "../simulator/random.ts";
+import { Outside } from "./outside.ts";
+import {
+  attempts,
+  earlyEvents,
+  runProgram,
+  type Act,
+  type Calls,
+  type Program,
+} from "./programs.ts";
+
+export interface Run {
+  /** Undefined if the run never ended. */
+  readonly end: { readonly result: unknown } | { readonly failure: string } | undefined;
+  readonly outside: Outside;
+}
+
+/** Either racer may win a close race, so the reference is told the winners. */
+export async function runReference(
+  program: Program,
+  winners: ReadonlyMap<string, number>,
+): Promise<Run> {
+  const outside = new Outside(new Random("reference"));
+  const calls = callsIn(outside, winners);
+  let end: Run["end"];
+  for (const event of earlyEvents(program)) outside.send(event);
+  void runProgram({ program, id: "n" }, calls).then((result) => (end = { result }));
+  await outside.clock.run(() => end !== undefined);
+  return { end, outside };
+}
+
+function callsIn(outside: Outside, winners: ReadonlyMap<string, number>): Calls {
+  const { clock } = outside;
+  /** True for an event that has arrived, and null for a wait that is over. */
+  const decided = new Map<string, true | null>();
+  const waiters = new Map<string, (value: true | null) => void>();
+  const decide = (name: string, value: true | null) => {
+    if (!decided.has(name)) decided.set(name, value);
+    waiters.get(name)?.(decided.get(name) ?? null);
+    return decided.get(name);
+  };
+  outside.send = (name) => void (decide(name, true) ?? outside.note(`${name} refund`));
+  const step = async (name: string, act: Act): Promise<string> => {
+    for (let tries = 1; ; tries++) {
+      try {
+        if (act.nested) await step(act.nested, { after: act.after });
+        return await outside.perform(name, act);
+      } catch (error) {
+        if (tries === attempts) throw error;
+      }
+    }
+  };
+  const calls: Calls = {
+    step,
+    read: (kind) => clock.pause(outside.readMs(kind) ?? 0),
+    sleep: (_, ms) => clock.pause(ms),
+    waitFor: (name, ms) =>
+      new Promise((resolve) => {
+        waiters.set(name, resolve);
+        clock.after(decided.has(name) ? 0 : ms, () => decide(name, null));
+      }),
+    stopWaiting: async (name) => decide(name, null),
+    invoke: (_, children) => Promise.all(children.map((child) => runProgram(child, calls))),
+    async race(id, racers) {
+      const winner = winners.get(id) ?? 0;
+      await racers[winner];
+      return winner;
+    },
+    leave() {},
+  };
+  return calls;
+}
