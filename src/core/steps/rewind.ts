@@ -14,6 +14,7 @@ export interface Rewind {
 /** These are never discarded. So an invoke that has no value keeps its child. */
 const lastingTypes: readonly StepType[] = ["event", "defaults", "invoked"];
 const endingTypes: readonly StepType[] = ["value", "exhausted", "error", "over", "received"];
+const waitingTypes: readonly StepType[] = ["sleep", "wait", "received", "stopped"];
 const namesShown = 20;
 
 export function rewind(
@@ -24,23 +25,24 @@ export function rewind(
   if (unknown) return unknown;
   const copy = recordsForRetry(all);
   const own = withNested(all, from);
-  // Only what follows the call's outcome can depend on it.
-  const following = copy.slice(endOf(copy, from) + 1).filter((one) => !own.has(one.name));
-  const successes = following.filter(({ type }) => type === "value");
+  // Only a call that ended after this one's outcome can depend on it.
+  const cut = endOf(copy, from) ?? copy.length;
+  const names = new Set(copy.map(({ name }) => name));
+  const following = new Set([...names].filter((name) => (endOf(copy, name) ?? 0) > cut));
+  const values = copy.filter(({ type }) => type === "value");
+  const successes = values.filter(({ name }) => following.has(name) && !own.has(name));
   const refusal = checkLater(all, successes, { from, later });
   if (refusal) return refusal;
   const kept = new Set(later === "keep" ? successes : []);
-  const discarded = new Set([...own, ...following.filter(isProgress).map(({ name }) => name)]);
-  const records = rewritten(copy, (record) => {
+  const isDiscarded = ({ type, name }: StepRecord) =>
+    !lastingTypes.includes(type) && (own.has(name) || following.has(name));
+  const records = rewritten(copy, (record, index) => {
     if (kept.has(record)) return [unordered(record)];
-    return isProgress(record) && discarded.has(record.name) ? [] : [record];
+    const isLaterWait = index > cut && waitingTypes.includes(record.type);
+    return isLaterWait || isDiscarded(record) ? [] : [record];
   });
-  const renewed = copy.filter((one) => one.type === "value" && discarded.has(one.name));
-  return {
-    ok: true,
-    records,
-    renew: renewed.filter((one) => !kept.has(one)).map(({ name }) => name),
-  };
+  const renewed = values.filter((one) => isDiscarded(one) && !kept.has(one));
+  return { ok: true, records, renew: renewed.map(({ name }) => name) };
 }
 
 function checkName(all: readonly StepRecord[], from: string): Refusal | undefined {
@@ -69,12 +71,12 @@ function withNested(all: readonly StepRecord[], name: string): Set<string> {
   return names;
 }
 
-/** The index of the call's outcome. Nothing follows a call that has none. */
-function endOf(records: readonly StepRecord[], name: string): number {
+/** The index of the call's outcome, if it has one. */
+function endOf(records: readonly StepRecord[], name: string): number | undefined {
   const own = records.filter((one) => one.name === name);
   const end =
     own.find(({ type }) => endingTypes.includes(type)) ?? own.find(({ type }) => type === "event");
-  return end ? records.indexOf(end) : records.length;
+  return end && records.indexOf(end);
 }
 
 function checkLater(
@@ -96,10 +98,6 @@ function checkLater(
   return refuse("conflict", message, {
     hint: "Use `--later repeat`, or retry from the outer step.",
   });
-}
-
-function isProgress({ type }: StepRecord): boolean {
-  return !lastingTypes.includes(type);
 }
 
 /** A replay never waits for a record without `call`, and the new run may not reach this one. */
