@@ -166,6 +166,7 @@ function dataCallsOf(client: Client) {
     sendEvent: () => client.sendEvent("4f2a", "paid", { value: 1 }),
     sendNamedEvent: () => client.sendNamedEvent({ task: "order", id: "7" }, "paid"),
     attemptSteps: () => client.attemptSteps({ after: 0 }),
+    undoWork: () => client.undoWork(),
     removeName: () => client.removeName("genome"),
     freeResults: () => client.freeResults("4f2a"),
   };

@@ -468,6 +468,8 @@ export interface StepClient {
   ): Promise<{ readonly outcome: EventOutcome }>;
   /** Records and reads the steps of the task whose pass this client has. */
   attemptSteps(body: AttemptStepsBody, options?: CallOptions): Promise<Answer<"attemptSteps">>;
+  /** A slot calls this with the pass of an undo's job, before it runs the undo. */
+  undoWork(options?: CallOptions): Promise<Answer<"undoWork">>;
 }
 
 export function stepCalls(ask: AskRoute) {
@@ -480,5 +482,6 @@ export function stepCalls(ask: AskRoute) {
       ask("sendNamedEvent", { params: { task, id, name }, json }, options),
     attemptSteps: ({ wait, ...json }, options) =>
       ask("attemptSteps", { json, query: { wait }, waitMs: wait }, options),
+    undoWork: (options) => ask("undoWork", {}, options),
   } satisfies StepClient;
 }

@@ -64,6 +64,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   sendEvent: ["POST", "/v1/jobs/:job/events/:name"],
   sendNamedEvent: ["POST", "/v1/tasks/:task/jobs/:id/events/:name"],
   attemptSteps: ["POST", "/v1/attempt/steps"],
+  undoWork: ["GET", "/v1/attempt/undo"],
   why: ["GET", "/v1/jobs/:job/tasks/:task/why"],
   logs: ["GET", "/v1/jobs/:job/tasks/:task/logs"],
   jobLogs: ["GET", "/v1/jobs/:job/logs"],

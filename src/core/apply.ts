@@ -39,7 +39,7 @@ import { applyAppSet } from "./apps/records.ts";
 import { applyJobRetried } from "./ids/enqueue.ts";
 import { applyJobChanged } from "./ids/change.ts";
 import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
-import { applyJobsDeleted } from "./deletion/deleted.ts";
+import { applyJobsDeleted } from "./deletion/delete.ts";
 import { applyHookChanged } from "./hooks/change.ts";
 import { applyHookFired } from "./hooks/fire.ts";
 import { applyStepsAdded } from "./steps/append.ts";
@@ -47,6 +47,7 @@ import { applyStore } from "./store/change.ts";
 import { applyMemoryRaised } from "./memory/raise.ts";
 import { applyUnassigned } from "./jobs/give-back.ts";
 import { applySuspensionsSet } from "./steps/suspensions.ts";
+import { applyUndosWaived } from "./undos/waive.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -174,6 +175,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyStepsAdded(state, entry, effects);
     case "suspensionsSet":
       return applySuspensionsSet(state, entry);
+    case "undosWaived":
+      return applyUndosWaived(state, entry);
     case "troubleSet":
       return applyTroubleSet(state, entry, effects);
     case "elected":

@@ -216,6 +216,7 @@ function describeJob(job: Job): string {
     ...(job.ticket > 0 ? [job.ticket] : []),
     ...(job.outgrown ? [job.outgrown.tasks.size, job.outgrown.halts] : []),
     ...(job.cached ? [job.cached] : []),
+    ...(job.waivesUndos ? ["waived"] : []),
     ...(job.gang ? [describeGang(job.gang)] : []),
     ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),

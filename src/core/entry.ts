@@ -21,7 +21,7 @@ import type { TroubleSet } from "./troubles/trouble.ts";
 import type { AppSet } from "./apps/app.ts";
 import type { JobChanged, JobRetried } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
-import type { StepsAdded, SuspensionsSet } from "./steps/steps.ts";
+import type { StepsAdded, SuspensionsSet, UndosWaived } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
 
@@ -261,7 +261,8 @@ export interface KeyResumed {
 /** Attempts that outlived their tasks are over, and their amounts are free. */
 export interface Released {
   readonly kind: "released";
-  readonly v: 1;
+  /** Version 2 also says that none of them had started. */
+  readonly v: 1 | 2;
   readonly job: JobNumber;
   readonly worker: WorkerNumber;
   readonly tasks: readonly number[];
@@ -579,6 +580,7 @@ export type Entry =
   | StepSaved
   | StepsAdded
   | SuspensionsSet
+  | UndosWaived
   | ServiceSet
   | ReplicaChanged
   | ScheduleChanged<RequestKey>

@@ -2,8 +2,10 @@
 
 import { splitLines } from "../protocol/lines.ts";
 import { allocate, copyAs } from "./arrays.ts";
-import { isLean } from "./columns.ts";
-import type { Job, Part } from "./state.ts";
+import { bytesOfPart, isLean } from "./columns.ts";
+import { broken } from "./invariants.ts";
+import type { Job, Part, State } from "./state.ts";
+import { sumPart } from "./sums.ts";
 
 /** A single line up to this size is kept as a string, which takes a fifth of the memory of two arrays. */
 const stringBytesMax = 512;
@@ -43,4 +45,17 @@ export function partOf(job: Job, task: number): Part | undefined {
     else high = middle;
   }
   return job.parts[low];
+}
+
+/** Inputs leave the heap part by part, when all tasks of a part have ended and none has an undo that is due. */
+export function dropInput(state: State, job: Job, task: number): void {
+  const part = partOf(job, task) ?? broken(`part of task ${job.id}/${task} is missing`);
+  sumPart(job, part, -1);
+  part.left--;
+  sumPart(job, part, 1);
+  if (part.left > 0 || part.bytes === null) return;
+  state.bytes -= bytesOfPart(part);
+  part.bytes = null;
+  part.offsets = null;
+  state.bytes += bytesOfPart(part);
 }

@@ -37,6 +37,7 @@ import { addReader } from "./deletion/readers.ts";
 import { hasRetention } from "./jobs/queue.ts";
 import { deriveSteps, levelOfSteps } from "./steps/snapshot.ts";
 import { isStoreUsed, places, type StoreList } from "./store/list.ts";
+import { owesUndo } from "./undos/status.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -115,6 +116,8 @@ export function encodeState(state: State): Plain {
     gangs: _gangs,
     asleep: _asleep,
     orphans: _orphans,
+    rested: _rested,
+    undosReady: _undosReady,
     unique: _unique,
     readers: _readers,
     deleting,
@@ -228,6 +231,7 @@ function versionFor(state: State): number {
     if (job.laterRetries) needs(levelOf("keyPaused"));
     if (job.outgrown ?? job.raisedMemory) needs(levelOf("memoryRaised"));
     if (job.steps) needs(levelOfSteps(job));
+    if (job.waivesUndos) needs(levelOf("undosWaived"));
     if (job.saves) needs(levelOf("stepSaved"));
     if (job.ignoresWall ?? job.backoffWalls) needs(levelOf("delayEnded"));
   }
@@ -387,8 +391,8 @@ function derive(state: State, job: Job): void {
   if (queue) queue.held += job.tasks.held;
   const ready = job.tasks.counts[taskState.ready] ?? 0;
   if (ready > 0) readyChanged(state, job, ready, ready);
+  if (job.ended === "" || owesUndo(job)) addReader(state, job);
   if (job.ended !== "") return;
-  addReader(state, job);
   if (job.outgrown) state.outgrown.add(job);
   if (job.stopping !== null) state.sweeping.add(job.number);
   // A delayed job is looked at when its timer fires.

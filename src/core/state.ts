@@ -14,7 +14,7 @@ import type { KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
 import type { App, Definition } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
-import type { JobSteps } from "./steps/steps.ts";
+import type { JobSteps, TaskSteps } from "./steps/steps.ts";
 import { createStoreList, type StoreList } from "./store/list.ts";
 
 export interface State {
@@ -115,6 +115,10 @@ export interface State {
   readonly asleep: Map<string, Map<WorkerNumber, number>>;
   /** Derived: the families whose task has ended. */
   readonly orphans: Set<Family>;
+  /** Derived: the children in such families that have come to rest since (see flows/orphans.ts). */
+  readonly rested: Set<Job>;
+  /** Derived: the tasks whose undo is due and waits for nothing. */
+  readonly undosReady: Map<TaskSteps, Job>;
   /** Derived: the unfinished jobs of each unique name (see flows/unique.ts). */
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the tasks of all kept versions of apps, by their names. */
@@ -273,8 +277,10 @@ export interface Job {
   /** Absent unless the job is a gang. */
   gang?: Gang;
   saves?: JobSaves;
-  /** Set while one of its unfinished tasks has steps or events. */
+  /** Set while one of its unfinished tasks has steps or events, or an ended one has an undo that has not succeeded. */
   steps?: JobSteps | undefined;
+  /** It is being deleted, so its tasks get no undo. */
+  waivesUndos?: true;
   /** Absent until an attempt has died with its shared slot or with that slot's worker. */
   suspects?: Map<number, Suspect>;
   /** By task. Absent until an attempt was told to retry later. */
@@ -350,7 +356,7 @@ export interface Part {
   /** A short single line is a string with one character for each byte. Read it with `inputsOf`. */
   bytes: Uint8Array | string | null;
   offsets: Uint32Array | null;
-  /** Tasks that have not ended. */
+  /** Tasks that have not ended, or whose undo is due. */
   left: number;
 }
 
@@ -678,6 +684,8 @@ function createDerived() {
     away: new Set(),
     asleep: new Map(),
     orphans: new Set(),
+    rested: new Set(),
+    undosReady: new Map(),
     unique: new Map(),
     definitions: new Map(),
     callerIds: new Map(),

@@ -60,6 +60,8 @@ export function sumSteps(job: Job, steps: TaskSteps, sign: Sign): void {
   const waits = steps.waits.reduce((sum, { time, child }) => (sum + time + child) | 0, 0);
   const facts = [task, used, bytes, attempt, request, lastEnd, isSuspended, waits];
   if (steps.confirmBy > 0) facts.push(steps.confirmBy);
+  const { unstarted, undo } = steps;
+  if (undo ?? unstarted > 0) facts.push(unstarted, sumOfText(Object.values(undo ?? {}).join()));
   sumPayload(job, `${facts.join()} ${events.length} ${missed.length}`, steps.count, sign);
 }
 

@@ -10,7 +10,6 @@ import { book, unbook } from "./accounting.ts";
 import { readyAssigned, readyChanged } from "./classes.ts";
 import {
   attemptOf,
-  bytesOfPart,
   growColumns,
   isHeld,
   runColumns,
@@ -24,17 +23,18 @@ import {
 import { assert, broken, present } from "./invariants.ts";
 import { isAsking } from "./flows/asks.ts";
 import { flowOf } from "./flows/families.ts";
-import { partOf } from "./parts.ts";
+import { dropInput } from "./parts.ts";
 import { setSaves } from "./saves/replace.ts";
 import { stopWaiting } from "./flows/sleep.ts";
 import { countStarts } from "./rates/rates.ts";
 import { addTasksOn } from "./on-worker.ts";
 import { keyChanged } from "./open-jobs.ts";
-import { sumPart, sumKey } from "./sums.ts";
+import { sumKey } from "./sums.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
 import { beginBackoff, endBackoff } from "./wall-waits.ts";
 import { noteUnderway } from "./jobs/underway.ts";
 import { dropSteps, endSteps, enterSuspension, leaveSuspension } from "./steps/hold.ts";
+import { markUndoDue, noteUndoReady } from "./undos/due.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -239,6 +239,7 @@ export function endTask(
   const before = stateOf(job.tasks, task);
   if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has ended before`);
   const held = before === taskState.assigned && !end.attemptOver;
+  const isUndone = end.state !== taskState.succeeded && markUndoDue(state, job, task);
   if (job.steps) endSteps(state, job, task, held);
   if (job.flow !== null) leaveFlow(state, job, task);
   endBackoff(job, task);
@@ -264,7 +265,8 @@ export function endTask(
   else if (end.state === taskState.failed) state.totals.failed++;
   // The tasks of a version end only when it is dropped, and they were no work that anybody gave up.
   else if (!job.spec.serves) state.totals.cancelled++;
-  dropInput(state, job, task);
+  if (isUndone) noteUndoReady(state, job, task);
+  else dropInput(state, job, task);
   state.touched.jobs.add(job.number);
 }
 
@@ -288,6 +290,7 @@ export function release(state: State, job: Job, task: number, worker: Worker): v
   present(state.queues.get(job.spec.queue), "queue").held--;
   useKey(state, job, -1);
   unbook(state, worker, job, 1);
+  if (job.steps) noteUndoReady(state, job, task);
   touch(state, job, worker);
 }
 
@@ -370,17 +373,4 @@ function useKey(state: State, job: Job, change: number): void {
   use.active += change;
   sumKey(state, key, use, 1);
   keyChanged(state, key);
-}
-
-/** Inputs leave the heap part by part, when all tasks of a part have ended. */
-function dropInput(state: State, job: Job, task: number): void {
-  const part = partOf(job, task) ?? broken(`part of task ${job.id}/${task} is missing`);
-  sumPart(job, part, -1);
-  part.left--;
-  sumPart(job, part, 1);
-  if (part.left > 0 || part.bytes === null) return;
-  state.bytes -= bytesOfPart(part);
-  part.bytes = null;
-  part.offsets = null;
-  state.bytes += bytesOfPart(part);
 }

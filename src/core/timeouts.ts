@@ -32,6 +32,7 @@ import { endWaitsAt, endWaitsAtWall } from "./steps/deadlines.ts";
 import { isSuspended } from "./steps/steps.ts";
 import { hasOutgrown } from "./memory/outgrown.ts";
 import { raiseMemory } from "./memory/raise.ts";
+import { startUndos } from "./undos/start.ts";
 
 const timersPerTurn = 5_000;
 
@@ -52,7 +53,8 @@ export function expire(turn: Turn): boolean {
     else turn.state.sweeping.delete(number);
   }
   settleSome(turn);
-  if (turn.state.orphans.size > 0) releaseOrphans(turn);
+  if (turn.state.orphans.size + turn.state.rested.size > 0) releaseOrphans(turn);
+  if (turn.state.undosReady.size > 0) startUndos(turn);
   if (turn.state.outgrown.size > 0) raiseMemory(turn);
   noteHolders(turn);
   finishDrains(turn);
@@ -65,8 +67,8 @@ export function expire(turn: Turn): boolean {
   retireSome(turn, fresh);
   const hasMoreHooks = turn.state.hooks.size > 0 && fireHooks(turn);
   if (finishDeletions(turn, fresh) || hasMoreHooks) return true;
-  const { timers, sweeping, unsettled, orphans } = turn.state;
-  if (hasMoreWaits) return true;
+  const { timers, sweeping, unsettled, orphans, rested, undosReady } = turn.state;
+  if (hasMoreWaits || rested.size + undosReady.size > 0) return true;
   return nextTimerAt(timers) <= turn.time || sweeping.size + unsettled.size + orphans.size > 0;
 }
 

@@ -37,6 +37,8 @@ export const filterFields = {
     /** The job whose tasks submitted this one as a child. */
     parent: text,
     child: flag,
+    /** The job of the task that this one undoes. */
+    undoOf: text,
     asks: flag,
     unique: text,
     callerId: text,

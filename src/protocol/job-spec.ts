@@ -188,6 +188,8 @@ export const jobSpecSchema = z.strictObject({
   environment: environmentSchema.optional(),
   /** A task reuses the result of an equal one that was computed at most `ageMs` ago. */
   cache: z.strictObject({ ageMs: z.int().min(0) }).optional(),
+  /** The function has an `undo`, which runs for each task that starts and does not succeed. */
+  undo: z.boolean().optional(),
 } satisfies Partial<Record<keyof JobSpec, z.ZodType>>);
 
 const priority = jobSpecSchema.shape.priority.unwrap().optional();

@@ -252,6 +252,10 @@ export interface JobSpec {
   readonly environment?: JobEnvironment | undefined;
   /** A task reuses the result of an equal one that was computed at most `ageMs` ago. */
   readonly cache?: { readonly ageMs: number } | undefined;
+  /** The task in the bundle has an `undo`. For a named job, the current definition says so. */
+  readonly undo?: boolean | undefined;
+  /** The task that this job undoes. Only the core sets this. */
+  readonly undoOf?: { readonly job: JobId; readonly task: number } | undefined;
 }
 
 // ── apps ─────────────────────────────────────────────────────────────────────────────────
@@ -291,7 +295,8 @@ type PolicyField =
   | "fenced"
   | "scratch"
   | "gang"
-  | "perSlot";
+  | "perSlot"
+  | "undo";
 
 // ── hooks ────────────────────────────────────────────────────────────────────────────────
 
@@ -335,6 +340,7 @@ export const stepTypes = [
   "woken",
   "skipped",
   "defaults",
+  "undo",
 ] as const;
 export type StepType = (typeof stepTypes)[number];
 
@@ -353,6 +359,7 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `woken` ends a provisional suspension, and has a `WakeCause`. Its name is that of the late call, or empty.
  * - `skipped` names a recorded call that a replay did not reach. It is empty.
  * - `defaults` has the values that the task's schema added to its input.
+ * - `undo` has the id of the job that undoes the task. Each retry of that job adds another. Its name is empty.
  */
 export interface StepRecord {
   readonly type: StepType;
@@ -648,6 +655,12 @@ const byCode = new Map<number, EndReason>(
 
 export function endReason(code: number): EndReason {
   return byCode.get(code) ?? endReasons.error;
+}
+
+/** The code for an attempt that is cancelled before it starts. If its task has ended, that spares it an undo (Q16). */
+export function unstartedCode(code: number): number {
+  const { state, retry } = endReason(code);
+  return state === "cancelled" && !retry ? endReasons.givenBack.code : code;
 }
 
 export function isFailedBuild(code: number): boolean {

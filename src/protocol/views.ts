@@ -23,6 +23,16 @@ export const counts = z.object({
   cancelled: z.int(),
 });
 
+const undoSchema = z.object({
+  task: z.int(),
+  /** The undo's job, or its latest retry. It is null while the undo is pending. */
+  job: z.string().nullable(),
+  state: z.enum(["pending", ...jobStates]),
+  /** For a pending undo: a phrase that completes "It waits for". */
+  waitsFor: z.string().optional(),
+});
+export type UndoView = z.infer<typeof undoSchema>;
+
 export const jobSchema = z.object({
   id: z.string(),
   number: z.int(),
@@ -74,6 +84,10 @@ export const jobSchema = z.object({
   childOf: z.object({ job: z.string(), task: z.int() }).optional(),
   /** The number of children that its tasks have submitted. Absent without any. */
   children: z.int().optional(),
+  /** The task that this job undoes. */
+  undoOf: z.object({ job: z.string(), task: z.int() }).optional(),
+  /** The undos of its tasks: up to 10, those that have not succeeded first. Absent without any, and in lists. */
+  undos: z.object({ total: z.int(), items: z.array(undoSchema) }).optional(),
   /** The tasks that ask what to do, and when they end as failed. `counts` has them under `backoff`. */
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
   /** The tasks that wait for children or for the store. `counts` has them under `assigned`. Absent without any. */

@@ -11,6 +11,8 @@ import { taskMark, withModule, type Task } from "./task.ts";
 import { withCodec } from "./values/task-codec.ts";
 import type { CommandResult, Json } from "./values/types.ts";
 import { parseCores, type Cores } from "../protocol/policy/units.ts";
+import { undoFault } from "../protocol/apps/undos.ts";
+import type { UndoneTask } from "./undone-task.ts";
 
 /** The options of `defineTask`. That function also takes `input`: a schema, such as one of zod, that checks each input. */
 export interface TaskOptions<
@@ -26,6 +28,14 @@ export interface TaskOptions<
   readonly setup?: ((ctx: SetupContext) => Setup | Promise<Setup>) | undefined;
   /** The task's code. It gets one input, and what it returns is the result. */
   readonly run: (input: Input, ctx: Context) => Output | Promise<Output>;
+  /**
+   * Compensates for a task that has started and then failed for good or was cancelled. It runs once, as a job of its
+   * own with steps and the task's retry policy, after the task's attempt has stopped and its children are undone.
+   *
+   * @example
+   * undo: (trip, ctx, { keyOf }) => ctx.step("release", () => hotel.cancelByKey(keyOf("book"))),
+   */
+  readonly undo?: ((input: NoInfer<Input>, ctx: NoInfer<Context>, undone: UndoneTask) => unknown) | undefined;
   /** The `import.meta.url` of the module that exports the task. Needed only if Skein cannot detect it. */
   readonly module?: string | undefined;
 }
@@ -53,7 +63,7 @@ type Definition<Input, Output, Setup> = TaskOptions<
  *   retry: { attempts: 3 },
  *   run: async ({ frame }, ctx) => render(frame, ctx.signal),
  * });
- * @throws SkeinError `invalid` if the name is not valid.
+ * @throws SkeinError `invalid` if the name is not valid, or the task cannot have its `undo`.
  */
 export function defineTask<
   Schema extends StandardSchemaV1,
@@ -72,16 +82,19 @@ export function defineTask<Input, Output, Setup = undefined, Name extends string
 export function defineTask(
   options: Definition<never, unknown, never> & { readonly input?: StandardSchemaV1 | undefined },
 ): Task<never, unknown> {
-  const { name, input, run, setup, module, ...policy } = options;
+  const { name, input, run, setup, undo, module, ...policy } = options;
   const task: Task<never, unknown> = {
     [taskMark]: true,
     kind: "function",
     name: checkName(name),
-    policy: withCoresAsNumber(withOlderNames(policy)),
+    // Older versions would ignore the member `undo`, but they refuse a policy with an unknown name.
+    policy: withCoresAsNumber(withOlderNames({ ...policy, ...(undo && { undo: true }) })),
     input,
     run: runWithAliases(run),
     setup,
+    ...(undo !== undefined && { undo }),
   };
+  if (undo !== undefined) checkUndo(task, undo);
   const defined = withModule(withCodec(task), module ?? callerUrl(defineTask));
   // A slot notes the definitions of its bundle, so that it finds a child that is not exported.
   const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as SlotRegistry | undefined;
@@ -126,7 +139,7 @@ export function defineCommand<Input = unknown, Name extends string = string>(
 ): Task<Input, CommandResult, Name> {
   const { name, argv, env = {}, stdin = "none", fill, cwd, input, ...policy } = options;
   const command = { argv, env, stdin, fill, cwd };
-  return {
+  const task: Task<Input, CommandResult, Name> = {
     [taskMark]: true,
     kind: "command",
     name: checkName(name),
@@ -134,6 +147,17 @@ export function defineCommand<Input = unknown, Name extends string = string>(
     input,
     command,
   };
+  if ("undo" in options) checkUndo(task, options.undo);
+  return task;
+}
+
+function checkUndo({ kind, name, policy }: Task<never, unknown>, undo: unknown): void {
+  const fault = undoFault({ code: { kind }, gang: policy.gang });
+  if (fault) throw new SkeinError("invalid", `${name}: ${fault.message}`, { hint: fault.hint });
+  if (typeof undo === "function") return;
+  throw new SkeinError("invalid", `${name}: undo is not a function.`, {
+    hint: "Write undo: async (input, ctx, { values, keyOf }) => { … }.",
+  });
 }
 
 /** Programs read `task.policy.needs.cpu` as a number. */

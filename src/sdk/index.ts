@@ -31,6 +31,7 @@ export type {
   TaskTimeouts,
 } from "../protocol/policy/policy.ts";
 export type { Task } from "./task.ts";
+export type { UndoneTask } from "./undone-task.ts";
 export type { Saved } from "./data/saves.ts";
 export type { Gang, SetupContext, TaskContext, TaskLog } from "./task-context.ts";
 export type { InvokeOptions, StepValue } from "./step-context.ts";

@@ -76,13 +76,13 @@ export function toSpec(
   }
   const policy = withOlderNames(task.policy);
   const options = withOlderNames(submitted);
-  checkNames("", policy, definitionNames);
+  checkNames("", policy, definitionNames, task.undo && ["undo"]);
   // A new option fails here until it is in `plainNames` or `submitNames`.
   checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
   const spec = policySpec(policy, options);
   checkMemoryMax(spec);
   if (spec.cache) checkCache({ ...spec, code });
-  return Object.assign({ task: task.name, code }, spec, plainOptions(options));
+  return Object.assign({ task: task.name, code }, spec, plainOptions(options), task.undo && { undo: true });
 }
 
 /** Like `toSpec`, for a task by name. The master adds what the options leave out. */

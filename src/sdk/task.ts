@@ -25,6 +25,7 @@ export interface Task<in Input, out Output, _Name extends string = string> {
   /** Functions only. A slot calls `run` with the input as parsed by the schema. */
   readonly run?: ((input: never, ctx: never) => unknown) | undefined;
   readonly setup?: ((ctx: never) => unknown) | undefined;
+  readonly undo?: ((input: never, ctx: never, undone: never) => unknown) | undefined;
   /** Commands only. */
   readonly command?: Command | undefined;
   /** Types only; never set. */

@@ -46,6 +46,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   saved: "the same",
   attemptSteps: "the same",
   hookWork: "the same",
+  undoWork: "the same",
   demand: "a scaler such as KEDA reads it",
   poolBeat: "`skein autoscale` sends it, and runs until it is stopped",
   beginDrill: "`skein drill` sends it, and test/processes/drill.test.ts runs that command",

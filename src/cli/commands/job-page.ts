@@ -94,13 +94,14 @@ function jobPage(
   const after = job.after
     .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, however it ends` : mode})`)
     .join(", ");
-  const { asks, childOf, children, memoryRaisedMiB: raised } = job;
+  const { asks, childOf, undoOf, children, memoryRaisedMiB: raised } = job;
   const page = fieldList(
     [
       ["job", job.id],
       ["caller's id", job.callerId === job.id ? undefined : job.callerId],
       ["state", `${state(job.state, style)}${job.reason === null ? "" : `: ${job.reason}`}`],
       ...failure,
+      ["undo", undosText(job, cli), "verbatim"],
       [
         "progress",
         job.progress && `${Math.round(job.progress.percent)} % ${job.progress.message ?? ""}`,
@@ -135,13 +136,14 @@ function jobPage(
       ["parent", job.parent ?? undefined],
       ["child of", childOf && `${shortId(childOf.job)}/${childOf.task}`],
       ["children", children === undefined ? undefined : count(children)],
+      ["undo of", undoOf && `${shortId(undoOf.job)}/${undoOf.task}`],
       ["retry of", job.retryOf === null ? undefined : shortId(job.retryOf)],
       ["retried by", job.retriedBy && shortId(job.retriedBy)],
       ["archived", job.retired ? "yes" : undefined],
     ],
     style,
   );
-  return `${page}\n${stepsText}${cli.steps([...sendSteps(job), ...steps(job), ...childSteps(job)])}`;
+  return `${page}\n${stepsText}${cli.steps([...sendSteps(job), ...steps(job), ...childSteps(job), ...undoSteps(job)])}`;
 }
 
 function steps(job: JobView): readonly Step[] {
@@ -158,4 +160,21 @@ function steps(job: JobView): readonly Step[] {
 
 function childSteps({ id, children }: JobView): readonly Step[] {
   return children ? [["children", `skein job list --filter parent:${shortId(id)}`]] : [];
+}
+
+function undosText({ undos, tasks }: JobView, cli: Cli): string | undefined {
+  if (!undos) return undefined;
+  const lines = undos.items.map(({ task, job, state: now, waitsFor }) => {
+    const text = job === null ? `waits for ${waitsFor}` : `${shortId(job)} ${state(now, cli.out)}`;
+    return tasks > 1 ? `task ${task}: ${text}` : text;
+  });
+  const more = undos.total - lines.length;
+  return [...lines, ...(more > 0 ? [`and ${count(more)} more`] : [])].join("\n");
+}
+
+function undoSteps({ id, undos, undoOf }: JobView): readonly Step[] {
+  if (undoOf) return [["original", `skein job get ${shortId(undoOf.job)}`]];
+  if (!undos) return [];
+  if (undos.total > 1) return [["undos", `skein job list --filter undoOf:${shortId(id)}`]];
+  return undos.items.flatMap(({ job }) => (job ? [["its undo", `skein job get ${shortId(job)}`]] : []));
 }

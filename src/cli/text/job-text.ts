@@ -50,6 +50,7 @@ export interface FailedJob {
   readonly id: string;
   readonly tasks: number;
   readonly counts: Pick<JobView["counts"], "failed" | "cancelled">;
+  readonly undos?: JobView["undos"];
 }
 
 /** Suggests commands for a job that did not succeed. */
@@ -60,7 +61,12 @@ export function failedSteps(job: FailedJob): readonly Step[] {
     job.tasks === 1
       ? ["logs", `skein logs ${id}`]
       : ["which", `skein task list ${id} --state ${bad}`];
-  return [look, ["retry", `skein job retry ${id}`]];
+  // An undo that has not succeeded comes first.
+  const undo = job.undos?.items[0];
+  if (!undo) return [look, ["retry", `skein job retry ${id}`]];
+  if (undo.state === "succeeded") return [look, ["retry", `skein job retry ${id} --from-start`]];
+  const hasFailed = undo.job !== null && isEndState(undo.state);
+  return hasFailed ? [look, ["retry undo", `skein job retry ${shortId(undo.job)}`]] : [look];
 }
 
 /** The API keeps the states `backoff` and `assigned` for these tasks, which would hide what they wait for. */

@@ -14,8 +14,10 @@ export interface AppVersion extends NewVersion {
   readonly seenWall: number;
   /** When its last worker left, or 0 while it has one. */
   leftWall: number;
-  /** Derived: the tasks by their names. */
+  /** Derived: the tasks by their names. A task's undo is offered as another task (Q17). */
   readonly byName: ReadonlyMap<string, ManifestTask>;
+  /** Derived: the number of tasks, without their undos. */
+  readonly exported: number;
 }
 
 export interface NewVersion {

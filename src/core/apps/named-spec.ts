@@ -9,6 +9,7 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
 import type { Definition } from "./app.ts";
 import { memoryMaxFault } from "../../protocol/compute/memory-max.ts";
+import { undoFault, undoneName } from "../../protocol/apps/undos.ts";
 
 /** What the spec has in place of the policy that `policyOf` reads, so that a deploy makes no new kind. */
 const noRetry: Retry = { attempts: 1, backoffMs: 1_000, backoffMaxMs: 60_000, finalErrors: [] };
@@ -57,6 +58,8 @@ export function namedSpec(
   }
   if (scratch ?? task.scratch) spec.scratch = true;
   if (gang ?? task.gang) spec.gang = true;
+  const unfit = task.undo && undoFault(spec);
+  if (unfit) return refuse("invalid", unfit.message, { hint: unfit.hint });
   const memoryMax = retry?.memoryMax ?? task.retry.memoryMax;
   if (memoryMax !== undefined) {
     const fault = memoryMaxFault({ ...spec, retry: { memoryMax }, perSlot });
@@ -84,7 +87,9 @@ export function unknownTask(state: State, name: string): Refusal {
     const hint = "Export the task again, or stop enqueueing it.";
     return refuse("unknown_task", message, { hint });
   }
-  const names = [...state.definitions].filter(([, one]) => one.isOffered).map(([known]) => known);
+  const names = [...state.definitions]
+    .filter(([known, one]) => one.isOffered && undoneName(known) === undefined)
+    .map(([known]) => known);
   if (names.length === 0) {
     return refuse("unknown_task", `There is no task ${asked}, because no worker has run an app.`, {
       hint: "Start one first: `skein worker --app ./jobs.js`.",

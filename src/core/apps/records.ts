@@ -5,8 +5,9 @@ import { byText } from "../classes.ts";
 import type { Effect } from "../effect.ts";
 import type { State } from "../state.ts";
 import { isLive, type App, type AppSet, type AppVersion } from "./app.ts";
+import { undoName } from "../../protocol/apps/undos.ts";
 
-type StoredVersion = Omit<AppVersion, "byName">;
+type StoredVersion = Omit<AppVersion, "byName" | "exported">;
 export type StoredApp = Omit<App, "versions"> & { readonly versions: readonly StoredVersion[] };
 
 export function applyAppSet(state: State, entry: AppSet, effects: Effect[]): void {
@@ -28,7 +29,7 @@ export function applyAppSet(state: State, entry: AppSet, effects: Effect[]): voi
   }
   const before = app.current;
   app.current = current;
-  const tasks = app.versions.get(current)?.byName.size;
+  const tasks = app.versions.get(current)?.exported;
   if (tasks === undefined) state.apps.delete(name);
   else state.apps.set(name, app);
   deriveDefinitions(state);
@@ -44,7 +45,11 @@ function bytesOf(version: Pick<AppVersion, "tasks"> | undefined): number {
 
 function withTasks(version: StoredVersion): AppVersion {
   const tasks = JSON.parse(version.tasks) as ManifestTask[]; // it is the JSON of a manifest's tasks
-  return { ...version, byName: new Map(tasks.map((task) => [task.name, task])) };
+  const undos = tasks.flatMap(({ undo, ...task }) =>
+    undo ? { ...task, name: undoName(task.name) } : [],
+  );
+  const byName = new Map([...tasks, ...undos].map((task) => [task.name, task]));
+  return { ...version, byName, exported: tasks.length };
 }
 
 /**
@@ -80,7 +85,7 @@ export function storedApps({ apps }: State): StoredApp[] {
   return [...apps.values()].map(({ name, current, versions }) => ({
     name,
     current,
-    versions: [...versions.values()].map(({ byName: _byName, ...kept }) => kept),
+    versions: [...versions.values()].map(({ byName: _byName, exported: _exported, ...kept }) => kept),
   }));
 }
 

@@ -3,7 +3,7 @@
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest, WorkerInfo } from "../../protocol/model.ts";
 import { frontOf } from "../job-line.ts";
-import { checkLevel } from "../masters/feature-level.ts";
+import { checkLevel, stepsLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
@@ -12,7 +12,9 @@ import { isLive, type App, type AppVersion, type NewVersion } from "./app.ts";
 
 /** Refuses the registration of the worker `id` with this manifest. */
 export function checkManifest(state: State, id: string, manifest: Manifest): Refusal | undefined {
-  const early = checkLevel(state, levelOf("appSet"), "apps");
+  const early = manifest.tasks.some(({ undo }) => undo)
+    ? checkLevel(state, stepsLevel, "tasks with an undo")
+    : checkLevel(state, levelOf("appSet"), "apps");
   if (early) return early;
   for (const { name } of manifest.tasks) {
     const owner = state.definitions.get(name);

@@ -18,6 +18,7 @@ import { keepsAudit, type Actor } from "../audit.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { unuse } from "./payload-uses.ts";
+import { owesUndo } from "../undos/status.ts";
 
 const sliceMax = limits.sliceTasksMax;
 
@@ -54,6 +55,11 @@ export function freeResults(turn: Turn, request: FreeResultsRequest): Answer<Fre
   if (uses.length === 0) return { ok: true, payloads: 0, bytes: 0, shared: 0 };
   const reader = readersOfResults(state).get(id);
   if (reader !== undefined) {
+    const ended = state.jobs.get(state.jobNumbers.get(reader) ?? 0);
+    if (ended?.ended && owesUndo(ended)) {
+      const message = `The undo of job ${reader} still needs the stored values of job ${id}.`;
+      return refuse("conflict", message, { hint: "Wait for the undo to succeed." });
+    }
     const hint = `Wait for job ${reader} to end, or cancel it first.`;
     return refuse("conflict", `Job ${reader} still needs the results of job ${id}.`, { hint });
   }
@@ -98,7 +104,9 @@ function storedBy(
 export function readersOfResults(state: State): Map<string, string> {
   const readers = new Map<string, string>();
   for (const reader of state.jobs.values()) {
-    if (reader.ended !== "") {
+    // An undo reads the input and the steps of its original.
+    if (owesUndo(reader)) readers.set(reader.id, reader.id);
+    else if (reader.ended !== "") {
       // A parent that runs again reads the results of its children again (F4).
       if (familyAbove(state, reader)) readers.set(reader.id, reader.spec.childOf?.job ?? "");
       continue;

@@ -11,6 +11,12 @@ import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { originalOf, owesUndo } from "../undos/status.ts";
+import { abandonUndos, undoJobsOf, waiveUndos } from "../undos/waive.ts";
+import type { Effect } from "../effect.ts";
+import type { JobsDeleted } from "../entry.ts";
+import { dropCallerId } from "../ids/caller-ids.ts";
+import { forgetCommand, removeRetired } from "./deleted.ts";
 
 /** The most jobs in one request, and the most deleted jobs that leave the state in one turn (K7). */
 export const deletedAtOnce = 1_000;
@@ -37,12 +43,18 @@ export function deleteJobs(turn: Turn, request: DeleteJobsRequest): Answer<{ cha
   const { state } = turn;
   const refusal = checkDeletion(state, request);
   if (refusal) return refusal;
+  // An undo may have started since the leader searched its archive.
+  const undos = request.jobs
+    .flatMap(({ number }) => undoJobsOf(state, state.jobs.get(number)))
+    .filter(({ number }) => !request.among.has(number));
+  const all = [...undos, ...request.jobs];
+  waiveUndos(turn, all.map(({ number }) => number));
   if (request.step === "cancel") {
-    const running = request.jobs.filter(({ number }) => goesOn(state.jobs.get(number)));
+    const running = all.filter(({ number }) => goesOn(state.jobs.get(number)));
     for (const { number } of running) stopJob(turn, number, "cancelled", "it was deleted");
     return { ok: true, changed: running.length };
   }
-  const jobs = request.jobs.filter(({ number }) => !state.deleting.has(number));
+  const jobs = all.filter(({ number }) => !state.deleting.has(number));
   for (const { number } of jobs) {
     if (state.jobs.has(number)) stopJob(turn, number, "cancelled", "it was deleted");
   }
@@ -62,13 +74,26 @@ export function checkDeletion(
   for (const name of jobs) {
     const job = state.jobs.get(name.number);
     if (job?.spec.serves) return refuseVersion(job);
+    const original = job && originalOf(state, job);
+    if (original && !among.has(original.number)) return refuseUndo(name, original);
     const needer = neederOf(state, name, among);
     if (!needer) continue;
+    if (!goesOn(needer)) {
+      return refuse("conflict", `The undo of job ${needer.id} still needs job ${name.id}.`, {
+        hint: `Wait for the undo to succeed, or delete job ${needer.id} first.`,
+      });
+    }
     return refuse("conflict", `Job ${needer.id} has not ended, and needs job ${name.id}.`, {
       hint: `Wait for job ${needer.id} to end, or cancel or delete it first.`,
     });
   }
   return undefined;
+}
+
+function refuseUndo({ id }: JobName, original: Job): Refusal {
+  return refuse("conflict", `Job ${id} is the undo of job ${original.id}, and has not succeeded.`, {
+    hint: `To give up on the undo, delete job ${original.id}, which takes it along.`,
+  });
 }
 
 /** A job that comes after this one, or the parent that may still wait for it or claim it (F4). */
@@ -78,7 +103,9 @@ function neederOf(
   among: DeleteJobsRequest["among"],
 ): Job | undefined {
   const stays = (other: Job | undefined) => goesOn(other) && !among.has(other?.number ?? 0);
-  for (const reader of state.readers.get(id) ?? []) if (stays(reader)) return reader;
+  for (const reader of state.readers.get(id) ?? []) {
+    if (stays(reader) || (owesUndo(reader) && !among.has(reader.number))) return reader;
+  }
   const job = state.jobs.get(number);
   const family = job && familyAbove(state, job);
   const parent = job && parentOf(state, job);
@@ -96,6 +123,19 @@ function emitDeleted(turn: Turn, jobs: readonly JobName[]): void {
   emit(turn, { kind: "jobsDeleted", v: 1, jobs: jobs.map(({ number }) => number) });
 }
 
+export function applyJobsDeleted(state: State, { jobs }: JobsDeleted, effects: Effect[]): void {
+  for (const number of jobs) {
+    const job = state.jobs.get(number);
+    if (job) {
+      state.deleting.add(number);
+      dropCallerId(state, job);
+      if (owesUndo(job)) abandonUndos(state, job);
+    } else removeRetired(state, number, effects);
+  }
+  // The state does not know the kind of a retired job, so any unused one may be it.
+  for (const kind of state.kinds.unused) forgetCommand(state, kind);
+}
+
 export interface ExpireJobsRequest {
   readonly kind: "expireJobs";
   /** Jobs that ended longer ago than their queue keeps them. */
@@ -107,12 +147,11 @@ const nobody = new Set<JobNumber>();
 /** Passes over the jobs that are still needed. The leader names them again in its next round. */
 export function expireJobs(turn: Turn, request: ExpireJobsRequest): Answer<{ changed: number }> {
   const { state } = turn;
-  const jobs = request.jobs.filter(
-    (job) =>
-      state.jobs.get(job.number)?.ended !== "" &&
-      !state.deleting.has(job.number) &&
-      !checkDeletion(state, { jobs: [job], among: nobody }),
-  );
+  const jobs = request.jobs.filter((name) => {
+    const job = state.jobs.get(name.number);
+    if (job && (job.ended === "" || owesUndo(job) || state.deleting.has(job.number))) return false;
+    return !checkDeletion(state, { jobs: [name], among: nobody });
+  });
   emitDeleted(turn, jobs);
   return { ok: true, changed: jobs.length };
 }

@@ -1,24 +1,10 @@
-// Applies deletions (A9). A retired job is deleted at once. A job in the state is marked, and is deleted when it
+// Completes deletions (A9). A retired job is deleted at once. A job in the state is marked, and is deleted when it
 // retires, which it does as soon as its attempts have stopped and nothing else holds it.
 
 import { forgetKept } from "../data/payloads.ts";
 import type { Effect } from "../effect.ts";
-import type { JobsDeleted } from "../entry.ts";
 import { dropKind } from "../jobs/kind-table.ts";
 import type { Kind, State } from "../state.ts";
-import { dropCallerId } from "../ids/caller-ids.ts";
-
-export function applyJobsDeleted(state: State, { jobs }: JobsDeleted, effects: Effect[]): void {
-  for (const number of jobs) {
-    const job = state.jobs.get(number);
-    if (job) {
-      state.deleting.add(number);
-      dropCallerId(state, job);
-    } else removeRetired(state, number, effects);
-  }
-  // The state does not know the kind of a retired job, so any unused one may be it.
-  for (const kind of state.kinds.unused) forgetCommand(state, kind);
-}
 
 export function removeRetired(state: State, job: number, effects: Effect[]): void {
   forgetKept(state, job);

@@ -16,6 +16,7 @@ import { addTimer } from "../timers.ts";
 import type { Answered, Asking, ChildAdded, ChildrenLeft } from "./entries.ts";
 import type { FlowEntry } from "./entries.ts";
 import type { Family } from "./flow.ts";
+import { noteUndoReady } from "../undos/due.ts";
 
 export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): void {
   if (entry.kind === "keyNoted") return rememberKey(state, entry.key, entry.job, entry.skipped);
@@ -66,12 +67,15 @@ function applyChildAdded(state: State, job: Job, family: Family, entry: ChildAdd
 function applyChildrenLeft(state: State, job: Job, family: Family, entry: ChildrenLeft): void {
   for (const child of entry.children) {
     setChild(job, family, child);
-    noteRetirable(state, state.jobs.get(child));
+    const left = state.jobs.get(child);
+    if (left) state.rested.delete(left);
+    noteRetirable(state, left);
   }
   state.bytes -= entry.children.length * bytesPerChild;
   if (family.children.size > 0 || !isEnded(job.tasks, family.task)) return;
   flowOf(job).families.delete(family.task);
   state.orphans.delete(family);
+  noteUndoReady(state, job, family.task);
   noteRetirable(state, job);
 }
 

@@ -1,27 +1,58 @@
 // Lets the children of ended tasks go. If the task did not succeed, they are cancelled first (F3). This follows
 // from the state alone, so the next leader finishes what one has begun.
+//
+// Below a task with an undo, a child stays in its family until it has come to rest, so the undo only has to wait for
+// the family to go (Q18). That can take days, so nothing polls such a family: its children turn up in `state.rested`.
 
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
+import { jobNumbered } from "../invariants.ts";
+import { mayLeaveEnded } from "../jobs/end-job.ts";
 import { stopJob } from "../jobs/stop.ts";
-import { present } from "../invariants.ts";
 import { emit, type Turn } from "../turn.ts";
+import { isAwaited } from "../undos/status.ts";
+import { waiveUndos } from "../undos/waive.ts";
+import { familyAbove } from "./families.ts";
+import type { Family } from "./flow.ts";
 
 const childrenPerTurn = 1_000;
 
 export function releaseOrphans(turn: Turn): void {
+  const { state } = turn;
   let left = childrenPerTurn;
   // The loop also visits the families that end along the way, so a deep tree ends in few turns.
-  for (const family of turn.state.orphans) {
+  for (const family of state.orphans) {
     if (left <= 0) return;
-    const { job, task } = family;
-    const { tasks } = present(turn.state.jobs.get(job), `job ${job}`);
-    const children: number[] = [];
-    for (const child of family.children.keys()) if (children.push(child) === left) break;
-    left -= children.length + 1;
-    if (stateOf(tasks, task) !== taskState.succeeded) {
-      for (const child of children) stopJob(turn, child, "parentEnded");
-    }
-    emit(turn, { kind: "childrenLeft", v: 1, job, task, children });
+    left -= releaseSome(turn, family, left) + 1;
   }
+  for (const child of state.rested) {
+    if (left-- <= 0) return;
+    state.rested.delete(child);
+    // Somebody may have retried its undo since.
+    const family = mayLeaveEnded(state, child) && familyAbove(state, child);
+    if (family) emitLeft(turn, family, [child.number]);
+  }
+}
+
+/** Returns the number of children that it has dealt with. */
+function releaseSome(turn: Turn, family: Family, most: number): number {
+  const { state } = turn;
+  const parent = jobNumbered(state, family.job);
+  const mayLeave = (child: number) => !isAwaited(state, jobNumbered(state, child));
+  const children: number[] = [];
+  for (const child of family.children.keys()) {
+    if (mayLeave(child) && children.push(child) === most) break;
+  }
+  if (parent.waivesUndos) waiveUndos(turn, children);
+  if (stateOf(parent.tasks, family.task) !== taskState.succeeded) {
+    for (const child of children) stopJob(turn, child, "parentEnded");
+  }
+  const leaving = children.filter(mayLeave);
+  if (leaving.length > 0 || family.children.size === 0) emitLeft(turn, family, leaving);
+  if (children.length < most) state.orphans.delete(family);
+  return children.length;
+}
+
+function emitLeft(turn: Turn, { job, task }: Family, children: readonly number[]): void {
+  emit(turn, { kind: "childrenLeft", v: 1, job, task, children });
 }

@@ -101,7 +101,7 @@ const webhookSpec: JobSpec = {
  * The core has no random numbers. So the id is the wall clock and the job's number, mixed as in SplitMix64. The
  * mix is reversible, so no two ids are equal, and the clock sets a restored cluster apart from its original.
  */
-function jobIdOf({ wall, state }: Turn): JobId {
+export function jobIdOf({ wall, state }: Turn): JobId {
   const cut = (value: bigint) => BigInt.asUintN(64, value);
   let id = cut((BigInt(wall) << 22n) | BigInt(state.nextJob % 2 ** 22));
   id = cut((id ^ (id >> 30n)) * 0xbf58476d1ce4e5b9n);

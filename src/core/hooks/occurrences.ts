@@ -9,6 +9,7 @@ import { parentOf } from "../flows/families.ts";
 import type { Job, State } from "../state.ts";
 import type { TroubleSet } from "../troubles/trouble.ts";
 import type { Hook, Occurrence } from "./hook.ts";
+import { undoneName } from "../../protocol/apps/undos.ts";
 
 /** An occurrence shares its strings with its job, and a trouble's are rare. */
 export const bytesPerOccurrence = 120;
@@ -18,9 +19,11 @@ export function noteJobForHooks(state: State, job: Job, ended: EndState): void {
   if (hook !== undefined) return countFailure(state.hooks.get(hook), task, ended);
   if (serves || queue === drillQueue || isLeftToParent(state, job)) return;
   const type = `job.${ended}` as const;
+  // Whoever watches a task's failures must hear of a failed undo. Its success would pass for the task's.
+  const watched = (ended === "failed" && undoneName(task)) || task;
   for (const one of state.hooks.values()) {
     const { on, tasks } = one.settings;
-    if (!on.includes(type) || (tasks.length > 0 && !tasks.includes(task))) continue;
+    if (!on.includes(type) || (tasks.length > 0 && !tasks.includes(watched))) continue;
     add(state, one, { type, wall: state.wall, job: job.id, task });
   }
 }

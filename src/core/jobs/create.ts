@@ -36,6 +36,8 @@ import { useStored } from "../data/payload-uses.ts";
 import { noteUnderway } from "./underway.ts";
 import type { Enqueued } from "../ids/entries.ts";
 import { copySteps, type StepsCopy } from "../steps/copy.ts";
+import { addRecords } from "../steps/record.ts";
+import { checkRetry } from "../undos/retries.ts";
 
 export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";
@@ -74,7 +76,7 @@ export function checkJob(turn: Turn, request: SubmitRequest): Refusal | undefine
     const hint = "Run `skein drill` again.";
     return refuse("conflict", "Only a drill can add a job to the queue of drills.", { hint });
   }
-  const invalid = checkUnique(spec) ?? checkSpecLevel(state, spec);
+  const invalid = checkUnique(spec) ?? checkSpecLevel(state, spec) ?? checkRetry(state, spec);
   return (
     invalid ?? checkGang(request) ?? checkRoom(turn, request) ?? checkDependencies(state, request)
   );
@@ -104,8 +106,15 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   for (const [part, input] of request.parts.entries()) addPart(turn, job, part, input, request);
   if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job });
   if (request.steps) copySteps(turn, job, request.steps, request);
+  if (spec.undoOf) recordUndo(turn, spec.undoOf, id);
   if (failed) stopJob(turn, job, "upstream");
   return job;
+}
+
+/** The state forgets an undo that has succeeded, but a retry must still know of it (Q19). */
+function recordUndo(turn: Turn, { job, task }: NonNullable<JobSpec["undoOf"]>, id: string): void {
+  const number = turn.state.jobNumbers.get(job) ?? 0;
+  addRecords(turn, { job: number, task, records: [{ type: "undo", name: "", value: id }] });
 }
 
 function checkGang({ spec, parts, open }: SubmitRequest): Refusal | undefined {

@@ -6,6 +6,7 @@ import {
   bytesPerLack,
   bytesPerLaterRetries,
   bytesPerSuspect,
+  isEnded,
   unended,
   bytesOfColumns,
   bytesOfJob,
@@ -31,6 +32,9 @@ import { forgetCommand, removeRetired } from "../deletion/deleted.ts";
 import { dropReader } from "../deletion/readers.ts";
 import { noteJobForHooks } from "../hooks/occurrences.ts";
 import { invokedEnded } from "../steps/append.ts";
+import { setUndo } from "../steps/hold.ts";
+import { forgetUndo } from "../undos/due.ts";
+import { isUnwinding, originalOf, owesUndo } from "../undos/status.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
@@ -57,7 +61,9 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
     state.touched.jobs.add(upstream);
     noteRetirable(state, other);
   }
-  if (job.spec.after.length > 0) dropReader(state, job);
+  // An undo reads the same input, which may refer to the results of other jobs.
+  if (job.spec.after.length > 0 && !owesUndo(job)) dropReader(state, job);
+  if (job.spec.undoOf) undoEnded(state, job, job.spec.undoOf.task);
   if (job.gang) gangEnded(state, job, effects);
   noteRetirable(state, job);
   dropKey(state, job);
@@ -68,6 +74,14 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   if (job.spec.unique !== undefined) dropUnique(state, job);
   state.touched.jobs.add(job.number);
   effects.push({ kind: "jobEnded", job: job.number });
+}
+
+function undoEnded(state: State, undo: Job, task: number): void {
+  const original = originalOf(state, undo);
+  if (!original) return;
+  if (undo.ended === "succeeded") forgetUndo(state, original, task);
+  else setUndo(state, original, task, { kind: "failed", job: undo.number });
+  noteRetirable(state, original);
 }
 
 function dropKey(state: State, job: Job): void {
@@ -101,6 +115,8 @@ function dropKeyIfUnused(state: State, job: Job): void {
 /** A finished job can be retired once it holds no amounts, no unfinished job depends on it, and it is in no family. */
 function isRetirable(state: State, job: Job): boolean {
   if (job.ended === "" || job.tasks.held > 0 || job.dependents.size > 0) return false;
+  // An undo that has not succeeded needs both jobs, so that it can be retried (Q19).
+  if (owesUndo(job) || originalOf(state, job)) return false;
   return !job.flow?.families.size && familyAbove(state, job) === undefined;
 }
 
@@ -109,6 +125,13 @@ export function noteRetirable(state: State, job: Job | undefined): void {
   if (!job) return;
   if (isRetirable(state, job)) state.retirable.add(job.number);
   else state.retirable.delete(job.number);
+  if (job.spec.childOf && mayLeaveEnded(state, job)) state.rested.add(job);
+}
+
+/** Whether the child has come to rest in the family of a task that has ended. */
+export function mayLeaveEnded(state: State, child: Job): boolean {
+  const family = child.ended !== "" && !isUnwinding(child) && familyAbove(state, child);
+  return family ? isEnded(jobNumbered(state, family.job).tasks, family.task) : false;
 }
 
 export function applyRetired(state: State, entry: Retired, effects: Effect[]): void {

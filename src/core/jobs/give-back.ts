@@ -7,9 +7,11 @@ import { noteService, type Effect } from "../effect.ts";
 import type { Unassigned } from "../entry.ts";
 import { memberLeft } from "../gangs/reports.ts";
 import { jobNumbered, present } from "../invariants.ts";
-import type { State, Worker } from "../state.ts";
+import type { Job, State, Worker } from "../state.ts";
 import { isCurrent, isHolding, touch, unassignRange } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
+import { noteUnstarted } from "../undos/due.ts";
+import { owesUndo } from "../undos/status.ts";
 
 export interface Returned {
   readonly job: number;
@@ -47,15 +49,26 @@ export function giveBack(turn: Turn, worker: Worker, range: Returned): void {
     });
     task = end - 1;
   }
-  if (released.length > 0) {
-    emit(turn, { kind: "released", v: 1, job: job.number, worker: worker.number, tasks: released });
-  }
+  releaseTasks(turn, worker, job, { tasks: released, areUnstarted: true });
+}
+
+/** Releases the attempts of ended tasks. Whether they had started matters only to an undo. */
+export function releaseTasks(
+  turn: Turn,
+  { number: worker }: Worker,
+  job: Job,
+  { tasks, areUnstarted }: { readonly tasks: readonly number[]; readonly areUnstarted: boolean },
+): void {
+  if (tasks.length === 0) return;
+  const v = areUnstarted && owesUndo(job) ? 2 : 1;
+  emit(turn, { kind: "released", v, job: job.number, worker, tasks });
 }
 
 export function applyUnassigned(state: State, entry: Unassigned, effects: Effect[]): void {
   const job = jobNumbered(state, entry.job);
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   for (let task = entry.first; task < entry.first + entry.count; task++) {
+    noteUnstarted(state, job, task);
     effects.push({
       kind: "attempt",
       job: job.number,

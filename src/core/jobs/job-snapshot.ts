@@ -94,7 +94,7 @@ function isUntouched(job: Job, part: Part): boolean {
   if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
   if ((job.suspects ?? job.laterRetries ?? job.raisedMemory) || job.deaths.size > 0) return false;
-  if (job.steps && !isParked(job)) return false;
+  if ((job.steps && !isParked(job)) || job.waivesUndos) return false;
   const isAtOnce = part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
   return isAtOnce && job.wakeTime === job.createdTime + job.delayMs;
 }

@@ -21,6 +21,7 @@ export function commonOf(spec: JobSpec): JobSettings {
     unique: _unique,
     overlap: _overlap,
     childOf: _childOf,
+    undoOf: _undoOf,
     scheduled: _scheduled,
     ...common
   } = spec;
@@ -62,6 +63,7 @@ const commonNames = Object.keys({
   perSlot: 0,
   environment: 0,
   cache: 0,
+  undo: 0,
 } satisfies Record<
   Exclude<keyof JobSettings, keyof RareFields | "concurrency">,
   0
@@ -70,7 +72,7 @@ const commonNames = Object.keys({
 export function rareOf(spec: JobSettings): RareFields | null {
   const { traceparent, after, unique, childOf, scheduled, parent, retryOf, concurrency } = spec;
   const some = traceparent ?? unique ?? childOf ?? scheduled ?? parent ?? retryOf ?? concurrency;
-  if ((spec.tenant ?? some) === null && after.length === 0 && spec.overlap === undefined)
+  if ((spec.tenant ?? spec.undoOf ?? some) === null && after.length === 0 && spec.overlap === undefined)
     return null;
   return {
     ...(traceparent !== undefined && { traceparent }),
@@ -79,6 +81,7 @@ export function rareOf(spec: JobSettings): RareFields | null {
     ...(spec.overlap !== undefined && { overlap: spec.overlap }),
     ...(spec.tenant !== undefined && { tenant: spec.tenant }),
     ...(childOf && { childOf }),
+    ...(spec.undoOf && { undoOf: spec.undoOf }),
     ...(scheduled && { scheduled }),
     ...(parent !== null && { parent }),
     ...(retryOf !== null && { retryOf }),

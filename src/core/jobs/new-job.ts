@@ -7,7 +7,7 @@ import type { Effect } from "../effect.ts";
 import type { Entry, JobAdded, JobCreated } from "../entry.ts";
 import { addUnique } from "../flows/unique.ts";
 import { createGang } from "../gangs/gang.ts";
-import { broken, present } from "../invariants.ts";
+import { broken, jobNumbered, present } from "../invariants.ts";
 import { noDeaths, noJobs, noNumbers, setOf, withJob } from "../lean.ts";
 import { keyChanged } from "../open-jobs.ts";
 import { holdKeyRate } from "../rates/rates.ts";
@@ -22,6 +22,9 @@ import type { RareFields } from "./rare-fields.ts";
 import { noteUnderway } from "./underway.ts";
 import { holdCallerId } from "../ids/caller-ids.ts";
 import { addReader } from "../deletion/readers.ts";
+import { dropInput } from "../parts.ts";
+import { setUndo } from "../steps/hold.ts";
+import { stepsOf } from "../steps/steps.ts";
 
 /** A spec as the state holds it. */
 export interface HeldSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
@@ -65,6 +68,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
   if (!spec.serves) state.totals.submitted++;
   (state.queues.get(spec.queue) ?? broken(`queue ${spec.queue} is missing`)).jobs++;
   if (spec.after.length > 0 || job.waitsFor.size > 0) followUpstream(state, job);
+  if (spec.undoOf) takeOverUndo(state, job, spec.undoOf);
   if (spec.unique !== undefined) addUnique(state, job);
   if (spec.concurrency !== null) holdKey(state, spec.concurrency);
   useBundle(state, job);
@@ -142,6 +146,15 @@ function followUpstream(state: State, job: Job): void {
   }
   pairUp(state, job);
   inheritData(state, job);
+}
+
+/** The job is a task's undo, or the retry of one that did not succeed. */
+function takeOverUndo(state: State, job: Job, { job: id, task }: NonNullable<JobSettings["undoOf"]>) {
+  const original = jobNumbered(state, state.jobNumbers.get(id) ?? 0);
+  const before = present(stepsOf(original, task)?.undo, `the undo of task ${id}/${task}`);
+  setUndo(state, original, task, { kind: "running", job: job.number });
+  if (before.kind === "due") dropInput(state, original, task);
+  else noteRetirable(state, state.jobs.get(before.job));
 }
 
 export function pairUp(state: State, job: Job): void {

@@ -14,6 +14,7 @@ type RareName =
   | "unique"
   | "overlap"
   | "childOf"
+  | "undoOf"
   | "scheduled"
   | "parent"
   | "retryOf";

@@ -65,7 +65,8 @@ import { awaitConfirmation, heedFollowUps, suspensionMs } from "../steps/suspens
 import { stepsOf } from "../steps/steps.ts";
 import { earnsRaise, outgrow } from "../memory/raise.ts";
 import { applyEndFacts, applyFacts, endFacts, factsGiver, factsIn, withFacts } from "./facts.ts";
-import { giveBack, type Returned } from "./give-back.ts";
+import { giveBack, releaseTasks, type Returned } from "./give-back.ts";
+import { isUnstartedEnd, noteUnstarted } from "../undos/due.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -212,6 +213,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
   const final: OutcomeItem[] = [];
   const taken = new Set<number>();
   const released: number[] = [];
+  const unstarted: number[] = [];
   /** Further attempts of the same task, which are judged after the first one has been applied. */
   const second: CheckedItem[] = [];
   let stop = false;
@@ -233,7 +235,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
     const verdict = judge(turn, job, worker, item);
     if (verdict === "nothing") continue;
     taken.add(item.task);
-    if (verdict === "release") released.push(item.task);
+    if (verdict === "release") (isUnstartedEnd(code) ? unstarted : released).push(item.task);
     else if (job.spec.serves) replicaEnded(turn, worker.number, job, item);
     else if (job.gang)
       memberEnded(turn, job, verdict === "startsOver" ? startingOver(item) : item, named);
@@ -249,9 +251,8 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
       if (item.code === endReasons.environmentFailed.code) stop = true;
     }
   }
-  if (released.length > 0) {
-    emit(turn, { kind: "released", v: 1, job: job.number, worker: worker.number, tasks: released });
-  }
+  releaseTasks(turn, worker, job, { tasks: released, areUnstarted: false });
+  releaseTasks(turn, worker, job, { tasks: unstarted, areUnstarted: true });
   if (final.length > 0) {
     const block = encodeOutcomes(final);
     const [columns, facts] = [decodeOutcomes(block), factsIn(final)];
@@ -373,6 +374,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     if (!own && stateOf(job.tasks, task) === taskState.assigned) {
       cancelTwin(job, task, effects);
     }
+    if (own && byte !== taskState.succeeded && isUnstartedEnd(code)) noteUnstarted(state, job, task);
     endTask(state, job, task, { state: byte, reason: reason.code, attemptOver: own });
     if (own) over++;
     micros += columns.micros[i] ?? 0;
@@ -409,6 +411,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   const job = jobNumbered(state, entry.job);
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   const started = assignedWall(job, entry.task);
+  if (isUnstartedEnd(entry.reason)) noteUnstarted(state, job, entry.task);
   if (entry.charged) chargeFailure(state, job, entry.task);
   if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);
   if (entry.reason === endReasons.retryLater.code)
@@ -436,7 +439,10 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
 export function applyReleased(state: State, entry: Released): void {
   const job = jobNumbered(state, entry.job);
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
-  for (const task of entry.tasks) release(state, job, task, worker);
+  for (const task of entry.tasks) {
+    if (entry.v === 2) noteUnstarted(state, job, task);
+    release(state, job, task, worker);
+  }
   dropIfUnused(state, job);
 }
 

@@ -23,6 +23,7 @@ import {
 } from "../flows/children.ts";
 import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
 import { enqueue } from "../ids/enqueue.ts";
+import { isAwaited } from "../undos/status.ts";
 
 export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 
@@ -95,7 +96,8 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent): void {
   for (const [number, record] of all) {
     const child = present(turn.state.jobs.get(number), `child ${number}`);
     const isInvoked = record.body.startsWith(stepBody(""));
-    if (record.attempt < attempt && isInVain(child) && !isInvoked) children.push(number);
+    if (isInvoked || isAwaited(turn.state, child)) continue;
+    if (record.attempt < attempt && isInVain(child)) children.push(number);
   }
   if (children.length > 0)
     emit(turn, { kind: "childrenLeft", v: 1, job: job.number, task, children });

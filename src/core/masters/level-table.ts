@@ -29,7 +29,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 
   // Jobs. Each level in `specLevels` has a version of `jobCreated` or, from level 7 on, of `kindAdded`.
   jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5, 5: 7 },
-  kindAdded: { 1: 7 },
+  kindAdded: { 1: 7, 2: 8 },
   jobAdded: { 1: 7 },
   jobChanged: { 1: 7 },
   memoryRaised: { 1: 7 },
@@ -52,12 +52,13 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   assigned: { 1: 1 },
   outcomes: { 1: 1, 2: 3, 3: 7 },
   attemptFailed: { 1: 1, 2: 3, 3: 7 },
-  released: { 1: 1 },
+  released: { 1: 1, 2: 8 },
   unassigned: { 1: 1 },
   reported: { 1: 1 },
   stepSaved: { 1: 5 },
   stepsAdded: { 1: 7, 2: 8 },
   suspensionsSet: { 1: 8 },
+  undosWaived: { 1: 8 },
 
   // Workers
   workerRegistered: { 1: 1 },
@@ -153,6 +154,8 @@ const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) =
   tenant: 7,
   environment: 7,
   cache: 7,
+  undo: 8,
+  undoOf: 8,
 };
 
 /** The level from which on this version of an entry may be written. */

@@ -8,7 +8,8 @@ import { present } from "../invariants.ts";
 import { noteUnderway } from "../jobs/underway.ts";
 import type { Job, State } from "../state.ts";
 import { sumSteps } from "../sums.ts";
-import { bytesOfSteps, nothing, stepsOf, suspendedIn, type TaskSteps } from "./steps.ts";
+import { bytesOfSteps, nothing, stepsOf } from "./steps.ts";
+import type { ManySteps, TaskSteps, UndoStatus } from "./steps.ts";
 import { mayWrite } from "../masters/level-table.ts";
 
 /** Calls `change` with the task's steps, which are created on first use. Only `apply` may call this. */
@@ -30,35 +31,50 @@ export function noSteps(task: number): TaskSteps {
   // oxfmt-ignore
   return {
     task, count: 0, used: 0, bytes: 0, attempt: 0, request: 0, lastEnd: 0, isSuspended: false, confirmBy: 0,
-    waits: nothing, events: nothing, missed: nothing,
+    waits: nothing, events: nothing, missed: nothing, unstarted: 0, undo: undefined,
   };
 }
 
 export function addSteps(job: Job, steps: TaskSteps): TaskSteps {
   const before = job.steps;
   if (!before) return (job.steps = steps);
-  const many =
-    "byTask" in before
-      ? before
-      : { byTask: new Map([[before.task, before]]), suspended: suspendedIn(job) };
+  if ("byTask" in before) addTo(before, steps);
+  else {
+    job.steps = { byTask: new Map(), suspended: 0, undos: { due: 0, running: 0, failed: 0 } };
+    addTo(job.steps, before);
+    addTo(job.steps, steps);
+  }
+  return steps;
+}
+
+function addTo(many: ManySteps, steps: TaskSteps): void {
   many.byTask.set(steps.task, steps);
   many.suspended += Number(steps.isSuspended);
-  job.steps = many;
-  return steps;
+  if (steps.undo) many.undos[steps.undo.kind]++;
+}
+
+export function setUndo(state: State, job: Job, task: number, undo: UndoStatus | undefined): void {
+  changeSteps(state, job, task, (steps) => {
+    const counts = job.steps && "byTask" in job.steps ? job.steps.undos : undefined;
+    if (counts && steps.undo) counts[steps.undo.kind]--;
+    if (counts && undo) counts[undo.kind]++;
+    steps.undo = undo;
+    state.undosReady.delete(steps);
+  });
 }
 
 /** Called just before a task ends. An attempt that is still running may record the steps that it finishes (Q12). */
 export function endSteps(state: State, job: Job, task: number, isRunning: boolean): void {
   leaveSuspension(state, job, task);
   if (!isRunning || !mayWrite(state, "stepsAdded", 2)) dropSteps(state, job, task);
-  else if (stepsOf(job, task))
+  if (stepsOf(job, task))
     changeSteps(state, job, task, (steps) => void (steps.waits = nothing));
 }
 
-/** The payloads of the task's values stay with the job, as those of results do. */
+/** An undo keeps the steps. The payloads of the task's values stay with the job, as those of results do. */
 export function dropSteps(state: State, job: Job, task: number): void {
   const steps = stepsOf(job, task);
-  if (!steps || !job.steps) return;
+  if (!steps || !job.steps || steps.undo) return;
   count(state, job, steps, -1);
   if ("byTask" in job.steps) job.steps.byTask.delete(task);
   if (!("byTask" in job.steps) || job.steps.byTask.size === 0) job.steps = undefined;

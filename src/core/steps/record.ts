@@ -22,6 +22,7 @@ import { noSteps } from "./hold.ts";
 import { stepsOf, type TaskSteps } from "./steps.ts";
 import { workerOf } from "../columns.ts";
 import { isCurrent, isHolding } from "../tasks.ts";
+import { isAwaited } from "../undos/status.ts";
 
 export interface RecordStepsRequest extends AttemptName, NamesBlobs {
   readonly kind: "recordSteps";
@@ -211,7 +212,8 @@ function releaseChildren(turn: Turn, job: Job, task: number, records: readonly S
   const children: number[] = [];
   for (const [number, { body }] of family.children) {
     if (!bodies.has(body)) continue;
-    if (present(turn.state.jobs.get(number), "child").ended !== "") children.push(number);
+    const child = present(turn.state.jobs.get(number), "child");
+    if (child.ended !== "" && !isAwaited(turn.state, child)) children.push(number);
   }
   if (children.length === 0) return;
   emit(turn, { kind: "childrenLeft", v: 1, job: job.number, task, children });

@@ -7,15 +7,17 @@ import type { Plain } from "../plain.ts";
 import type { Job, State } from "../state.ts";
 import { armWait } from "./append.ts";
 import { addSteps } from "./hold.ts";
-import { allSteps, nothing, suspendedIn, type OpenWait, type TaskSteps } from "./steps.ts";
+import { allSteps, nothing, suspendedIn } from "./steps.ts";
+import type { OpenWait, TaskSteps, UndoStatus } from "./steps.ts";
 import { armConfirmation } from "./suspensions.ts";
+import { noteUndoReady } from "../undos/due.ts";
 
-/** `later` has `confirmBy` if that is set, so that other rows stay as version 0.7.0 reads them. */
+/** The optional fields are there only if one is set, so that other rows stay as version 0.7.0 reads them. */
 // oxfmt-ignore
 type Row = readonly [
   task: number, count: number, used: number, bytes: number, attempt: number, request: number,
   lastEnd: number, isSuspended: boolean, waits: readonly WaitRow[], events: readonly string[],
-  missed: readonly string[], ...later: number[],
+  missed: readonly string[], confirmBy?: number, unstarted?: number, undo?: UndoStatus | null,
 ];
 
 // oxfmt-ignore
@@ -29,14 +31,16 @@ export function encodeSteps(job: Job): Plain {
     const waits = steps.waits.map(rowOfWait);
     // oxfmt-ignore
     const row = [task, count, used, bytes, attempt, request, lastEnd, steps.isSuspended, waits, events, missed] as const;
+    if (steps.undo ?? steps.unstarted > 0)
+      return [...row, steps.confirmBy, steps.unstarted, steps.undo ?? null];
     return steps.confirmBy > 0 ? [...row, steps.confirmBy] : row;
   });
 }
 
 /** The feature level that a snapshot with this job's steps needs. */
 export function levelOfSteps(job: Job): number {
-  for (const { task, confirmBy } of allSteps(job)) {
-    if (confirmBy > 0 || isEnded(job.tasks, task)) return levelOf("suspensionsSet");
+  for (const { task, confirmBy, unstarted } of allSteps(job)) {
+    if (confirmBy > 0 || unstarted > 0 || isEnded(job.tasks, task)) return levelOf("suspensionsSet");
   }
   return levelOf("stepsAdded");
 }
@@ -47,6 +51,7 @@ export function restoreSteps(job: Job, stored: unknown): void {
 }
 
 export function deriveSteps(state: State, job: Job): void {
+  for (const { task } of allSteps(job)) noteUndoReady(state, job, task);
   const queue = state.queues.get(job.spec.queue);
   if (!queue) return;
   queue.suspended += suspendedIn(job);
@@ -75,6 +80,7 @@ function stepsOfRow(row: Row): TaskSteps {
   return {
     task, count, used, bytes, attempt, request, lastEnd, isSuspended, confirmBy: row[11] ?? 0,
     waits: lean(waits.map(waitOfRow)), events: lean(events), missed: lean(missed),
+    unstarted: row[12] ?? 0, undo: row[13] ?? undefined,
   };
 }
 

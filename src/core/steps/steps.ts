@@ -24,7 +24,16 @@ export interface TaskSteps {
   /** The names of the events that it has received, and of those that it no longer accepts. */
   events: readonly string[];
   missed: readonly string[];
+  /** For a task with an undo: how many of its first attempts are known not to have started (Q16). */
+  unstarted: number;
+  /** Set from the task's end until its undo has succeeded. */
+  undo: UndoStatus | undefined;
 }
+
+export type UndoStatus =
+  | { readonly kind: "due" }
+  /** `job` is the undo's job, or its latest retry. One that was cancelled counts as failed. */
+  | { readonly kind: "running" | "failed"; readonly job: JobNumber };
 
 export interface OpenWait {
   readonly type: WaitType;
@@ -44,6 +53,8 @@ export interface ManySteps {
   readonly byTask: Map<number, TaskSteps>;
   /** Derived: how many of these tasks are suspended. */
   suspended: number;
+  /** Derived: how many of them have an undo, by its status. */
+  readonly undos: Record<UndoStatus["kind"], number>;
 }
 
 /** Appends records to those of a task. */
@@ -68,6 +79,13 @@ export interface SuspensionsSet {
   readonly v: 1;
   readonly tasks: readonly (readonly [job: JobNumber, task: number])[];
   readonly confirmBy: number;
+}
+
+/** These jobs are being deleted, so none of their tasks gets an undo that it does not have yet. */
+export interface UndosWaived {
+  readonly kind: "undosWaived";
+  readonly v: 1;
+  readonly jobs: readonly JobNumber[];
 }
 
 interface HasSteps {
@@ -95,6 +113,12 @@ export function isSuspended(job: HasSteps, task: number): boolean {
 export function suspendedIn({ steps }: HasSteps): number {
   if (!steps) return 0;
   return "byTask" in steps ? steps.suspended : Number(steps.isSuspended);
+}
+
+/** How many of the job's tasks have an undo with this status. */
+export function undosIn({ steps }: HasSteps, kind: UndoStatus["kind"]): number {
+  if (!steps) return 0;
+  return "byTask" in steps ? steps.undos[kind] : Number(steps.undo?.kind === kind);
 }
 
 /** The estimated memory. A wait has two timers. */

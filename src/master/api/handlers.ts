@@ -91,6 +91,7 @@ import { handleSendEvent } from "./steps/events.ts";
 import { handleSteps } from "./steps/list.ts";
 import { handleApps } from "./apps/list.ts";
 import { handleFindCached } from "./tasks/cached.ts";
+import { handleUndoWork } from "./steps/undo-work.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -138,6 +139,7 @@ const handlers = {
   sendEvent: handleSendEvent,
   sendNamedEvent: handleSendEvent,
   attemptSteps: handleAttemptSteps,
+  undoWork: handleUndoWork,
   removeName: handleRemoveName,
   freeResults: handleFreeResults,
 

@@ -21,6 +21,7 @@ export const manifestTaskSchema = jobSpecSchema
     scratch: true,
     gang: true,
     perSlot: true,
+    undo: true,
   })
   .extend({
     name,

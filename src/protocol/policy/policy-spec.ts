@@ -9,6 +9,7 @@ import type { TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 import { memoryMaxFault } from "../compute/memory-max.ts";
 import { checkCache } from "../compute/cache.ts";
+import { undoFault } from "../apps/undos.ts";
 
 type Policy = TaskPolicy<Cores> & Pick<TaskPolicy, "onFailure">;
 type Options = Policy & {
@@ -115,6 +116,12 @@ export function checkFitsNamed({
 /** @throws SkeinError `invalid` */
 export function checkMemoryMax(spec: Parameters<typeof memoryMaxFault>[0]): void {
   const fault = memoryMaxFault(spec);
+  if (fault) throw new SkeinError("invalid", fault.message, { hint: fault.hint });
+}
+
+/** For a task that has an undo. @throws SkeinError `invalid` */
+export function checkUndo(spec: Parameters<typeof undoFault>[0]): void {
+  const fault = undoFault(spec);
   if (fault) throw new SkeinError("invalid", fault.message, { hint: fault.hint });
 }
 

@@ -111,4 +111,17 @@ export const stepRoutes = {
       holdsUp: z.boolean(),
     }),
   },
+  undoWork: {
+    method: "GET",
+    path: "/v1/attempt/undo",
+    may: ["pass"],
+    summary: "How the task that the attempt undoes has ended, and its records",
+    answer: z.object({
+      job: z.string(),
+      task: z.int(),
+      state: z.enum(["failed", "cancelled"]),
+      error: z.looseObject({ name: z.string(), message: z.string() }),
+      records: z.array(recordSchema),
+    }),
+  },
 } as const satisfies Record<string, Route>;

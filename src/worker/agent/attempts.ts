@@ -13,7 +13,7 @@
 
 import type { JobId, JobNumber } from "../../protocol/ids.ts";
 import type { AttemptRange, MasterStart, StartRange } from "../../protocol/messages.ts";
-import { type Amounts, endReasons } from "../../protocol/model.ts";
+import { type Amounts, endReasons, unstartedCode } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { QueuedAttempt } from "../data/early-fetches.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
@@ -191,7 +191,7 @@ export class WorkerAttempts {
       else this.#shared.cancel(range, code);
       if (job.descriptor.serves) this.replicas.cancel(range, code);
     }
-    for (const key of unstarted) this.#ended(range.job, endItem(key, code));
+    for (const key of unstarted) this.#ended(range.job, endItem(key, unstartedCode(code)));
   }
 
   /** Cancels the attempts in slots as drained. `now` skips the grace period. */

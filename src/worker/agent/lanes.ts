@@ -12,7 +12,7 @@ import type { CancelTimer } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { isReferenceLine } from "../../protocol/lines.ts";
 import type { AttemptRange } from "../../protocol/messages.ts";
-import { endReasons } from "../../protocol/model.ts";
+import { endReasons, unstartedCode } from "../../protocol/model.ts";
 import type { ResolvedInput, ResolveInput } from "../payloads/inputs.ts";
 import type { RangeList } from "../reports/ranges.ts";
 import type { SlotAttempt, SlotOutcome } from "../slots/executor.ts";
@@ -327,7 +327,7 @@ export class SlotLanes {
   #backToQueue(attempts: readonly AssignedAttempt[]): void {
     const again = attempts.filter((attempt) => {
       if (attempt.cancelCode !== undefined) {
-        this.#o.events.ended([endOutcome(attempt, attempt.cancelCode)]);
+        this.#o.events.ended([endOutcome(attempt, unstartedCode(attempt.cancelCode))]);
         return false;
       }
       if (!this.givingBack && !attempt.recalled) return true;
@@ -391,7 +391,7 @@ export class SlotLanes {
     const unstarted = lane.waiting.filter(hit);
     if (unstarted.length > 0) {
       lane.waiting = lane.takeWaiting().filter((attempt) => !hit(attempt));
-      this.#o.events.ended(unstarted.map((attempt) => endOutcome(attempt, code)));
+      this.#o.events.ended(unstarted.map((attempt) => endOutcome(attempt, unstartedCode(code))));
       this.#pool.settle(lane);
     }
     for (const attempt of [...lane.copying, ...lane.given].filter(hit)) {

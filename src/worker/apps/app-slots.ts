@@ -16,6 +16,7 @@ import { deadSlot } from "../slots/parent/process-executor.ts";
 import type { AppLaunch } from "../slots/shared/app-launch.ts";
 import type { AppLoader, FailedApp, LoadedApp } from "./app-loader.ts";
 import { failingSlot } from "./failing-slot.ts";
+import { undoName } from "../../protocol/apps/undos.ts";
 
 export interface AppSlotsOptions {
   readonly clock: Clock;
@@ -225,5 +226,5 @@ export class AppSlots implements Executor, AppOffer {
 }
 
 function namesOf({ manifest }: LoadedApp): ReadonlySet<string> {
-  return new Set(manifest.tasks.map(({ name }) => name));
+  return new Set(manifest.tasks.flatMap(({ name, undo }) => (undo ? [name, undoName(name)] : name)));
 }

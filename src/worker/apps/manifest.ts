@@ -12,6 +12,7 @@ import {
   checkFitsNamed,
   checkMemoryMax,
   checkNames,
+  checkUndo,
   defined,
   policyNames,
   policySpec,
@@ -82,7 +83,7 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   // The next lines check the names and the values.
   const policy = withOlderNames((task.policy ?? {}) as TaskPolicy);
   checkFitsNamed(policy);
-  checkNames("", policy, policyNames);
+  checkNames("", policy, policyNames, task.hasUndo ? ["undo"] : []);
   const parsed = manifestTaskSchema.safeParse({
     ...policySpec(policy),
     name: checkName(task.name),
@@ -94,6 +95,7 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   checkMemoryMax(parsed.data);
   const { scratch, gang, perSlot: own, ...fields } = parsed.data;
   const shared = { code: { kind: "app", app }, gang, needs: fields.needs } as const;
+  if (task.hasUndo) checkUndo(shared);
   const takesDefault = (policy.perSlot ?? fields.retry.memoryMax) === undefined && canShare(shared);
   const perSlot = takesDefault ? appPerSlot : own;
   const needs = perSlot === undefined ? fields.needs : sharedNeeds(shared);
@@ -102,7 +104,8 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
     ...(policy.priority === 0 ? (["priority"] as const) : []),
   ];
   const statedDefaults = stated.length > 0 ? stated : undefined;
-  return { ...fields, needs, ...defined({ scratch, gang, perSlot, statedDefaults }) };
+  const undo = task.hasUndo || undefined;
+  return { ...fields, needs, ...defined({ scratch, gang, perSlot, statedDefaults, undo }) };
 }
 
 function canShare(task: Parameters<typeof sharedNeeds>[0]): boolean {

@@ -4,7 +4,7 @@
 // have not begun, and nothing is built for an attempt that ends before it reaches a slot.
 
 import type { CancelTimer } from "../../lib/clock.ts";
-import { endReasons } from "../../protocol/model.ts";
+import { endReasons, unstartedCode } from "../../protocol/model.ts";
 import { endOutcome } from "../agent/lane.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
@@ -161,7 +161,7 @@ export class EnvironmentSlot implements Slot {
   }
 
   cancel(given: SlotAttempt, code: number, graceMs: number): void {
-    if (this.#held.has(given)) this.#end(endOutcome(given, code));
+    if (this.#held.has(given)) this.#end(endOutcome(given, unstartedCode(code)));
     else this.#real?.cancel(given, code, graceMs);
   }
 

@@ -16,9 +16,12 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
   const refresh = () => queries.invalidateQueries({ queryKey: ["job", job.id] });
   const again = job.counts.failed + job.counts.cancelled;
   const left = job.tasks - again - job.counts.succeeded;
-  const retried = job.ended === null ? (job.asks?.tasks ?? 0) : job.retriedBy ? 0 : again;
+  // An undo that has not succeeded comes first, and rules out a retry.
+  const undo = job.ended === null ? undefined : job.undos?.items[0];
+  const isBarred = job.retriedBy ?? (undo && undo.state !== "succeeded");
+  const retried = job.ended === null ? (job.asks?.tasks ?? 0) : isBarred ? 0 : again;
   const retry = async () => {
-    const next = await client.retryJob(job.id, untilDone);
+    const next = await client.retryJob(job.id, { ...untilDone, ...(undo && { fromStart: true }) });
     if (next.id === job.id) await refresh();
     else await navigate({ to: "/jobs/$job", params: { job: next.id } });
   };
@@ -44,6 +47,7 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
       {retried > 0 ? (
         <button type="button" className="primary" disabled={isBusy} onClick={() => attempt(retry)}>
           Retry {plural(retried, "task")}
+          {undo ? " from the start" : ""}
         </button>
       ) : null}
       {job.ended === null ? (
@@ -55,6 +59,7 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
       <Confirmed verb="Delete" what="for good" act={remove}>
         {job.ended === null ? "The job is cancelled first. " : ""}Its inputs, results, steps and
         errors are deleted, and so are its children and retries. This cannot be undone.
+        {job.undos ? " Its undo is deleted too, even if it has not run." : ""}
         {job.callerId === undefined ? "" : " Its caller’s id is then free for a new job."}
       </Confirmed>
     </span>

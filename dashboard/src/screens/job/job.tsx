@@ -27,6 +27,7 @@ import { NamedFacts } from "./job-names.tsx";
 import { Stream } from "./job-stream.tsx";
 import { PastSummary, Summary } from "./job-summary.tsx";
 import { Tasks } from "./job-tasks.tsx";
+import { UndoFacts } from "./job-undos.tsx";
 import { SingleTask } from "./single-task.tsx";
 import { VersionHead } from "./version-head.tsx";
 
@@ -260,6 +261,7 @@ function JobHead({ job }: { readonly job: JobView }) {
           </Fact>
         )}
         <Origin job={job} />
+        <UndoFacts job={job} />
       </dl>
     </header>
   );

@@ -89,6 +89,7 @@ const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example
   created: [["created>2h", "submitted within the last two hours"]],
   ended: [["ended<2026-11-21", "ended before this day, in UTC"]],
   parent: [["parent:4f2a", "the children of this job"]],
+  undoOf: [["undoOf:4f2a", "the undos of this job"]],
   child: [["child:true", "submitted by a task"]],
   asks: [["asks:true", "with held tasks"]],
   callerId: [["callerId:7", "enqueued with this id"]],

@@ -15,6 +15,7 @@ import type { Loads } from "../../workers/loads.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
 import { sharedUse } from "../tasks/use.ts";
 import { ownLabels } from "../tasks/view.ts";
+import { undoneName } from "../../../protocol/apps/undos.ts";
 
 export function handleApps({ master }: ApiContext): Promise<RouteResponse<"apps">> {
   return readState(master, (state) => {
@@ -42,12 +43,14 @@ function appView(state: State, app: App, ready: ReadonlyMap<string, number>): Ap
     workers: workers
       .filter(({ info }) => info.app?.version === one.name)
       .map(({ info }) => info.id),
-    tasks: one.byName.size,
+    tasks: one.exported,
     seen: new Date(one.seenWall).toISOString(),
     left: iso(one.leftWall),
   }));
   const tasks = [...state.definitions]
-    .filter(([name, one]) => one.app === app && (one.isOffered || ready.has(name)))
+    .filter(([, one]) => one.app === app)
+    // Nobody can enqueue an undo, so it shows only while its jobs wait.
+    .filter(([name, one]) => (one.isOffered && !undoneName(name)) || ready.has(name))
     .toSorted(([a], [b]) => byText(a, b))
     .map(([name, definition]) => ({
       ...taskView(definition),

@@ -103,6 +103,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   pauseHook: "pause or resume a hook",
   removeHook: "remove a hook",
   hookWork: "read the work of a hook's job",
+  undoWork: "read the task that an undo is about",
   gateways: "call services",
   gatewayBeat: "act as a gateway",
   join: "be used to join",

@@ -18,6 +18,7 @@ import { requestKey } from "./idempotency-key.ts";
 import { listJobs, liveStates, matchingJobs, type Match } from "./list.ts";
 import { requireOwner } from "./owner.ts";
 import { retry, type KeyOf } from "./retry.ts";
+import { undoneName } from "../../../protocol/apps/undos.ts";
 
 /** The number of concurrent requests to the loop. Concurrent requests share batches. */
 const atOnce = 256;
@@ -62,7 +63,9 @@ export async function handleCancelJobs(
   });
   const now = await fittingJobs(context, actor, { filter: body.filter }, cancellable);
   const [newest] = fitting;
-  const later = newest ? now.fitting.filter(({ number }) => number > newest.number) : [];
+  // The cancel itself has started the undos, and they must not be cancelled in turn.
+  const submitted = now.fitting.filter(({ task }) => undoneName(task) === undefined);
+  const later = newest ? submitted.filter(({ number }) => number > newest.number) : [];
   return { ...changed(items), note: joined(note, stillComing(later)) };
 }
 

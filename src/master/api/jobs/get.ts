@@ -8,11 +8,15 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
+import { undosOfJob } from "./undo-views.ts";
 
 export async function handleJob(context: ApiContext, call: Call<"job">): Promise<JobView> {
   const number = await findJob(context, call.params.job);
   const ms = call.query.wait ?? 0;
-  const see = () => seeJob(context, number, (job) => liveView(context, job), wholeViewOfRow);
+  const see = async () => {
+    const view = await seeJob(context, number, (job) => liveView(context, job), wholeViewOfRow);
+    return Object.assign(view, await undosOfJob(context.master, view));
+  };
   if (ms === 0) return see();
   // Subscribe before reading, so that an end in between is not missed.
   let stop = () => {};

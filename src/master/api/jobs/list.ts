@@ -63,7 +63,7 @@ export async function listJobs(
 }
 
 /** What a bulk change needs to know of a job. */
-export type Match = Pick<JobView, "id" | "number" | "tasks" | "by" | "retriedBy">;
+export type Match = Pick<JobView, "id" | "number" | "task" | "tasks" | "by" | "retriedBy">;
 
 /** The jobs that one read of the archive returns to `matchingJobs`. */
 const matchesAtOnce = 4_000;
@@ -78,7 +78,7 @@ export async function matchingJobs(
   const { terms, states } = splitStates(await resolveTerms(context, filter), only);
   const live = await readState(master, (state) =>
     fittingIn(state, terms, states).map(({ id, number, tasks, spec }) => {
-      return { id, number, tasks: tasks.count, by: spec.by };
+      return { id, number, task: spec.task, tasks: tasks.count, by: spec.by };
     }),
   );
   // A job that ends meanwhile is in the archive too.
@@ -86,8 +86,8 @@ export async function matchingJobs(
   const ended = { ...ofArchive(terms, states), order: "newest", limit: matchesAtOnce } as const;
   for (let beyond = Number.MAX_SAFE_INTEGER; ended.states.length > 0;) {
     const { items } = await master.archive.jobs({ ...ended, beyond });
-    for (const { id, number, tasks, by, retriedBy } of items.map(viewOfRow)) {
-      found.set(number, { id, number, tasks, by, retriedBy });
+    for (const { id, number, task, tasks, by, retriedBy } of items.map(viewOfRow)) {
+      found.set(number, { id, number, task, tasks, by, retriedBy });
       beyond = number;
     }
     if (items.length < matchesAtOnce) break;
@@ -104,13 +104,13 @@ const isChild: IsTerm = { kind: "is", field: "child", not: false, values: ["true
 export const wholeId = /^[0-9a-f]{16}$/;
 
 /**
- * Brings `parent` and `child` into the form that the archive indexes.
+ * Brings `parent`, `undoOf` and `child` into the form that the archive indexes.
  * @throws SkeinError `not_found` or `ambiguous` for a prefix that does not name one job
  */
 export async function resolveTerms(context: ApiContext, terms: readonly Term[]): Promise<Term[]> {
   const resolved: Term[] = [];
   for (const term of terms) {
-    if (term.kind === "is" && term.field === "parent") {
+    if (term.kind === "is" && (term.field === "parent" || term.field === "undoOf")) {
       const values = await Promise.all(term.values.map((ref) => idOf(context, ref)));
       resolved.push({ ...term, values });
     } else if (term.field === "child") {

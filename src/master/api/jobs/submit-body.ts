@@ -15,13 +15,14 @@ import {
   type GivenOptions,
   type JobSpec,
   sentFiles,
+  stepsLabel,
 } from "../../../protocol/model.ts";
 import { sharedNeeds } from "../../../protocol/sharing.ts";
 import { splitSpec, type ownFieldNames } from "../../../protocol/own-fields.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
 import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";
 import { computeNeeds, hashLayers } from "./environment.ts";
-import { checkMemoryMax } from "../../../protocol/policy/policy-spec.ts";
+import { checkMemoryMax, checkUndo } from "../../../protocol/policy/policy-spec.ts";
 import { checkCache } from "../../../protocol/compute/cache.ts";
 
 export interface SubmitHead {
@@ -186,6 +187,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
   }
   checkMemoryMax(spec);
   checkCache(spec);
+  if (spec.undo) checkUndo(spec);
   const payloads = [...parsed.payloads, ...pieces];
   return {
     spec: { ...spec, by, retryOf: null, needs: computeNeeds(needsOf(spec), spec) },
@@ -214,14 +216,17 @@ export function piecesOf(spec: Pick<JobSpec, "code" | "environment">): readonly 
   return [...new Set(pieces.map(({ hash }) => hash))];
 }
 
-/** Requires a newer worker for a command's optional fields. An older one would silently ignore them. */
-function needsOf(spec: Pick<JobSpec, "code" | "needs" | "gang" | "perSlot">): JobSpec["needs"] {
-  const { code, needs } = spec;
-  if (spec.perSlot !== undefined) return sharedNeeds(spec);
-  if (code.kind !== "command") return needs;
+/** Requires a newer worker for an undo, and for a command's optional fields. An older one would silently ignore them. */
+function needsOf(spec: Pick<JobSpec, "code" | "needs" | "gang" | "perSlot" | "undo">): JobSpec["needs"] {
+  const { code } = spec;
+  const needs = spec.perSlot === undefined ? spec.needs : sharedNeeds(spec);
+  const requiring = ({ name, value }: { name: string; value: string }) => ({
+    ...needs,
+    required: { ...needs.required, [name]: value },
+  });
+  if (code.kind !== "command") return spec.undo ? requiring(stepsLabel) : needs;
   if ((code.fill ?? code.cwd ?? code.pieces ?? code.files) === undefined) return needs;
-  const { name, value } = code.files ? filesLabel : commandsLabel;
-  return { ...needs, required: { ...needs.required, [name]: value } };
+  return requiring(code.files ? filesLabel : commandsLabel);
 }
 
 /** A later spec with the same name has the same own fields, so it replaces all that this one had. */

@@ -59,6 +59,7 @@ export function specOfRow(row: JobRow): JobSpec {
 function optionsOf({
   code,
   childOf,
+  undoOf,
   unique,
   scheduled,
   tenant,
@@ -68,6 +69,7 @@ function optionsOf({
   const view: Partial<JobView> = {};
   if (code.kind === "app") view.app = code.app;
   if (childOf) view.childOf = { job: childOf.job, task: childOf.task };
+  if (undoOf) view.undoOf = undoOf;
   if (unique !== undefined) view.unique = unique;
   if (tenant !== undefined) view.tenant = tenant;
   if (scheduled) view.schedule = scheduled.name;

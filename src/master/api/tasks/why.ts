@@ -34,6 +34,7 @@ import { policyOf } from "../../../core/apps/policy.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
 import { withCache } from "./why-cache.ts";
+import { withUndo } from "./why-undo.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
@@ -54,7 +55,7 @@ export async function handleWhy(
 ): Promise<WhyView> {
   const { task } = params;
   const job = await findJob(context, params.job);
-  const said = await explained(context, job, task);
+  const said = await withUndo(context, { job, task }, await explained(context, job, task));
   // `explained` has already said so if the archive cannot be read.
   const facts = await context.master.archive.facts(job, task).catch(() => []);
   const view = {

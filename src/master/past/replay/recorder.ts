@@ -158,7 +158,9 @@ export class Recorder {
     return known.wall + time - known.time;
   }
 
-  #addJob({ id, spec }: Pick<JobLoad, "id" | "spec">, createdTime: number): JobLoad {
+  #addJob({ id, spec: whole }: Pick<JobLoad, "id" | "spec">, createdTime: number): JobLoad {
+    // A replay takes an undo for an ordinary job, which comes when it came.
+    const { undoOf: _undoOf, ...spec } = whole;
     const job = { id, spec, createdTime, isFired: false, isDoomed: false, changes: [], runs: [] };
     this.load.jobs.set(id, job);
     return job;

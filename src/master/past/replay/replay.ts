@@ -18,6 +18,7 @@ import type { Times } from "./recorder.ts";
 import { answerReplicas } from "./service-load.ts";
 import { VirtualClients } from "./virtual-clients.ts";
 import { VirtualWorkers } from "./virtual-workers.ts";
+import { applyUndosWaived } from "../../../core/undos/waive.ts";
 
 export interface ReplayPlan {
   readonly load: Load;
@@ -52,8 +53,9 @@ export class Replay {
     const { load, since } = plan;
     const agenda = this.#agenda;
     this.state = state;
-    // The load has the jobs that hooks have made, so the core must not make them again.
+    // The load has the jobs that hooks and undos have made, so the core must not make them again.
     state.hooks.clear();
+    applyUndosWaived(state, { jobs: [...state.jobs.keys()] });
     this.#plan = plan;
     this.#change = change;
     this.#meter = new Meter(state, since.time, plan.counted);
@@ -89,6 +91,8 @@ export class Replay {
     const turn = openTurn(state, state.term, time, since.wall + time - since.time);
     this.#agenda.perform(turn);
     this.#workers.report(turn);
+    const added = turn.effects.flatMap((one) => (one.kind === "jobCreated" ? one.job : []));
+    applyUndosWaived(state, { jobs: added });
     const isExpiring = expire(turn);
     const tendTime = tend(turn, { tasksMax, resting: nobody });
     const placed = place(turn, { tasksMax, resting: nobody, recalling: this.#workers.recalling });

@@ -1,4 +1,4 @@
-// Finds the jobs that hold a job's data besides itself: its children and its retries, and theirs.
+// Finds the jobs that hold a job's data besides itself: its children, its undos and its retries, and theirs.
 
 import type { IsTerm } from "../../../protocol/filter.ts";
 import type { ArchiveReads, JobRow, JobsQuery } from "./archive.ts";
@@ -45,21 +45,23 @@ export interface Relative extends Pick<JobRow, "number" | "id"> {
   readonly hasEnded: boolean;
 }
 
+const links = ["parent", "undoOf", "retryOf"] as const;
+
 /** The job and all that goes with it. Each comes after the one by which it was found. */
 export async function kinOf(archive: Reads, row: JobRow): Promise<Relative[]> {
   const kin = new Map<number, Relative>();
-  const unasked: Record<"parent" | "retryOf", string[]> = { parent: [], retryOf: [] };
+  const unasked: Record<(typeof links)[number], string[]> = { parent: [], undoOf: [], retryOf: [] };
   const add = ({ number, id, state, json }: JobRow) => {
     if (kin.has(number)) return;
     kin.set(number, { number, id, hasEnded: state !== null });
     const { children, retriedBy } = decodeJob(json);
     // The row of an unfinished job does not count its children.
     if (state === null || children) unasked.parent.push(id);
+    if (state !== "succeeded") unasked.undoOf.push(id);
     if (state === "failed" || state === "cancelled" || retriedBy) unasked.retryOf.push(id);
   };
   for (const one of [row, ...(await originalsOf(archive, row))]) add(one);
-  while (unasked.parent.length + unasked.retryOf.length > 0) {
-    const field = unasked.parent.length > 0 ? "parent" : "retryOf";
+  for (let field; (field = links.find((one) => unasked[one].length > 0)); ) {
     const values = unasked[field].splice(-idsAtOnce);
     const term: IsTerm = { kind: "is", field, not: false, values };
     for await (const rows of pagesOf(archive, { terms: [term] })) rows.forEach(add);

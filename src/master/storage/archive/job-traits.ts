@@ -4,7 +4,7 @@
 import type { JobSpec } from "../../../protocol/model.ts";
 import { decodeJob } from "./job-json.ts";
 
-export const traitFields = ["child", "callerId", "parent", "unique", "tenant", "schedule"] as const;
+export const traitFields = ["child", "callerId", "parent", "undoOf", "unique", "tenant", "schedule"] as const;
 export type Traits = { [Field in (typeof traitFields)[number]]?: string };
 
 export function isTrait(field: string): field is keyof Traits {
@@ -15,22 +15,24 @@ export function isTrait(field: string): field is keyof Traits {
 export function traitsOf({
   callerId,
   childOf,
+  undoOf,
   unique,
   tenant,
   scheduled,
-}: Pick<JobSpec, "childOf" | "unique" | "tenant" | "scheduled"> & {
+}: Pick<JobSpec, "childOf" | "undoOf" | "unique" | "tenant" | "scheduled"> & {
   readonly callerId?: string | undefined;
 }): Traits {
   return {
     ...(callerId !== undefined && { callerId }),
     ...(childOf && { child: "true", parent: childOf.job }),
+    ...(undoOf && { undoOf: undoOf.job }),
     ...(unique !== undefined && { unique }),
     ...(tenant !== undefined && { tenant }),
     ...(scheduled && { schedule: scheduled.name }),
   };
 }
 
-const hasTrait = /"(?:callerId|childOf|unique|tenant|scheduled)":/;
+const hasTrait = /"(?:callerId|childOf|undoOf|unique|tenant|scheduled)":/;
 
 /** The traits in `JobFacts.own`. Most jobs have none, and their JSON is not parsed. */
 export function ownTraits(own: string): Traits {

@@ -61,6 +61,7 @@ function describe(exported: object, apps: readonly App[], all: readonly TaskDefi
         name: task.name,
         policy: task.policy,
         hasRun: "run" in task && !!task.run,
+        hasUndo: !!task.undo,
       })),
     commands: all.filter(({ kind }) => kind === "command").map(({ name }) => name),
     names: Object.keys(exported),

@@ -30,6 +30,7 @@ import { issuesText } from "../shared/input-issues.ts";
 import { Halt } from "../steps/step-port.ts";
 import type { FunctionEnd } from "../steps/step-run.ts";
 import { suspendSkein, untilHalt } from "./slot-steps.ts";
+import { undoneName } from "../../../protocol/apps/undos.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -89,14 +90,43 @@ export class FunctionRunner {
   readonly #runner: AttemptHost;
   readonly #ready: Prepared;
   readonly #hasNeighbours: boolean;
+  readonly #isUndo: boolean;
 
   constructor(runner: AttemptHost, ready: Prepared, { hasNeighbours = false } = {}) {
     this.#runner = runner;
     this.#ready = ready;
     this.#hasNeighbours = hasNeighbours;
+    this.#isUndo = undoneName(ready.task.name) !== undefined;
   }
 
   run(attempt: RunnerAttempt): void {
+    if (this.#isUndo) void this.#runUndo(attempt);
+    else this.#start(attempt);
+  }
+
+  /** Never rejects. An attempt that cannot learn about its task has not begun, so it is not charged. */
+  async #runUndo(attempt: RunnerAttempt): Promise<void> {
+    const runner = this.#runner;
+    const { task, setup } = this.#ready;
+    try {
+      const { undoneTask } = await import("../undos/undone-task.ts");
+      const skein = skeinOf(runner, attempt);
+      const codec = task[codecMark];
+      const undone = await undoneTask(await (await skein.client()).undoWork(), {
+        port: skein.stepPort(),
+        decode: (json) => codec?.decode(json, runner.files.makeFile),
+      });
+      if (runner.endsUnstarted(attempt)) return;
+      const run = (input: unknown, ctx: unknown) => task.undo?.(input, ctx, undone);
+      const hasNeighbours = this.#hasNeighbours;
+      new FunctionRunner(runner, { task: { ...task, run }, setup }, { hasNeighbours }).#start(attempt);
+    } catch (error) {
+      if (runner.endsUnstarted(attempt)) return;
+      runner.end(attempt, endReasons.noInput.code, errorJson(toTaskError(error)));
+    }
+  }
+
+  #start(attempt: RunnerAttempt): void {
     // Without the flag, an input that looks like a hook's is reason enough to ask the master.
     if (attempt.job.isHook ?? attempt.input.startsWith(hookInputStart))
       void this.#runForHook(attempt);

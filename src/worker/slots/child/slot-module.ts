@@ -14,6 +14,7 @@ import { slotFolder } from "./own-folder.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model.ts";
 import type { InputIssue } from "../shared/input-issues.ts";
+import { undoneName } from "../../../protocol/apps/undos.ts";
 
 const taskMark = Symbol.for("skein.task");
 
@@ -59,6 +60,7 @@ export interface TaskDefinition {
   readonly [codecMark]?: ValueCodec;
   setup?(ctx: unknown): unknown;
   run?(input: unknown, ctx: unknown): unknown;
+  undo?(input: unknown, ctx: unknown, undone: unknown): unknown;
 }
 
 /** A failure to load a task from its module: `load_error` or `inside_task`. */
@@ -124,11 +126,30 @@ export async function loadTask(file: string, name: string): Promise<TaskDefiniti
 /** Finds a task once the module is loaded. @throws ModuleProblem */
 export function loadedTask(name: string): TaskDefinition {
   const found = foundByName(name);
-  return taskNamed(name, found.length > 0 ? found : exportedTasks);
+  const own = undoneName(name) ?? name;
+  const task = taskNamed(own, found.length > 0 ? found : exportedTasks);
+  if (task.undo) return { ...task, name, setup: sharedSetup(task) };
+  if (own === name) return task;
+  throw new ModuleProblem(`the task "${own}" has no undo anymore: add it again`, false);
 }
 
+const setups = new Map<TaskDefinition, Promise<unknown>>();
+
+/** A task and its undo are prepared under two names, but `setup` runs once per slot. */
+function sharedSetup(task: TaskDefinition): (ctx: unknown) => Promise<unknown> {
+  return (ctx) => {
+    const setup = setups.get(task) ?? (async () => task.setup?.(ctx))();
+    setups.set(task, setup);
+    // The caller gets the error, and the next attempt tries again.
+    setup.catch(() => setups.delete(task));
+    return setup;
+  };
+}
+
+/** The name of an undo finds its task. */
 export function foundByName(name: string): TaskDefinition[] {
-  const named = (tasks: readonly TaskDefinition[]) => tasks.filter((task) => task.name === name);
+  const own = undoneName(name) ?? name;
+  const named = (tasks: readonly TaskDefinition[]) => tasks.filter((task) => task.name === own);
   const exported = named(exportedTasks);
   return [...new Set(exported.length > 0 ? exported : named(definedTasks))];
 }

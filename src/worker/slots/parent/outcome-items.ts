@@ -11,8 +11,7 @@ import {
   endReason,
   endReasons,
   type StoredPayload,
-  type TaskError,
-} from "../../../protocol/model.ts";
+  type TaskError, unstartedCode } from "../../../protocol/model.ts";
 import { encodeStored, storedBit } from "../../../protocol/outcome-block.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
 import type { TaskFiles } from "../../payloads/task-files.ts";
@@ -68,7 +67,7 @@ export function errorItem(
 export function unstartedItem(given: SlotAttempt, code: number): SlotOutcome {
   const { name, text } = endReason(code);
   const value = errorBytes({ name, message: `${text}; it had not started` });
-  return outcomeItem({ given, logBytes: 0 }, code, 0, value);
+  return outcomeItem({ given, logBytes: 0 }, unstartedCode(code), 0, value);
 }
 
 export function verdictItem(
@@ -90,7 +89,9 @@ export function rowItem(entry: SentAttempt, row: Row): SlotOutcome {
   if (verdict && (verdict.hash ?? verdict.error) !== undefined)
     return verdictItem(entry, verdict, row.micros);
   if (!verdict || row.code === verdict.code || (row.code === 0 && !verdict.overSuccess)) {
-    return outcomeItem(entry, row.code, row.micros, row.value);
+    // A process reports no run time only for an attempt that it has not started.
+    const code = verdict && row.micros === 0 ? unstartedCode(row.code) : row.code;
+    return outcomeItem(entry, code, row.micros, row.value);
   }
   return errorItem(entry, verdict.code, verdictError(entry, row), row.micros);
 }

@@ -37,6 +37,7 @@ export interface ExportedTask {
   readonly name: string;
   readonly policy: unknown;
   readonly hasRun: boolean;
+  readonly hasUndo?: boolean;
 }
 
 export const functionText = "[function]";

@@ -12,6 +12,7 @@ const groupFields = ["queue", "task", "by", "child"];
 /** The paths of traits in a job's own fields. */
 const traitPaths: Readonly<Record<string, string>> = {
   parent: "$.childOf.job",
+  undoOf: "$.undoOf.job",
   retryOf: "$.retryOf",
   unique: "$.unique",
   callerId: "$.callerId",

@@ -86,8 +86,8 @@ export class JobHashes {
     for (const value of Object.values(JSON.parse(labels) as Labels)) {
       entries.push(hashOfValue(value) * spanJobs + place);
     }
-    const { callerId, parent, unique, tenant, schedule } = ownTraits(own);
-    for (const value of [parent, unique, tenant, schedule, retryOfIn(own)]) {
+    const { callerId, parent, undoOf, unique, tenant, schedule } = ownTraits(own);
+    for (const value of [parent, undoOf, unique, tenant, schedule, retryOfIn(own)]) {
       if (value !== undefined) entries.push(hashOfValue(value) * spanJobs + place);
     }
     if (callerId !== undefined) entries.push(hashOfCallerId(callerId) * spanJobs + place);

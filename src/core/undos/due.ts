@@ -1,0 +1,61 @@
+// Notes that a task's undo is due, while the entry that ends the task is applied (Q16). A worker holds attempts that
+// it has not started, so having had an attempt is not enough. But in doubt, an attempt counts as started.
+
+import { endReasons } from "../../protocol/model.ts";
+import { attemptOf, isHeld } from "../columns.ts";
+import { dropReader } from "../deletion/readers.ts";
+import { dropInput } from "../parts.ts";
+import type { Job, State } from "../state.ts";
+import { changeSteps, dropSteps, setUndo } from "../steps/hold.ts";
+import { stepsOf, type UndoStatus } from "../steps/steps.ts";
+import { hasUndo, owesUndo } from "./status.ts";
+
+const due: UndoStatus = { kind: "due" };
+
+/** Called just before a task ends without success. If it returns true, the task's input must stay. */
+export function markUndoDue(state: State, job: Job, task: number): boolean {
+  if (!hasUndo(state, job) || !mayHaveStarted(job, task)) return false;
+  setUndo(state, job, task, due);
+  return true;
+}
+
+/** A retry that has taken over finished steps has effects before its first attempt. */
+function mayHaveStarted(job: Job, task: number): boolean {
+  const { unstarted = 0, used = 0 } = stepsOf(job, task) ?? {};
+  return attemptOf(job.tasks, task) > unstarted || used > 0;
+}
+
+const unstartedCodes: ReadonlySet<number> = new Set(
+  (
+    ["givenBack", "badInput", "load", "insideTask", "noEnvironment", "environmentFailed"] as const
+  ).map((name) => endReasons[name].code),
+);
+
+/** Whether an attempt that ends for this reason has not called the task's function. */
+export function isUnstartedEnd(code: number): boolean {
+  return unstartedCodes.has(code);
+}
+
+/** Called when the task's latest attempt has ended without starting. */
+export function noteUnstarted(state: State, job: Job, task: number): void {
+  const attempt = attemptOf(job.tasks, task);
+  const { unstarted = 0, undo } = stepsOf(job, task) ?? {};
+  if (unstarted !== attempt - 1 || !(undo ?? hasUndo(state, job))) return;
+  changeSteps(state, job, task, (steps) => void (steps.unstarted = attempt));
+  if (undo && !mayHaveStarted(job, task)) forgetUndo(state, job, task);
+}
+
+/** Call this whenever an ended task's attempt is released, or its last child has left. */
+export function noteUndoReady(state: State, job: Job, task: number): void {
+  const steps = stepsOf(job, task);
+  if (steps?.undo?.kind !== "due" || isHeld(job.tasks, task)) return;
+  if (!job.flow?.families.has(task)) state.undosReady.set(steps, job);
+}
+
+/** The undo has succeeded, or is not wanted. The caller must check whether the job can retire. */
+export function forgetUndo(state: State, job: Job, task: number): void {
+  if (stepsOf(job, task)?.undo?.kind === "due") dropInput(state, job, task);
+  setUndo(state, job, task, undefined);
+  if (!isHeld(job.tasks, task)) dropSteps(state, job, task);
+  if (job.ended !== "" && !owesUndo(job)) dropReader(state, job);
+}

@@ -1,0 +1,57 @@
+// Decides which retries an undo allows (Q19).
+
+import type { JobSpec } from "../../protocol/model.ts";
+import { shortId } from "../../protocol/text.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { Job, State } from "../state.ts";
+import { allSteps, stepsOf } from "../steps/steps.ts";
+
+export function checkRetry(state: State, { retryOf, undoOf }: JobSpec): Refusal | undefined {
+  if (retryOf === null) return undefined;
+  return undoOf ? checkRetryOfUndo(state, retryOf, undoOf) : checkUndone(state, retryOf);
+}
+
+/** Refuses to run a job again while one of its undos has not succeeded. Such a job is always in the state. */
+export function checkUndone(state: State, id: string): Refusal | undefined {
+  const job = jobWithId(state, id);
+  for (const { undo } of job ? allSteps(job) : []) {
+    if (!undo) continue;
+    if (undo.kind === "due") {
+      return refuse("conflict", `Job ${id} cannot be retried, because its undo has not run yet.`, {
+        hint: `Retry it when the undo has succeeded. \`skein why ${shortId(id)}\` says what the undo waits for.`,
+      });
+    }
+    const other = state.jobs.get(undo.job)?.id ?? "";
+    const [has, hint] =
+      undo.kind === "running"
+        ? ["has not ended", `Retry it when the undo has succeeded: \`skein why ${shortId(other)}\`.`]
+        : ["did not succeed", `Retry the undo first: \`skein job retry ${shortId(other)}\`.`];
+    const message = `Job ${id} cannot be retried, because its undo, job ${other}, ${has}.`;
+    return refuse("conflict", message, { hint });
+  }
+  return undefined;
+}
+
+/** A second run of an undo could reverse what a retry of the original has done since. */
+function checkRetryOfUndo(
+  state: State,
+  id: string,
+  { job, task }: NonNullable<JobSpec["undoOf"]>,
+): Refusal | undefined {
+  const original = jobWithId(state, job);
+  const undo = original && stepsOf(original, task)?.undo;
+  const latest = undo && undo.kind !== "due" ? state.jobs.get(undo.job) : undefined;
+  if (!latest) {
+    return refuse("conflict", `The undo of task ${job}/${task} has succeeded, and runs only once.`, {
+      hint: "There is nothing to retry.",
+    });
+  }
+  if (latest.id === id) return undefined;
+  return refuse("conflict", `Job ${id} has been retried already, by job ${latest.id}.`, {
+    hint: `Look at that job: \`skein job get ${shortId(latest.id)}\`.`,
+  });
+}
+
+function jobWithId({ jobs, jobNumbers }: State, id: string): Job | undefined {
+  return jobs.get(jobNumbers.get(id) ?? 0);
+}

@@ -1,0 +1,53 @@
+// Makes the jobs of undos. The entry that adds the job also ends the status "due", so each task gets one, whoever
+// leads (Q17).
+
+import { undoName } from "../../protocol/apps/undos.ts";
+import { stepLabel, type JobSpec } from "../../protocol/model.ts";
+import { jobIdOf } from "../hooks/fire.ts";
+import { present } from "../invariants.ts";
+import { createJob } from "../jobs/create.ts";
+import { wholeSpec } from "../jobs/kinds.ts";
+import { inputsOf } from "../parts.ts";
+import type { Job } from "../state.ts";
+import type { Turn } from "../turn.ts";
+
+/** An input has up to 16 KiB, and they all go into one batch. */
+const undosPerTurn = 200;
+
+export function startUndos(turn: Turn): void {
+  let left = undosPerTurn;
+  for (const [{ task }, job] of turn.state.undosReady) {
+    if (left-- === 0) return;
+    const bytes = present(inputsOf(job, task), "the input of a task whose undo is due");
+    // The original keeps the stored payloads that the input names.
+    const parts = [{ bytes, count: 1, sum: bytes.length, payloads: [] }];
+    const rest = { key: null, open: false, archived: new Map(), strictQueues: false };
+    // No check for room: a refusal would have nobody to go to.
+    createJob(turn, { kind: "submit", id: jobIdOf(turn), spec: specOf(job, task), parts, ...rest });
+  }
+}
+
+/** An undo runs where its task did, with the same policy. Nothing holds it back, replaces it or hides its failure. */
+function specOf(job: Job, task: number): JobSpec {
+  const {
+    undo: _undo,
+    cache: _cache,
+    childOf: _childOf,
+    scheduled: _scheduled,
+    unique: _unique,
+    overlap: _overlap,
+    labels: { [stepLabel]: _step, ...labels },
+    ...spec
+  } = wholeSpec(job);
+  return {
+    ...spec,
+    task: undoName(spec.task),
+    undoOf: { job: job.id, task },
+    labels,
+    timeouts: { ...spec.timeouts, queuedMs: 0 },
+    onFailure: "continue",
+    delayMs: 0,
+    after: [],
+    retryOf: null,
+  };
+}

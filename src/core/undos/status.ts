@@ -1,0 +1,40 @@
+// Answers questions about undos. A task's undo is due when the task ends, then runs as a job, and is forgotten when
+// that job has succeeded (Q16). Until then its status is among the task's steps.
+
+import { parentOf } from "../flows/families.ts";
+import type { Job, State } from "../state.ts";
+import { stepsOf, undosIn } from "../steps/steps.ts";
+
+/** Whether a task of this job gets an undo if it ends now. A named job follows the deploys of its app. */
+export function hasUndo({ definitions }: State, { spec, waivesUndos }: Job): boolean {
+  const { undo } = spec.code.kind === "app" ? (definitions.get(spec.task)?.task ?? spec) : spec;
+  return undo === true && !waivesUndos && !spec.gang;
+}
+
+/** Whether one of its tasks has an undo that has not succeeded. */
+export function owesUndo(job: Job): boolean {
+  return undosIn(job, "due") + undosIn(job, "running") + undosIn(job, "failed") > 0;
+}
+
+/** The job with the task that this one undoes, unless the undo has succeeded or another job has taken it over. */
+export function originalOf(state: State, { number, spec: { undoOf } }: Job): Job | undefined {
+  const original = undoOf && state.jobs.get(state.jobNumbers.get(undoOf.job) ?? 0);
+  const undo = original && stepsOf(original, undoOf.task)?.undo;
+  return undo && undo.kind !== "due" && undo.job === number ? original : undefined;
+}
+
+/** Whether a child must stay in its family, because an undo above it may have to wait for it (Q18). */
+export function isAwaited(state: State, child: Job): boolean {
+  if (!isUnwinding(child)) return false;
+  for (let above = parentOf(state, child); above; above = parentOf(state, above)) {
+    if (hasUndo(state, above) || owesUndo(above)) return true;
+  }
+  return false;
+}
+
+/** Whether the job has ended or is being stopped, but its attempts, children or undos may still have effects. */
+export function isUnwinding(job: Job): boolean {
+  if (job.ended === "") return job.stopping !== null;
+  if (job.tasks.held > 0 || job.flow?.families.size) return true;
+  return undosIn(job, "due") + undosIn(job, "running") > 0;
+}

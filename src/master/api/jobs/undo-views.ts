@@ -1,0 +1,76 @@
+// Describes the undos of a job's tasks. The state has those that have not succeeded, and the archive has the rest.
+
+import { jobStateOf } from "../../../core/explain/job-status.ts";
+import { undoWaitText } from "../../../core/explain/undos.ts";
+import { jobNumbered } from "../../../core/invariants.ts";
+import type { Job, JobSettings, State } from "../../../core/state.ts";
+import { allSteps, stepsOf, type UndoStatus } from "../../../core/steps/steps.ts";
+import { owesUndo } from "../../../core/undos/status.ts";
+import { undoName } from "../../../protocol/apps/undos.ts";
+import type { JobView, UndoView } from "../../../protocol/views.ts";
+import { readState } from "../../deciding/loop/propose.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { specOfRow } from "./view.ts";
+
+const shownMax = 10;
+
+export async function undosOfJob(master: Master, view: JobView): Promise<Pick<JobView, "undos">> {
+  const { id, number, counts } = view;
+  if (counts.failed + counts.cancelled === 0) return {};
+  const open = await readState(master, (state) => openUndos(state, number));
+  if (open.total === 0 && !(await mayHaveUndos(master, number))) return {};
+  const terms = [{ kind: "is", field: "undoOf", not: false, values: [id] }] as const;
+  const query = { terms, states: ["succeeded"], order: "oldest", limit: shownMax } as const;
+  // The job is worth showing even if the archive is in trouble.
+  const done = await master.archive.jobs(query).catch(() => ({ items: [], total: 0 }));
+  // An undo may have succeeded between the two reads.
+  const others = done.items
+    .map((row): UndoView => ({ task: specOfRow(row).undoOf?.task ?? 0, job: row.id, state: "succeeded" }))
+    .filter(({ task }) => !open.items.some((one) => one.task === task));
+  const total = open.total + done.total - (done.items.length - others.length);
+  return total > 0 ? { undos: { total, items: [...open.items, ...others].slice(0, shownMax) } } : {};
+}
+
+/** Failed ones come first, because they need a person. */
+function openUndos(state: State, number: number): NonNullable<JobView["undos"]> {
+  const job = state.jobs.get(number);
+  if (!job || !owesUndo(job)) return { total: 0, items: [] };
+  const all = [...allSteps(job)].flatMap(({ task, undo }) => (undo ? { task, undo } : []));
+  const first = all.toSorted((a, b) => +(b.undo.kind === "failed") - +(a.undo.kind === "failed"));
+  const items = first.slice(0, shownMax).map(({ task, undo }) => viewOf(state, job, task, undo));
+  return { total: all.length, items };
+}
+
+function viewOf(state: State, job: Job, task: number, undo: UndoStatus): UndoView {
+  if (undo.kind === "due")
+    return { task, job: null, state: "pending", waitsFor: undoWaitText(state, job, task) };
+  const own = jobNumbered(state, undo.job);
+  return { task, job: own.id, state: jobStateOf(own) };
+}
+
+export async function undoOfTask(
+  master: Master,
+  { job: number, task }: { readonly job: number; readonly task: number },
+): Promise<UndoView | undefined> {
+  const open = await readState(master, (state) => {
+    const job = state.jobs.get(number);
+    const undo = job && stepsOf(job, task)?.undo;
+    return undo && viewOf(state, job, task, undo);
+  });
+  if (open || !(await mayHaveUndos(master, number))) return open;
+  const records = await master.archive.steps(number, task, 0);
+  const job = records.findLast(({ type }) => type === "undo")?.value;
+  return job === undefined ? undefined : { task, job, state: "succeeded" };
+}
+
+/** Spares other jobs a search. A named task counts if any kept version of its app has the undo. */
+async function mayHaveUndos(master: Master, number: number): Promise<boolean> {
+  const spec = master.loop.peek(({ jobs }) => jobs.get(number)?.spec) ?? (await archived(master, number));
+  if (spec?.code.kind !== "app") return spec?.undo === true;
+  return master.loop.peek(({ definitions }) => definitions.has(undoName(spec.task)));
+}
+
+async function archived({ archive }: Master, number: number): Promise<JobSettings | undefined> {
+  const [row] = await archive.job(number);
+  return row && specOfRow(row);
+}

@@ -1,0 +1,34 @@
+// GET /v1/attempt/undo: tells the attempt of an undo how its task has ended, and gives it all of that task's records
+// or none (Q7). They no longer change, because the undo began after the task's last attempt was released.
+
+import { attemptOver, runningJob } from "../../../core/flows/children.ts";
+import { present } from "../../../core/invariants.ts";
+import { stepsOf } from "../../../core/steps/steps.ts";
+import { originalOf } from "../../../core/undos/status.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { endReason } from "../../../protocol/model.ts";
+import { readState, toError } from "../../deciding/loop/propose.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { outcomeError } from "../jobs/outcome-json.ts";
+import { wholeRecords } from "../records/whole-records.ts";
+
+export async function handleUndoWork(
+  { master }: ApiContext,
+  call: Call<"undoWork">,
+): Promise<RouteResponse<"undoWork">> {
+  const pass = present(call.bearer.pass, "the pass that the route demands");
+  call.reply.header("cache-control", "no-store");
+  const { number, job, task, count, code } = await readState(master, (state) => {
+    const own = runningJob(state, pass);
+    if (!own) throw toError(attemptOver(pass));
+    const [original, { undoOf }] = [originalOf(state, own), own.spec];
+    if (!original || !undoOf) throw new SkeinError("invalid", `Job ${own.id} is not an undo.`);
+    const count = stepsOf(original, undoOf.task)?.count ?? 0;
+    const code = original.tasks.run?.reason[undoOf.task] ?? 0;
+    return { number: original.number, ...undoOf, count, code };
+  });
+  const records = await wholeRecords(master, { job: number, task }, { after: 0, count });
+  const { outcome = { code, value: new Uint8Array(0) } } = await master.archive.task(number, task);
+  const state = endReason(code).state === "failed" ? "failed" : "cancelled";
+  return { job, task, state, error: { ...outcomeError(outcome) }, records };
+}

@@ -1,0 +1,37 @@
+// Adds to the explanation of a task what has become of its undo, or which task it undoes.
+
+import { taskName } from "../../../protocol/ids.ts";
+import { shortId } from "../../../protocol/text.ts";
+import type { UndoView, WhyView } from "../../../protocol/views.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { seeJob } from "../jobs/lookup.ts";
+import { undoOfTask } from "../jobs/undo-views.ts";
+import { specOfRow } from "../jobs/view.ts";
+
+export async function withUndo(
+  context: ApiContext,
+  at: { readonly job: number; readonly task: number },
+  view: WhyView,
+): Promise<WhyView> {
+  const { undoOf } = await seeJob(context, at.job, ({ spec }) => spec, specOfRow);
+  if (undoOf) return adding(view, `It is the undo of task ${taskName(undoOf.job, undoOf.task)}.`);
+  if (view.state !== "failed" && view.state !== "cancelled") return view;
+  // The rest of the explanation says so if the archive cannot be read.
+  const undo = await undoOfTask(context.master, at).catch(() => undefined);
+  if (!undo) return view;
+  const { job, state } = undo;
+  const needsRetry = job !== null && (state === "failed" || state === "cancelled");
+  const retry = needsRetry && { text: "Retry the undo.", command: `skein job retry ${shortId(job)}` };
+  return { ...adding(view, undoText(undo)), change: retry ? [retry] : view.change };
+}
+
+function undoText({ job, state, waitsFor }: UndoView): string {
+  if (job === null) return `Its undo has not started. It waits for ${waitsFor}.`;
+  if (state === "succeeded") return `Its undo, job ${job}, has succeeded.`;
+  const how = state === "failed" ? "has failed" : state === "cancelled" ? "was cancelled" : `is ${state}`;
+  return `Its undo, job ${job}, ${how}: skein why ${shortId(job)}`;
+}
+
+function adding(view: WhyView, text: string): WhyView {
+  return { ...view, reasons: [...view.reasons, { rule: "undo", text, workers: [] }] };
+}

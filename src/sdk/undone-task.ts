@@ -1,0 +1,19 @@
+// What the `undo` of a task learns about the task that it undoes.
+
+import type { TaskError } from "../protocol/model.ts";
+
+/** The third argument of a task's `undo`. */
+export interface UndoneTask {
+  readonly state: "failed" | "cancelled";
+  /** The error that the task failed with, or the reason that it was cancelled. */
+  readonly error: TaskError;
+  /**
+   * The recorded values of the task's steps, invokes and events, by name. A step that is missing here may still have
+   * had its effect, so prefer `keyOf`. The types are not checked.
+   */
+  readonly values: Readonly<Record<string, unknown>>;
+  /** The job ids of the children that the task has invoked, by name. One may have succeeded without being in `values`. */
+  readonly children: Readonly<Record<string, string>>;
+  /** Returns what `ctx.stepKey(name)` returned in the task. The undo's own `ctx.stepKey` gives other keys. */
+  readonly keyOf: (name: string) => string;
+}
