@@ -23,6 +23,7 @@ export function commonOf(spec: JobSpec): JobSettings {
     childOf: _childOf,
     undoOf: _undoOf,
     scheduled: _scheduled,
+    origin: _origin,
     ...common
   } = spec;
   const concurrency = spec.concurrency && { ...spec.concurrency, key: "" };
@@ -72,7 +73,11 @@ const commonNames = Object.keys({
 export function rareOf(spec: JobSettings): RareFields | null {
   const { traceparent, after, unique, childOf, scheduled, parent, retryOf, concurrency } = spec;
   const some = traceparent ?? unique ?? childOf ?? scheduled ?? parent ?? retryOf ?? concurrency;
-  if ((spec.tenant ?? spec.undoOf ?? some) === null && after.length === 0 && spec.overlap === undefined)
+  if (
+    (spec.tenant ?? spec.origin ?? spec.undoOf ?? some) === null &&
+    after.length === 0 &&
+    spec.overlap === undefined
+  )
     return null;
   return {
     ...(traceparent !== undefined && { traceparent }),
@@ -83,6 +88,7 @@ export function rareOf(spec: JobSettings): RareFields | null {
     ...(childOf && { childOf }),
     ...(spec.undoOf && { undoOf: spec.undoOf }),
     ...(scheduled && { scheduled }),
+    ...(spec.origin && { origin: spec.origin }),
     ...(parent !== null && { parent }),
     ...(retryOf !== null && { retryOf }),
     ...(concurrency && { key: concurrency.key }),

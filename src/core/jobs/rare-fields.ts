@@ -17,4 +17,5 @@ type RareName =
   | "undoOf"
   | "scheduled"
   | "parent"
+  | "origin"
   | "retryOf";

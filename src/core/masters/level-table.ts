@@ -120,7 +120,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 };
 
 /** Field → the level that a spec needs if the field is set. A function gives the level if it depends on the value. */
-const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) => number)>> = {
+const specLevels = {
   task: 1,
   code: ({ code }) => (code.kind === "app" ? 7 : 1),
   queue: 1,
@@ -156,7 +156,8 @@ const specLevels: Readonly<Record<keyof JobSpec, number | ((spec: JobSettings) =
   cache: 7,
   undo: 8,
   undoOf: 8,
-};
+  origin: 8,
+} satisfies Record<keyof JobSpec, number | ((spec: JobSettings) => number)>;
 
 /** The level from which on this version of an entry may be written. */
 export function levelOf<Kind extends EntryKind>(kind: Kind, v?: VersionOf<Kind>): number;
@@ -184,6 +185,8 @@ export function entryLevel(entry: Entry): number {
   const own = levelOf(entry.kind, entry.v);
   if (entry.kind === "jobCreated" || entry.kind === "kindAdded")
     return Math.max(own, specLevel(entry.spec));
+  if (entry.kind === "jobAdded" && entry.rare?.origin) return specLevels.origin;
+  if (entry.kind === "jobAdded" && entry.rare?.undoOf) return specLevels.undoOf;
   if (entry.kind === "tokenMade" && entry.role === "producer") return roleLevel(entry.role);
   if (entry.kind !== "scheduleChanged" || entry.change.kind !== "set") return own;
   return Math.max(own, scheduleLevel(entry.change.settings));

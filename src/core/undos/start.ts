@@ -32,6 +32,7 @@ function specOf(job: Job, task: number): JobSpec {
   const {
     undo: _undo,
     cache: _cache,
+    origin: _origin,
     childOf: _childOf,
     scheduled: _scheduled,
     unique: _unique,

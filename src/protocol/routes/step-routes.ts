@@ -117,8 +117,12 @@ export const stepRoutes = {
     may: ["pass"],
     summary: "How the task that the attempt undoes has ended, and its records",
     answer: z.object({
-      job: z.string(),
-      task: z.int(),
+      /** What its `ctx.stepKey` was derived from. */
+      origin: z.object({
+        seed: z.string(),
+        task: z.int(),
+        renewed: z.array(z.tuple([z.string(), z.int()]).readonly()).readonly().optional(),
+      }),
       state: z.enum(["failed", "cancelled"]),
       error: z.looseObject({ name: z.string(), message: z.string() }),
       records: z.array(recordSchema),

@@ -11,6 +11,7 @@ import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { outcomeError } from "../jobs/outcome-json.ts";
 import { wholeRecords } from "../records/whole-records.ts";
+import { taskOrigin } from "../../../core/steps/origin.ts";
 
 export async function handleUndoWork(
   { master }: ApiContext,
@@ -18,17 +19,18 @@ export async function handleUndoWork(
 ): Promise<RouteResponse<"undoWork">> {
   const pass = present(call.bearer.pass, "the pass that the route demands");
   call.reply.header("cache-control", "no-store");
-  const { number, job, task, count, code } = await readState(master, (state) => {
+  const { number, task, origin, count, code } = await readState(master, (state) => {
     const own = runningJob(state, pass);
     if (!own) throw toError(attemptOver(pass));
     const [original, { undoOf }] = [originalOf(state, own), own.spec];
     if (!original || !undoOf) throw new SkeinError("invalid", `Job ${own.id} is not an undo.`);
-    const count = stepsOf(original, undoOf.task)?.count ?? 0;
-    const code = original.tasks.run?.reason[undoOf.task] ?? 0;
-    return { number: original.number, ...undoOf, count, code };
+    const { task } = undoOf;
+    const count = stepsOf(original, task)?.count ?? 0;
+    const code = original.tasks.run?.reason[task] ?? 0;
+    return { number: original.number, task, origin: taskOrigin(original, task), count, code };
   });
   const records = await wholeRecords(master, { job: number, task }, { after: 0, count });
   const { outcome = { code, value: new Uint8Array(0) } } = await master.archive.task(number, task);
   const state = endReason(code).state === "failed" ? "failed" : "cancelled";
-  return { job, task, state, error: { ...outcomeError(outcome) }, records };
+  return { origin, state, error: { ...outcomeError(outcome) }, records };
 }

@@ -31,6 +31,7 @@ import { Halt } from "../steps/step-port.ts";
 import type { FunctionEnd } from "../steps/step-run.ts";
 import { suspendSkein, untilHalt } from "./slot-steps.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
+import { undoneTask } from "./undone-task.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -109,7 +110,6 @@ export class FunctionRunner {
     const runner = this.#runner;
     const { task, setup } = this.#ready;
     try {
-      const { undoneTask } = await import("../undos/undone-task.ts");
       const skein = skeinOf(runner, attempt);
       const codec = task[codecMark];
       const undone = await undoneTask(await (await skein.client()).undoWork(), {

@@ -1,35 +1,34 @@
-// Builds the third argument of an `undo` from the records of its task. A slot and `runTask` both use it.
+// Builds the third argument of an `undo` from the records of its task. It needs no slot, so `runTask` uses it too.
 
+import type { KeySource } from "../../../lib/step-key.ts";
 import type { StepRecord, TaskError } from "../../../protocol/model.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
+import { checkedKey } from "./slot-keys.ts";
 
+/** The response of GET /v1/attempt/undo. */
 export interface UndoWork {
-  readonly job: string;
-  readonly task: number;
+  readonly origin: KeySource;
   readonly state: "failed" | "cancelled";
   readonly error: TaskError;
   readonly records: readonly StepRecord[];
 }
 
-interface Reader extends Pick<StepHost, "decode"> {
-  readonly port: Pick<StepPort, "load">;
-}
+type Reader = Pick<StepHost, "decode"> & { readonly port: Pick<StepPort, "load"> };
 
-export async function undoneTask(work: UndoWork, { port, decode }: Reader) {
-  const { state, error, records } = work;
+export async function undoneTask({ origin, state, error, records }: UndoWork, reader: Reader) {
   const ofType = (type: StepRecord["type"]) => records.filter((one) => one.type === type);
   const values: [name: string, value: unknown][] = [];
   // An event that was accepted belongs to the task, even if the task never read it. A step of the same name wins.
   for (const { type, name, value } of [...ofType("event"), ...ofType("value")]) {
-    const json = value.startsWith("@") ? await port.load(value) : value;
-    const read = type === "event" ? JSON.parse : decode;
-    values.push([name, json === "" ? undefined : read(json)]);
+    const json = value.startsWith("@") ? await reader.port.load(value) : value;
+    const decode = type === "event" ? JSON.parse : reader.decode;
+    values.push([name, json === "" ? undefined : decode(json)]);
   }
   return {
     state,
     error,
     values: Object.fromEntries(values),
     children: Object.fromEntries(ofType("child").map(({ name, value }) => [name, value])),
-    keyOf: (name: string) => name,
+    keyOf: (name: string) => checkedKey(origin, name),
   };
 }
