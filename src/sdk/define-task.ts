@@ -35,7 +35,9 @@ export interface TaskOptions<
    * @example
    * undo: (trip, ctx, { keyOf }) => ctx.step("release", () => hotel.cancelByKey(keyOf("book"))),
    */
-  readonly undo?: ((input: NoInfer<Input>, ctx: NoInfer<Context>, undone: UndoneTask) => unknown) | undefined;
+  readonly undo?:
+    | ((input: NoInfer<Input>, ctx: NoInfer<Context>, undone: UndoneTask) => unknown)
+    | undefined;
   /** The `import.meta.url` of the module that exports the task. Needed only if Skein cannot detect it. */
   readonly module?: string | undefined;
 }

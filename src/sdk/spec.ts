@@ -82,7 +82,12 @@ export function toSpec(
   const spec = policySpec(policy, options);
   checkMemoryMax(spec);
   if (spec.cache) checkCache({ ...spec, code });
-  return Object.assign({ task: task.name, code }, spec, plainOptions(options), task.undo && { undo: true });
+  return Object.assign(
+    { task: task.name, code },
+    spec,
+    plainOptions(options),
+    task.undo && { undo: true },
+  );
 }
 
 /** Like `toSpec`, for a task by name. The master adds what the options leave out. */

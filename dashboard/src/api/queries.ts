@@ -75,9 +75,13 @@ export const useJobs = (filter: string | undefined) =>
   });
 
 export const useJob = (job: string) =>
-  useRead({ key: ["job", job], ask: (options) => client.job(job, options),
+  useRead({
+    key: ["job", job],
+    ask: (options) => client.job(job, options),
     // An undo is another job, so the events of this one do not cover it.
-    pollMs: ({ data }) => (data?.undos?.items.some(({ state }) => !isEndState(state)) ? 2_000 : fallbackMs) });
+    pollMs: ({ data }) =>
+      data?.undos?.items.some(({ state }) => !isEndState(state)) ? 2_000 : fallbackMs,
+  });
 
 export const useTasks = (job: string, filter: string, enabled = true) =>
   usePagedRead({

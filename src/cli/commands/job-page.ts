@@ -176,5 +176,7 @@ function undoSteps({ id, undos, undoOf }: JobView): readonly Step[] {
   if (undoOf) return [["original", `skein job get ${shortId(undoOf.job)}`]];
   if (!undos) return [];
   if (undos.total > 1) return [["undos", `skein job list --filter undoOf:${shortId(id)}`]];
-  return undos.items.flatMap(({ job }) => (job ? [["its undo", `skein job get ${shortId(job)}`]] : []));
+  return undos.items.flatMap(({ job }) =>
+    job ? [["its undo", `skein job get ${shortId(job)}`]] : [],
+  );
 }

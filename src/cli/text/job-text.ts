@@ -65,8 +65,8 @@ export function failedSteps(job: FailedJob): readonly Step[] {
   const undo = job.undos?.items[0];
   if (!undo) return [look, ["retry", `skein job retry ${id}`]];
   if (undo.state === "succeeded") return [look, ["retry", `skein job retry ${id} --from-start`]];
-  const hasFailed = undo.job !== null && isEndState(undo.state);
-  return hasFailed ? [look, ["retry undo", `skein job retry ${shortId(undo.job)}`]] : [look];
+  if (undo.job === null || !isEndState(undo.state)) return [look];
+  return [look, ["retry undo", `skein job retry ${shortId(undo.job)}`]];
 }
 
 /** The API keeps the states `backoff` and `assigned` for these tasks, which would hide what they wait for. */

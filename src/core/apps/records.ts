@@ -85,7 +85,9 @@ export function storedApps({ apps }: State): StoredApp[] {
   return [...apps.values()].map(({ name, current, versions }) => ({
     name,
     current,
-    versions: [...versions.values()].map(({ byName: _byName, exported: _exported, ...kept }) => kept),
+    versions: [...versions.values()].map(
+      ({ byName: _byName, exported: _exported, ...kept }) => kept,
+    ),
   }));
 }
 

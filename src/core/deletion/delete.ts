@@ -48,7 +48,10 @@ export function deleteJobs(turn: Turn, request: DeleteJobsRequest): Answer<{ cha
     .flatMap(({ number }) => undoJobsOf(state, state.jobs.get(number)))
     .filter(({ number }) => !request.among.has(number));
   const all = [...undos, ...request.jobs];
-  waiveUndos(turn, all.map(({ number }) => number));
+  waiveUndos(
+    turn,
+    all.map(({ number }) => number),
+  );
   if (request.step === "cancel") {
     const running = all.filter(({ number }) => goesOn(state.jobs.get(number)));
     for (const { number } of running) stopJob(turn, number, "cancelled", "it was deleted");

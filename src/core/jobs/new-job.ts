@@ -149,7 +149,11 @@ function followUpstream(state: State, job: Job): void {
 }
 
 /** The job is a task's undo, or the retry of one that did not succeed. */
-function takeOverUndo(state: State, job: Job, { job: id, task }: NonNullable<JobSettings["undoOf"]>) {
+function takeOverUndo(
+  state: State,
+  job: Job,
+  { job: id, task }: NonNullable<JobSettings["undoOf"]>,
+) {
   const original = jobNumbered(state, state.jobNumbers.get(id) ?? 0);
   const before = present(stepsOf(original, task)?.undo, `the undo of task ${id}/${task}`);
   setUndo(state, original, task, { kind: "running", job: job.number });

@@ -374,7 +374,8 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     if (!own && stateOf(job.tasks, task) === taskState.assigned) {
       cancelTwin(job, task, effects);
     }
-    if (own && byte !== taskState.succeeded && isUnstartedEnd(code)) noteUnstarted(state, job, task);
+    if (own && byte !== taskState.succeeded && isUnstartedEnd(code))
+      noteUnstarted(state, job, task);
     endTask(state, job, task, { state: byte, reason: reason.code, attemptOver: own });
     if (own) over++;
     micros += columns.micros[i] ?? 0;

@@ -67,8 +67,7 @@ export function setUndo(state: State, job: Job, task: number, undo: UndoStatus |
 export function endSteps(state: State, job: Job, task: number, isRunning: boolean): void {
   leaveSuspension(state, job, task);
   if (!isRunning || !mayWrite(state, "stepsAdded", 2)) dropSteps(state, job, task);
-  if (stepsOf(job, task))
-    changeSteps(state, job, task, (steps) => void (steps.waits = nothing));
+  if (stepsOf(job, task)) changeSteps(state, job, task, (steps) => void (steps.waits = nothing));
 }
 
 /** An undo keeps the steps. The payloads of the task's values stay with the job, as those of results do. */

@@ -12,13 +12,15 @@ import type { OpenWait, TaskSteps, UndoStatus } from "./steps.ts";
 import { armConfirmation } from "./suspensions.ts";
 import { noteUndoReady } from "../undos/due.ts";
 
-/** The optional fields are there only if one is set, so that other rows stay as version 0.7.0 reads them. */
 // oxfmt-ignore
 type Row = readonly [
   task: number, count: number, used: number, bytes: number, attempt: number, request: number,
   lastEnd: number, isSuspended: boolean, waits: readonly WaitRow[], events: readonly string[],
-  missed: readonly string[], confirmBy?: number, unstarted?: number, undo?: UndoStatus | null,
+  missed: readonly string[],
 ];
+
+/** The optional fields are there only if one is set, so that other rows stay as version 0.7.0 reads them. */
+type LongRow = readonly [...Row, confirmBy?: number, unstarted?: number, undo?: UndoStatus | null];
 
 // oxfmt-ignore
 type WaitRow = readonly [
@@ -26,11 +28,11 @@ type WaitRow = readonly [
 ];
 
 export function encodeSteps(job: Job): Plain {
-  return Array.from(allSteps(job), (steps): Row => {
+  return Array.from(allSteps(job), (steps) => {
     const { task, count, used, bytes, attempt, request, lastEnd, events, missed } = steps;
     const waits = steps.waits.map(rowOfWait);
     // oxfmt-ignore
-    const row = [task, count, used, bytes, attempt, request, lastEnd, steps.isSuspended, waits, events, missed] as const;
+    const row = [task, count, used, bytes, attempt, request, lastEnd, steps.isSuspended, waits, events, missed] satisfies Row;
     if (steps.undo ?? steps.unstarted > 0)
       return [...row, steps.confirmBy, steps.unstarted, steps.undo ?? null];
     return steps.confirmBy > 0 ? [...row, steps.confirmBy] : row;
@@ -40,14 +42,15 @@ export function encodeSteps(job: Job): Plain {
 /** The feature level that a snapshot with this job's steps needs. */
 export function levelOfSteps(job: Job): number {
   for (const { task, confirmBy, unstarted } of allSteps(job)) {
-    if (confirmBy > 0 || unstarted > 0 || isEnded(job.tasks, task)) return levelOf("suspensionsSet");
+    if (confirmBy > 0 || unstarted > 0 || isEnded(job.tasks, task))
+      return levelOf("suspensionsSet");
   }
   return levelOf("stepsAdded");
 }
 
 export function restoreSteps(job: Job, stored: unknown): void {
   // The snapshot's hash was verified before.
-  for (const row of stored as readonly Row[]) addSteps(job, stepsOfRow(row));
+  for (const row of stored as readonly LongRow[]) addSteps(job, stepsOfRow(row));
 }
 
 export function deriveSteps(state: State, job: Job): void {
@@ -73,7 +76,7 @@ function waitOfRow([type, name, time, wall, byWall, child]: WaitRow): OpenWait {
   return { type, name, time, wall, byWall, child };
 }
 
-function stepsOfRow(row: Row): TaskSteps {
+function stepsOfRow(row: LongRow): TaskSteps {
   const [task, count, used, bytes, attempt, request, lastEnd, isSuspended, waits, events, missed] =
     row;
   // oxfmt-ignore

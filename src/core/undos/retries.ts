@@ -24,7 +24,10 @@ export function checkUndone(state: State, id: string): Refusal | undefined {
     const other = state.jobs.get(undo.job)?.id ?? "";
     const [has, hint] =
       undo.kind === "running"
-        ? ["has not ended", `Retry it when the undo has succeeded: \`skein why ${shortId(other)}\`.`]
+        ? [
+            "has not ended",
+            `Retry it when the undo has succeeded: \`skein why ${shortId(other)}\`.`,
+          ]
         : ["did not succeed", `Retry the undo first: \`skein job retry ${shortId(other)}\`.`];
     const message = `Job ${id} cannot be retried, because its undo, job ${other}, ${has}.`;
     return refuse("conflict", message, { hint });
@@ -42,9 +45,13 @@ function checkRetryOfUndo(
   const undo = original && stepsOf(original, task)?.undo;
   const latest = undo && undo.kind !== "due" ? state.jobs.get(undo.job) : undefined;
   if (!latest) {
-    return refuse("conflict", `The undo of task ${job}/${task} has succeeded, and runs only once.`, {
-      hint: "There is nothing to retry.",
-    });
+    return refuse(
+      "conflict",
+      `The undo of task ${job}/${task} has succeeded, and runs only once.`,
+      {
+        hint: "There is nothing to retry.",
+      },
+    );
   }
   if (latest.id === id) return undefined;
   return refuse("conflict", `Job ${id} has been retried already, by job ${latest.id}.`, {

@@ -27,7 +27,9 @@ export class UndoCluster extends StepCluster {
   /** The worker returns the current attempt unstarted. */
   giveBack(job: Job, task = 0): void {
     const { number: worker, info, reports } = this.workerOf(workerOf(job.tasks, task));
-    const returned = [{ job: job.number, first: task, count: 1, attempt: attemptOf(job.tasks, task) }];
+    const returned = [
+      { job: job.number, first: task, count: 1, attempt: attemptOf(job.tasks, task) },
+    ];
     const from = { worker, incarnation: info.incarnation, n: reports + 1 };
     this.ask({ kind: "report", ...from, blocks: [], returned });
   }

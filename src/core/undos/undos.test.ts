@@ -289,7 +289,9 @@ describe("until an undo has succeeded", () => {
   test("the job that its input may refer to is not deleted", () => {
     const { cluster, job: upstream } = running();
     cluster.end(upstream);
-    const job = cluster.submit({ spec: { ...undoable, after: [{ job: upstream.id, mode: "all" }] } });
+    const job = cluster.submit({
+      spec: { ...undoable, after: [{ job: upstream.id, mode: "all" }] },
+    });
     cluster.end(job, error.code);
     reload(cluster);
     expect(cluster.delete("remove", upstream)).toMatchObject({ code: "conflict" });
@@ -330,15 +332,30 @@ describe("deletion", () => {
 describe("hooks", () => {
   function hooked(on: "job.failed" | "job.succeeded") {
     const cluster = new UndoCluster();
-    const tasks = [{ name: "trip", undo: true }, { name: "alert", undo: true }];
+    const tasks = [
+      { name: "trip", undo: true },
+      { name: "alert", undo: true },
+    ];
     appWorker(cluster, "w", manifestOf(tasks), { amounts: { cpu: 16_000 } });
     const target = { kind: "task", task: "alert" } as const;
-    const settings = { on: [on], tasks: on === "job.failed" ? ["trip", "alert"] : ["trip"], target, by: "token" };
-    cluster.ask({ kind: "changeHook", name: "h", change: { kind: "set", settings }, by: "token", key: null });
+    const settings = {
+      on: [on],
+      tasks: on === "job.failed" ? ["trip", "alert"] : ["trip"],
+      target,
+      by: "token",
+    };
+    cluster.ask({
+      kind: "changeHook",
+      name: "h",
+      change: { kind: "set", settings },
+      by: "token",
+      key: null,
+    });
     const job = enqueue(cluster, "trip");
     cluster.cancel(job);
     cluster.end(job, cancelled.code);
-    const alerts = () => [...cluster.state.jobs.values()].filter(({ spec }) => spec.task === "alert");
+    const alerts = () =>
+      [...cluster.state.jobs.values()].filter(({ spec }) => spec.task === "alert");
     return { cluster, undo: cluster.undoOf(job), alerts };
   }
 

@@ -121,7 +121,10 @@ export const stepRoutes = {
       origin: z.object({
         seed: z.string(),
         task: z.int(),
-        renewed: z.array(z.tuple([z.string(), z.int()]).readonly()).readonly().optional(),
+        renewed: z
+          .array(z.tuple([z.string(), z.int()]).readonly())
+          .readonly()
+          .optional(),
       }),
       state: z.enum(["failed", "cancelled"]),
       error: z.looseObject({ name: z.string(), message: z.string() }),

@@ -226,5 +226,7 @@ export class AppSlots implements Executor, AppOffer {
 }
 
 function namesOf({ manifest }: LoadedApp): ReadonlySet<string> {
-  return new Set(manifest.tasks.flatMap(({ name, undo }) => (undo ? [name, undoName(name)] : name)));
+  return new Set(
+    manifest.tasks.flatMap(({ name, undo }) => (undo ? [name, undoName(name)] : name)),
+  );
 }

@@ -217,7 +217,9 @@ export function piecesOf(spec: Pick<JobSpec, "code" | "environment">): readonly 
 }
 
 /** Requires a newer worker for an undo, and for a command's optional fields. An older one would silently ignore them. */
-function needsOf(spec: Pick<JobSpec, "code" | "needs" | "gang" | "perSlot" | "undo">): JobSpec["needs"] {
+function needsOf(
+  spec: Pick<JobSpec, "code" | "needs" | "gang" | "perSlot" | "undo">,
+): JobSpec["needs"] {
   const { code } = spec;
   const needs = spec.perSlot === undefined ? spec.needs : sharedNeeds(spec);
   const requiring = ({ name, value }: { name: string; value: string }) => ({

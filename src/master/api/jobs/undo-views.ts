@@ -25,10 +25,16 @@ export async function undosOfJob(master: Master, view: JobView): Promise<Pick<Jo
   const done = await master.archive.jobs(query).catch(() => ({ items: [], total: 0 }));
   // An undo may have succeeded between the two reads.
   const others = done.items
-    .map((row): UndoView => ({ task: specOfRow(row).undoOf?.task ?? 0, job: row.id, state: "succeeded" }))
+    .map((row): UndoView => ({
+      task: specOfRow(row).undoOf?.task ?? 0,
+      job: row.id,
+      state: "succeeded",
+    }))
     .filter(({ task }) => !open.items.some((one) => one.task === task));
   const total = open.total + done.total - (done.items.length - others.length);
-  return total > 0 ? { undos: { total, items: [...open.items, ...others].slice(0, shownMax) } } : {};
+  return total > 0
+    ? { undos: { total, items: [...open.items, ...others].slice(0, shownMax) } }
+    : {};
 }
 
 /** Failed ones come first, because they need a person. */
@@ -65,7 +71,8 @@ export async function undoOfTask(
 
 /** Spares other jobs a search. A named task counts if any kept version of its app has the undo. */
 async function mayHaveUndos(master: Master, number: number): Promise<boolean> {
-  const spec = master.loop.peek(({ jobs }) => jobs.get(number)?.spec) ?? (await archived(master, number));
+  const spec =
+    master.loop.peek(({ jobs }) => jobs.get(number)?.spec) ?? (await archived(master, number));
   if (spec?.code.kind !== "app") return spec?.undo === true;
   return master.loop.peek(({ definitions }) => definitions.has(undoName(spec.task)));
 }

@@ -21,14 +21,18 @@ export async function withUndo(
   if (!undo) return view;
   const { job, state } = undo;
   const needsRetry = job !== null && (state === "failed" || state === "cancelled");
-  const retry = needsRetry && { text: "Retry the undo.", command: `skein job retry ${shortId(job)}` };
+  const retry = needsRetry && {
+    text: "Retry the undo.",
+    command: `skein job retry ${shortId(job)}`,
+  };
   return { ...adding(view, undoText(undo)), change: retry ? [retry] : view.change };
 }
 
 function undoText({ job, state, waitsFor }: UndoView): string {
   if (job === null) return `Its undo has not started. It waits for ${waitsFor}.`;
   if (state === "succeeded") return `Its undo, job ${job}, has succeeded.`;
-  const how = state === "failed" ? "has failed" : state === "cancelled" ? "was cancelled" : `is ${state}`;
+  const how =
+    state === "failed" ? "has failed" : state === "cancelled" ? "was cancelled" : `is ${state}`;
   return `Its undo, job ${job}, ${how}: skein why ${shortId(job)}`;
 }
 

@@ -61,7 +61,7 @@ export async function kinOf(archive: Reads, row: JobRow): Promise<Relative[]> {
     if (state === "failed" || state === "cancelled" || retriedBy) unasked.retryOf.push(id);
   };
   for (const one of [row, ...(await originalsOf(archive, row))]) add(one);
-  for (let field; (field = links.find((one) => unasked[one].length > 0)); ) {
+  for (let field; (field = links.find((one) => unasked[one].length > 0));) {
     const values = unasked[field].splice(-idsAtOnce);
     const term: IsTerm = { kind: "is", field, not: false, values };
     for await (const rows of pagesOf(archive, { terms: [term] })) rows.forEach(add);

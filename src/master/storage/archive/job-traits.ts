@@ -4,7 +4,15 @@
 import type { JobSpec } from "../../../protocol/model.ts";
 import { decodeJob } from "./job-json.ts";
 
-export const traitFields = ["child", "callerId", "parent", "undoOf", "unique", "tenant", "schedule"] as const;
+export const traitFields = [
+  "child",
+  "callerId",
+  "parent",
+  "undoOf",
+  "unique",
+  "tenant",
+  "schedule",
+] as const;
 export type Traits = { [Field in (typeof traitFields)[number]]?: string };
 
 export function isTrait(field: string): field is keyof Traits {

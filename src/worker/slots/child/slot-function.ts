@@ -119,7 +119,9 @@ export class FunctionRunner {
       if (runner.endsUnstarted(attempt)) return;
       const run = (input: unknown, ctx: unknown) => task.undo?.(input, ctx, undone);
       const hasNeighbours = this.#hasNeighbours;
-      new FunctionRunner(runner, { task: { ...task, run }, setup }, { hasNeighbours }).#start(attempt);
+      new FunctionRunner(runner, { task: { ...task, run }, setup }, { hasNeighbours }).#start(
+        attempt,
+      );
     } catch (error) {
       if (runner.endsUnstarted(attempt)) return;
       runner.end(attempt, endReasons.noInput.code, errorJson(toTaskError(error)));

@@ -11,7 +11,9 @@ import {
   endReason,
   endReasons,
   type StoredPayload,
-  type TaskError, unstartedCode } from "../../../protocol/model.ts";
+  type TaskError,
+  unstartedCode,
+} from "../../../protocol/model.ts";
 import { encodeStored, storedBit } from "../../../protocol/outcome-block.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
 import type { TaskFiles } from "../../payloads/task-files.ts";
