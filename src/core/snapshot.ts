@@ -137,7 +137,6 @@ export function encodeState(state: State): Plain {
     ...rest
   } = state;
   const version = versionFor(state);
-  const paces = storedPaces(state);
   const stored = plain({
     ...(rest satisfies Record<Exclude<keyof typeof rest, AlwaysStored>, never>),
     version,
@@ -151,7 +150,7 @@ export function encodeState(state: State): Plain {
     ...(deleting.size > 0 && { deleting }),
     ...(troubles.size > 0 && { troubles }),
     ...(isWallDoubted(state) && { wallDoubtedUntil }),
-    ...(paces.length > 0 && { paces }),
+    ...encodePaces(state),
     ...(keyPauses.size > 0 && { keyPauses }),
     ...(kinds.next > 1 && { kinds: encodeKinds(kinds) }),
     jobs: [],
@@ -162,6 +161,11 @@ export function encodeState(state: State): Plain {
   });
   // The jobs are plain already, and a second copy of millions would take seconds.
   return Object.assign(stored as object, { jobs: Array.from(state.jobs.values(), encodeJob) });
+}
+
+function encodePaces(state: State) {
+  const paces = storedPaces(state);
+  return paces.length > 0 && { paces };
 }
 
 function encodeWorkers(state: State) {

@@ -7,7 +7,7 @@ import { devicesSchema } from "./fields.ts";
 import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
 import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
-import { waitSchema } from "./apps/step-views.ts";
+import { undoSchema, waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
 import { databaseSchema, storeSchema } from "./data/store-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
@@ -22,16 +22,6 @@ export const counts = z.object({
   failed: z.int(),
   cancelled: z.int(),
 });
-
-const undoSchema = z.object({
-  task: z.int(),
-  /** The undo's job, or its latest retry. It is null while the undo is pending. */
-  job: z.string().nullable(),
-  state: z.enum(["pending", ...jobStates]),
-  /** For a pending undo: a phrase that completes "It waits for". */
-  waitsFor: z.string().optional(),
-});
-export type UndoView = z.infer<typeof undoSchema>;
 
 export const jobSchema = z.object({
   id: z.string(),

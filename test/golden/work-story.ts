@@ -37,6 +37,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfSharing(cluster);
   tellOfSteps(cluster);
   tellOfSuspensions(cluster);
+  tellOfUndos(cluster);
   tellOfSchedules(cluster);
 }
 
@@ -111,6 +112,20 @@ function tellOfSteps(cluster: GangCluster): void {
   });
   cluster.end(other, endReasons.suspended.code);
   cluster.end(job);
+}
+
+/** It leaves a failed undo in the state. Another task had not started, and a third job is about to be deleted. */
+function tellOfUndos(cluster: GangCluster): void {
+  const spec = { ...here, task: "trip", undo: true };
+  const job = cluster.submit({ spec, tasks: 2 });
+  cluster.cancel(job);
+  cluster.end(job, endReasons.givenBack.code, 1);
+  cluster.end(job, endReasons.cancelled.code, 0);
+  cluster.end(cluster.job(job.number + 1), error);
+  const doomed = cluster.submit({ spec });
+  const among = new Set([doomed.number]);
+  cluster.ask({ kind: "deleteJobs", step: "cancel", jobs: [doomed], among, asked: doomed.number });
+  cluster.end(doomed, endReasons.cancelled.code);
 }
 
 function tellOfGangs(cluster: GangCluster): void {

@@ -37,6 +37,7 @@ import { checkQueue, checkWaits, checkWorker, sleepersOf } from "./check-booking
 import { holds, same, type Counted } from "./counted.ts";
 import { jobsIn } from "../../src/core/job-line.ts";
 import { bytesPerOccurrence } from "../../src/core/hooks/occurrences.ts";
+import { allSteps, stepsOf } from "../../src/core/steps/steps.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
 
@@ -115,7 +116,8 @@ function checkParts(job: Job, counted: Counted): void {
     first += part.count;
     let left = 0;
     for (let task = part.first; task < first; task++) {
-      if (stateOf(job.tasks, task) < taskState.succeeded) left++;
+      const isDue = stepsOf(job, task)?.undo?.kind === "due";
+      if (stateOf(job.tasks, task) < taskState.succeeded || isDue) left++;
     }
     same(part.left, left, `${where} left`);
     if (part.count > 0)
@@ -153,7 +155,7 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
     `job ${job.number} has begun and is not under way`,
   );
   const isNeeded = job.tasks.held > 0 || job.dependents.size > 0 || hasFamily(state, job);
-  const retirable = over && !isNeeded;
+  const retirable = over && !isNeeded && !isKeptForUndo(state, job);
   holds(state.retirable.has(job.number) === retirable, `job ${job.number} in retirable`);
   if (over) {
     holds(!state.sweeping.has(job.number), `job ${job.number} has ended and is swept`);
@@ -162,6 +164,14 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
     if (failed > 0) same(job.ended, "failed", `job ${job.number} ended`);
     else if (cancelled > 0) same(job.ended, "cancelled", `job ${job.number} ended`);
   }
+}
+
+function isKeptForUndo(state: State, job: Job): boolean {
+  const original = state.jobs.get(state.jobNumbers.get(job.spec.undoOf?.job ?? "") ?? 0);
+  const undosOf = (one: Job) => [...allSteps(one)].flatMap(({ undo }) => undo ?? []);
+  const isLatest =
+    original && undosOf(original).some((one) => "job" in one && one.job === job.number);
+  return undosOf(job).length > 0 || isLatest === true;
 }
 
 /** Whether the job has children, or is one that its parent's task may still claim. */

@@ -1,7 +1,7 @@
 // Slots in virtual time. A task's input describes its behavior (see `SimInput`), so its result depends only
 // on the job, the task and the attempt.
 
-import { endReasons, type Manifest } from "../../src/protocol/model.ts";
+import { endReasons, unstartedCode, type Manifest } from "../../src/protocol/model.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import type {
   Executor,
@@ -203,7 +203,7 @@ export class SimSlot implements Slot {
       const at = this.#queue.indexOf(given);
       if (at < 0) return;
       this.#queue.splice(at, 1);
-      this.#report(given, code, 0, `"cancelled"`);
+      this.#report(given, unstartedCode(code), 0, `"cancelled"`);
     });
   }
 

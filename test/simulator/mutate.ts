@@ -5,7 +5,7 @@ import { build as bundleWith, type Plugin } from "esbuild";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import { firstAppSeed } from "./apps/knobs.ts";
+import { firstAppSeed, firstUndoSeed } from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
 import { firstObjectSeed } from "./objects/knobs.ts";
@@ -38,6 +38,7 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
   const first =
     [
       firstObjectSeed,
+      firstUndoSeed,
       firstAppSeed,
       firstSharingSeed,
       firstMemorySeed,

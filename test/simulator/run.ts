@@ -90,7 +90,7 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
     services: world.services?.counts ?? {},
     work: { ...world.work?.counts, ...world.builds?.counts, ...world.memory?.counts },
     sharing: world.sharing?.counts ?? {},
-    apps: world.apps?.counts ?? {},
+    apps: { ...world.apps?.counts, ...world.apps?.undos?.checker.counts },
     objects: world.objects?.counts ?? {},
     troubles: world.troubles?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),

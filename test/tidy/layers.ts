@@ -62,6 +62,7 @@ const coreMayUse = [
   "lines",
   "text",
   "varint",
+  "apps/undos",
   "compute/memory-max",
   "compute/tools",
 ];

@@ -350,6 +350,7 @@ describe("hooks", () => {
       change: { kind: "set", settings },
       by: "token",
       key: null,
+      anyOwner: true,
     });
     const job = enqueue(cluster, "trip");
     cluster.cancel(job);

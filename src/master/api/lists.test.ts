@@ -267,7 +267,7 @@ describe("a list is refused", () => {
     const answer = await jobs("stat:failed");
     expect(problem(answer)).toBe(
       '400 bad_request filter: there is no field "stat" here. Did you mean state? ' +
-        "Fields here: state, queue, task, label.NAME, by, created, ended, parent, child, asks, unique, callerId, tenant, schedule, error.",
+        "Fields here: state, queue, task, label.NAME, by, created, ended, parent, child, undoOf, asks, unique, callerId, tenant, schedule, error.",
     );
     expect(answer.json["errors"]).toEqual([
       { pointer: "/filter", detail: 'there is no field "stat" here' },

@@ -1,6 +1,7 @@
-// The views of steps and waits.
+// The views of steps, waits and undos.
 
 import { z } from "zod";
+import { jobStates } from "../model.ts";
 
 /** A wait that has not ended. It is a `ctx.sleep`, a `ctx.waitFor` or a `ctx.invoke`. */
 export const waitSchema = z.object({
@@ -39,3 +40,13 @@ export const stepsSchema = z.object({
   partial: z.string().optional(),
 });
 export type StepsView = z.infer<typeof stepsSchema>;
+
+export const undoSchema = z.object({
+  task: z.int(),
+  /** The undo's job, or its latest retry. It is null while the undo is pending. */
+  job: z.string().nullable(),
+  state: z.enum(["pending", ...jobStates]),
+  /** For a pending undo: a phrase that completes "It waits for". */
+  waitsFor: z.string().optional(),
+});
+export type UndoView = z.infer<typeof undoSchema>;

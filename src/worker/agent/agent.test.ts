@@ -159,7 +159,7 @@ describe("registration", () => {
     world.tell(2, { kind: "verdict", term: 2, kill, recorded: 0 });
     world.turn();
     expect(world.cancels).toMatchObject([{ task: 0, code: 35 }]);
-    expect(endsIn(world.reports())).toEqual(["1/1#1 35"]);
+    expect(endsIn(world.reports())).toEqual(["1/1#1 65"]);
     world.slots[0]?.finish();
     world.turn();
     expect(endsIn(world.reports())).toEqual(["1/1#1 35", "1/0#1 35"]);
@@ -359,7 +359,7 @@ describe("recall", () => {
 });
 
 describe("cancel", () => {
-  test("an attempt that waits is reported cancelled and never starts", () => {
+  test("an attempt that waits is reported as unstarted, and never starts", () => {
     const world = led();
     world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 5)));
     world.turn();
@@ -367,7 +367,7 @@ describe("cancel", () => {
     const ranges = [{ job: 1, first: 2, count: 2, attempt: 1 }];
     world.tell(1, { kind: "cancel", term: 1, ranges, reason: 34 });
     world.turn();
-    expect(endsIn(world.reports())).toEqual(["1/2#1 34", "1/3#1 34"]);
+    expect(endsIn(world.reports())).toEqual(["1/2#1 65", "1/3#1 65"]);
     for (let i = 0; i < 5; i++) {
       world.slots[0]?.finish();
       world.turn();
@@ -382,7 +382,7 @@ describe("cancel", () => {
     world.tell(1, { kind: "cancel", term: 1, ranges, reason: 32 });
     world.tell(1, startOf(1, [], rangeOf(1, 7, 1, 2)));
     world.turn();
-    expect(endsIn(world.reports())).toEqual(["1/7#2 32"]);
+    expect(endsIn(world.reports())).toEqual(["1/7#2 65"]);
     expect(world.agent.attempts.held).toBe(1);
   });
 });

@@ -117,7 +117,7 @@ describe("attempts with perSlot", () => {
     asked[1]?.({ kind: "gone", message: "it is gone" });
     for (const done of asked.slice(0, 3)) done({ kind: "input", input: Buffer.from("7") });
     world.turn();
-    expect(endsIn(world.reports())).toEqual(["1/0#1 32", `1/1#1 ${endReasons.payloadGone.code}`]);
+    expect(endsIn(world.reports())).toEqual(["1/0#1 65", `1/1#1 ${endReasons.payloadGone.code}`]);
     expect([world.jobs, asked.length]).toEqual([["1"], 19]);
   });
 

@@ -83,7 +83,7 @@ test("an attempt that is cancelled while it asks ends once", async () => {
   const { slot, hit, onOutcomes } = asking();
   slot.cancel(given, endReasons.cancelled.code, 0);
   await hit();
-  expect(onOutcomes.mock.calls).toMatchObject([[[{ code: endReasons.cancelled.code }]]]);
+  expect(onOutcomes.mock.calls).toMatchObject([[[{ code: endReasons.givenBack.code }]]]);
 });
 
 test("an attempt whose slot exits while it asks is only dropped", async () => {

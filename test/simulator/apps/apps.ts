@@ -9,8 +9,10 @@ import type { Random } from "../random.ts";
 import type { World } from "../world.ts";
 import { AppChecker } from "./checker.ts";
 import { SimFlow, type FlowOptions } from "./flow.ts";
-import { firstVersion, hasTask, versions, wholeVersion } from "./knobs.ts";
+import { hasTask, undoVersions, versions } from "./knobs.ts";
 import { SimProducer } from "./producer.ts";
+import { SimUndos } from "./undos.ts";
+import { present } from "../../../src/core/invariants.ts";
 
 const by = ownTokenName;
 const target = { kind: "task", task: "refund" } as const;
@@ -38,21 +40,30 @@ export class SimApps {
     ...{ lateSuspensions: 0, retriesLater: 0, pausedKeys: 0, tenantStarts: 0, hookJobs: 0 },
     reloads: 0,
   };
+  readonly versions: readonly Manifest[];
+  readonly undos: SimUndos | undefined;
   readonly #producers: readonly SimProducer[];
   readonly #api: SimApi;
 
-  constructor(world: World) {
+  constructor(world: World, hasUndos: boolean) {
     this.world = world;
+    this.versions = hasUndos ? undoVersions : versions;
+    this.undos = hasUndos ? new SimUndos(this) : undefined;
     const random = (this.random = world.random.apps);
     this.idsMax = random.pick([1, 3, 10]);
     this.tenants = random.pick([[""], ["", "a", "b"], ["a", "a", "a", "b", "c"]]);
     this.#api = new SimApi(world, "operator");
     this.#producers = ["shop1", "shop2"].map((name) => new SimProducer(this, name));
     for (const [i, { plan }] of world.workers.entries())
-      if (i === 0 || random.chance(0.8)) this.installed.set(plan.id, firstVersion);
+      if (i === 0 || random.chance(0.8)) this.#install(plan.id, 0);
     this.#repeat(random.pick([300, 800]), () => world.calm || random.pick(this.#producers).act());
     this.#repeat(random.pick([8_000, 40_000]), () => world.calm || this.#deploy());
     this.#repeat(2_000, () => (world.calm ? this.#helpOn() : this.#changeHook()));
+    if (hasUndos) this.#repeat(random.pick([500, 2_000]), () => this.undos?.act());
+  }
+
+  #install(worker: string, place: number): void {
+    this.installed.set(worker, present(this.versions.at(place), "a version"));
   }
 
   /** Nobody awaits a request or an attempt, so what it throws would be lost. */
@@ -65,7 +76,8 @@ export class SimApps {
     const { number, task } = options.given.job;
     const has = loaded !== undefined && hasTask(loaded, task);
     this.world.check(has, `W14: job ${number} starts in a slot without the task ${task}`);
-    this.watch(new SimFlow(this, options).run());
+    const input = this.undos?.began(options) ?? options.input;
+    this.watch(new SimFlow(this, { ...options, input }).run());
   }
 
   // ── the user ───────────────────────────────────────────────────────────────────────────
@@ -80,7 +92,7 @@ export class SimApps {
   /** The workers get the new files one after another. Each reloads them, or is restarted. */
   #deploy(): void {
     const { world, random } = this;
-    const next = random.pick(versions);
+    const next = random.pick(this.versions);
     for (const id of this.installed.keys()) {
       world.timeline.after(random.float() * 6_000, "deploy", () => {
         if (world.calm) return;
@@ -110,7 +122,7 @@ export class SimApps {
   /** After the faults, every name is offered, no hook is paused, and every event that a job waits for is sent. */
   #helpOn(): void {
     const { shadow } = this.world.checker;
-    for (const id of this.installed.keys()) this.installed.set(id, wholeVersion);
+    for (const id of this.installed.keys()) this.#install(id, -1);
     for (const { name, paused } of shadow.hooks.values())
       if (paused !== null) this.#askHook(name, { kind: "resumed" });
     const producer = this.random.pick(this.#producers);
@@ -132,6 +144,7 @@ export class SimApps {
       ...(this.#producers.some(({ busy }) => busy > 0) ? ["a producer waits"] : []),
       ...owed.map(([name, [first]]) => `the hook ${name} has no job for ${first}`),
       ...[...this.world.checker.shadow.deleting].map((job) => `job ${job} is being deleted`),
+      ...(this.undos?.unsettled() ?? []),
     ];
   }
 

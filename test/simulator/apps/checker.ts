@@ -11,8 +11,9 @@ import type { Manifest } from "../../../src/protocol/model.ts";
 import type { SimInput } from "../executor.ts";
 import type { SimApps } from "../world.ts";
 import { IdChecker } from "./id-checker.ts";
-import { hasTask, versions } from "./knobs.ts";
+import { hasTask } from "./knobs.ts";
 import { StepChecker } from "./step-checker.ts";
+import { undoName } from "../../../src/protocol/apps/undos.ts";
 
 const snapshotEvery = 16;
 
@@ -39,12 +40,13 @@ export class AppChecker {
   after(entry: Entry, batch: readonly Entry[]): void {
     this.ids.after(entry, batch);
     this.steps.after(entry);
+    this.#apps.undos?.checker.after(entry);
     if (entry.kind === "assigned") this.#assigned(entry);
     else if (entry.kind === "attemptFailed") this.#failed(entry);
     else if (entry.kind === "partAdded") this.#input(entry);
     else if (entry.kind === "hookChanged") this.#hookChanged(entry);
     else if (entry.kind === "workerRegistered") {
-      const own = versions.find(({ version }) => version === entry.info.app?.version);
+      const own = this.#apps.versions.find(({ version }) => version === entry.info.app?.version);
       this.#versions.set(entry.worker, own);
     }
   }
@@ -86,6 +88,12 @@ export class AppChecker {
     // A producer, a parent or a hook wrote it.
     const input = JSON.parse(Buffer.from(bytes).toString()) as SimInput & Partial<HookInput>;
     world.inputs.set(`${id}/0`, input);
+    if (spec.undoOf) {
+      const own = JSON.stringify(world.inputs.get(`${spec.undoOf.job}/0`));
+      world.check(JSON.stringify(input) === own, `Q17: the undo ${job} has another input`);
+      if (input.skeinHook !== undefined) this.#ofHooks.add(job);
+      return;
+    }
     const { skeinHook: hook, occurrences = [] } = input;
     if (hook === undefined) return;
     this.#ofHooks.add(job);
@@ -110,13 +118,16 @@ export class AppChecker {
 
   effect(effect: Effect): void {
     this.steps.effect(effect);
+    this.#apps.undos?.checker.effect(effect);
     if (effect.kind !== "jobEnded" || this.#ofHooks.has(effect.job)) return;
     const { jobs, numbers } = this.#apps.world.checker;
     const { id, spec, ended } = this.#job(effect.job);
     const parent = spec.childOf && jobs.get(numbers.get(spec.childOf.job) ?? 0);
     if (parent && parent.ended !== "succeeded") return;
     for (const [name, { on, tasks }] of this.#hooks) {
-      const isMeant = tasks.length === 0 || tasks.includes(spec.task);
+      const isOfTask = (one: string) =>
+        one === spec.task || (ended === "failed" && undoName(one) === spec.task);
+      const isMeant = tasks.length === 0 || tasks.some(isOfTask);
       if (isMeant && on.some((type) => type === `job.${ended}`))
         this.owed.get(name)?.add(`job.${ended} ${id}`);
     }

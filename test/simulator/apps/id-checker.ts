@@ -71,8 +71,9 @@ export class IdChecker {
   #added({ job, id, callerId = "" }: JobAdded, batch: readonly Entry[]): void {
     const { world, counts } = this.#apps;
     const { shadow, numbers } = world.checker;
-    const { task = "", childOf, retryOf } = shadow.jobs.get(job)?.spec ?? {};
-    const root = this.#roots.get(numbers.get(childOf?.job ?? retryOf ?? "") ?? 0) ?? job;
+    const { task = "", childOf, undoOf, retryOf } = shadow.jobs.get(job)?.spec ?? {};
+    const root =
+      this.#roots.get(numbers.get(childOf?.job ?? undoOf?.job ?? retryOf ?? "") ?? 0) ?? job;
     this.#roots.set(job, root);
     this.#check(!this.#gone.has(root), `A9: job ${job} continues the deleted job ${root}`);
     if (callerId === "") return;
@@ -139,6 +140,10 @@ export class IdChecker {
       holders.some((job) => job === 0 || this.deleted.has(job)),
       what,
     );
+  }
+
+  isDoomed(job: number): boolean {
+    return this.#doomed.has(this.#roots.get(job) ?? 0);
   }
 
   mayDelete(job: number): void {

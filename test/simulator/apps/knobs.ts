@@ -4,8 +4,11 @@ import type { Manifest, ManifestTask } from "../../../src/protocol/model.ts";
 import type { Knobs } from "../knobs.ts";
 import { plainSpec } from "../plans.ts";
 import type { Random } from "../random.ts";
+import { undoName } from "../../../src/protocol/apps/undos.ts";
 
 export const firstAppSeed = 6_000_001;
+/** From this seed on, the app's tasks have undos. */
+export const firstUndoSeed = 6_500_001;
 
 /** Ended jobs retire soon, so that most repeated ids must be looked up in the archive. */
 export function withApps(knobs: Knobs, random: Random): Knobs {
@@ -51,9 +54,10 @@ function version(name: string, attempts: number, more: readonly string[]): Manif
   return { app: "shop", version: name, tasks };
 }
 
-export const firstVersion = version("v1", 2, ["refund", "legacy"]);
+const firstVersion = version("v1", 2, ["refund", "legacy"]);
 /** It is deployed when the faults are over, so that no job waits for its name forever. */
-export const wholeVersion = version("v4", 2, ["refund", "legacy", "fresh"]);
+const wholeVersion = version("v4", 2, ["refund", "legacy", "fresh"]);
+/** The first is installed at the start, and the last when the faults are over. */
 export const versions: readonly Manifest[] = [
   firstVersion,
   version("v2", 3, ["refund", "fresh"]),
@@ -61,6 +65,13 @@ export const versions: readonly Manifest[] = [
   wholeVersion,
 ];
 
+/** The same versions for the seeds with undos. A deploy may add an undo, or remove one. */
+export const undoVersions: readonly Manifest[] = versions.map((one) => {
+  const has = (name: string) => one !== firstVersion || name !== "mail";
+  const tasks = one.tasks.map((own) => (has(own.name) ? { ...own, undo: true } : own));
+  return { ...one, version: `${one.version}u`, tasks };
+});
+
 export function hasTask({ tasks }: Manifest, name: string): boolean {
-  return tasks.some((one) => one.name === name);
+  return tasks.some((one) => one.name === name || (one.undo && undoName(one.name) === name));
 }

@@ -1,6 +1,6 @@
 // Recounts what apps add to a state: steps, suspensions, callers' ids and the tickets of tenants.
 
-import { isParked, stateOf } from "../../../src/core/columns.ts";
+import { isHeld, isParked, stateOf } from "../../../src/core/columns.ts";
 import type { Job, Queue, State } from "../../../src/core/state.ts";
 import { allSteps, bytesOfSteps } from "../../../src/core/steps/steps.ts";
 import { taskState } from "../../../src/protocol/model.ts";
@@ -37,7 +37,11 @@ function checkSteps({ timers, jobs }: State, job: Job): number {
     const { task, waits, isSuspended } = steps;
     const name = `task ${job.number}/${task}`;
     bytes += bytesOfSteps(steps);
-    holds(stateOf(job.tasks, task) < taskState.succeeded, `${name} has ended and keeps steps`);
+    const isNeeded = isHeld(job.tasks, task) || steps.undo !== undefined;
+    holds(
+      stateOf(job.tasks, task) < taskState.succeeded || isNeeded,
+      `${name} has ended and keeps steps`,
+    );
     const mayWake = waits.length > 0 && stateOf(job.tasks, task) === taskState.backoff;
     holds(!isSuspended || mayWake, `${name} is suspended without a wait`);
     for (const { type, child, time } of job.stopping === null ? waits : []) {

@@ -20,8 +20,8 @@ export const workMutants: readonly Mutant[] = [
   one(
     "the children of a parent that has succeeded are cancelled",
     "src/core/flows/orphans.ts",
-    "if (stateOf(tasks, task) !== taskState.succeeded) {",
-    "if (stateOf(tasks, task) >= taskState.succeeded) {",
+    "family.task) !== taskState.succeeded) {",
+    "family.task) >= taskState.succeeded) {",
     3_000_004,
   ),
   one(

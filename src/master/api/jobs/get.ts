@@ -8,7 +8,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
-import { undosOfJob } from "./undo-views.ts";
+import { undosOfJob } from "../records/undo-views.ts";
 
 export async function handleJob(context: ApiContext, call: Call<"job">): Promise<JobView> {
   const number = await findJob(context, call.params.job);

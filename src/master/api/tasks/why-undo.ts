@@ -2,11 +2,12 @@
 
 import { taskName } from "../../../protocol/ids.ts";
 import { shortId } from "../../../protocol/text.ts";
-import type { UndoView, WhyView } from "../../../protocol/views.ts";
+import type { WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
-import { undoOfTask } from "../jobs/undo-views.ts";
+import { undoOfTask } from "../records/undo-views.ts";
 import { specOfRow } from "../jobs/view.ts";
+import type { UndoView } from "../../../protocol/apps/step-views.ts";
 
 export async function withUndo(
   context: ApiContext,

@@ -7,10 +7,11 @@ import type { Job, JobSettings, State } from "../../../core/state.ts";
 import { allSteps, stepsOf, type UndoStatus } from "../../../core/steps/steps.ts";
 import { owesUndo } from "../../../core/undos/status.ts";
 import { undoName } from "../../../protocol/apps/undos.ts";
-import type { JobView, UndoView } from "../../../protocol/views.ts";
+import type { JobView } from "../../../protocol/views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { specOfRow } from "./view.ts";
+import { decodeJob } from "../../storage/archive/job-json.ts";
+import type { UndoView } from "../../../protocol/apps/step-views.ts";
 
 const shownMax = 10;
 
@@ -26,7 +27,7 @@ export async function undosOfJob(master: Master, view: JobView): Promise<Pick<Jo
   // An undo may have succeeded between the two reads.
   const others = done.items
     .map((row): UndoView => ({
-      task: specOfRow(row).undoOf?.task ?? 0,
+      task: decodeJob(row.json).spec.undoOf?.task ?? 0,
       job: row.id,
       state: "succeeded",
     }))
@@ -79,5 +80,5 @@ async function mayHaveUndos(master: Master, number: number): Promise<boolean> {
 
 async function archived({ archive }: Master, number: number): Promise<JobSettings | undefined> {
   const [row] = await archive.job(number);
-  return row && specOfRow(row);
+  return row && decodeJob(row.json).spec;
 }
