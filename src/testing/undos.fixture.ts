@@ -29,6 +29,7 @@ export const trip = defineTask({
   retry: { attempts: 2, backoff: 1 },
   setup: () => ++setups,
   async run(input, ctx) {
+    if (input.next === "work") note(input, "start");
     await ctx.step("book", () => {
       note(input, "book", { key: ctx.stepKey("book") });
       return new Map([["luggage", input.luggage]]);

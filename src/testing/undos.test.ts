@@ -92,8 +92,9 @@ test("of a cancelled map, only the tasks that had started are undone", async () 
   await job.cancel();
   const states = async () => (await skein.client.job(job.id)).undos?.items.map(({ state }) => state);
   await expect.poll(async () => new Set(await states())).toEqual(new Set(["succeeded"]));
-  const count = (start: string) => effects().filter((one) => one.startsWith(start)).length;
-  expect([count("release"), count("refund")]).toEqual([2, 2]);
+  const namesOf = (effect: string) =>
+    effects().flatMap((one) => (one.startsWith(effect) ? one.slice(effect.length) : []));
+  expect(namesOf("release").toSorted()).toEqual(namesOf("start").toSorted());
 });
 
 test("the children of a cancelled task are undone before it is", async () => {

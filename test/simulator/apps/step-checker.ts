@@ -122,6 +122,8 @@ export class StepChecker {
   }
 
   #record(job: number, record: StepRecord): void {
+    // See undo-checker.ts.
+    if (record.type === "undo") return;
     const { world, counts } = this.#apps;
     const { time, wall } = world.checker.shadow;
     const flow = this.#flowOf(job);
