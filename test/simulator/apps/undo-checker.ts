@@ -47,8 +47,8 @@ export class UndoChecker {
       entry.records.some(({ type }) => type !== "event" && type !== "undo")
     )
       this.began(entry.job);
-    else if (entry.kind === "workerLost" || entry.kind === "workerChanged") {
-      // A lost worker does not say what it had started, and a drained one ends all its attempts alike.
+    else if (["workerLost", "workerChanged", "workerRegistered"].includes(entry.kind)) {
+      // A worker that is lost, drained or registers again does not say which attempts it had started.
       for (const seen of this.#jobs.values()) {
         const { run } = this.#apps.world.checker.shadow.jobs.get(seen.number)?.tasks ?? {};
         seen.isInDoubt ||= (run?.attempt[0] ?? 0) > 0;
