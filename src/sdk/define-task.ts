@@ -38,6 +38,11 @@ export interface TaskOptions<
   readonly undo?:
     | ((input: NoInfer<Input>, ctx: NoInfer<Context>, undone: UndoneTask) => unknown)
     | undefined;
+  /**
+   * The error classes that a `catch` around a step tests with `instanceof`. A replay rebuilds a step's error with its
+   * class and its own data. With this option, even an empty list, the first run gets that rebuilt error too.
+   */
+  readonly errors?: readonly (abstract new (...parameters: never[]) => unknown)[] | undefined;
   /** The `import.meta.url` of the module that exports the task. Needed only if Skein cannot detect it. */
   readonly module?: string | undefined;
 }
@@ -84,7 +89,7 @@ export function defineTask<Input, Output, Setup = undefined, Name extends string
 export function defineTask(
   options: Definition<never, unknown, never> & { readonly input?: StandardSchemaV1 | undefined },
 ): Task<never, unknown> {
-  const { name, input, run, setup, undo, module, ...policy } = options;
+  const { name, input, run, setup, undo, errors, module, ...policy } = options;
   const task: Task<never, unknown> = {
     [taskMark]: true,
     kind: "function",
@@ -95,6 +100,7 @@ export function defineTask(
     run: runWithAliases(run),
     setup,
     ...(undo !== undefined && { undo }),
+    ...(errors !== undefined && { errors: checkErrors(name, errors) }),
   };
   if (undo !== undefined) checkUndo(task, undo);
   const defined = withModule(withCodec(task), module ?? callerUrl(defineTask));
@@ -177,6 +183,22 @@ function checkName(name: string): string {
   throw new SkeinError("invalid", `${JSON.stringify(name)} is not a valid task name.`, {
     hint: "Use letters, digits and _ . : @ # -, at most 128, beginning with a letter or digit.",
   });
+}
+
+function checkErrors(
+  task: string,
+  errors: NonNullable<TaskOptions<never, never, never>["errors"]>,
+) {
+  const isList = Array.isArray(errors) && errors.every((one) => typeof one === "function");
+  if (isList && new Set(errors.map(({ name }) => name)).size === new Set(errors).size)
+    return errors;
+  throw new SkeinError(
+    "invalid",
+    `The errors of ${task} must be a list of classes with different names.`,
+    {
+      hint: "Write errors: [CardError]. A recorded error finds its class by the name.",
+    },
+  );
 }
 
 /** The URL of the file that called `callee`, taken from the call stack. */

@@ -26,6 +26,7 @@ export interface Task<in Input, out Output, _Name extends string = string> {
   readonly run?: ((input: never, ctx: never) => unknown) | undefined;
   readonly setup?: ((ctx: never) => unknown) | undefined;
   readonly undo?: ((input: never, ctx: never, undone: never) => unknown) | undefined;
+  readonly errors?: readonly (abstract new (...parameters: never[]) => unknown)[] | undefined;
   /** Commands only. */
   readonly command?: Command | undefined;
   /** Types only; never set. */

@@ -15,6 +15,7 @@ import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model.ts";
 import type { InputIssue } from "../shared/input-issues.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
+import type { ErrorClass } from "../steps/error-shape.ts";
 
 const taskMark = Symbol.for("skein.task");
 
@@ -58,6 +59,7 @@ export interface TaskDefinition {
     readonly retry?: { readonly attempts?: number };
   };
   readonly [codecMark]?: ValueCodec;
+  readonly errors?: readonly ErrorClass[] | undefined;
   setup?(ctx: unknown): unknown;
   run?(input: unknown, ctx: unknown): unknown;
   undo?(input: unknown, ctx: unknown, undone: unknown): unknown;
@@ -76,6 +78,8 @@ export class ModuleProblem extends Error {
 
 export interface SlotApp {
   readonly name: string;
+  /** From `codeDigest`. */
+  readonly code: string;
   readonly wrap: Wrap | undefined;
   readonly tasks: readonly TaskDefinition[];
 }
