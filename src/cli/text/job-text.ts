@@ -1,5 +1,6 @@
 // Task counts and suggested next steps, shared by the commands that show jobs.
 
+import { shellWord } from "../../protocol/command-line.ts";
 import type { JobView, TaskView } from "../../client/index.ts";
 import { isEndState, taskStates } from "../../protocol/model.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
@@ -54,7 +55,7 @@ export interface FailedJob {
 }
 
 /** Suggests commands for a job that did not succeed. */
-export function failedSteps(job: FailedJob): readonly Step[] {
+export function failedSteps(job: FailedJob, from?: string): readonly Step[] {
   const id = shortId(job.id);
   const bad = job.counts.failed > 0 ? "failed" : "cancelled";
   const look: Step =
@@ -63,10 +64,16 @@ export function failedSteps(job: FailedJob): readonly Step[] {
       : ["which", `skein task list ${id} --state ${bad}`];
   // An undo that has not succeeded comes first.
   const undo = job.undos?.items[0];
-  if (!undo) return [look, ["retry", `skein job retry ${id}`]];
+  if (!undo) return [look, retryStep(id, from)];
   if (undo.state === "succeeded") return [look, ["retry", `skein job retry ${id} --from-start`]];
   if (undo.job === null || !isEndState(undo.state)) return [look];
   return [look, ["retry undo", `skein job retry ${shortId(undo.job)}`]];
+}
+
+/** `from` names the step whose failure a plain retry would replay. */
+export function retryStep(job: string, from: string | undefined): Step {
+  const where = from === undefined ? "" : ` --from ${shellWord(from)}`;
+  return ["retry", `skein job retry ${shortId(job)}${where}`];
 }
 
 /** The API keeps the states `backoff` and `assigned` for these tasks, which would hide what they wait for. */
