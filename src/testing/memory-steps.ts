@@ -29,6 +29,11 @@ export class MemorySteps implements StepPort {
     this.#around = around;
   }
 
+  /** The names of the open waits. */
+  get awaited(): string[] {
+    return this.#waits.map(({ name }) => name);
+  }
+
   async exchange({ after, add = [], wait }: StepRequest): Promise<StepAnswer> {
     // Nothing happens while an attempt runs, so every wait restarts the function.
     if (wait) return never();

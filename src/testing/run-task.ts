@@ -8,12 +8,12 @@ import { encodeValue } from "../protocol/data/encode.ts";
 import { isRetryAfter } from "../protocol/data/retry-after.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import type { StepRecord } from "../protocol/model.ts";
+import { endReasons, type StepRecord } from "../protocol/model.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
-import type { Task, TaskContext } from "../sdk/index.ts";
+import type { Skein, Task, TaskContext } from "../sdk/index.ts";
 import type { InputSchema } from "../worker/slots/child/slot-module.ts";
 import { issuesText } from "../worker/slots/shared/input-issues.ts";
-import { isFinalError } from "../worker/slots/shared/task-errors.ts";
+import { isFinalError, toTaskError } from "../worker/slots/shared/task-errors.ts";
 import { stepCallsOf } from "../worker/slots/steps/step-calls.ts";
 import { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts";
 import { defaultsIn, restoreDefaults } from "../worker/slots/steps/input-defaults.ts";
@@ -24,7 +24,14 @@ import { StepRun } from "../worker/slots/steps/step-run.ts";
 import { fakeTaskContext, fileInMemory } from "./fakes.ts";
 import { activeResources, lateCallOf, quietMs } from "./late-calls.ts";
 import { asInSlot, memorySkein } from "./memory-skein.ts";
+import { cancelError, MemoryFlow, onCancel } from "./memory-flow.ts";
 import { MemorySteps } from "./memory-steps.ts";
+import { undoName } from "../protocol/apps/undos.ts";
+import {
+  restoreTaskDefaults,
+  undoneTask,
+  type UndoWork,
+} from "../worker/slots/child/undone-task.ts";
 
 export interface RunTaskOptions {
   /** The events that the job gets, by name. Each arrives while the task waits for it. Any other wait times out. */
@@ -34,6 +41,11 @@ export interface RunTaskOptions {
    * called once for each input. Any other child is run as this task is.
    */
   readonly children?: Readonly<Record<string, (input: never) => unknown>> | undefined;
+  /**
+   * Cancels the job during the first step, wait or invoke with this name, which may be a child's. A running step can
+   * still finish. The undos then run, and `runTask` rejects with `task_failed`.
+   */
+  readonly cancelAt?: string | undefined;
   /** Members of the context that replace those of `fakeTaskContext`. With `setup`, the task's own does not run. */
   readonly context?: Partial<TaskContext<unknown>> | undefined;
 }
@@ -62,28 +74,39 @@ export interface RanTask<Output> {
 
 /**
  * Runs a task to its end, with its retries. Waits take no real time, and the function is restarted at each of them.
- * So a test shows code that should be in a step, or that leaves something open.
+ * So a test shows code that should be in a step, or that leaves something open. If the task fails for good, its
+ * `undo` runs before the promise rejects.
  *
  * @example
  * const { result, steps } = await runTask(order, { id: 7 }, { events: { paid: payment }, children: { invoice: () => pdf } });
- * @throws the error with which the task fails for good, or SkeinError `bad_input`
+ * @throws the error with which the task fails for good, or SkeinError `bad_input`, or `task_failed` after a cancel or a failed undo
  */
 export async function runTask<Input, Output>(
   task: Task<Input, Output>,
   input: NoInfer<Input>,
   options: RunTaskOptions = {},
 ): Promise<RanTask<Output>> {
+  const flow = new MemoryFlow(options.cancelAt);
+  const ran = runWith(task, input, options, { flow, stop: flow.cancelled });
   // Types do not cross the wire, so trust the task's definition.
-  return (await runWith(task, input, options, [])) as RanTask<Output>;
+  return (await ran.finally(() => flow.check())) as RanTask<Output>;
 }
 
 type AnyTask = Task<never, unknown>;
+
+/** Where a task stands in its flow. `stop` cancels it. */
+interface Place {
+  readonly flow: MemoryFlow;
+  readonly stop: AbortSignal;
+  /** The runs of its siblings, which it joins. */
+  readonly runs?: Promise<unknown>[];
+}
 
 async function runWith(
   task: AnyTask,
   input: unknown,
   options: RunTaskOptions,
-  enqueued: JobToEnqueue[],
+  { flow, stop }: Place,
 ): Promise<RanTask<unknown>> {
   if (!task.run) {
     throw new SkeinError("usage", `${task.name} is a command, which runTask cannot run.`, {
@@ -91,11 +114,13 @@ async function runWith(
     });
   }
   const json = encodeValue(input ?? null);
+  const failed = new AbortController();
+  const below = { flow, stop: AbortSignal.any([stop, failed.signal]), runs: [] };
   const runChild = (invocation: Invocation) =>
-    childResults(invocation, base.stepKey(invocation.name), options, enqueued);
+    childResults(invocation, base.stepKey(invocation.name), options, below);
   const port = new MemorySteps({ events: eventsOf(options), runChild });
   const { attempts: attemptsMax = 1, finalErrors = [] } = task.policy.retry ?? {};
-  const skein = options.context?.skein ?? memorySkein(enqueued);
+  const skein = options.context?.skein ?? memorySkein(flow.enqueued);
   const base = fakeTaskContext<unknown>({ name: task.name, ...options.context, skein });
   // The casts stand for the types that `defineTask` has checked.
   const setup = options.context?.setup ?? (await task.setup?.(base as never));
@@ -105,7 +130,58 @@ async function runWith(
     attemptsMax,
     finalErrors,
     base: { ...base, setup },
+    skein,
+    flow,
+    stop,
   };
+  try {
+    return await runAttempts(trial, json);
+  } catch (error) {
+    const state = stop.aborted ? "cancelled" : "failed";
+    failed.abort(cancelError(endReasons.parentEnded.text));
+    await Promise.allSettled(below.runs);
+    if (trial.hasStarted)
+      await runUndo(trial, { input, state, error: toTaskError(error) }, options);
+    throw error;
+  }
+}
+
+/** Never rejects, because a parent must not take a failed undo for the failure of its child. */
+async function runUndo(
+  { task, port, base, flow }: Trial,
+  { input, ...end }: Pick<UndoWork, "state" | "error"> & { readonly input: unknown },
+  { children, context }: RunTaskOptions,
+): Promise<void> {
+  const { undo } = task;
+  if (!undo) return;
+  const work = { ...end, records: port.records, origin: { seed: base.job, task: base.task } };
+  // The test may have given the context its own keys.
+  const undone = { ...(await undoneTask(work, { port, decode })), keyOf: base.stepKey };
+  const run = (value: never, ctx: never) => {
+    restoreTaskDefaults(value, defaultsIn(copied(input), value), work);
+    // The cast stands for the type that `defineTask` has checked.
+    return undo(value, ctx, undone as never);
+  };
+  const name = undoName(task.name);
+  const { stepKey } = fakeTaskContext({ job: base.stepKey(name) });
+  const own = {
+    ...context,
+    name,
+    setup: base.setup,
+    stepKey,
+    signal: new AbortController().signal,
+  };
+  const job = { ...task, name, run, setup: undefined, undo: undefined };
+  await runWith(
+    job,
+    input,
+    { children, context: own },
+    { flow: flow.forUndo(), stop: own.signal },
+  ).catch((error: unknown) => flow.undoFailed(task.name, error));
+}
+
+async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>> {
+  const { task, port, attemptsMax, finalErrors, skein, flow, stop } = trial;
   let told = 0;
   for (let attempts = 1; ; attempts++) {
     const value = await checked(task, json);
@@ -118,14 +194,20 @@ async function runWith(
     };
     const resources = activeResources();
     let result: unknown;
+    stop.throwIfAborted();
+    trial.hasStarted = true;
     try {
       result = await asInSlot(skein, () => attempt(trial, given, attempts));
     } catch (error) {
+      stop.throwIfAborted();
       if (isRetryAfter(error) && told++ < limits.retriesLaterMax) continue;
       if (++port.failures >= attemptsMax || isFinalError(error, finalErrors)) throw error;
       continue;
     }
+    if (result instanceof Halt) for (const name of port.awaited) flow.reached(name);
+    stop.throwIfAborted();
     if (!(result instanceof Halt)) {
+      const { enqueued } = flow;
       const steps = await stepsOf(port, task);
       return { result: copied(result), steps, enqueued, attempts, elapsedMs: port.elapsedMs };
     }
@@ -135,12 +217,14 @@ async function runWith(
   }
 }
 
-interface Trial {
+interface Trial extends Place {
   readonly task: AnyTask;
   readonly port: MemorySteps;
   readonly attemptsMax: number;
   readonly finalErrors: readonly string[];
-  readonly base: TaskContext<unknown>;
+  readonly base: Required<TaskContext<unknown>>;
+  readonly skein: Skein;
+  hasStarted?: boolean;
   /** The function of the last attempt, if that was suspended provisionally. */
   abandoned?: AbandonedFunction | undefined;
 }
@@ -151,7 +235,8 @@ function attempt(
   { input, defaults }: { readonly input: unknown; readonly defaults: string | undefined },
   number: number,
 ): Promise<unknown> {
-  const { task, port, finalErrors, attemptsMax, base } = trial;
+  const { task, port, finalErrors, attemptsMax, base, flow, stop } = trial;
+  let forget = () => {};
   return new Promise((resolve, reject) => {
     const suspension = new AbortController();
     const isLast = () => port.failures + 1 >= attemptsMax;
@@ -183,8 +268,21 @@ function attempt(
         resolve(halt);
       },
     });
+    forget = onCancel(stop, {
+      kill: reject,
+      abort(error) {
+        run.abort(error);
+        suspension.abort(error);
+      },
+    });
     const signal = AbortSignal.any([base.signal, suspension.signal]);
-    const context = { ...base, ...stepCallsOf(run), attempt: number, fence: number, signal };
+    const context = {
+      ...base,
+      ...flow.watching(stepCallsOf(run)),
+      attempt: number,
+      fence: number,
+      signal,
+    };
     Object.defineProperty(context, "isLastAttempt", { get: () => run.isLastTry ?? isLast() });
     (async () => task.run?.(input as never, context as never))()
       .then(
@@ -193,7 +291,7 @@ function attempt(
       )
       .then(resolve, reject);
     isStarting = false;
-  });
+  }).finally(() => forget());
 }
 
 /** Each attempt gets its own copy of the input, as the schema returns it. */
@@ -212,7 +310,7 @@ async function childResults(
   invocation: Invocation,
   seed: string,
   { children = {}, context }: RunTaskOptions,
-  enqueued: JobToEnqueue[],
+  place: Required<Place>,
 ): Promise<unknown[]> {
   const { name, input, isMany } = invocation;
   const task = invokedTask(invocation);
@@ -224,9 +322,11 @@ async function childResults(
   });
   const results: unknown[] = [];
   for (const one of isMany ? (input as Iterable<unknown>) : [input]) {
-    if (standIn === undefined)
-      results.push((await runWith(task, one, optionsOf(results.length), enqueued)).result);
-    else {
+    if (standIn === undefined) {
+      const run = runWith(task, one, optionsOf(results.length), place);
+      place.runs.push(run);
+      results.push((await run).result);
+    } else {
       const value = await checked(task, encodeValue(one ?? null));
       results.push(copied(await children[standIn]?.(value as never)));
     }

@@ -9,7 +9,7 @@ import { defineTask } from "../sdk/index.ts";
 const tripSchema = z.object({
   folder: z.string(),
   name: z.string().transform((name) => name.toUpperCase()),
-  /** What the task does after it has booked. */
+  /** What the task does after it has booked. It throws only until a file named "seats" exists. */
   next: z.enum(["return", "throw", "wait", "work"]),
   /** The booking returns it. */
   luggage: z.string().default(""),
@@ -17,7 +17,10 @@ const tripSchema = z.object({
 export type Trip = z.input<typeof tripSchema>;
 
 function note({ folder, name }: Pick<Trip, "folder" | "name">, effect: string, facts = {}): void {
-  appendFileSync(join(folder, "ledger"), `${JSON.stringify({ effect: `${effect} ${name}`, ...facts })}\n`);
+  appendFileSync(
+    join(folder, "ledger"),
+    `${JSON.stringify({ effect: `${effect} ${name}`, ...facts })}\n`,
+  );
 }
 
 let setups = 0;
@@ -34,7 +37,8 @@ export const trip = defineTask({
       note(input, "book", { key: ctx.stepKey("book") });
       return new Map([["luggage", input.luggage]]);
     });
-    if (input.next === "throw") throw new Error("no seats");
+    if (input.next === "throw" && !existsSync(join(input.folder, "seats")))
+      throw new Error("no seats");
     if (input.next === "wait") await ctx.waitFor("approve", { timeout: "1d" });
     if (input.next === "work") {
       await ctx.step("work", async () => {
@@ -60,15 +64,15 @@ export const trip = defineTask({
 export const tour = defineTask({
   name: "tour",
   run: (trips: Trip[], ctx) => ctx.invokeAll("trips", trip, trips),
-  undo: ([first], _ctx, { children }) => first && note({ ...first, name: "" }, "apologize", children),
+  undo: ([first], _ctx, { children }) =>
+    first && note({ ...first, name: "" }, "apologize", children),
 });
 
-/** It has no undo of its own, and its child fails while a file named "closed" exists. */
+/** It has no undo of its own. */
 export const agency = defineTask({
   name: "agency",
   async run(input: Trip, ctx) {
     await ctx.step("quote", () => note(input, "quote"));
-    const next = existsSync(join(input.folder, "closed")) ? "throw" : "return";
-    await ctx.invoke("trip", trip, { ...input, next });
+    await ctx.invoke("trip", trip, input);
   },
 });

@@ -1,13 +1,20 @@
 // Undos on a real cluster. Effects are counted in a ledger that Skein does not write.
 
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import type { Skein } from "../sdk/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
-import { tour, trip, type Trip } from "./undos.fixture.ts";
+import { agency, tour, trip, type Trip } from "./undos.fixture.ts";
 
 let cluster: TestCluster;
 let skein: Skein;
@@ -90,7 +97,8 @@ test("of a cancelled map, only the tasks that had started are undone", async () 
   const job = await skein.map(trip, [...quick, ...rest]);
   await expect.poll(() => effects().filter((one) => one.startsWith("work")).length).toBe(2);
   await job.cancel();
-  const states = async () => (await skein.client.job(job.id)).undos?.items.map(({ state }) => state);
+  const states = async () =>
+    (await skein.client.job(job.id)).undos?.items.map(({ state }) => state);
   await expect.poll(async () => new Set(await states())).toEqual(new Set(["succeeded"]));
   const namesOf = (effect: string) =>
     effects().flatMap((one) => (one.startsWith(effect) ? one.slice(effect.length) : []));
@@ -123,6 +131,20 @@ test("a job runs again only after its undo has succeeded, from its start and wit
   await undoOf((await skein.client.retryJob(id, { fromStart: true })).id);
   const keys = (effect: string) => linesOf(effect).map(({ key }) => key);
   expect([new Set(keys("book A")).size, keys("release A")]).toEqual([2, keys("book A")]);
+});
+
+test("the retry of a parent restarts its undone child with new keys, and keeps its own steps", async () => {
+  writeFileSync(join(folder, "A"), "");
+  const job = await skein.submit(agency, input("throw"));
+  await job.wait();
+  const [child] = (await skein.client.jobs({ filter: `parent:${job.id}` })).items;
+  const undo = await undoOf(child?.id ?? "", "failed");
+  await expect(skein.client.retryJob(job.id)).rejects.toThrow(`its undo, job ${undo}, did not`);
+  renameSync(join(folder, "A"), join(folder, "seats"));
+  await skein.job((await skein.client.retryJob(undo)).id).wait();
+  await skein.job((await skein.client.retryJob(job.id)).id).results();
+  expect(effects()).toEqual(["quote a", "book A", "release A", "refund A", "book A"]);
+  expect(new Set(linesOf("book A").map(({ key }) => key)).size).toBe(2);
 });
 
 test("a deletion runs no undo, and takes earlier undos along", async () => {

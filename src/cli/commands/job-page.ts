@@ -38,7 +38,12 @@ export async function showJob(
     const table = done.length > 0 ? `${stepsTable(done, cli)}\n` : "";
     const failure = await failureFields(job, reader, cli);
     const from = present && done.length > 0 ? await retryFromOf(job, present, cli) : undefined;
-    const next = cli.steps([...sendSteps(job), ...steps(job, from), ...childSteps(job), ...undoSteps(job)]);
+    const next = cli.steps([
+      ...sendSteps(job),
+      ...steps(job, from),
+      ...childSteps(job),
+      ...undoSteps(job),
+    ]);
     cli.print(`${jobPage(job, { failure, use: use ? useFields(use) : [] }, cli)}\n${table}${next}`);
   }
 }

@@ -30,6 +30,16 @@ test("a run ends where the offset changes", () => {
   expect([0, 1, 2, 3, 4].map((task) => endOfRun(origin, task))).toEqual([2, 2, 4, 4, Infinity]);
 });
 
+test("only the tasks that were undone get new keys, and new ones again after another undo", () => {
+  const once = jobWith(originOfRetry(first, [0, 1, 2], [], new Set([0, 2])));
+  const twice = jobWith(originOfRetry(once, [0, 1, 2], [], new Set([2])));
+  const numbers = [first, once, twice].map((job) =>
+    [0, 1, 2].map((task) => taskOrigin(job, task).task),
+  );
+  expect([0, 1, 2].map((task) => new Set(numbers.map((all) => all[task])).size)).toEqual([2, 1, 3]);
+  expect(new Set(numbers.flat()).size).toBe(6);
+});
+
 test("generations add up, and later retries keep them", () => {
   const once = jobWith(originOfRetry(first, [0], ["a", "b"]));
   const twice = jobWith(originOfRetry(once, [0], ["b"]));

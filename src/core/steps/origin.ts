@@ -21,16 +21,21 @@ export function endOfRun({ runs = [] }: Origin, task: number): number {
   return runs[runsUpTo(runs, task)]?.[0] ?? Infinity;
 }
 
-/** The origin of a retry of these tasks, which must ascend. The steps in `renew` get new keys. */
+/**
+ * The origin of a retry of these tasks, which must ascend. The steps in `renew` get new keys, and so do all steps of
+ * the tasks in `undone`, whose numbers move beyond those that any task has had.
+ */
 export function originOfRetry(
   job: Seeded,
   tasks: Iterable<number>,
   renew: readonly string[] = [],
+  undone?: ReadonlySet<number>,
 ): Origin {
   const runs: [task: number, offset: number][] = [];
   let next = 0;
   for (const task of tasks) {
-    const offset = taskOrigin(job, task).task - next;
+    const shift = undone?.has(task) ? limits.tasksPerJobMax : 0;
+    const offset = taskOrigin(job, task).task + shift - next;
     if (offset !== (runs.at(-1)?.[1] ?? 0)) runs.push([next, offset]);
     if (runs.length > limits.retryGapsMax) return { seed: "" };
     next++;

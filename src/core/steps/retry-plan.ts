@@ -1,26 +1,36 @@
 // Decides what the retry of one task takes over. The retries of jobs and of invoked children all come through here.
 
 import type { StepRecord } from "../../protocol/model.ts";
-import type { Answer } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import { recordsForRetry } from "./copy.ts";
 import { rewind, type Rewind } from "./rewind.ts";
 
 export type RetryMode =
-  | { readonly kind: "resume" | "fromStart" }
-  | ({ readonly kind: "from" } & Rewind);
+  /** `invoked` is like `resume`, for a child that its parent's retry has reached. */
+  { readonly kind: "resume" | "invoked" | "fromStart" } | ({ readonly kind: "from" } & Rewind);
 
 export interface TaskRetry {
   readonly records: readonly StepRecord[];
   /** The steps that get new keys. */
   readonly renew: readonly string[];
+  /** All of its steps get new keys, because its undo has reversed what the old ones stand for (Q19). */
+  readonly isUndone?: boolean;
 }
 
 /** `all` are the records of a task that has ended. */
 export function planTask(all: readonly StepRecord[], mode: RetryMode): Answer<TaskRetry> {
+  const undo = all.findLast(({ type }) => type === "undo");
+  if (mode.kind === "fromStart" || (undo && mode.kind === "invoked")) {
+    const records = all.filter(({ type }) => type === "event");
+    return { ok: true, records, renew: [], ...(undo && { isUndone: true }) };
+  }
+  if (undo) {
+    const message = `The task has been undone by job ${undo.value}, so its finished steps no longer hold.`;
+    const hint = "Retry it with --from-start, which runs all steps again with new keys.";
+    return refuse("conflict", message, { hint });
+  }
   if (mode.kind === "from") return rewind(all, mode);
-  const records =
-    mode.kind === "fromStart" ? all.filter(({ type }) => type === "event") : recordsForRetry(all);
-  return { ok: true, records, renew: [] };
+  return { ok: true, records: recordsForRetry(all), renew: [] };
 }
 
 /** The `invoked` records of the invokes that a retry with these records will make again (Q14). */

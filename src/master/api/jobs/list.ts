@@ -89,7 +89,9 @@ export async function matchingJobs(
   const ended = { ...ofArchive(terms, states), order: "newest", limit: matchesAtOnce } as const;
   for (let beyond = Number.MAX_SAFE_INTEGER; ended.states.length > 0;) {
     const { items } = await master.archive.jobs({ ...ended, beyond });
-    for (const { id, number, task, tasks, by, retriedBy, labels, childOf } of items.map(viewOfRow)) {
+    for (const { id, number, task, tasks, by, retriedBy, labels, childOf } of items.map(
+      viewOfRow,
+    )) {
       const invokedBy = stepLabel in labels ? childOf?.job : undefined;
       found.set(number, { id, number, task, tasks, by, retriedBy, invokedBy });
       beyond = number;

@@ -10,6 +10,7 @@ import type { StepRecord, StoredPayload } from "../../../protocol/model.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import { mayLackLast } from "./whole-records.ts";
+import { mayHaveUndos } from "./undo-views.ts";
 
 /** A reference is about this long, so a shorter value stays inline. */
 const referenceBytes = 128;
@@ -24,6 +25,20 @@ export async function checkLastRecords(
 ): Promise<void> {
   if (!(await mayLackLast(master, number, task))) return;
   const message = `Steps of job ${id} may be missing: the archive lacks batches ${rangesText(master.archive.lacks)}.`;
+  throw new SkeinError("archive_gone", message, { hint: fromStartHint });
+}
+
+/** An undo is recorded after its task's end. @throws SkeinError `archive_gone` if the archive may lack that record */
+export async function checkUndoRecords(
+  master: Master,
+  { number, id }: { readonly number: number; readonly id: string },
+): Promise<void> {
+  const { archive } = master;
+  if (!(await mayHaveUndos(master, number))) return;
+  const [row] = await archive.job(number);
+  const isOlder = ({ last }: { readonly last: number }) => last < (row?.endedIndex ?? 0);
+  if (archive.lacks.every(isOlder)) return;
+  const message = `Job ${id} may have been undone: the archive lacks batches ${rangesText(archive.lacks)}.`;
   throw new SkeinError("archive_gone", message, { hint: fromStartHint });
 }
 

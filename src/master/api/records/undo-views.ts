@@ -71,7 +71,7 @@ export async function undoOfTask(
 }
 
 /** Spares other jobs a search. A named task counts if any kept version of its app has the undo. */
-async function mayHaveUndos(master: Master, number: number): Promise<boolean> {
+export async function mayHaveUndos(master: Master, number: number): Promise<boolean> {
   const spec =
     master.loop.peek(({ jobs }) => jobs.get(number)?.spec) ?? (await archived(master, number));
   if (spec?.code.kind !== "app") return spec?.undo === true;

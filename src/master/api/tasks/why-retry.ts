@@ -13,6 +13,8 @@ export async function withRetryAdvice(
   task: number,
 ): Promise<WhyView> {
   if (view.state !== "failed") return view;
+  // A task that is undone runs again only from its start.
+  if (view.reasons.some(({ rule }) => rule === "undo")) return view;
   // `why` has already said so if the archive cannot be read.
   const replayed = await replayedBy(context.master.archive, job, task).catch(() => undefined);
   if (!replayed) return view;

@@ -15,7 +15,10 @@ export async function withUndo(
   view: WhyView,
 ): Promise<WhyView> {
   const { undoOf } = await seeJob(context, at.job, ({ spec }) => spec, specOfRow);
-  if (undoOf) return adding(view, `It is the undo of task ${taskName(undoOf.job, undoOf.task)}.`);
+  if (undoOf) {
+    const text = `It is the undo of task ${taskName(undoOf.job, undoOf.task)}.`;
+    return adding(view, "undoOf", text);
+  }
   if (view.state !== "failed" && view.state !== "cancelled") return view;
   // The rest of the explanation says so if the archive cannot be read.
   const undo = await undoOfTask(context.master, at).catch(() => undefined);
@@ -26,7 +29,7 @@ export async function withUndo(
     text: "Retry the undo.",
     command: `skein job retry ${shortId(job)}`,
   };
-  return { ...adding(view, undoText(undo)), change: retry ? [retry] : view.change };
+  return { ...adding(view, "undo", undoText(undo)), change: retry ? [retry] : view.change };
 }
 
 function undoText({ job, state, waitsFor }: UndoView): string {
@@ -37,6 +40,6 @@ function undoText({ job, state, waitsFor }: UndoView): string {
   return `Its undo, job ${job}, ${how}: skein why ${shortId(job)}`;
 }
 
-function adding(view: WhyView, text: string): WhyView {
-  return { ...view, reasons: [...view.reasons, { rule: "undo", text, workers: [] }] };
+function adding(view: WhyView, rule: string, text: string): WhyView {
+  return { ...view, reasons: [...view.reasons, { rule, text, workers: [] }] };
 }

@@ -32,7 +32,7 @@ import { Halt } from "../steps/step-halts.ts";
 import type { FunctionEnd } from "../steps/step-run.ts";
 import { endHalted, suspendSkein, untilHalt } from "./slot-steps.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
-import { undoneTask } from "./undone-task.ts";
+import { restoreTaskDefaults, undoneTask } from "./undone-task.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -113,16 +113,18 @@ export class FunctionRunner {
     try {
       const skein = skeinOf(runner, attempt);
       const codec = task[codecMark];
-      const undone = await undoneTask(await (await skein.client()).undoWork(), {
+      const work = await (await skein.client()).undoWork();
+      const undone = await undoneTask(work, {
         port: skein.stepPort(),
         decode: (json) => codec?.decode(json, runner.files.makeFile),
       });
       if (runner.endsUnstarted(attempt)) return;
-      const run = (input: unknown, ctx: unknown) => task.undo?.(input, ctx, undone);
-      const hasNeighbours = this.#hasNeighbours;
-      new FunctionRunner(runner, { task: { ...task, run }, setup }, { hasNeighbours }).#start(
-        attempt,
-      );
+      const run = (input: unknown, ctx: unknown) => {
+        restoreTaskDefaults(input, attempt.defaults ?? [], work);
+        return task.undo?.(input, ctx, undone);
+      };
+      const ready = { task: { ...task, run }, setup };
+      new FunctionRunner(runner, ready, { hasNeighbours: this.#hasNeighbours }).#start(attempt);
     } catch (error) {
       if (runner.endsUnstarted(attempt)) return;
       runner.end(attempt, endReasons.noInput.code, errorJson(toTaskError(error)));

@@ -4,6 +4,7 @@ import type { KeySource } from "../../../lib/step-key.ts";
 import type { StepRecord, TaskError } from "../../../protocol/model.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { checkedKey } from "./slot-keys.ts";
+import { restoreDefaults, type Default } from "../steps/input-defaults.ts";
 
 /** The response of GET /v1/attempt/undo. */
 export interface UndoWork {
@@ -24,11 +25,22 @@ export async function undoneTask({ origin, state, error, records }: UndoWork, re
     const decode = type === "event" ? JSON.parse : reader.decode;
     values.push([name, json === "" ? undefined : decode(json)]);
   }
+  const children = [...ofType("invoked"), ...ofType("child")];
   return {
     state,
     error,
     values: Object.fromEntries(values),
-    children: Object.fromEntries(ofType("child").map(({ name, value }) => [name, value])),
+    children: Object.fromEntries(children.map(({ name, value }) => [name, value])),
     keyOf: (name: string) => checkedKey(origin, name),
   };
+}
+
+/** Gives the undo's input the defaults that the task's input had. `added` are those that the schema has just added. */
+export function restoreTaskDefaults(
+  input: unknown,
+  added: readonly Default[],
+  { records }: Pick<UndoWork, "records">,
+): void {
+  const recorded = records.find(({ type }) => type === "defaults");
+  if (recorded) restoreDefaults(input, added, recorded.value);
 }

@@ -21,9 +21,10 @@ import { count } from "../../../../protocol/text.ts";
 import { readState, toError } from "../../../deciding/loop/propose.ts";
 import type { Archive } from "../../../storage/archive/archive.ts";
 import type { Master } from "../../../wiring/parts.ts";
-import { checkLastRecords } from "../../records/retry-copy.ts";
+import { checkLastRecords, checkUndoRecords } from "../../records/retry-copy.ts";
 import { wholeRecords } from "../../records/whole-records.ts";
 import { StillStopping } from "./stopping.ts";
+import { checkUndone } from "../../../../core/undos/retries.ts";
 
 /** The job that is retried. */
 export interface Source {
@@ -57,9 +58,11 @@ export async function planRetry(
   const { hasLevel, isServed } = await readState(master, (state) => {
     if (mode.kind === "from") checkFrom(state, source, tasks);
     if (keeps) checkReleased(state, source, tasks);
+    const undoing = checkUndone(state, source.id);
+    if (undoing) throw toError(undoing);
     return {
       hasLevel: state.featureLevel >= stepsLevel,
-      isServed: hasNewWorker(state, source.spec),
+      isServed: isBoundToNew(source.spec) || hasNewWorker(state, source.spec),
     };
   });
   const hasSteps = !gang && code.kind !== "command";
@@ -72,19 +75,22 @@ export async function planRetry(
   };
   const renew: string[] = [];
   const invokes: StepRecord[] = [];
+  const undone = new Set<number>();
   const mayLack = keeps && hasSteps && master.archive.lacks.length > 0;
+  if (mayLack) await checkUndoRecords(master, source);
   for (const task of tasks) {
     if (mayLack && (stepped.has(task) || code.kind === "app"))
       await checkLastRecords(master, source, task);
     if (!stepped.has(task) && mode.kind !== "from") continue;
     const plan = await planOf(task);
     renew.push(...plan.renew);
+    if (plan.isUndone) undone.add(task);
     invokes.push(...unfinishedInvokes(plan.records));
   }
   return {
     source,
     tasks,
-    origin: keeps && hasLevel ? originOfRetry(source, tasks, renew) : undefined,
+    origin: keeps && hasLevel ? originOfRetry(source, tasks, renew, undone) : undefined,
     invokes: isServed ? invokes : [],
     restartsChildren: !isServed && invokes.length > 0,
     recordsOf: (task) =>
@@ -96,13 +102,21 @@ export async function planRetry(
 export function plannedSpec(given: JobSpec, { source, origin, invokes }: RetryPlan): JobSpec {
   const { origin: _origin, childOf: _childOf, ...spec } = given;
   const { [stepsLabel.name]: _label, ...others } = spec.needs.required;
-  const required = invokes.length > 0 ? { ...others, [stepsLabel.name]: stepsLabel.value } : others;
+  const required =
+    invokes.length > 0 || isBoundToNew(spec)
+      ? { ...others, [stepsLabel.name]: stepsLabel.value }
+      : others;
   return {
     ...spec,
     needs: { ...spec.needs, required },
     retryOf: source.id,
     ...(origin && { origin }),
   };
+}
+
+/** A bundle's task with an undo needs a worker of 0.8.0 in any case, and so does that undo. */
+function isBoundToNew({ code, undo, undoOf }: JobSpec): boolean {
+  return code.kind === "function" && Boolean(undo ?? undoOf);
 }
 
 /** Whether `plannedSpec` has marked the job as one that retries its children. */

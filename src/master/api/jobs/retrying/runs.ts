@@ -47,7 +47,7 @@ export function isIncomplete(job: Counted, retry: Counted): boolean {
 export async function planChild(master: Master, last: Run, step: string): Promise<RetryPlan> {
   if (last.ended !== null)
     return planRetry(master, last, await failedTasks(master.archive, last.number), {
-      kind: "resume",
+      kind: "invoked",
     });
   const goesOn = await readState(master, ({ jobs }) => {
     const job = jobs.get(last.number);

@@ -1,0 +1,85 @@
+// What the tasks of one `runTask` have in common: the jobs that they enqueue, their cancel, and their failed undos.
+
+import type { JobToEnqueue } from "../client/named/types.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
+import { endReasons } from "../protocol/model.ts";
+import { toTaskError } from "../worker/slots/shared/task-errors.ts";
+import type { SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
+
+export class MemoryFlow {
+  readonly enqueued: JobToEnqueue[];
+  readonly #failedUndos: SkeinError[];
+  readonly #cancelAt: string | undefined;
+  readonly #cancel = new AbortController();
+
+  constructor(cancelAt: string | undefined, above?: MemoryFlow) {
+    this.#cancelAt = cancelAt;
+    this.enqueued = above?.enqueued ?? [];
+    this.#failedUndos = above ? above.#failedUndos : [];
+  }
+
+  get cancelled(): AbortSignal {
+    return this.#cancel.signal;
+  }
+
+  /** An undo is a job of its own, which the cancel does not reach. */
+  forUndo(): MemoryFlow {
+    return new MemoryFlow(undefined, this);
+  }
+
+  reached(call: string): void {
+    if (call === this.#cancelAt) this.#cancel.abort(cancelError(endReasons.cancelled.text));
+  }
+
+  /** The cancel comes once the step's function has begun. */
+  watching(calls: SlotStepCalls): SlotStepCalls {
+    const step: SlotStepCalls["step"] = (name, act) => {
+      if (name !== this.#cancelAt) return calls.step(name, act);
+      return calls.step(name, () => {
+        queueMicrotask(() => this.reached(name));
+        return act();
+      });
+    };
+    return { ...calls, step };
+  }
+
+  undoFailed(task: string, cause: unknown): void {
+    const { name, message } = toTaskError(cause);
+    const text = `the undo of ${task} failed: ${name}: ${message}`;
+    this.#failedUndos.push(new SkeinError("task_failed", text, { cause }));
+  }
+
+  /** Call this when the task has ended. A test must not pass because a cancel never came, or despite a failed undo. */
+  check(): void {
+    const [failure] = this.#failedUndos;
+    if (failure) throw failure;
+    if (this.#cancelAt === undefined || this.cancelled.aborted) return;
+    const message = `The task has ended without reaching ${JSON.stringify(this.#cancelAt)}, so it was not cancelled.`;
+    throw new SkeinError("usage", message, {
+      hint: "Give cancelAt the name of a step, wait or invoke that this input leads to.",
+    });
+  }
+}
+
+export function cancelError(why: string): SkeinError {
+  return new SkeinError("task_failed", `The task did not succeed: ${why}.`);
+}
+
+/** As in a slot, an attempt is aborted, and is given up after the grace period. Returns a function that stops this. */
+export function onCancel(
+  stop: AbortSignal,
+  { abort, kill }: Record<"abort" | "kill", (error: Error) => void>,
+): () => void {
+  let grace: NodeJS.Timeout | undefined;
+  const cancel = () => {
+    const error = Object.assign(new Error(endReasons.cancelled.text), { name: "AbortError" });
+    abort(error);
+    grace = setTimeout(kill, limits.killGraceMs, error);
+  };
+  stop.addEventListener("abort", cancel);
+  return () => {
+    stop.removeEventListener("abort", cancel);
+    clearTimeout(grace);
+  };
+}

@@ -1,0 +1,93 @@
+import { randomUUID } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
+import { beforeEach, expect, test } from "vitest";
+import { z } from "zod";
+import { defineCommand, defineTask, type UndoneTask } from "../sdk/index.ts";
+import { runTask } from "./run-task.ts";
+
+let ledger: string[];
+let undone: UndoneTask[];
+beforeEach(() => void ([ledger, undone] = [[], []]));
+
+const trip = defineTask({
+  name: "trip",
+  input: z.object({ id: z.string().default(randomUUID), fails: z.string().optional() }),
+  retry: { attempts: 2 },
+  async run({ id, fails }, ctx) {
+    await ctx.step("book", async () => {
+      await setImmediate();
+      ledger.push(`book ${id} ${ctx.stepKey("book")}`);
+      return new Set([7]);
+    });
+    await ctx.waitFor("approve", { timeout: "1d" });
+    await ctx.step("pay", () => void ledger.push("pay"));
+    if (fails) throw new Error("no seats");
+  },
+  async undo({ id, fails }, ctx, task) {
+    await ctx.sleep("cool off", "1h");
+    undone.push(task);
+    await ctx.step("book", () => {
+      if (fails === "twice") throw new Error("the hotel is closed");
+      ledger.push(`release ${id} ${task.keyOf("book")}`);
+      expect(ctx.stepKey("book")).not.toBe(task.keyOf("book"));
+    });
+  },
+});
+
+const tour = defineTask({
+  name: "tour",
+  async run(fails: string | undefined, ctx) {
+    await ctx.invoke("trip", trip, { fails: fails ?? undefined }).catch(() => {});
+  },
+  undo: () => void ledger.push("apologize"),
+});
+
+const verbs = () => ledger.map((line) => line.split(" ")[0]).join(" ");
+
+test("a task that succeeds, or whose input is refused, is not undone", async () => {
+  await runTask(trip, {});
+  await expect(runTask(trip, { id: 1 as never })).rejects.toMatchObject({ code: "bad_input" });
+  expect(verbs()).toBe("book pay");
+});
+
+test("a task that fails for good is undone, with its defaults, values and keys", async () => {
+  const events = { approve: "yes" };
+  await expect(runTask(trip, { fails: "once" }, { events })).rejects.toThrow("no seats");
+  expect(ledger).toEqual([ledger[0], "pay", ledger[0]?.replace("book", "release")]);
+  expect(undone).toMatchObject([{ state: "failed", error: { message: "no seats" } }]);
+  expect(undone[0]?.values).toStrictEqual({ approve: "yes", book: new Set([7]), pay: undefined });
+});
+
+test.each(["book", "approve"])("a cancel at %s stops the task and undoes it", async (cancelAt) => {
+  await expect(runTask(trip, {}, { cancelAt })).rejects.toThrow("it was cancelled");
+  expect(verbs()).toBe("book release");
+  expect(undone).toMatchObject([{ state: "cancelled", values: { book: new Set([7]) } }]);
+});
+
+test("a cancel in a child undoes the child and then its parent, which cannot catch it", async () => {
+  await expect(runTask(tour, undefined, { cancelAt: "approve" })).rejects.toThrow("cancelled");
+  expect(verbs()).toBe("book release apologize");
+});
+
+test("a failed undo fails the test, even if a parent catches the failure of its child", async () => {
+  await expect(runTask(tour, "twice")).rejects.toThrow(
+    "the undo of trip failed: Error: the hotel is closed",
+  );
+  expect(undone).toHaveLength(2);
+});
+
+test("a cancel that never comes fails the test", async () => {
+  await expect(runTask(trip, {}, { cancelAt: "boook" })).rejects.toThrow(
+    'without reaching "boook"',
+  );
+});
+
+test("an undo is refused for a gang, for a command, and if it is not a function", () => {
+  const [run, undo] = [() => {}, () => {}];
+  expect(() => defineTask({ name: "a", gang: true, run, undo })).toThrow(
+    "A gang cannot have an undo",
+  );
+  const command = { name: "b", argv: ["true"], undo } as const;
+  expect(() => defineCommand(command)).toThrow("A command cannot have an undo");
+  expect(() => defineTask({ name: "c", run, undo: "b" as never })).toThrow("not a function");
+});
