@@ -38,7 +38,8 @@ export class MemoryFlow {
       if (name !== this.#cancelAt) return calls.step(name, act);
       return calls.step(name, () => {
         queueMicrotask(() => this.reached(name));
-        return act();
+        // The cast stands for the type of `ctx.step`.
+        return (act as () => unknown)();
       });
     };
     return { ...calls, step };
