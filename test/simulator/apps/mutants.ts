@@ -117,4 +117,11 @@ export const appMutants: readonly Mutant[] = [
     ],
     seed: 6_000_005,
   },
+  one("undo: it starts before the attempt is released", "src/core/undos/due.ts", " || isHeld(job.tasks, task)) return;", ") return;", 6_500_001),
+  one("undo: it does not wait for the undos of children", "src/core/undos/status.ts", "return undosIn(job, \"due\") + undosIn(job, \"running\") > 0;", "return false;", 6_500_001),
+  one("undo: a task that never started gets one", "src/core/undos/due.ts", "attemptOf(job.tasks, task) > unstarted ||", "attemptOf(job.tasks, task) > 0 ||", 6_500_001),
+  one("undo: a deletion runs one", "src/core/undos/status.ts", " && !waivesUndos", "", 6_500_001),
+  one("undo: a task that is cancelled while suspended gets none", "src/core/tasks.ts", "end.state !== taskState.succeeded && markUndoDue", "end.state !== taskState.succeeded && before === taskState.assigned && markUndoDue", 6_500_001),
+  one("undo: a retry that comes twice runs it twice", "src/core/undos/retries.ts", "if (latest.id === id) return undefined;", "return undefined;", 6_500_001),
+  one("undo: its task is retried before it has succeeded", "src/core/undos/retries.ts", "if (!undo) continue;", "continue;", 6_500_001),
 ];
