@@ -205,7 +205,7 @@ function cut(text: string): string {
 
 export function defineDelete(remove: Command, cli: Cli): void {
   const about =
-    "Cancel a job, and delete it with its children and retries.\n" +
+    "Cancel a job, and delete it with its children and retries. No undo runs, and earlier ones are deleted too.\n" +
     "Its inputs, results, steps and errors are gone for good. Backups keep them, and so does the history for 9 days.";
   described(remove, about, [
     "skein job delete 4f2a",

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from "vitest";
 import { failureText, runAnySeed } from "../run.ts";
-import { firstAppSeed } from "./knobs.ts";
+import { firstAppSeed, firstUndoSeed } from "./knobs.ts";
 
 /** This seed alone meets them all. */
 const first = firstAppSeed + 4;
@@ -14,6 +14,16 @@ describe("the simulator with an app", () => {
       const result = await runAnySeed(seed);
       if (result.failure) throw new Error(failureText(result));
       unmet = (unmet ?? Object.keys(result.apps)).filter((name) => !result.apps[name]);
+    }
+    expect(unmet).toEqual([]);
+  });
+
+  it("finds nothing wrong in as many seeds with undos as it takes to meet their situations", async () => {
+    let unmet = ["undos", "undosAfterUndos", "retriedUndos", "retriedOriginals"];
+    for (let seed = firstUndoSeed; seed < firstUndoSeed + 40 && unmet.length > 0; seed++) {
+      const result = await runAnySeed(seed);
+      if (result.failure) throw new Error(failureText(result));
+      unmet = unmet.filter((name) => !result.apps[name]);
     }
     expect(unmet).toEqual([]);
   });

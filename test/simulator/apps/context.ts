@@ -94,6 +94,7 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
     jobs: (query) => read((archive) => archive.jobs(query)),
     task: (job, task) => read((archive) => archive.task(job, task)),
     steps: (job, task, after) => read((archive) => archive.steps(job, task, after)),
+    steppedTasks: (job) => read((archive) => archive.steppedTasks(job)),
     inputs: (job, first, count) => read((archive) => archive.inputs(job, first, count)),
     timelineAfter: (after, limit) => now().timelineAfter(after, limit),
     async callerJobs(callers) {
