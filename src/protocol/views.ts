@@ -7,7 +7,7 @@ import { devicesSchema } from "./fields.ts";
 import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
 import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
-import { waitSchema } from "./apps/step-views.ts";
+import { undoSchema, waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
 import { databaseSchema, storeSchema } from "./data/store-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
@@ -76,6 +76,10 @@ export const jobSchema = z.object({
   childOf: z.object({ job: z.string(), task: z.int() }).optional(),
   /** The number of children that its tasks have submitted. Absent without any. */
   children: z.int().optional(),
+  /** The task that this job undoes. */
+  undoOf: z.object({ job: z.string(), task: z.int() }).optional(),
+  /** The undos of its tasks: up to 10, those that have not succeeded first. Absent without any, and in lists. */
+  undos: z.object({ total: z.int(), items: z.array(undoSchema) }).optional(),
   /** The tasks that ask what to do, and when they end as failed. `counts` has them under `backoff`. */
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
   /** The tasks that wait for children or for the store. `counts` has them under `assigned`. Absent without any. */

@@ -19,6 +19,7 @@ import { client } from "./client.ts";
 import { allPages, isRefused, listQuery, refetchMsOfPages } from "./lists.ts";
 import { pastKey, usePagedRead, useRead } from "./reads.ts";
 import { roundsOf, type Member } from "./rounds.ts";
+import { isEndState } from "../../../src/protocol/model.ts";
 
 /** The polling interval for data that has events, in case one is missed. */
 const fallbackMs = 15_000;
@@ -74,7 +75,13 @@ export const useJobs = (filter: string | undefined) =>
   });
 
 export const useJob = (job: string) =>
-  useRead({ key: ["job", job], ask: (options) => client.job(job, options), pollMs: fallbackMs });
+  useRead({
+    key: ["job", job],
+    ask: (options) => client.job(job, options),
+    // An undo is another job, so the events of this one do not cover it.
+    pollMs: ({ data }) =>
+      data?.undos?.items.some(({ state }) => !isEndState(state)) ? 2_000 : fallbackMs,
+  });
 
 export const useTasks = (job: string, filter: string, enabled = true) =>
   usePagedRead({

@@ -111,4 +111,24 @@ export const stepRoutes = {
       holdsUp: z.boolean(),
     }),
   },
+  undoWork: {
+    method: "GET",
+    path: "/v1/attempt/undo",
+    may: ["pass"],
+    summary: "How the task that the attempt undoes has ended, and its records",
+    answer: z.object({
+      /** What its `ctx.stepKey` was derived from. */
+      origin: z.object({
+        seed: z.string(),
+        task: z.int(),
+        renewed: z
+          .array(z.tuple([z.string(), z.int()]).readonly())
+          .readonly()
+          .optional(),
+      }),
+      state: z.enum(["failed", "cancelled"]),
+      error: z.looseObject({ name: z.string(), message: z.string() }),
+      records: z.array(recordSchema),
+    }),
+  },
 } as const satisfies Record<string, Route>;
