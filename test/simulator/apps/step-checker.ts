@@ -27,7 +27,7 @@ interface Flow {
   readonly runs: Map<string, number>;
   attempts: number;
   isRunning: boolean;
-  /** The charged failures since the last finished step. */
+  /** The charged failures since the last finished step or wait. */
   failures: number;
   /** The last record that ended a wait, and the last that a suspended attempt had read. */
   lastEnd: number;
@@ -38,6 +38,9 @@ interface Flow {
 
 /** What belongs to the attempts and children of one job, and must not reach its retry. */
 const forgottenTypes: readonly StepRecord["type"][] = ["failed", "reset", "woken", "child"];
+
+/** A name may have several of these. */
+const repeatedTypes: readonly StepRecord["type"][] = ["failed", "began", "woken", "skipped"];
 
 function slotOf({ type }: StepRecord): string {
   if (type === "value" || type === "error") return "step";
@@ -76,12 +79,18 @@ export class StepChecker {
     } else if (entry.kind === "attemptFailed") this.#failed(entry);
     else if (entry.kind === "stepsAdded" && entry.attempt > 0) {
       const flow = this.#flowOf(entry.job);
-      const isCurrent = flow.isRunning && flow.attempts === entry.attempt;
+      // A cancelled attempt records the values of running steps until it is released (Q12).
+      const isHeld = this.#apps.world.checker.shadow.jobs.get(entry.job)?.tasks.held === 1;
+      const isLate = isHeld && entry.records.every(({ type }) => type === "value");
+      const isCurrent = (flow.isRunning || isLate) && flow.attempts === entry.attempt;
       this.#check(
         isCurrent,
         `Q2: attempt ${entry.attempt} of job ${entry.job} is over, and records`,
       );
-      if (entry.records.some((one) => slotOf(one) === "step")) flow.failures = 0;
+      // The attempt's own end charges the try that has just failed.
+      const tries = entry.records.findLast(({ call }) => call?.tries)?.call?.tries;
+      if (tries !== undefined) flow.failures = tries - 1;
+      else if (entry.records.some((one) => slotOf(one) === "step")) flow.failures = 0;
     }
   }
 
@@ -135,9 +144,9 @@ export class StepChecker {
     const flow = this.#flowOf(job);
     const { records, attempts } = flow;
     const { type, name, value } = record;
-    const key = `${slotOf(record)} ${name}`;
-    this.#check(!records.has(key), `Q2: job ${job} records "${key}" twice`);
     const n = records.size + 1;
+    const key = `${slotOf(record)} ${name}${repeatedTypes.includes(type) ? ` ${n}` : ""}`;
+    this.#check(!records.has(key), `Q2: job ${job} records "${key}" twice`);
     records.set(key, { ...record, n, attempts, dueTime: time + Number(value) - wall });
     const begun = records.get(`begun ${name}`);
     if (type !== "event" && type !== "over") return;
@@ -147,7 +156,7 @@ export class StepChecker {
       type === "over" || !flow.late.has(name),
       `Q4: job ${job} gets the late event ${name}`,
     );
-    if (begun) flow.lastEnd = n;
+    if (begun) Object.assign(flow, { lastEnd: n, failures: 0 });
     if (type === "event" || attempts === 0) return;
     if (value === "child") return void counts.invokes++;
     const isDue = begun !== undefined && (time >= begun.dueTime || wall >= Number(begun.value));
