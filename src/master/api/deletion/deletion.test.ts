@@ -222,7 +222,7 @@ test("a job by name with several tasks keeps its results when its retry is delet
   expect(await left()).toEqual([id]);
 });
 
-test.each(["inputs", "steps"] as const)(
+test.each(["inputs", "steppedTasks"] as const)(
   "a retry does not bring back a deleted job that goes while its %s are read",
   async (read) => {
     const w2 = await world.register("w2", { cpu: 8_000 }, manifestOf(["order"]));

@@ -92,11 +92,28 @@ export class CallContext {
     return async (_name, act) => act();
   }
 
+  /** A gateway may send a call again, and nothing shows that it is the same call. */
+  get stepKey(): (name: string) => never {
+    return () => {
+      throw new SkeinError(
+        "invalid",
+        "A call of a service has no job, so ctx.stepKey has no stable key.",
+        {
+          hint: "Let the caller send a key in the input, or run the task as a job.",
+        },
+      );
+    };
+  }
+
   get sleep(): () => Promise<never> {
     return cannotWait;
   }
 
   get waitFor(): () => Promise<never> {
+    return cannotWait;
+  }
+
+  get stopWaiting(): () => Promise<never> {
     return cannotWait;
   }
 
