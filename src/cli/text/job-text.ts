@@ -51,6 +51,7 @@ export interface FailedJob {
   readonly id: string;
   readonly tasks: number;
   readonly counts: Pick<JobView["counts"], "failed" | "cancelled">;
+  readonly undos?: JobView["undos"];
 }
 
 /** Suggests commands for a job that did not succeed. */
@@ -61,7 +62,12 @@ export function failedSteps(job: FailedJob, from?: string): readonly Step[] {
     job.tasks === 1
       ? ["logs", `skein logs ${id}`]
       : ["which", `skein task list ${id} --state ${bad}`];
-  return [look, retryStep(id, from)];
+  // An undo that has not succeeded comes first.
+  const undo = job.undos?.items[0];
+  if (!undo) return [look, retryStep(id, from)];
+  if (undo.state === "succeeded") return [look, ["retry", `skein job retry ${id} --from-start`]];
+  if (undo.job === null || !isEndState(undo.state)) return [look];
+  return [look, ["retry undo", `skein job retry ${shortId(undo.job)}`]];
 }
 
 /** `from` names the step whose failure a plain retry would replay. */

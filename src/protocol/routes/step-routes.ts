@@ -22,7 +22,7 @@ const call = z
       .string()
       .max(limits.stepNameCharsMax + 16)
       .optional(),
-    isOnly: z.literal(true).optional(),
+    isConcurrent: z.literal(true).optional(),
     parent: name.optional(),
     tries: z.int().min(1).optional(),
     unusable: z.string().max(1_000).optional(),
@@ -109,6 +109,26 @@ export const stepRoutes = {
       records: z.array(recordSchema),
       /** A child may need what the attempt holds, so the attempt should suspend at once. */
       holdsUp: z.boolean(),
+    }),
+  },
+  undoWork: {
+    method: "GET",
+    path: "/v1/attempt/undo",
+    may: ["pass"],
+    summary: "How the task that the attempt undoes has ended, and its records",
+    answer: z.object({
+      /** What its `ctx.stepKey` was derived from. */
+      origin: z.object({
+        seed: z.string(),
+        task: z.int(),
+        renewed: z
+          .array(z.tuple([z.string(), z.int()]).readonly())
+          .readonly()
+          .optional(),
+      }),
+      state: z.enum(["failed", "cancelled"]),
+      error: z.looseObject({ name: z.string(), message: z.string() }),
+      records: z.array(recordSchema),
     }),
   },
 } as const satisfies Record<string, Route>;
