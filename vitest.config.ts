@@ -25,10 +25,13 @@ const files = {
     "test/incidents/round.test.ts",
   ],
   /** The simulator's mutants and longest runs. CI gives them only spare CPU time, so they must not depend on real time. */
-  "simulator-long": ["test/simulator/**/long-*.test.ts", "test/simulator/more-seeds.test.ts"],
+  "simulator-long": [
+    "test/{simulator,steps}/**/long-*.test.ts",
+    "test/simulator/more-seeds.test.ts",
+  ],
   /** Seeds, long random histories, and other work that keeps a core busy for many seconds. */
   simulator: [
-    "test/{simulator,scaling}/**/*.test.ts",
+    "test/{simulator,scaling,steps}/**/*.test.ts",
     "examples/film/film.test.ts",
     "src/core/*/histories.test.ts",
     "src/worker/agent/agent-property.test.ts",

@@ -1,5 +1,6 @@
 // Runs a task without a cluster, on the slot's own code for schemas, values and steps.
 
+import { randomUUID } from "node:crypto";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { asError } from "../lib/as-error.ts";
 import { validateJson } from "../lib/validate-json.ts";
@@ -87,7 +88,10 @@ export async function runTask<Input, Output>(
   options: RunTaskOptions = {},
 ): Promise<RanTask<Output>> {
   const flow = new MemoryFlow(options.cancelAt);
-  const ran = runWith(task, input, options, { flow, stop: flow.cancelled });
+  // Each run stands for another job, so a fake provider must not see the keys of an earlier one.
+  const { stepKey } = fakeTaskContext({ job: randomUUID(), ...options.context });
+  const keyed = { ...options, context: { ...options.context, stepKey } };
+  const ran = runWith(task, input, keyed, { flow, stop: flow.cancelled });
   // Types do not cross the wire, so trust the task's definition.
   return (await ran.finally(() => flow.check())) as RanTask<Output>;
 }
@@ -115,7 +119,8 @@ async function runWith(
   }
   const json = encodeValue(input ?? null);
   const failed = new AbortController();
-  const below = { flow, stop: AbortSignal.any([stop, failed.signal]), runs: [] };
+  const runs: Promise<unknown>[] = [];
+  const below = { flow, stop: AbortSignal.any([stop, failed.signal]), runs };
   const runChild = (invocation: Invocation) =>
     childResults(invocation, base.stepKey(invocation.name), options, below);
   const port = new MemorySteps({ events: eventsOf(options), runChild });
@@ -139,7 +144,7 @@ async function runWith(
   } catch (error) {
     const state = stop.aborted ? "cancelled" : "failed";
     failed.abort(cancelError(endReasons.parentEnded.text));
-    await Promise.allSettled(below.runs);
+    await Promise.allSettled(runs);
     if (trial.hasStarted)
       await runUndo(trial, { input, state, error: toTaskError(error) }, options);
     throw error;

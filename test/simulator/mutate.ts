@@ -34,7 +34,7 @@ const lookMs = 500;
  * hang, which also catches the mutant. The limit is CPU time, because every seed is slow on a busy machine.
  */
 export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number): Promise<Verdict> {
-  const code = await bundle(mutant);
+  const code = await bundleMutant(mutant, entry);
   const first =
     [
       firstObjectSeed,
@@ -93,9 +93,10 @@ let seeds = 0;
 })();
 `;
 
-async function bundle(mutant: Mutant): Promise<string> {
+/** Returns CommonJS. The imports of `contents` are relative to the repository's root. */
+export async function bundleMutant(mutant: Mutant, contents: string): Promise<string> {
   const result = await bundleWith({
-    stdin: { contents: entry, resolveDir: root, loader: "ts" },
+    stdin: { contents, resolveDir: root, loader: "ts" },
     bundle: true,
     write: false,
     format: "cjs",

@@ -38,6 +38,8 @@ export interface Stage {
   readonly declaresErrors: boolean;
   /** The share of requests whose response is lost. */
   readonly losses: number;
+  /** No process lives long enough to confirm a suspension. */
+  readonly isShortLived: boolean;
   /** A name for each run of a step that Skein could not record. */
   readonly unrecorded: string[];
   /** What a correct run never has, such as a warning. */
@@ -56,6 +58,7 @@ export class Attempt {
   readonly #inFlight = new Set<string>();
   #failures: number;
   #reads = 0;
+  #isDraining = false;
   #isStarting = true;
   #isAborting = false;
   #abort: number | undefined;
@@ -90,6 +93,7 @@ export class Attempt {
 
   /** Its process exits once the attempt is over. It can confirm a suspension only if no read refers to the function. */
   drain(): void {
+    this.#isDraining = true;
     if (!this.isOver) return this.#run.drain?.(true);
     if (this.#reads === 0) this.#followUp("idle");
     this.kill(true);
@@ -130,7 +134,8 @@ export class Attempt {
     this.#isAborting = true;
     this.#abortSignal(new Error("suspended"));
     this.#after(0, () => (this.#isAborting = false));
-    this.#after(limits.stepQuietMs, () => this.#followUp("idle"));
+    if (this.#stage.isShortLived) this.#after(1, () => this.kill(false));
+    else this.#after(limits.stepQuietMs, () => this.#followUp("idle"));
   }
 
   #abortSignal(reason: Error): void {
@@ -190,6 +195,7 @@ export class Attempt {
     const { outside, faults, unrecorded, isDown } = this.#stage;
     const perform = async () => {
       if (this.#abort !== undefined) faults.push(`${name} began after an abort`);
+      if (this.#isDraining && !name.endsWith("inner")) faults.push(`${name} began in a drain`);
       if (act.nested) await this.#step(act.nested, { after: act.after });
       if (act.outage && isDown(name)) throw Object.assign(new Error("it is down"), { final: true });
       this.#inFlight.add(name);

@@ -5,7 +5,7 @@ import { Random } from "../simulator/random.ts";
 import type { Effect } from "./outside.ts";
 import { drawProgram, type Calls, type Program } from "./programs.ts";
 import { runReference, type Run } from "./reference.ts";
-import { Subject, type Fault, type Plan } from "./subject.ts";
+import { needsUndo, Subject, type Fault, type Plan } from "./subject.ts";
 
 /** A seed's remainder chooses one. */
 const scenarios = [
@@ -51,6 +51,7 @@ export async function checkSeed(
     change: isSequential ? changedSteps(seed) : undefined,
     declaresErrors: true,
     losses: scenario === "calm" ? 0 : 0.03,
+    isShortLived: scenario === "crashes" && random.chance(0.1),
     hasOutage: scenario === "retries",
     givesUp: scenario === "cancelled",
   };
@@ -61,6 +62,7 @@ export async function checkSeed(
     ...subject.outside.early.map((name) => `${name} came before what it depends on`),
     ...compareEnds(subject, reference, plan),
     ...compareEffects(subject, reference, plan),
+    ...(plan.givesUp ? checkUndos(subject) : []),
     ...(isSequential ? await checkCosts(subject, plan, program) : []),
   ];
   return { differences, subject };
@@ -95,6 +97,15 @@ function compareEffects(subject: Subject, reference: Run, { givesUp }: Plan): st
     if (runs.length > most || (runs.length < wanted && !isCut))
       return [`${name} ran ${runs.length} times, and not ${wanted}`];
     return new Set(runs.map(({ key }) => key)).size > 1 ? [`${name} had several keys`] : [];
+  });
+}
+
+/** A task that was only assigned may have started, so it may get an undo too. */
+function checkUndos({ leader }: Subject): string[] {
+  return leader.works.flatMap((work) => {
+    const { id, undos = 0, result } = work;
+    const isRight = needsUndo(work) ? undos === 1 : undos <= (result === undefined ? 1 : 0);
+    return isRight ? [] : [`${id} has ${undos} undos`];
   });
 }
 

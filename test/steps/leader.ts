@@ -30,6 +30,7 @@ export interface Work extends Child {
   /** Those of its latest job. */
   records: StepRecord[];
   hasStarted: boolean;
+  undos?: number;
   /** JSON, once it has succeeded. */
   result?: string;
   failure?: string;
@@ -56,6 +57,7 @@ export class Leader {
   readonly #clock: VirtualClock;
   readonly #events: LeaderEvents;
   readonly #worker: number;
+  readonly #spec: JobSpec;
   /** By job, its tasks. */
   readonly #tasks = new Map<number, readonly Work[]>();
   /** By the id of an invoked job, all tasks of its invoke, also those that an earlier run has finished. */
@@ -64,7 +66,8 @@ export class Leader {
   #cancelTimer = () => {};
   #ids = 0;
 
-  constructor(clock: VirtualClock, events: LeaderEvents) {
+  constructor(clock: VirtualClock, events: LeaderEvents, hasUndo: boolean) {
+    this.#spec = hasUndo ? { ...spec, undo: true } : spec;
     this.#clock = clock;
     this.#events = events;
     const labels = { [stepsLabel.name]: stepsLabel.value };
@@ -77,6 +80,17 @@ export class Leader {
 
   workOf({ job, task }: Pick<AttemptName, "job" | "task">): Work | undefined {
     return this.#tasks.get(job)?.[task];
+  }
+
+  get works(): Work[] {
+    return [...new Set([...this.#tasks.values()].flat())];
+  }
+
+  /** The task that an attempt undoes, if any. */
+  undoneBy({ job }: AttemptName): Work | undefined {
+    const { undoOf } = this.cluster.job(job).spec;
+    const number = undoOf && this.cluster.state.jobNumbers.get(undoOf.job);
+    return undoOf && this.workOf({ job: number ?? 0, task: undoOf.task });
   }
 
   invoked(child: string): readonly Work[] {
@@ -123,7 +137,7 @@ export class Leader {
     const answer = this.ask({
       kind: "submit",
       id,
-      spec: { ...spec, ...more },
+      spec: { ...this.#spec, ...more },
       open: false,
       key: null,
       parts: tasks.length > 0 ? [part] : [],

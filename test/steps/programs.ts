@@ -7,7 +7,16 @@ export const hour = 3_600_000;
 /** The tries of each step. */
 export const attempts = 3;
 
-const quickLeaves = ["step", "read", "read", "cachedRead", "flaky", "nested", "nap"] as const;
+const quickLeaves = [
+  "step",
+  "read",
+  "read",
+  "cachedRead",
+  "flaky",
+  "nested",
+  "nap",
+  "readEvent",
+] as const;
 const slowLeaves = ["sleep", "event", "earlyEvent", "signalledRead", "stop", "outage"] as const;
 const quickPairs = ["sequence", "sequence", "all", "loop", "catch", "closeRace"] as const;
 const slowPairs = ["wideRace", "wideRace", "openWait", "sideBranch", "polling"] as const;
@@ -41,6 +50,7 @@ export function drawProgram(random: Random, depth: number, limits: Limits = {}):
   const isAllowed = (kind: string) =>
     !(isAside && kind === "outage") &&
     !(limits.isDeployed && kind === "polling") &&
+    !(limits.isChild && kind === "readEvent") &&
     !(hasNoReads && /read/i.test(kind)) &&
     !(isSequential && concurrent.has(kind));
   if (depth === 0) {
@@ -115,7 +125,8 @@ export interface Child {
 
 /** The events that are sent before the job starts. */
 export function earlyEvents(program: Program, id = "n"): string[] {
-  if (!("a" in program)) return program.kind === "earlyEvent" ? [id] : [];
+  if (!("a" in program))
+    return program.kind === "earlyEvent" || program.kind === "readEvent" ? [id] : [];
   const second = program.kind === "loop" ? program.a : program.b;
   return [...earlyEvents(program.a, `${id}a`), ...earlyEvents(second, `${id}b`)];
 }
@@ -154,6 +165,7 @@ const leaves: Record<
   nap: (id, calls) => calls.sleep(id, 3_000),
   sleep: (id, calls) => calls.sleep(id, 50 * hour),
   earlyEvent: (id, calls) => calls.waitFor(id, hour),
+  readEvent: (id, calls) => calls.read().then(() => calls.waitFor(id, hour)),
   async event(id, calls, after) {
     await calls.step(`${id} ask`, { after, sends: id });
     return calls.waitFor(id, 9 * hour);

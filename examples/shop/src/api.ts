@@ -36,6 +36,12 @@ api.put("/orders/:id", async (c) => {
   return c.json({ id, jobId: job?.id, created: false });
 });
 
+// The order's `undo` refunds a payment that it has accepted. A later payment is late.
+api.delete("/orders/:id", async (c) => {
+  await jobs.job("order", c.req.param("id")).cancel();
+  return c.json({});
+});
+
 // The payment provider calls this, perhaps twice, and perhaps after the order has expired.
 api.post("/payments", async (c) => {
   const { order: number, id } = await c.req.json<{ order: number; id: string }>();
@@ -44,7 +50,8 @@ api.post("/payments", async (c) => {
   // The server may have died between storing the order and enqueueing it.
   if (order.state === "new") await begin(order);
   const sent = await jobs.job("order", String(order.id)).send("paid", { id }).catch(ignoreRemoved);
-  const outcome = sent ?? (order.state === "paid" ? "duplicate" : "late");
+  const wasPaid = order.state === "paid" || order.state === "refunded";
+  const outcome = sent ?? (wasPaid ? "duplicate" : "late");
   if (outcome === "late") await jobs.enqueue("refund", { id }, { id });
   return c.json({ outcome });
 });

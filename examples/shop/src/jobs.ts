@@ -25,6 +25,13 @@ export const order = defineTask({
     await ctx.invoke("review", mail, { to: paid.customer, text: `How was order ${id}?` });
     return "done";
   },
+  // Runs once if the order is cancelled, or fails for good.
+  undo: async ({ id }, ctx, { values }) => {
+    if ("receipt" in values) return;
+    const payment = values["paid"] as { id: string } | undefined;
+    if (payment) await ctx.invoke("refund", refund, payment);
+    await ctx.step("close", () => setState(id, payment ? "refunded" : "cancelled"));
+  },
 });
 
 export const invoice = defineTask({

@@ -19,7 +19,3 @@ export function checkStepName(name: unknown): void {
     hint: `The first argument is a name of ${stepNameRule}.`,
   });
 }
-
-/** What to do when a replay has not reached a call that the same code made before. */
-export const skippedAdvice =
-  "A branch must not depend on the time, on chance or on a read whose answer changes, and a read beside an open wait must end within a minute. Put such a read into a step.";

@@ -34,5 +34,7 @@ test("the first job of the manual runs from the command line and from a producer
 test("the programs of both pages compile, and the order passes its test without a cluster", async () => {
   await using project = await projectOf(new Map([...programsIn(apps), ...programsIn(steps)]));
   expect(await project.compile()).toBe("");
-  expect(await project.run("order.test.ts")).toBe("reserved 7\nhow was it?\nreserved 8\n");
+  expect(await project.run("order.test.ts")).toMatch(
+    /^reserved 7 (\S{36})\nhow was it\?\nreserved 8 (?!\1)\S{36}\n$/,
+  );
 });

@@ -183,6 +183,22 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
     expect(await call("DELETE", "/customers/dan")).toEqual({ orders: 1 });
   });
 
+  day("a cancelled order refunds its payment once, whether it came before or after", async () => {
+    await terminal.ok("skein queue pause mail", asAdmin());
+    await Promise.all([place(20, "hana"), place(21, "hana")]);
+    await waitsForPayment(21);
+    await pay(20);
+    await expect.poll(() => stateOf(20)).toBe("paid");
+    for (const id of [20, 21]) await call("DELETE", `/orders/${id}`);
+    expect([await pay(20), await pay(21)]).toEqual([{ outcome: "duplicate" }, { outcome: "late" }]);
+
+    await expect.poll(() => Promise.all([20, 21].map(stateOf))).toEqual(["refunded", "cancelled"]);
+    await skein.job("refund", "payment-21").result();
+    const refunded = [...accepted.values()].flatMap(({ id }) => id?.match(/^payment-2\d$/) ?? []);
+    expect(refunded.toSorted()).toEqual(["payment-20", "payment-21"]);
+    await terminal.ok("skein queue resume mail", asAdmin());
+  });
+
   day(
     "a deploy reaches suspended orders, although the leader and their worker are killed",
     async () => {

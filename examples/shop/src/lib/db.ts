@@ -9,8 +9,10 @@ export interface Order {
   readonly cents: number;
 }
 
+type State = "new" | "reserved" | "paid" | "expired" | "cancelled" | "refunded";
+
 interface StoredOrder extends Order {
-  readonly state: "new" | "reserved" | "paid" | "expired";
+  readonly state: State;
 }
 
 export const db = new pg.Pool({ connectionString: process.env.DATABASE_URL, max: 5 });
@@ -22,7 +24,7 @@ export async function findOrder(id: number): Promise<StoredOrder | undefined> {
   return (await db.query<StoredOrder>(sql, [id])).rows[0];
 }
 
-export async function setState(id: number, state: "reserved" | "paid" | "expired"): Promise<Order> {
+export async function setState(id: number, state: State): Promise<Order> {
   const sql = "UPDATE orders SET state = $2 WHERE id = $1 RETURNING id, seller, customer, cents";
   const [order] = (await db.query<Order>(sql, [id, state])).rows;
   if (!order) throw new Error(`There is no order ${id}.`);

@@ -5,7 +5,7 @@
 // Nothing here keeps a function in memory. One that only awaited its wait is collected like any other garbage.
 
 import { setImmediate } from "node:timers";
-import { systemClock, type CancelTimer, type Clock } from "../../../lib/clock.ts";
+import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SlotFollowUps } from "../shared/wire.ts";
 import { collectGarbage } from "./memory-room.ts";
@@ -58,7 +58,7 @@ export class AbandonedFunctions {
   readonly #watched = new Map<AbandonedFunction, number>();
   /** The time is counted in ticks, because another task may block the event loop, and with it the function's read. */
   #ticks = 0;
-  #timer: CancelTimer | undefined;
+  #isTicking = false;
 
   constructor(send: (message: SlotFollowUps) => void, clock: Clock = systemClock) {
     this.#send = send;
@@ -74,7 +74,7 @@ export class AbandonedFunctions {
     this.#watched.set(abandoned, this.#ticks + 1 + limits.stepQuietMs / tickMs);
     if (abandoned.late !== undefined) return sayLate();
     abandoned.onLate = sayLate;
-    this.#timer ??= this.#clock.after(tickMs, () => this.#tick());
+    this.#tickSoon();
   }
 
   /** Confirms what can be confirmed now. The worker takes all others for unconfirmed. */
@@ -89,6 +89,12 @@ export class AbandonedFunctions {
     return this.#watched.size;
   }
 
+  #tickSoon(): void {
+    if (this.#isTicking || this.#watched.size === 0) return;
+    this.#isTicking = true;
+    this.#clock.after(tickMs, () => this.#tick());
+  }
+
   #tick(): void {
     this.#ticks++;
     const idle: number[] = [];
@@ -98,7 +104,7 @@ export class AbandonedFunctions {
       idle.push(abandoned.seq);
     }
     if (idle.length > 0) this.#send({ kind: "followUps", idle, late: [] });
-    this.#timer =
-      this.#watched.size > 0 ? this.#clock.after(tickMs, () => this.#tick()) : undefined;
+    this.#isTicking = false;
+    this.#tickSoon();
   }
 }

@@ -1,6 +1,5 @@
 // The errors and warnings for a function that misuses its steps. Each names the step and says what to do.
 
-import { skippedAdvice } from "../../../protocol/apps/step-name.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { toTaskError } from "../shared/task-errors.ts";
@@ -95,7 +94,7 @@ const gapAdvice =
   "Declare the error's class with defineTask({ errors: [TheClass] }), or inspect the error inside the step and return what you need.";
 
 export function skippedWarning(name: string): string {
-  return `An earlier attempt called ${quoted(name)}, and this one has not. ${skippedAdvice}`;
+  return `An earlier attempt called ${quoted(name)}, and this one has not. A branch must not depend on the time, on chance or on a read whose answer changes, and a read beside an open wait must end within a minute. Put such a read into a step.`;
 }
 
 export function awaitedText(names: readonly string[]): string {

@@ -1,0 +1,299 @@
+// What a replay shows the function, seen through `runTask`: reads beside waits, errors, tries, values and defaults.
+
+import { randomUUID } from "node:crypto";
+import { setTimeout as pause } from "node:timers/promises";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
+import { defineTask, SkeinError, type TaskContext } from "../sdk/index.ts";
+import { runTask, type RunTaskOptions } from "./run-task.ts";
+
+type Options = RunTaskOptions & { attempts?: number; errors?: (typeof CardError)[] };
+
+function ran<T>(
+  run: (ctx: TaskContext) => Promise<T>,
+  { attempts = 1, errors, ...options }: Options = {},
+) {
+  const task = defineTask({
+    name: "flow",
+    retry: { attempts },
+    errors,
+    run: (_: null, ctx) => run(ctx),
+  });
+  return runTask(task, null, options);
+}
+
+class CardError extends Error {
+  readonly decline = { code: "no_funds" };
+}
+
+function fail(error: unknown) {
+  return () => Promise.reject(error);
+}
+
+let effects: string[];
+let warnings: string[];
+const effect = (name: string) => () => void effects.push(name);
+
+beforeEach(() => {
+  [effects, warnings] = [[], []];
+  const spy = vi.spyOn(console, "error").mockImplementation((line) => warnings.push(line));
+  onTestFinished(() => spy.mockRestore());
+});
+
+describe("a read beside an open wait", () => {
+  test.each([false, true])(
+    "reaches its step before the wait times out (signal: %s)",
+    async (isSignalled) => {
+      const { result, elapsedMs } = await ran((ctx) => {
+        const read = pause(20, null, isSignalled ? { signal: ctx.signal } : {});
+        const written = read.then(() => ctx.step("write", () => "written"));
+        return Promise.race([ctx.waitFor("stop", { timeout: "3d" }), written]);
+      });
+      expect([result, elapsedMs]).toEqual(["written", 0]);
+    },
+  );
+
+  test("may end the function without another call", async () => {
+    const { elapsedMs } = await ran(async (ctx) => {
+      void ctx.waitFor("stop", { timeout: "3d" });
+      await pause(20);
+    });
+    expect(elapsedMs).toBe(0);
+  });
+
+  test("does not change the winner of a race when it is slower in a replay", async () => {
+    const { result } = await ran(async (ctx) => {
+      const racer = (name: string, ms: number) => pause(ms).then(() => ctx.step(name, () => name));
+      const isFirst = ctx.attempt === 1;
+      const racers = [racer("a", isFirst ? 1 : 30), racer("b", isFirst ? 30 : 1)];
+      const winner = await Promise.race(racers);
+      await ctx.step(`after ${winner}`, effect(winner));
+      await Promise.all(racers);
+      await ctx.sleep("night", "1d");
+      return winner;
+    });
+    expect([result, effects]).toEqual(["a", ["a"]]);
+  });
+});
+
+describe("a caught error", () => {
+  const seenAfterSleep = (thrown: unknown, options?: Options) =>
+    ran(async (ctx) => {
+      const error = await ctx.step("charge", fail(thrown)).catch((caught: unknown) => caught);
+      await ctx.sleep("night", "1d");
+      seen = error;
+    }, options);
+  let seen: unknown;
+
+  test("keeps its nested data, its cause and its inner errors, but no secret", async () => {
+    const response = {
+      status: 402,
+      data: { error: { code: "card" }, at: new Date(5), token: "t" },
+      headers: {},
+    };
+    const inner = [new RangeError("first"), new SkeinError("not_found", "second")];
+    const cause = new AggregateError(inner, "both");
+    await seenAfterSleep(
+      Object.assign(new TypeError("refused", { cause }), { response, config: {} }),
+    );
+    expect(seen).toBeInstanceOf(TypeError);
+    expect(seen).toHaveProperty("response.data", { error: { code: "card" }, at: new Date(5) });
+    expect(seen).toHaveProperty("cause.errors", [expect.any(RangeError), expect.any(SkeinError)]);
+    expect(seen).toHaveProperty("cause.errors.1.code", "not_found");
+    expect(JSON.stringify(seen)).not.toMatch(/token|headers|config/);
+  });
+
+  test("keeps its shallow fields when a deep one is too large", async () => {
+    const rows = Array.from({ length: 60 }, () => ({ text: "x".repeat(500) }));
+    await seenAfterSleep(Object.assign(new Error("refused"), { response: { status: 402, rows } }));
+    expect(seen).toHaveProperty("response.status", 402);
+  });
+
+  test.each(["declined", 7, null, { code: 402 }])("may be any value: %j", async (thrown) => {
+    await seenAfterSleep(thrown);
+    expect(seen).toEqual(thrown);
+  });
+
+  const branching = async (ctx: TaskContext) => {
+    try {
+      await ctx.step("charge", fail(new CardError("declined")));
+    } catch (error) {
+      const branch = error instanceof CardError ? error.decline.code : "close";
+      await ctx.step(branch, effect(branch));
+    }
+    await ctx.sleep("night", "1d");
+  };
+
+  test("has its declared class in every attempt", async () => {
+    await ran(branching, { errors: [CardError] });
+    expect([effects, warnings]).toEqual([["no_funds"], []]);
+  });
+
+  test("whose class is lost fails the replay before it takes a second branch", async () => {
+    await expect(ran(branching, { attempts: 1 })).rejects.toMatchObject({
+      code: "replay_diverged",
+      message: expect.stringMatching(/"charge".*"no_funds".*the class CardError/),
+      hint: expect.stringContaining("errors: ["),
+    });
+    expect(effects).toEqual(["no_funds"]);
+  });
+
+  test("whose class is lost fails a replay that throws it again", async () => {
+    const flow = ran(async (ctx) => {
+      await ctx.step("charge", fail(new CardError("declined"))).catch((error: unknown) => {
+        if (!(error instanceof CardError)) throw error;
+      });
+      await ctx.sleep("night", "1d");
+    });
+    await expect(flow).rejects.toMatchObject({ code: "replay_diverged" });
+  });
+
+  test("whose class is lost does no harm if the branch stays the same", async () => {
+    const { result } = await ran(async (ctx) => {
+      const said = await ctx
+        .step("charge", fail(new CardError("declined")))
+        .catch((error: unknown) => (error instanceof Error ? error.message : ""));
+      await ctx.sleep("night", "1d");
+      return ctx.step("tell", () => said);
+    });
+    expect(result).toBe("declined");
+  });
+
+  test("lacks an undeclared class even in the first run, once any are declared", async () => {
+    await ran(branching, { errors: [] });
+    expect(effects).toEqual(["close"]);
+  });
+});
+
+describe("the tries of a step", () => {
+  test("are not used up by failures before it, and only its last one is the last attempt", async () => {
+    let starts = 0;
+    const lasts: boolean[] = [];
+    const ship = (ctx: TaskContext) => () => {
+      lasts.push(ctx.isLastAttempt === true);
+      throw new Error("503");
+    };
+    await ran(
+      async (ctx) => {
+        if (++starts < 3) throw new Error("the database is restarting");
+        await ctx.step("ship", ship(ctx)).catch(() => ctx.step("refund", effect("refund")));
+      },
+      { attempts: 3 },
+    );
+    expect([lasts, effects]).toEqual([[false, false, true], ["refund"]]);
+  });
+
+  test("are not renewed by a step beside it that succeeds", async () => {
+    const flow = ran(
+      (ctx) =>
+        Promise.all([
+          ctx.step(`beside ${ctx.attempt}`, () => pause(1)),
+          ctx.step("ship", () =>
+            pause(0)
+              .then(effect("ship"))
+              .then(fail(new Error("503"))),
+          ),
+        ]),
+      { attempts: 2 },
+    );
+    await expect(flow).rejects.toThrow("503");
+    expect(effects).toEqual(["ship", "ship"]);
+  });
+
+  test("are renewed for the code between steps when a wait ends", async () => {
+    const failed = new Set<number>();
+    const flow = ran(
+      async (ctx) => {
+        for (const round of [1, 2, 3]) {
+          if (failed.size < failed.add(round).size) throw new Error("a transient fault");
+          await ctx.sleep(`pause ${round}`, "1h");
+        }
+        return "done";
+      },
+      { attempts: 2 },
+    );
+    expect((await flow).result).toBe("done");
+  });
+});
+
+test("a step whose value cannot be recorded runs once, and only a use of that value fails", async () => {
+  const post = () => Promise.resolve(effects.push("post")).then(() => new Response("ok"));
+  const flow = (use: boolean) =>
+    ran(async (ctx) => {
+      const response = (await ctx.step("post", post)) as unknown as Response;
+      await ctx.sleep("night", "1d");
+      return use ? response.status : "ignored";
+    });
+  expect((await flow(false)).result).toBe("ignored");
+  await expect(flow(true)).rejects.toThrow('The value of the step "post" cannot be recorded');
+  expect([effects, warnings.length]).toEqual([["post", "post"], 2]);
+});
+
+test("a sleep whose time has passed ends at once", async () => {
+  expect((await ran((ctx) => ctx.sleep("due", -5_000))).elapsedMs).toBe(0);
+});
+
+test("a schema's random defaults stay the same after a wait", async () => {
+  const inputs: unknown[] = [];
+  const line = z.object({ key: z.string().default(randomUUID) });
+  let day = 0;
+  const task = defineTask({
+    name: "flow",
+    input: z.object({ lines: z.array(line), at: z.date().default(() => new Date(++day)) }),
+    async run(input, ctx) {
+      inputs.push(structuredClone(input));
+      await ctx.sleep("night", "1d");
+    },
+  });
+  await runTask(task, { lines: [{}, { key: "given" }] });
+  expect(inputs).toEqual([inputs[0], inputs[0]]);
+});
+
+test("an AggregateError without a message says what its inner errors say", async () => {
+  const all = new AggregateError([new Error("::1 refused"), new Error("127.0.0.1 refused")]);
+  const flow = ran(async (ctx) => {
+    const error = await ctx.step("connect", fail(all)).catch((caught: unknown) => caught);
+    await ctx.step("notify", () => {});
+    throw error;
+  });
+  await expect(flow).rejects.toThrow("::1 refused; 127.0.0.1 refused");
+});
+
+test.each([
+  [{}, null],
+  [{ paid: 7 }, 7],
+])("stopWaiting returns what the wait does (%j)", async (events, value) => {
+  const { result } = await ran(
+    (ctx) => Promise.all([ctx.waitFor("paid", { timeout: "3d" }), ctx.stopWaiting("paid")]),
+    { events },
+  );
+  expect(result).toEqual([value, value]);
+});
+
+describe("a function that breaks the rules is warned", () => {
+  test("when it takes another branch", async () => {
+    await ran(async (ctx) => {
+      await ctx.step(`try ${ctx.attempt}`, () => {});
+      await ctx.sleep("night", "1d");
+    });
+    expect(warnings).toEqual([expect.stringMatching(/"try 1".*into a step/)]);
+  });
+
+  test("when it returns before the steps that it has made", async () => {
+    await ran(async (ctx) => {
+      await ctx.step("first", () => {});
+      if (effects.length > 0) return;
+      await ctx.step("charge", effect("charge"));
+      await ctx.sleep("night", "1d");
+    });
+    expect(warnings).toEqual([expect.stringContaining('"charge"')]);
+  });
+});
+
+test.each([CardError, [new CardError()], [class Twin {}, class Twin {}]])(
+  "errors must be a list of classes (%#)",
+  (...given) => {
+    const errors = (given[0] === CardError ? CardError : given) as never;
+    expect(() => defineTask({ name: "flow", errors, run() {} })).toThrow("a list of classes");
+  },
+);

@@ -1,0 +1,182 @@
+// Steps in real slots, through suspensions, deploys and aborts. Effects are counted in a file that Skein does not write.
+
+import { appendFile, readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Skein } from "skein";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { linkSkein } from "../../tools/frameworks.ts";
+import { endProcess, ProcessCluster, until } from "../process-cluster.ts";
+
+const app = (steps: readonly string[]) => `
+import { appendFileSync, existsSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
+import { defineTask } from "skein";
+
+const task = (name, run, more) => defineTask({ name, ...more, run: (id, ctx) => {
+  const note = (what) => void appendFileSync("ledger", id + " " + what + "\\n");
+  const until = async (file, signal) => { while (!existsSync(id + "." + file)) await pause(5, null, { signal }); };
+  return run(ctx, note, until);
+} });
+
+export const approval = task("approval", async (ctx, note, until) => {
+  const asked = until("read", ctx.signal).then(() => ctx.step("ask", () => note("ask")));
+  const answer = await ctx.waitFor("approved", { timeout: "1d" });
+  await asked;
+  return answer;
+});
+
+export const returning = task("returning", async (ctx, note, until) => {
+  void ctx.waitFor("stop", { timeout: "1d" });
+  await until("read");
+  return "read";
+});
+
+export const sequential = task("sequential", async (ctx, note) => {
+  note("start");
+  ctx.signal.addEventListener("abort", () => note("released"));
+  for (const name of ${JSON.stringify(steps)}) {
+    await pause(1);
+    await ctx.step(name, () => note(name));
+  }
+  return ctx.waitFor("paid", { timeout: "1d" });
+});
+
+export const mails = task("mails", async (ctx, note, until) => {
+  await ctx.step("first", () => (note("first"), until("sent")));
+  await ctx.step("second", () => note("second by " + ctx.worker));
+});
+
+export const sale = task("sale", async (ctx, note) => {
+  try {
+    await ctx.step("charge", async () => {
+      note("charge");
+      await new Promise((resolve) => ctx.signal.addEventListener("abort", resolve));
+      return "x".repeat(100_000);
+    });
+    await ctx.step("ship", () => note("ship"));
+  } catch (error) {
+    await ctx.step("refund", () => note("refund"));
+  }
+});
+
+export const withdrawn = task("withdrawn", async (ctx) => {
+  await Promise.race([ctx.waitFor("paid", { timeout: "1d" }), ctx.waitFor("withdraw", { timeout: "1d" })]);
+  const payment = await ctx.stopWaiting("paid");
+  await ctx.waitFor("close", { timeout: "1d" });
+  return payment;
+});`;
+
+let cluster: ProcessCluster;
+let skein: Skein;
+let workers = 0;
+let jobs = 0;
+
+async function startWorker(steps: readonly string[]): Promise<void> {
+  const id = `w${++workers}`;
+  await writeFile(join(cluster.dir, "jobs.mjs"), app(steps));
+  cluster.startWorker(id, ["--app", join(cluster.dir, "jobs.mjs"), "--app-dir", cluster.dir]);
+  await until(async () => (await stateOf(id)) === "active");
+}
+
+async function stateOf(worker: string) {
+  return (await skein.client.workers()).items.find(({ id }) => id === worker)?.state;
+}
+
+/** `meanwhile` runs once the old worker is draining. */
+async function deploy(steps: readonly string[], meanwhile?: () => Promise<unknown>): Promise<void> {
+  const id = `w${workers}`;
+  const ended = endProcess(cluster.worker(id), "SIGTERM");
+  await expect.poll(() => stateOf(id)).not.toBe("active");
+  await meanwhile?.();
+  await ended;
+  await startWorker(steps);
+}
+
+beforeAll(async () => {
+  cluster = await ProcessCluster.start({ workers: 0, cpus: 4 });
+  skein = await cluster.connect();
+  await linkSkein(cluster.dir);
+  await writeFile(join(cluster.dir, "ledger"), "");
+  await startWorker(["a", "b", "c"]);
+});
+
+afterAll(async () => {
+  await skein.close();
+  await cluster[Symbol.asyncDispose]();
+});
+
+describe.each([1, 10])("with perSlot %i", (perSlot) => {
+  async function enqueue(task: string) {
+    const id = `job${++jobs}`;
+    await skein.enqueue(task, id, { id, perSlot });
+    const job = skein.job(task, id);
+    const ledger = async () => {
+      const lines = (await readFile(join(cluster.dir, "ledger"), "utf8")).split("\n");
+      return lines
+        .filter((line) => line.startsWith(`${id} `))
+        .map((line) => line.slice(id.length + 1));
+    };
+    const suspended = () => expect.poll(async () => (await job.view()).suspended).toBeDefined();
+    return {
+      job,
+      ledger,
+      suspended,
+      touch: (file: string) => appendFile(join(cluster.dir, `${id}.${file}`), ""),
+    };
+  }
+
+  test("a read that the suspension's signal has ended still leads to its step", async () => {
+    const { job, ledger, touch } = await enqueue("approval");
+    await expect.poll(async () => (await job.view()).attempts).toBeGreaterThan(1);
+    await touch("read");
+    await expect.poll(ledger).toEqual(["ask"]);
+    await job.send("approved", "yes");
+    expect(await job.result()).toBe("yes");
+  });
+
+  test("a deploy wakes a function that is still reading, and not one that only waits", async () => {
+    await deploy(["a", "b", "c"]);
+    const [idle, reading] = [await enqueue("sequential"), await enqueue("returning")];
+    await Promise.all([idle.suspended(), reading.suspended()]);
+    expect(await idle.ledger()).toEqual(["start", "a", "b", "c", "released"]);
+
+    await deploy(["new", "a", "renamed"]);
+    await reading.touch("read");
+    expect(await reading.job.result()).toBe("read");
+    const { id, attempts } = await idle.job.view();
+    expect(attempts).toBe(1);
+
+    await idle.job.send("paid", 7);
+    expect(await idle.job.result()).toBe(7);
+    expect((await idle.ledger()).slice(5)).toEqual(["start", "new", "renamed"]);
+    // A replay that had waited for a removed step would have skipped it.
+    expect((await skein.client.steps(id)).items.filter(({ skipped }) => skipped)).toEqual([]);
+  });
+
+  test("a deploy hands a job over between two steps", async () => {
+    const { job, ledger, touch } = await enqueue("mails");
+    await expect.poll(ledger).toEqual(["first"]);
+    await deploy(["a"], () => touch("sent"));
+    await job.result();
+    expect(await ledger()).toEqual(["first", `second by w${workers}`]);
+  });
+
+  test("a cancel begins no step, and keeps the value of the one that was running", async () => {
+    const { job, ledger } = await enqueue("sale");
+    await expect.poll(ledger).toEqual(["charge"]);
+    await job.cancel();
+    await job.retry();
+    await job.result();
+    expect(await ledger()).toEqual(["charge", "ship"]);
+  });
+
+  test("an event is late once the task has stopped waiting for it", async () => {
+    const { job } = await enqueue("withdrawn");
+    await job.send("withdraw");
+    const waits = async () => (await job.view()).suspended?.waits;
+    await expect.poll(waits).toMatchObject([{ name: "close" }]);
+    expect(await job.send("paid", 7)).toBe("late");
+    await job.send("close");
+    expect(await job.result()).toBeNull();
+  });
+});
