@@ -8,6 +8,7 @@
 // - No try starts after `retryMs`. The last error is then thrown, with the time spent.
 // - An abort throws the signal's reason immediately.
 // - A client with a `lifetime` waits for a leader until that signal is aborted. Then all its calls fail.
+//   With `patience`, it also waits for the journal and the store (Q13).
 // - A refusal with `waits` is asked again without a limit, unless the call has its own `retryMs` (D12).
 // - Monotonic reads: with several masters, each read sends `atLeast` with the highest index seen. A lagging
 //   master therefore never shows an older state or misses this client's own writes.
@@ -26,6 +27,7 @@ import {
   errorKinds,
   fromProblem,
   isFull,
+  isOutage,
   SkeinError,
   waitsRetryMs,
 } from "../protocol/errors.ts";
@@ -39,7 +41,7 @@ import {
   type TransportResponse,
 } from "./transport.ts";
 import { LivenessMonitor, type LivenessWatch } from "./liveness.ts";
-import { retryDelayMs, onAbort, pause, abortReason } from "./wait.ts";
+import { retryDelayMs, onAbort, pause, abortReason, type Patience } from "./wait.ts";
 
 /** The options that every call of a client takes. */
 export interface CallOptions {
@@ -82,6 +84,8 @@ export interface CallerOptions {
   readonly retryMs?: number | undefined;
   /** While it lasts, calls wait for a leader without a limit. Once it is aborted, they fail with its reason. */
   readonly lifetime?: AbortSignal | undefined;
+  /** Extends the wait of `lifetime` to every outage. Only the slot of a task passes it. */
+  readonly patience?: Patience | undefined;
   /** Calls wait without a limit while a disk is full, as those with the pass of a task always do. */
   readonly waitsForRoom?: boolean | undefined;
   /** Called with each error that a master answers with, whether or not the call is then retried. */
@@ -104,6 +108,7 @@ const foreign: ReadonlySet<ErrorCode> = new Set(["unauthorized", "wrong_host"]);
 export class Caller {
   readonly hasPass: boolean;
   readonly #lifetime: AbortSignal | undefined;
+  readonly #patience: Patience | undefined;
   readonly #waitsForRoom: boolean;
   readonly #onRefused: CallerOptions["onRefused"];
   readonly #masters: MasterList;
@@ -123,6 +128,7 @@ export class Caller {
     this.#waitsForRoom = options.waitsForRoom === true;
     this.hasPass = parseToken(token ?? "")?.pass !== undefined;
     this.#lifetime = lifetime;
+    this.#patience = options.patience;
     this.#onRefused = onRefused;
     this.#masters = new MasterList(masters, isForProxy(token, masters) ? () => false : accepts);
     this.#transport = transport;
@@ -150,14 +156,16 @@ export class Caller {
   }
 
   /** Sends the request with retries and passes the response to `read`. A failed read counts as a disconnect. */
-  async call<T>(
-    request: CallRequest,
-    options: CallOptions,
-    read: (response: TransportResponse) => Promise<T>,
-  ): Promise<T> {
+  call<T>(request: CallRequest, options: CallOptions, read: Read<T>): Promise<T> {
+    const answer = this.#call(request, options, read);
+    return this.#patience && !isLongPoll(request) ? this.#patience.during(answer) : answer;
+  }
+
+  async #call<T>(request: CallRequest, options: CallOptions, read: Read<T>): Promise<T> {
     if (this.hasPass && request.method === "GET") await this.#announceWait(request, options);
     const lifetime = this.#lifetime;
     const isPatient = lifetime !== undefined && options.retryMs === undefined;
+    const signal = options.signal ?? lifetime;
     let begin = performance.now();
     let retryMs = options.retryMs ?? this.#retryMs;
     let hops = 0;
@@ -172,24 +180,35 @@ export class Caller {
         if (refusing.size >= this.#masters.size) throw tried.refusal.error;
       }
       if (tried.isTold && !resumes(request)) continue;
-      if (tried.error.details.waits && options.retryMs === undefined) {
-        await pause(waitsRetryMs, options.signal ?? lifetime);
+      const { error } = tried;
+      if (isOutage(error)) this.#patience?.failed(error);
+      if (error.details.waits && options.retryMs === undefined) {
+        await this.#backOff(waitsRetryMs, error, signal);
         [begin, tries] = [performance.now(), 0];
         continue;
       }
-      if (!worthAnotherTry(tried.error.code, tries)) throw tried.error;
+      const isEndless = isPatient && (this.#patience ? isOutage(error) : elsewhere.has(error.code));
+      if (!isEndless && !worthAnotherTry(error.code, tries)) throw error;
       hops = tried.followed ? hops + 1 : 0;
       const atOnce = hops > 0 && hops % hopsMax !== 0;
-      const waitMs = atOnce ? 0 : (tried.waitMs ?? this.#waitMs(tried.error, tries));
-      if (isPatient && elsewhere.has(tried.error.code)) begin = performance.now();
+      const waitMs = atOnce ? 0 : (tried.waitMs ?? this.#waitMs(error, tries));
+      if (isEndless) begin = performance.now();
       const spentMs = performance.now() - begin;
       // A long poll notices a dropped connection only after its wait, which must not use up the retries.
       if (tries === 0 && options.retryMs === undefined && retryMs > 0) {
         retryMs += Math.min(spentMs, request.waitMs ?? 0);
       }
-      if (spentMs + waitMs > retryMs) throw gaveUp(tried.error, tries + 1, spentMs);
-      if (waitMs > 0) await pause(waitMs, options.signal ?? lifetime);
+      if (!isEndless && spentMs + waitMs > retryMs) throw gaveUp(error, tries + 1, spentMs);
+      if (waitMs > 0) await this.#backOff(waitMs, error, signal);
     }
+  }
+
+  /** A long poll waits for other work, so only this part of it is known to be due to an outage. */
+  #backOff(ms: number, error: SkeinError, signal: AbortSignal | undefined): Promise<void> {
+    if (!this.#patience || !isOutage(error)) return pause(ms, signal);
+    const paused = this.#patience.during(pause(ms, signal));
+    this.#patience.failed(error);
+    return paused;
   }
 
   async #announceWait({ path }: CallRequest, options: CallOptions): Promise<void> {
@@ -200,11 +219,7 @@ export class Caller {
     );
   }
 
-  async #try<T>(
-    request: CallRequest,
-    options: CallOptions,
-    read: (response: TransportResponse) => Promise<T>,
-  ): Promise<Tried<T>> {
+  async #try<T>(request: CallRequest, options: CallOptions, read: Read<T>): Promise<Tried<T>> {
     const { signal } = options;
     const master = this.#masters.current;
     const guard = this.#guard(master, signal);
@@ -371,6 +386,12 @@ export function isForProxy(token: string | undefined, masters: readonly string[]
 function resumes({ path }: CallRequest): boolean {
   return /[?&]after=/.test(path);
 }
+
+function isLongPoll({ path }: CallRequest): boolean {
+  return /[?&]wait=[1-9]/.test(path);
+}
+
+type Read<T> = (response: TransportResponse) => Promise<T>;
 
 interface Guard {
   readonly signal: AbortSignal | undefined;

@@ -285,3 +285,24 @@ describe("the fetch transport", () => {
     await expect(collect(response.body)).rejects.toThrow("no byte for 100 ms");
   });
 });
+
+describe("the client of a task", () => {
+  const patience = { during: <T>(wait: Promise<T>) => wait, failed: () => {} };
+  const ofTask = { lifetime: new AbortController().signal, retryMs: 0, patience };
+
+  it.each(["outcome_unknown", "worker_away", "journal_full", "internal"] as const)(
+    "repeats a submit with its key for as long as it gets %s",
+    async (code) => {
+      const { master, client } = await started(ofTask);
+      master.refuse(/POST/, new SkeinError(code, "It is away."), 3);
+      await submitLines(client, "1\n");
+      expect(master.seen.map(({ key }) => key)).toEqual(Array(4).fill(master.seen[0]?.key));
+    },
+  );
+
+  it.each(["queue_full", "overloaded", "invalid"] as const)("gives up after %s", async (code) => {
+    const { master, client } = await started(ofTask);
+    master.refuse(/POST/, new SkeinError(code, "No."), Infinity);
+    await expect(submitLines(client, "1\n")).rejects.toMatchObject({ code });
+  });
+});

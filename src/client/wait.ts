@@ -2,6 +2,14 @@
 
 import type { SkeinError } from "../protocol/errors.ts";
 
+/** Lets the calls of a task wait out an outage, and keeps that time from counting against the task. */
+export interface Patience {
+  /** Settles like the promise, which waits for the cluster. */
+  during<T>(wait: Promise<T>): Promise<T>;
+  /** Called with each error that is due to an outage. */
+  failed(error: SkeinError): void;
+}
+
 /** Resolves after `ms`; rejects with the signal's reason as soon as it is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {

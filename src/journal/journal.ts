@@ -141,6 +141,8 @@ export interface Journal extends AsyncDisposable {
   readonly inMemory?: string | undefined;
   /** Problems that need an operator, as of the last call to `usage`. */
   readonly warnings?: readonly EngineWarning[];
+  /** Why the engine's server has just failed, until it works again. Only an engine that can tell has this. */
+  readonly failure?: Pick<EngineWarning, "text" | "todo"> | undefined;
   /** The number of members, for engines that need a majority (etcd). */
   members?(): number | undefined;
   /** The addresses of the members that do not answer, as of the last call to `usage`. */

@@ -89,6 +89,10 @@ class PostgresJournal implements Journal {
   /** The latest append. A candidate's poll may see its row before its response has come. */
   #sent: { readonly hash: string; readonly result: Promise<AppendResult> } | undefined;
   #refusal: { readonly warning: EngineWarning; readonly at: number } | undefined;
+  /** A read that succeeds does not disprove the failure of an append, because the database may be read-only. */
+  #failed:
+    | { readonly cause: DatabaseFailure; readonly at: number; readonly isAppend: boolean }
+    | undefined;
 
   constructor(database: Database, journalId: string, notes: string[], bytesMax: number) {
     this.database = database;
@@ -100,6 +104,12 @@ class PostgresJournal implements Journal {
   get warnings(): readonly EngineWarning[] {
     const last = this.#refusal;
     return last && systemClock.now() - last.at < warnMs ? [last.warning] : [];
+  }
+
+  get failure(): Journal["failure"] {
+    const last = this.#failed;
+    if (!last || systemClock.now() - last.at >= warnMs) return undefined;
+    return { text: `${last.cause.message}.`, todo: last.cause.todo };
   }
 
   async append(expected: number, batch: EncodedBatch): Promise<AppendResult> {
@@ -117,7 +127,7 @@ class PostgresJournal implements Journal {
   async #insert(batch: EncodedBatch): Promise<AppendResult> {
     const { journalId, index } = batch;
     try {
-      if (await insertBatch(this.database, batch)) {
+      if (await this.#noting(insertBatch(this.database, batch), { isAppend: true })) {
         this.#seen = Math.max(this.#seen, index);
         if (index >= (this.#doubted ?? 0)) this.#doubted = undefined;
         return { kind: "appended" };
@@ -186,7 +196,7 @@ class PostgresJournal implements Journal {
 
   async #ends(): Promise<Ends> {
     const before = this.#seen;
-    const ends = await selectEnds(this.database);
+    const ends = await this.#noting(selectEnds(this.database));
     if (!ends) throw gap(before, undefined);
     this.#saw(ends.index, before);
     return ends;
@@ -194,7 +204,9 @@ class PostgresJournal implements Journal {
 
   async #page(after: number, limitBytes: number) {
     const before = this.#seen;
-    const { trimmed, head, rows } = await selectPage(this.database, after, limitBytes);
+    const { trimmed, head, rows } = await this.#noting(
+      selectPage(this.database, after, limitBytes),
+    );
     this.#saw(head, before);
     const batches: StoredBatch[] = [];
     if (after < trimmed || after >= head) return { trimmed, batches };
@@ -211,9 +223,22 @@ class PostgresJournal implements Journal {
     return { trimmed, batches };
   }
 
+  async #noting<T>(call: Promise<T>, { isAppend = false } = {}): Promise<T> {
+    try {
+      const result = await call;
+      if (isAppend || !this.#failed?.isAppend) this.#failed = undefined;
+      return result;
+    } catch (cause) {
+      if (cause instanceof DatabaseFailure)
+        this.#failed = { cause, at: systemClock.now(), isAppend };
+      throw cause;
+    }
+  }
+
   /** `before` is what had been seen when the read began, because an append may overtake a read. */
   #saw(head: number, before: number): void {
     if (head < before) throw headWentBack(head, before);
+    if (head > this.#seen) this.#failed = undefined;
     this.#seen = Math.max(this.#seen, head);
   }
 

@@ -454,6 +454,22 @@ export function isFull({ code }: SkeinError): boolean {
   return code === "journal_full" || code === "no_room";
 }
 
+/** `overloaded` and `queue_full` are missing, because the work that takes the room may wait for the caller. */
+const outageCodes: readonly ErrorCode[] = [
+  "unreachable",
+  "not_leading",
+  "stalled",
+  "outcome_unknown",
+  "journal_full",
+  "worker_away",
+  "internal",
+];
+
+/** Whether a request failed because a leader, its journal or its store is unavailable or full. */
+export function isOutage({ code, details }: SkeinError): boolean {
+  return details.waits === true || outageCodes.includes(code);
+}
+
 export function asWaiting({ code, message, hint, details }: SkeinError): SkeinError {
   return new SkeinError(code, message, { ...details, hint, waits: true });
 }

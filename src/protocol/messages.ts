@@ -116,7 +116,7 @@ export interface WorkerLoad {
   readonly diskFreeBytes: number;
   /** The reason that the worker cannot start anything. Healthy workers and older versions omit it. */
   readonly ailing?: string;
-  /** The first few results that a master has declined to store. */
+  /** The results that a master has declined to store, and the stalled attempts. At most `unstoredMax`. */
   readonly unstored?: readonly UnstoredResult[];
   /** The layers that attempts wait for, each with the time since the first one asked for it. */
   readonly preparing?: readonly { readonly hash: string; readonly ms: number }[];
@@ -151,14 +151,19 @@ export interface ReplicaLoad {
   readonly cpu: number;
 }
 
-/** The result of a finished attempt that is still waiting on the worker. */
+/** The result of a finished attempt that is still waiting on the worker, or an attempt that is stalled. */
 export interface UnstoredResult {
   readonly job: JobNumber;
   readonly task: TaskNumber;
   readonly attempt: number;
   /** A clause such as "the master's disk has no room for its 400 MB". */
   readonly why: string;
+  /** The attempt has not ended, and its timeouts are paused (T5). Only masters of 0.8.0 or later get these. */
+  readonly isRunning?: boolean;
 }
+
+/** `skein why` can explain this many waits of one worker. */
+export const unstoredMax = 1_000;
 
 /** Part of a requested log. Chunks arrive in order, and the last one has `end` set. */
 export interface LogChunk {

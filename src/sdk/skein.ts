@@ -401,7 +401,7 @@ export class Skein implements AsyncDisposable {
   }
 
   #namedJobs(): NamedJobs {
-    return (this.#named ??= namedJobsOf(this.client, this.#parent?.track));
+    return (this.#named ??= namedJobsOf(this.client, this.#parent));
   }
 
   #calls(): Promise<Calling> {

@@ -314,7 +314,10 @@ class WorkerProcess implements Life {
       openFiles: this.#data.openFiles,
       issuePass: (attempt) => this.#data.issuePass(attempt),
       openPasses: () => this.#data.openPasses(),
-      onUnstored: (at, why) => this.#unstored.set(at, why),
+      onUnstored: (at, why) => {
+        this.#unstored.set(at, why);
+        this.agent.loadChanged();
+      },
       forgetResults: (hashes) => this.#data.results.forget(hashes),
       isLeaving: () => this.agent.draining,
     });

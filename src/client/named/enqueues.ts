@@ -10,7 +10,7 @@
 import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
 import { producerPaths } from "../paths.ts";
 import { abortReason, pause } from "../wait.ts";
-import { atLimit, isPassing, waitMsAfter, whyOver, type Limit, type Send } from "./tries.ts";
+import { atLimit, isRetried, waitMsAfter, whyOver, type Limit, type Send } from "./tries.ts";
 import type { Enqueued } from "./types.ts";
 
 export interface EncodedJob {
@@ -24,6 +24,7 @@ export interface EncodedJob {
 
 interface Member {
   readonly job: EncodedJob;
+  readonly limit: Limit;
   /** It is undefined once the job's call has an answer for it. */
   done: ((answer: Enqueued | Error) => void) | undefined;
   /** The tries that may have made the job. */
@@ -74,6 +75,7 @@ export class Enqueues {
         };
         return {
           job,
+          limit,
           done,
           doubts: 0,
           tries: 0,
@@ -134,15 +136,17 @@ export class Enqueues {
       return settle(member, isResent ? { ...item, created: true } : item);
     }
     const error = fromProblem(item.problem);
-    if (!isPassing(error)) return settle(member, error);
+    if (!isRetried(error, member.limit)) return settle(member, error);
     member.timer = setTimeout(() => this.#wait([member]), noteFailure(member, error));
   }
 
   async #failed(members: readonly Member[], error: unknown, stop: AbortSignal): Promise<void> {
-    if (isPassing(error)) {
+    const retried = members.filter(({ limit }) => isRetried(error, limit));
+    if (error instanceof SkeinError && retried.length > 0) {
+      for (const one of members) if (!retried.includes(one)) settle(one, error);
       this.#last = error;
-      const waitMs = Math.min(...members.map((one) => noteFailure(one, error)));
-      this.#waiting.unshift(...members);
+      const waitMs = Math.min(...retried.map((one) => noteFailure(one, error)));
+      this.#waiting.unshift(...retried);
       // An abort only ends the pause.
       return pause(waitMs, stop).catch(() => {});
     }

@@ -2,8 +2,10 @@
 
 import { expect, test } from "vitest";
 import { fromProblem, SkeinError, toProblem } from "../../protocol/errors.ts";
+import type { Patience } from "../wait.ts";
 import { NamedJobs } from "./named-jobs.ts";
-import { withoutWait } from "./tries.ts";
+import { namedJobsOf } from "./over-client.ts";
+import { withoutWait, type NamedRequest } from "./tries.ts";
 
 test("an attempt learns that its enqueues were cut off, so it cannot succeed without them", async () => {
   const tracked: Promise<unknown>[] = [];
@@ -45,4 +47,45 @@ test("a delete does not call a job missing that may be in a gap of the archive",
   const missing = toProblem(new SkeinError("not_found", "No job.", { partial: "It has a gap." }));
   const jobs = new NamedJobs(() => Promise.reject(fromProblem(missing)));
   await expect(jobs.job("t", "7").delete()).rejects.toMatchObject({ code: "archive_gone" });
+});
+
+/** Jobs inside a task, whose master fails with each of the errors and then answers. */
+function inTask(errors: readonly SkeinError[], answer: (body: string | undefined) => unknown) {
+  const sent: NamedRequest[] = [];
+  const send = async (request: NamedRequest) => {
+    const error = errors[sent.push(request) - 1];
+    if (error) throw error;
+    return answer(request.body);
+  };
+  const patience: Patience = { during: (wait) => wait, failed: () => {} };
+  return { sent, jobs: namedJobsOf({ request: send }, { track: (change) => change, patience }) };
+}
+
+const outage = (["unreachable", "outcome_unknown", "journal_full"] as const).map(
+  (code) => new SkeinError(code, "It is away."),
+);
+
+test("inside a task, an enqueue outlasts its callTimeout in an outage, and keeps its id", async () => {
+  const { jobs, sent } = inTask(outage, () => ({ items: [{ created: true }] }));
+  expect(await jobs.enqueue("t", 1, { callTimeout: 1 })).toEqual({ created: true });
+  expect(sent.map(({ body }) => body)).toEqual(Array(4).fill(sent[0]?.body));
+});
+
+test("so does an event, which keeps its key", async () => {
+  const { jobs, sent } = inTask(outage, () => ({ outcome: "accepted" }));
+  expect(await jobs.job("t", "7").send("paid", 1, { callTimeout: 1 })).toBe("accepted");
+  expect(sent.map(({ key }) => key)).toEqual(Array(4).fill(sent[0]?.key));
+});
+
+test.each(["queue_full", "overloaded"] as const)("but %s still ends such a call", async (code) => {
+  const problem = toProblem(new SkeinError(code, "It is full."));
+  const { jobs } = inTask([], () => ({ items: [{ problem }] }));
+  await expect(jobs.enqueue("t", 1, { callTimeout: 1 })).rejects.toMatchObject({ code });
+});
+
+test("and so does its signal", async () => {
+  const stop = new AbortController();
+  const { jobs } = inTask([], () => (stop.abort(), Promise.reject(outage[0])));
+  const enqueued = jobs.enqueue("t", 1, { signal: stop.signal });
+  await expect(enqueued).rejects.toMatchObject({ code: "outcome_unknown" });
 });

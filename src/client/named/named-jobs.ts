@@ -18,11 +18,16 @@ export class NamedJobs {
   readonly #line: Line;
   readonly #enqueues: Enqueues;
 
-  constructor(send: Line["send"], track: Line["track"] = (change) => change) {
+  constructor(
+    send: Line["send"],
+    track: Line["track"] = (change) => change,
+    retries?: Line["retries"],
+  ) {
     this.#line = {
       send: (request, signal) => send(request, signal).catch(explainOlder),
       results: new SharedResults(send),
       track,
+      retries,
     };
     this.#enqueues = new Enqueues(this.#line.send);
   }
@@ -42,7 +47,7 @@ export class NamedJobs {
   async #one(task: string, input: unknown, options: EnqueueOptions): Promise<Enqueued> {
     const { callTimeout: _time, signal: _signal, ...settings } = options;
     const job = encode(Object.assign(settings, { task, input }));
-    const [answer] = await this.#enqueues.add([job], limitOf(options));
+    const [answer] = await this.#enqueues.add([job], limitOf(options, this.#line.retries));
     if (answer === undefined || answer instanceof Error) throw answer;
     return answer;
   }
@@ -58,11 +63,14 @@ export class NamedJobs {
 
   /** Each part has the whole time limit, so any number of jobs can be sent. A part that runs out of it is the last. */
   async #sendInParts(all: readonly EncodedJob[], options: NamedCallOptions) {
-    const limit = limitOf(options);
+    const limit = limitOf(options, this.#line.retries);
     const answers: (Enqueued | Error)[] = [];
     while (answers.length < all.length && !limit.signal?.aborted) {
       const next = all.slice(answers.length, answers.length + requestJobsMax);
-      const part = await this.#enqueues.add(next.slice(0, fitting(next)), limit);
+      const part = await this.#enqueues.add(next.slice(0, fitting(next)), {
+        ...limit,
+        begin: performance.now(),
+      });
       answers.push(...part);
       if (part.some((one) => one instanceof SkeinError && one.kind.retryable)) break;
     }

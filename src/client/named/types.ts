@@ -7,7 +7,7 @@ import type { JobView } from "../../protocol/views.ts";
 
 /** What ends one call about a named job. Neither ends the job. */
 export interface NamedCallOptions {
-  /** How long the call keeps trying to get an answer. Defaults to "5s". */
+  /** How long the call keeps trying to get an answer. Defaults to "5s". Inside a task, a call waits out any outage. */
   readonly callTimeout?: Duration | undefined;
   /** Aborts the call. */
   readonly signal?: AbortSignal | undefined;

@@ -57,6 +57,8 @@ export interface WorkerFacts extends WaitWords {
   readonly ailing?: ReadonlyMap<number, string>;
   /** The reason that the result of a finished attempt cannot be stored yet. */
   readonly unstored?: string | undefined;
+  /** The reason that a running attempt is stalled. */
+  readonly stalled?: string | undefined;
   /** Says which file a task waits for and where its copies are, in whole sentences. */
   readonly absent?: (hash: string) => string | undefined;
   /** A pool is getting a worker, so nobody should start one by hand. */
@@ -115,12 +117,16 @@ function ended(job: Job, task: number): Reason {
 }
 
 function assigned(state: State, job: Job, task: number, time: number, said: WorkerFacts): Reason[] {
-  const { started, unstored } = said;
+  const { started, unstored, stalled } = said;
   const worker = state.workers.get(workerOf(job.tasks, task));
   const id = worker?.info.id ?? "?";
   if (unstored !== undefined) {
     const text = `It ran on worker ${id}, and its result waits there: ${unstored}.`;
     return [reason("result", text, [id])];
+  }
+  if (stalled !== undefined) {
+    const text = `It runs on worker ${id}, and its timeouts are paused: ${stalled}.`;
+    return [reason("stalled", text, [id])];
   }
   const ails = said.ailing?.get(worker?.number ?? 0);
   if (ails !== undefined && started !== true) {

@@ -40,6 +40,7 @@ type Remedy = readonly [sign: RegExp, kind: FailureKind, todo: string];
 /** PgBouncer has one code for all of its errors, and the driver has none. */
 const remedies: readonly Remedy[] = [
   [/^53100/, "full", "Give the database a larger disk."],
+  [/^25006/, "away", "Make the database writable again, or let the URL name the primary."],
   [
     /^42501/,
     "refused",

@@ -20,7 +20,7 @@ import {
   type WorkerId,
 } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { WorkerLoad, WorkerMessage } from "../../protocol/messages.ts";
+import { unstoredMax, type WorkerLoad, type WorkerMessage } from "../../protocol/messages.ts";
 import { endReasons, type Manifest } from "../../protocol/model.ts";
 import {
   decodeOutcomes,
@@ -310,9 +310,6 @@ function shortened(message: WorkerMessage): WorkerMessage {
   );
   return { ...message, tasks, load: shortenedLoad(message.load) };
 }
-
-/** Listing more waiting results than this would add no information. */
-const unstoredMax = 20;
 
 function shortenedLoad({ ailing, unstored = [], ...load }: WorkerLoad): WorkerLoad {
   const said = unstored.slice(0, unstoredMax);

@@ -109,6 +109,8 @@ export const stepRoutes = {
       records: z.array(recordSchema),
       /** A child may need what the attempt holds, so the attempt should suspend at once. */
       holdsUp: z.boolean(),
+      /** Says why the journal is full or failing. The attempt should begin no step meanwhile. */
+      blocked: z.string().optional(),
     }),
   },
 } as const satisfies Record<string, Route>;

@@ -35,14 +35,14 @@ const keys = new IdempotencyKeys(newClientId());
 const requests = new SharedRequests(keys);
 
 export async function openForAttempt(parent: Parent): Promise<Skein> {
-  const { token, over } = parent;
+  const { token, over, patience } = parent;
   const options = await callerOptionsOf(parent);
-  const plain = createClient({ ...options, lifetime: over, SubmitGroups });
+  const plain = createClient({ ...options, lifetime: over, patience, SubmitGroups });
   const isParent = submitsChildren(plain);
   const client = isParent ? forChildren(plain, parent) : plain;
   const traceparent = isParent ? parent.traceparent : undefined;
   const lasting = groupCalls(new Caller(options));
-  requests.add({ client, pass: token, over, lasting, traceparent });
+  requests.add({ client, pass: token, over, lasting, traceparent, patience });
   makeFilesWith(client, parent.makeFile);
   over.throwIfAborted();
   const skein = new Skein(client, async () => {}, { parent });
@@ -73,10 +73,6 @@ function forChildren(client: WholeClient, parent: Parent): WholeClient {
       files.sendWith(lines, () => client.part(job, part, lines, options)),
     keep: (name, line, options) => files.sendWith(line, () => client.keep(name, line, options)),
     save: (step, line, options) => files.sendWith(line, () => client.save(step, line, options)),
-    attemptSteps: (body, options) => {
-      const lines = body.add?.map((ask) => ("value" in ask ? ask.value : "")).join("\n");
-      return files.sendWith(lines ?? "", () => client.attemptSteps(body, options));
-    },
     request: (request, options) => {
       if (!request.waitMs) return client.request(request, options);
       const poll = (mayWait: boolean) =>

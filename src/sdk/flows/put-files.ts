@@ -8,15 +8,17 @@ import { filesIn } from "../../protocol/lines.ts";
 import { Semaphore } from "../data/semaphore.ts";
 import type { Parent } from "../submit/parent.ts";
 
+type Source = Pick<Parent, "hasPut" | "readPut">;
+
 const turns = new Semaphore(4);
 
 export class PutFiles {
   readonly #client: Client;
-  readonly #parent: Parent;
+  readonly #parent: Source;
   /** Many children may name one file at the same time. */
   readonly #underWay = new Map<string, Promise<unknown>>();
 
-  constructor(client: Client, parent: Parent) {
+  constructor(client: Client, parent: Source) {
     this.#client = client;
     this.#parent = parent;
   }
@@ -36,7 +38,7 @@ export class PutFiles {
 
   #upload(file: FileRef): Promise<unknown> {
     const { hash, size } = file;
-    const open = () => this.#parent.makeFile(file).stream();
+    const open = () => this.#parent.readPut(file);
     const upload = turns
       .run(this.#client, undefined, () => this.#client.upload({ open, hash, size }))
       .finally(() => this.#underWay.delete(hash));

@@ -1,14 +1,16 @@
 // A slot's connections to the leader. All its attempts share them, so a warm slot dials nothing.
 
 import type { CallerOptions } from "../../client/calls.ts";
-import { onceWaiting } from "../../client/wait.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { limits } from "../../protocol/limits.ts";
 import { openNodeTransport, type NodeTransport } from "../node-transport.ts";
 import type { Parent } from "../submit/parent.ts";
 
-export type AttemptAccess = Pick<Parent, "url" | "token" | "over" | "onGivenUp" | "onWaits">;
+export type AttemptAccess = Pick<
+  Parent,
+  "url" | "token" | "over" | "onGivenUp" | "patience" | "hasPut" | "readPut"
+>;
 
 /** By pin. A cluster gets its pin when it first listens on a network, which a slot may live to see. */
 const transports = new Map<string | undefined, Promise<NodeTransport>>();
@@ -16,7 +18,6 @@ const transports = new Map<string | undefined, Promise<NodeTransport>>();
 /** The options of a caller that has an attempt's pass. */
 export async function callerOptionsOf(access: AttemptAccess): Promise<CallerOptions> {
   const { url, token, over } = access;
-  const sayWaiting = onceWaiting((text) => console.error(`[skein] ${text}`));
   return {
     masters: [url],
     // The worker knows the way to the leader, which this process may not be able to dial.
@@ -26,8 +27,6 @@ export async function callerOptionsOf(access: AttemptAccess): Promise<CallerOpti
     onRefused: (error) => {
       if (over.aborted) return;
       if (error.code === "attempt_over" || error.details.ended) access.onGivenUp(error);
-      sayWaiting(error);
-      if (error.details.waits) access.onWaits();
     },
   };
 }

@@ -1,24 +1,91 @@
 // Sends the requests of an attempt's steps. Most attempts with steps need no other call, so this loads neither the
-// SDK nor the whole client.
+// SDK nor the whole client, until a value must be uploaded.
+//
+// An abort ends only the reads. Whatever records a step continues until the attempt ends (Q12).
 
 import { makeAsk, type Answer } from "../../client/ask.ts";
-import { Caller } from "../../client/calls.ts";
-import { stepCalls, type AttemptStepsBody } from "../../client/job-calls.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { Caller, type CallerOptions } from "../../client/calls.ts";
+import { stepCalls, type AttemptStepsBody, type StepClient } from "../../client/job-calls.ts";
+import { pause } from "../../client/wait.ts";
+import { SkeinError, waitsRetryMs } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import { callerOptionsOf, type AttemptAccess } from "./slot-transport.ts";
+import type { StepUploads } from "./step-uploads.ts";
 
-export type StepLink = (body: AttemptStepsBody) => Promise<Answer<"attemptSteps">>;
+type StepsAnswer = Answer<"attemptSteps">;
 
-export async function openStepLink(access: AttemptAccess): Promise<StepLink> {
-  const caller = new Caller({ ...(await callerOptionsOf(access)), lifetime: access.over });
-  const calls = stepCalls(makeAsk(caller));
-  const send: StepLink = (body) => calls.attemptSteps(body, {}).catch(explainOlder);
-  return async (body) => {
-    if (!body.wait) return send(body);
-    const { pollOnSeat } = await import("./seats.ts");
-    return pollOnSeat((mayWait) => send(mayWait ? body : { ...body, wait: 0 }), access.over);
-  };
+export class StepLink {
+  readonly #access: AttemptAccess;
+  readonly #options: CallerOptions;
+  readonly #calls: StepClient;
+  #uploads: Promise<StepUploads> | undefined;
+  #readying: Promise<void> | undefined;
+  /** The leader's last answer said that no step should begin. */
+  isBlocked = false;
+
+  /** `closed` aborts when the attempt ends. */
+  static async open(access: AttemptAccess, closed: AbortSignal): Promise<StepLink> {
+    return new StepLink(access, { ...(await callerOptionsOf(access)), lifetime: closed });
+  }
+
+  private constructor(access: AttemptAccess, options: CallerOptions) {
+    this.#access = access;
+    // The slot times these requests itself, because it knows what each is for.
+    const patience: CallerOptions["patience"] = {
+      during: (wait) => wait,
+      failed: (error) => access.patience?.failed(error),
+    };
+    this.#options = { ...options, patience };
+    this.#calls = stepCalls(makeAsk(new Caller(this.#options)));
+  }
+
+  async exchange(body: AttemptStepsBody): Promise<StepsAnswer> {
+    if (body.wait) {
+      const { pollOnSeat } = await import("./seats.ts");
+      const poll = (mayWait: boolean) => this.#send(mayWait ? body : { ...body, wait: 0 });
+      return pollOnSeat(poll, this.#access.over);
+    }
+    const lines = body.add?.flatMap((ask) => ("value" in ask ? ask.value : [])) ?? [];
+    if (!lines.some(namesPayload)) return this.#send(body);
+    return (await this.#openUploads()).sendWith(lines, () => this.#send(body));
+  }
+
+  /** Stores JSON that is too long for the journal, and returns the line that refers to it. */
+  async store(json: string, name: string): Promise<string> {
+    return (await this.#openUploads()).store(json, name);
+  }
+
+  /** Resolves when the leader answers, and has room. Parallel steps share the wait. */
+  ready(): Promise<void> {
+    return (this.#readying ??= this.#awaitRoom().finally(() => (this.#readying = undefined)));
+  }
+
+  /** The leader holds this read while an append is pending, so an answer shows that its journal works. */
+  async #awaitRoom(): Promise<void> {
+    for (;;) {
+      const { blocked } = await this.#send({ after: Number.MAX_SAFE_INTEGER });
+      if (blocked === undefined) return;
+      this.#access.patience?.failed(new SkeinError("stalled", blocked));
+      await pause(waitsRetryMs, this.#access.over);
+    }
+  }
+
+  async #send(body: AttemptStepsBody): Promise<StepsAnswer> {
+    const signal = body.add ? undefined : this.#access.over;
+    const answer = await this.#calls.attemptSteps(body, { signal }).catch(explainOlder);
+    this.isBlocked = answer.blocked !== undefined;
+    return answer;
+  }
+
+  #openUploads(): Promise<StepUploads> {
+    return (this.#uploads ??= import("./step-uploads.ts").then(
+      ({ StepUploads }) => new StepUploads(this.#options, this.#access),
+    ));
+  }
+}
+
+function namesPayload(line: string): boolean {
+  return line.startsWith("@") || line.includes('$skein":"File"');
 }
 
 function explainOlder(error: unknown): never {

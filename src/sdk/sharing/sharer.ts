@@ -3,7 +3,7 @@
 
 import type { WholeClient } from "../../client/index.ts";
 import type { GroupClient } from "../../client/job-calls.ts";
-import { onAbort } from "../../client/wait.ts";
+import { onAbort, type Patience } from "../../client/wait.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 export interface Sharer {
@@ -11,6 +11,7 @@ export interface Sharer {
   /** Only the client of an attempt has these. `over` aborts when the attempt ends. */
   readonly pass?: string;
   readonly over?: AbortSignal;
+  readonly patience?: Patience | undefined;
   /** Has the attempt's pass, but its requests outlive the attempt. So they can carry those of others. */
   readonly lasting?: GroupClient;
   /** The trace context of submits that have none. */

@@ -89,7 +89,9 @@ export class SharedSubmits {
       member.answer.resolve(undefined);
     });
     try {
-      const receipt = await member.answer.promise;
+      // Another attempt may carry the request, and only that one's client would notice the wait.
+      const { promise } = member.answer;
+      const receipt = await (sharer.patience?.during(promise) ?? promise);
       if (receipt) return receipt;
     } finally {
       forget?.();

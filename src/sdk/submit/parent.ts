@@ -1,6 +1,7 @@
 // What the SDK knows about the attempt that it runs in, when it is that attempt's `ctx.skein`.
 
 import type { Client } from "../../client/index.ts";
+import type { Patience } from "../../client/wait.ts";
 import type { StoredFile } from "../../files/stored-file.ts";
 import type { JobEnvironment } from "../../protocol/compute/environment.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
@@ -18,8 +19,8 @@ export interface Parent {
   readonly returned: AbortSignal;
   /** Called when a master says that the attempt is over, which its worker may not know yet. */
   readonly onGivenUp: (error: Error) => void;
-  /** Called each time that a master tells a call to wait. */
-  readonly onWaits: () => void;
+  /** Lets calls wait out an outage. A replica has none. */
+  readonly patience: Patience | undefined;
   /** Delays the attempt's success until the change has been made or has failed. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
   /** Returns the hash of the parent's bundle, or undefined if the task is one of its app. @throws SkeinError `unknown_task` */
@@ -31,6 +32,8 @@ export interface Parent {
   readonly makeFile: (ref: FileRef) => StoredFile;
   /** Whether the attempt has stored this file with `ctx.put`. */
   readonly hasPut: (hash: string) => boolean;
+  /** Reads such a file, even after an abort. */
+  readonly readPut: (file: FileRef) => AsyncIterable<Uint8Array>;
 }
 
 /** Whether a later attempt may claim what this client submits (F2). A replica's jobs are never children. */

@@ -189,7 +189,10 @@ export class AppSlots implements Executor, AppOffer {
     for (const slot of this.#slots) slot.stop(false);
     // A parent may wait for a child that only this worker can run.
     await this.#until(isEmpty, this.#o.drainMs);
-    for (const slot of this.#slots) slot.stop(true);
+    for (const slot of this.#slots) {
+      if (slot.stopAfterRecording) slot.stopAfterRecording();
+      else slot.stop(true);
+    }
     await this.#until(isEmpty, Infinity);
   }
 

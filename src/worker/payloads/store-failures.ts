@@ -6,7 +6,7 @@
 import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { UnstoredResult } from "../../protocol/messages.ts";
+import { unstoredMax, type UnstoredResult } from "../../protocol/messages.ts";
 import { sizeText } from "../../protocol/text.ts";
 import type { LeaderFailure } from "./master-http.ts";
 
@@ -55,21 +55,18 @@ function whyOf({ status, code, detail }: LeaderFailure, size: number): string | 
   return `the master cannot store its ${sizeText(size)}: ${detail.replace(/\.$/, "")}`;
 }
 
-/** A few examples are enough to show the problem. */
-const namedMax = 20;
-
-/** Tracks the results that no master can store, so the cluster can explain why their tasks are waiting. */
+/** Tracks stalled attempts and the results that no master can store, so the cluster can explain why their tasks are waiting. */
 export class UnstoredResults {
   readonly #all = new Map<string, UnstoredResult>();
 
   /** An undefined `why` means that the result is no longer waiting. */
   set(at: Omit<UnstoredResult, "why">, why: string | undefined): void {
-    const key = `${at.job}/${at.task}/${at.attempt}`;
+    const key = `${at.job}/${at.task}/${at.attempt}/${at.isRunning}`;
     if (why === undefined) this.#all.delete(key);
     else this.#all.set(key, { ...at, why });
   }
 
   first(): readonly UnstoredResult[] {
-    return [...this.#all.values()].slice(0, namedMax);
+    return [...this.#all.values()].slice(0, unstoredMax);
   }
 }

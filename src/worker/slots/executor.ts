@@ -77,7 +77,7 @@ export interface Slot {
   drop(): void;
   /**
    * Cancels one attempt. A waiting attempt ends with `code`. For a running attempt, `ctx.signal` is aborted
-   * (a command gets SIGTERM), and the process group is killed after `graceMs`.
+   * (a command gets SIGTERM), and the process group is killed after `graceMs`, or once its finished step is recorded.
    */
   cancel(given: SlotAttempt, code: number, graceMs: number): void;
   /** Says that the running attempt waits for a child, or no longer does. It is not silent meanwhile. */
@@ -89,6 +89,8 @@ export interface Slot {
    * `limits.retireMs`. `onExit` follows.
    */
   stop(force: boolean): void;
+  /** Stops by force as soon as no finished step waits to be recorded. */
+  stopAfterRecording?(): void;
 }
 
 export interface DeviceLease {

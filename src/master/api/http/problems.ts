@@ -4,6 +4,7 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
 import { isFull, SkeinError, toProblem, type ErrorCode } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -74,7 +75,9 @@ export function heldIfFull(
   request: FastifyRequest,
   error: SkeinError,
 ): SkeinError {
-  const pass = isFull(error) ? bearerOf(request.raw).pass : undefined;
+  // Any other overload may last until the caller itself has ended.
+  const isInboxFull = error.code === "overloaded" && loop.inboxBytes >= limits.inboxBytesMax;
+  const pass = isFull(error) || isInboxFull ? bearerOf(request.raw).pass : undefined;
   return pass ? loop.peek((state) => troubles.held.hold(state, pass, error)) : error;
 }
 
@@ -85,9 +88,13 @@ function withEngineAdvice(
   master: Pick<Master, "journal" | "leadership">,
   error: SkeinError,
 ): SkeinError {
-  const { code, message, details } = error;
-  const advice = ofJournal.has(code) ? adviceOnEngine(master) : undefined;
+  const { code, details } = error;
+  if (!ofJournal.has(code)) return error;
+  const { failure } = master.journal;
+  const advice = failure?.todo ?? adviceOnEngine(master);
   if (advice === undefined) return error;
+  const isSaid = !failure || error.message.includes(failure.text);
+  const message = isSaid ? error.message : `${error.message} ${failure.text}`;
   // A change whose outcome is unknown must still be repeated with its key.
   return new SkeinError(code, message, {
     ...details,

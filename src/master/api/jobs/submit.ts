@@ -163,7 +163,8 @@ function contentOf({ head, lines, bytes }: Submission): Uint8Array {
 const nothingAfter = { after: [], archived: new Map<string, string>() };
 
 /** Refuses new work, with a retry time, if the journal or the inbox is full (J7). Results are still accepted. */
-export function checkCapacity({ loop, usage, database }: Master): void {
+export function checkCapacity(master: Master): void {
+  const { usage, database } = master;
   const { share } = usage();
   if (share >= limits.refuseSubmitsAt) {
     const full = fullDatabase(database?.room.facts);
@@ -173,6 +174,10 @@ export function checkCapacity({ loop, usage, database }: Master): void {
       retryAfter: 10,
     });
   }
+  checkInbox(master);
+}
+
+export function checkInbox({ loop }: Master): void {
   if (loop.inboxBytes < limits.inboxBytesMax) return;
   throw new SkeinError("overloaded", "Too many requests are waiting for the journal.", {
     retryAfter: 1,

@@ -5,12 +5,13 @@ import type { AttemptName } from "../../../core/flows/flow.ts";
 import { present } from "../../../core/invariants.ts";
 import { steppingJob, type StepsRecorded } from "../../../core/steps/record.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
+import { whyNoRoom } from "../../health/troubles/of-database.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
 import { securePayloads } from "../jobs/named-payloads.ts";
-import { checkCapacity } from "../jobs/submit.ts";
+import { checkInbox } from "../jobs/submit.ts";
 import { wholeRecords } from "../records/whole-records.ts";
 import { payloadsOf, readLine } from "../data/kept-line.ts";
 import { firstStepTypes, type StepRecord } from "../../../protocol/model.ts";
@@ -36,7 +37,12 @@ export async function handleAttemptSteps(
     after + records.length >= count
       ? [...records]
       : await wholeRecords(context.master, name, { after, count });
-  return { records: body.version ? news : news.map(forOldWorker), holdsUp };
+  const blocked = context.master.journal.failure?.text ?? whyNoRoom(context.master);
+  return {
+    records: body.version ? news : news.map(forOldWorker),
+    holdsUp,
+    ...(blocked && { blocked }),
+  };
 }
 
 /** A worker of 0.7.0 counts a record that ends no wait, and otherwise ignores it. */
@@ -50,7 +56,8 @@ async function record(
   attempt: AttemptName,
   { request, add: asks }: Call<"attemptSteps">["body"],
 ): Promise<StepsRecorded> {
-  checkCapacity(master);
+  // Like an outcome, a record belongs to work that was accepted, so it may use the reserve (J7).
+  checkInbox(master);
   const lines = asks.flatMap((ask) => (ask.type === "value" ? [ask.value] : []));
   const payloads = [...new Set(lines.flatMap((line) => payloadsOf(readLine(line))))];
   if (payloads.length > 0)

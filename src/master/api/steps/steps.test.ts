@@ -202,3 +202,14 @@ test("deleting a job removes its steps from the archive", async () => {
   await world.call("DELETE", `/v1/jobs/${id}`);
   await expect.poll(() => world.master.archive.steps(number, 0, 0)).toEqual([]);
 });
+
+test("a nearly full journal still takes records, and says when no further step should begin", async () => {
+  world.usage.share = 0.85;
+  const waiting = await add(0, value("charge"), waitForPay);
+  expect([waiting.status, waiting.json["blocked"]]).toEqual([200, undefined]);
+  world.usage.share = 0.95;
+  expect((await add(2, value("ship"))).json).toMatchObject({
+    records: [value("ship")],
+    blocked: expect.stringContaining("95 % full"),
+  });
+});

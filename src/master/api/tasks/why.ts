@@ -11,13 +11,13 @@ import { asError } from "../../../lib/as-error.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { toolWords } from "../../../protocol/compute/tools.ts";
 import { taskName } from "../../../protocol/ids.ts";
-import { limits } from "../../../protocol/limits.ts";
 import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
 import { plural } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
-import { fullDatabase } from "../../health/troubles/of-database.ts";
+import { whyNoRoom } from "../../health/troubles/of-database.ts";
+import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { PoolNews } from "../../controllers/scaling/pool-words.ts";
 import { deviceReasons } from "../../workers/held-devices.ts";
@@ -82,7 +82,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         timeText: sentenceTime,
         ailing,
         wall,
-        unstored: waits?.why,
+        [waits?.isRunning ? "stalled" : "unstored"]: waits?.why,
         absent: (hash) => absentText(master, { state, job: found, task }, hash),
       });
       const held = master.troubles.held.reason(state, found.number, task);
@@ -146,11 +146,11 @@ function withPools(
 function alive(master: Master, live: Live, task: number, record: TaskRecord): WhyView {
   if (record.outcome)
     return ended(taskName(live.id, task), record.outcome, attemptsOf(record, live));
-  const stopped = live.state === "ready" ? dispatchStopped(master) : undefined;
+  const stopped = journalReason(master, live);
   return {
     ...whyView(live.id, task, stopped ? whileStopped(live, stopped) : live),
     state: live.running ? "running" : live.state,
-    stuck: live.stuck || stopped !== undefined,
+    stuck: live.stuck || (stopped !== undefined && live.state === "ready"),
     attempts: attemptsOf(record, live),
   };
 }
@@ -192,15 +192,13 @@ function ended(task: string, outcome: Outcome, attempts: WhyView["attempts"]): W
   return { task, state, verdict, reasons, line: null, forecast: null, change: [], attempts };
 }
 
-/** Reports that a full disk has stopped dispatch (J7). The core cannot, since usage is not in the state. */
-function dispatchStopped({ usage, database }: Master): Reason | undefined {
-  const { share } = usage();
-  if (share < limits.stopDispatchAt) return undefined;
-  const full = fullDatabase(database?.room.facts);
-  if (full) return { rule: "journal", text: `${full.text} ${full.todo}`, workers: [] };
-  const percent = Math.min(100, Math.round(share * 100));
-  const text = `Nothing is started: the journal or its disk is ${percent} % full. Free space.`;
-  return { rule: "journal", text, workers: [] };
+/** Reports that the journal keeps a task from starting or from recording. The core cannot, since that is not in the state. */
+function journalReason(master: Master, { state }: Live): Reason | undefined {
+  if (state !== "ready" && state !== "assigned") return undefined;
+  const advice = adviceOnEngine(master);
+  const away = advice && `Nothing is started or recorded: ${advice}`;
+  const text = away ?? (state === "ready" ? whyNoRoom(master) : undefined);
+  return text === undefined ? undefined : { rule: "journal", text, workers: [] };
 }
 
 function lineText({ before, tasks, jobs }: InLine): string {

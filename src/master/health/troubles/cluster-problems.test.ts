@@ -107,6 +107,19 @@ test("a task that ran and whose result cannot be stored says so", async () => {
   expect(await verdict()).toMatch(/^Healthy/);
 });
 
+test("a stalled attempt says what it waits for, and is not taken for a result", async () => {
+  const worker = await world.register("w1");
+  const job = await world.submit([1]);
+  await expect.poll(() => world.assigned(worker, job).length).toBe(1);
+  const number = world.master.loop.peek((state) => state.jobNumbers.get(job) ?? 0);
+  const reason = "a step waits to be recorded";
+  says(worker, { unstored: [{ job: number, task: 0, attempt: 1, why: reason, isRunning: true }] });
+  expect((await why(job)).verdict).toBe(
+    `It runs on worker w1, and its timeouts are paused: ${reason}.`,
+  );
+  expect(await verdict()).toMatch(/^Healthy/);
+});
+
 test("tasks that ask are named, with the command that goes on", async () => {
   const worker = await world.register("w1");
   const job = await world.submit([1, 2], {}, { ...needs({ cpu: 1 }), onFailure: "ask" });

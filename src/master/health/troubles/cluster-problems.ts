@@ -159,7 +159,7 @@ function ofLacking({ archive }: Master): Problem[] {
 
 /** Reports values that the masters cannot store. */
 function ofResults({ sessions, copies }: Master, state: State): Problem[] {
-  const waiting = sessions.conditions.unstored(state);
+  const waiting = sessions.conditions.unstored(state).filter(({ isRunning }) => !isRunning);
   const problems = waiting.slice(0, eachMax).flatMap(({ job: number, task, why }) => {
     const job = state.jobs.get(number);
     if (!job) return [];

@@ -4,6 +4,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import { plural, sizeText } from "../../../protocol/text.ts";
 import type { RoomFacts } from "../../storage/disk/database-room.ts";
+import type { Master } from "../../wiring/parts.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 
 const hourMs = 3_600_000;
@@ -37,6 +38,16 @@ export function fullDatabase(room: RoomFacts | undefined) {
   const late = room.leavingBytes - room.bytesMax * limits.databaseLeavingShare;
   const soon = late > 0 ? ` Deleted data will free ${sizeText(late)} within two hours.` : "";
   return { text: `${taken(room)}, so submits are refused${stopped}.${soon}`, todo: roomNow };
+}
+
+/** Says why no task or step starts, if the journal lacks room (J7). */
+export function whyNoRoom({ usage, database }: Master): string | undefined {
+  const { share } = usage();
+  if (share < limits.stopDispatchAt) return undefined;
+  const full = fullDatabase(database?.room.facts);
+  if (full) return `${full.text} ${full.todo}`;
+  const percent = Math.min(100, Math.round(share * 100));
+  return `Nothing is started: the journal or its disk is ${percent} % full. Free space.`;
 }
 
 function taken({ bytes, bytesMax }: RoomFacts): string {

@@ -22,11 +22,13 @@ export function freshLeader({
   return leadership.leaderElsewhere() === undefined ? undefined : leader;
 }
 
-/** Returns the advice if the journal's server has not answered for longer than an election in etcd takes. */
+/** Returns the advice if the journal's server fails, or has been silent for longer than an election in etcd takes. */
 export function adviceOnEngine({
   journal,
   leadership,
 }: Pick<Master, "journal" | "leadership">): string | undefined {
+  const { failure } = journal;
+  if (failure) return `${failure.text} ${failure.todo}`;
   const advice = ifSilent[journal.engine];
   return advice && leadership.newsAgeMs() > limits.suspectAfterMs ? advice : undefined;
 }

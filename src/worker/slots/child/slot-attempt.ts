@@ -9,6 +9,7 @@ import { jobsOf } from "../shared/wire.ts";
 import type { AttemptFiles, SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { SlotSkein } from "./slot-skein.ts";
+import { AttemptStalls } from "./slot-stalls.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
 import { isWrapOf } from "./slot-wrap.ts";
 import type { Halt } from "../steps/step-port.ts";
@@ -42,6 +43,7 @@ export interface RunnerAttempt {
   skein: SlotSkein | undefined;
   /** The `skein` that a suspension has ended. What the function has left behind gets no other. */
   suspended?: SlotSkein | undefined;
+  stalls?: AttemptStalls;
   /** Set once the task has asked for a step or a wait. */
   steps?: StepRun;
   /** Set while a `wrap` waits for the function. The attempt then ends when the wrapper has returned. */
@@ -103,10 +105,31 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     name: attempt.job.name,
     traceparent,
     files: host.filesOf(attempt),
+    stalls: stallsOf(host, attempt),
     successor: () => (isLeftBehind(host, attempt) ? undefined : skeinOf(host, attempt)),
   });
   if (attempt.abort || !host.isRunning(attempt)) skein.end(attempt.abort?.reason);
   return (attempt.skein = skein);
+}
+
+/**
+ * Pauses the attempt's run and idle timeouts until the returned function is called. `why` is a clause for
+ * `skein why`, such as "its replay waits for a step".
+ */
+export function pauseTimeouts(host: AttemptHost, attempt: RunnerAttempt, why: string): () => void {
+  return stallsOf(host, attempt).begin(why);
+}
+
+function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
+  return (attempt.stalls ??= new AttemptStalls({
+    tell(stall) {
+      if (!host.isRunning(attempt)) return false;
+      const question = { kind: "wait", stall } as const;
+      host.outbox.send({ kind: "question", id: 0, seq: attempt.seq, question });
+      return true;
+    },
+    log: (line) => host.within(attempt, () => console.error(line)),
+  }));
 }
 
 /** Whether a suspension has left behind the code that is being executed. A `wrap` goes on until the attempt ends. */
@@ -123,7 +146,7 @@ export function abortRunning(attempt: RunnerAttempt, message: SlotAbort, files: 
   if (attempt.abort) return;
   attempt.abort = message;
   // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
-  attempt.skein?.end(message.reason);
+  attempt.skein?.abort(message.reason);
   attempt.onAbort?.(message);
   attempt.member?.abort?.(abortError(message));
   files.aborted(message);

@@ -17,7 +17,10 @@ interface Asking {
 }
 
 /** What one attempt does with stored files. */
-export type AttemptFiles = Pick<SlotFiles, "ask" | "put" | "kept" | "hasPut" | "makeFile">;
+export type AttemptFiles = Pick<
+  SlotFiles,
+  "ask" | "put" | "kept" | "hasPut" | "readPut" | "makeFile"
+>;
 
 /** What the slot's main loop provides. */
 export interface FilesHost {
@@ -45,6 +48,7 @@ export class Unanswered extends Error {
 
 interface Pending {
   readonly by: Asking;
+  readonly outlastsAbort: boolean;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: Error) => void;
 }
@@ -65,8 +69,7 @@ export class SlotFiles implements FileAccess, Asker {
   readonly makeFile = (ref: FileRef): StoredFile => new StoredFile(ref, this);
 
   async *read(ref: FileRef, from: number, to: number): AsyncGenerator<Uint8Array> {
-    const asker = this.#ofThisAttempt();
-    yield* (await import("./file-io.ts")).readStored(asker, fieldsOf(ref), from, to);
+    yield* readWith(this.#ofThisAttempt(), ref, from, to);
   }
 
   async save(...what: Parameters<FileAccess["save"]>): Promise<void> {
@@ -94,13 +97,22 @@ export class SlotFiles implements FileAccess, Asker {
     return running !== undefined && this.#puts.get(running)?.has(hash) === true;
   }
 
+  /** Reads a file that the attempt has put, even after an abort, because a finished step's value may name it. */
+  readPut(ref: FileRef): AsyncGenerator<Uint8Array> {
+    return readWith(this.#ofThisAttempt({ outlastsAbort: true }), ref, 0, ref.size);
+  }
+
   async kept(name: string): Promise<unknown> {
     if (typeof name !== "string") throw new TypeError("ctx.kept needs a name, as text");
     const json = await this.ask({ kind: "kept", name });
     return json === null ? undefined : decodeValue(new TextDecoder().decode(json), this.makeFile);
   }
 
-  ask<Q extends Question>(question: Q, by = this.#host.running): Promise<Answers[Q["kind"]]> {
+  ask<Q extends Question>(
+    question: Q,
+    by = this.#host.running,
+    outlastsAbort = false,
+  ): Promise<Answers[Q["kind"]]> {
     return new Promise((resolve, reject) => {
       if (!this.isOffered) {
         throw new Error("This worker was started before Skein was updated: restart it");
@@ -111,11 +123,11 @@ export class SlotFiles implements FileAccess, Asker {
         const why = "stored files can be used only while a task runs. Await the call";
         throw this.#unanswered(by?.seq ?? 0, why);
       }
-      if (by.abort) throw this.#unanswered(by.seq, by.abort.reason);
+      if (by.abort && !outlastsAbort) throw this.#unanswered(by.seq, by.abort.reason);
       const id = ++this.#lastId;
       this.#host.outbox.send({ kind: "question", id, seq: by.seq, question });
       // The worker's answer has the type that belongs to the question.
-      this.#pending.set(id, { by, resolve: resolve as Pending["resolve"], reject });
+      this.#pending.set(id, { by, outlastsAbort, resolve: resolve as Pending["resolve"], reject });
     });
   }
 
@@ -136,17 +148,17 @@ export class SlotFiles implements FileAccess, Asker {
   /** An attempt that is being ended does not wait for data. */
   aborted({ seq, reason }: SlotAbort): void {
     for (const [id, pending] of this.#pending) {
-      if (pending.by.seq !== seq) continue;
+      if (pending.by.seq !== seq || pending.outlastsAbort) continue;
       this.#pending.delete(id);
       pending.reject(this.#unanswered(seq, reason));
     }
   }
 
   /** A call that nobody awaited must not fetch data, or lack it, in the name of the next attempt. */
-  #ofThisAttempt(): Asker {
+  #ofThisAttempt({ outlastsAbort = false } = {}): Asker {
     const { running } = this.#host;
     return {
-      ask: (question) => this.ask(question, running),
+      ask: (question) => this.ask(question, running, outlastsAbort),
       doneWith: (path) => this.doneWith(path),
     };
   }
@@ -155,6 +167,10 @@ export class SlotFiles implements FileAccess, Asker {
     this.#host.spoil();
     return new Unanswered(seq, reason);
   }
+}
+
+async function* readWith(asker: Asker, ref: FileRef, from: number, to: number) {
+  yield* (await import("./file-io.ts")).readStored(asker, fieldsOf(ref), from, to);
 }
 
 function fieldsOf({ hash, size, encoding, name }: FileRef): FileRef {

@@ -4,6 +4,7 @@
 // - A task that returns succeeds only after its submits have been answered. So one without `await` loses nothing.
 // - Once the attempt has ended or is aborted, every call fails with `attempt_over`. After a suspension, no call
 //   settles, except those of an app's `wrap`.
+// - Steps are still recorded after an abort, until the attempt ends (Q12).
 
 import { setImmediate } from "node:timers/promises";
 import { enqueueSql } from "../../../client/named/sql.ts";
@@ -15,18 +16,21 @@ import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
 import type { AttemptFiles } from "./slot-files.ts";
 import { checkInBundle, foundByName, slotApp } from "./slot-module.ts";
+import { type AttemptStalls, isRecordingStalled } from "./slot-stalls.ts";
 import { standIn } from "./stand-in.ts";
 import type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
 import type { Parent } from "../../../sdk/submit/parent.ts";
 import type { StepLink } from "../../../sdk/flows/step-link.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
-import { never, type StepPort, type StepRequest } from "../steps/step-port.ts";
+import { never, type StepPort } from "../steps/step-port.ts";
 
 export interface SlotSkeinOptions {
   /** The name of the task or the service, for messages. */
   readonly name: string;
   readonly traceparent: string | undefined;
   readonly files: AttemptFiles;
+  /** A replica has none. It does not wait out an outage, because the callers of its service would pile up. */
+  readonly stalls?: AttemptStalls;
   /** A replica has no result that could keep a file, so its `put` goes to the cluster. */
   readonly isReplica?: boolean;
   /** After a suspension, returns the connection that takes this one's place, if the caller may go on. */
@@ -36,10 +40,13 @@ export interface SlotSkeinOptions {
 export class SlotSkein {
   readonly #o: SlotSkeinOptions;
   readonly #over = new AbortController();
+  /** Unlike `#over`, this is not aborted before the attempt ends. */
+  readonly #closed = new AbortController();
   readonly #returned = new AbortController();
   #skein: Skein | undefined;
   #opening: Promise<Skein> | undefined;
   #linking: Promise<StepLink> | undefined;
+  #stepLink: StepLink | undefined;
   #isSuspended = false;
   #changes = 0;
   /** Resolves when the saves so far have been made or have failed. */
@@ -83,38 +90,50 @@ export class SlotSkein {
   }
 
   stepPort(): StepPort {
+    const { files } = this.#o;
     return {
-      exchange: (request) => this.#exchange(request),
-      store: (json, name) =>
-        this.#use(async ({ client }) => {
-          const { lineFor } = await import("../../../sdk/data/names.ts");
-          const what = `The value of the step ${JSON.stringify(name)}`;
-          return Buffer.from(await lineFor(client, Buffer.from(json), what)).toString();
-        }),
+      exchange: (request) => {
+        const answer = this.#link().then((link) => link.exchange(request));
+        if (request.wait) return answer;
+        if (request.add) return this.#stalled(answer, "a step waits to be recorded", true);
+        return this.#stalled(answer, "it waits for the records of its steps");
+      },
+      store: (json, name) => {
+        const line = this.#link().then((link) => link.store(json, name));
+        return this.#stalled(line, "the value of a step waits to be stored", true);
+      },
       load: (line) => {
         const { stored }: { stored: StoredPayload } = JSON.parse(line.slice(1));
-        return this.#o.files.makeFile({ ...stored, encoding: "json", name: "step" }).text();
+        const json = files.makeFile({ ...stored, encoding: "json", name: "step" }).text();
+        return this.#stalled(json, "it waits for the stored value of a step");
       },
       submit: (invocation) =>
         this.#use(async (skein) => {
           const { submitInvoked } = await import("../../../sdk/flows/invoke.ts");
           return submitInvoked(skein, invocation);
         }),
-      results: (child) => this.#use((skein) => skein.job(child).results()),
+      results: (child) => {
+        const results = this.#use((skein) => skein.job(child).results());
+        return this.#stalled(results, "it waits for the results of a child that has ended");
+      },
+      ready: () => {
+        if (!this.#stepLink?.isBlocked && !isRecordingStalled()) return undefined;
+        const ready = this.#link().then((link) => link.ready());
+        return this.#stalled(ready, "its next step waits until it can be recorded");
+      },
     };
   }
 
-  async #exchange(request: StepRequest): Promise<Awaited<ReturnType<StepLink>>> {
-    // Only the whole client can send a file that the attempt has put.
-    const hasFiles = request.add?.some(
-      (ask) => "value" in ask && ask.value.includes('$skein":"File"'),
-    );
-    if (hasFiles) return this.#use(({ client }) => client.attemptSteps(request));
-    this.#over.signal.throwIfAborted();
+  #stalled<T>(wait: Promise<T>, what: string, isRecording = false): Promise<T> {
+    return this.#o.stalls?.during(wait, what, isRecording) ?? wait;
+  }
+
+  async #link(): Promise<StepLink> {
+    this.#closed.signal.throwIfAborted();
     this.#linking ??= Promise.all([this.#access(), import("../../../sdk/flows/step-link.ts")]).then(
-      ([access, { openStepLink }]) => openStepLink(access),
+      ([access, { StepLink }]) => StepLink.open(access, this.#closed.signal),
     );
-    return (await this.#linking)(request);
+    return (this.#stepLink ??= await this.#linking);
   }
 
   /** Delays the attempt's success until the change has been made or has failed. */
@@ -149,6 +168,12 @@ export class SlotSkein {
   }
 
   end(why = "it has ended"): void {
+    this.abort(why);
+    this.#closed.abort(this.#over.signal.reason);
+  }
+
+  /** Ends all calls, except those that record steps. */
+  abort(why: string): void {
     if (this.#over.signal.aborted) return;
     const message = `This attempt of ${this.#o.name} can no longer use ctx.skein: ${why}.`;
     const hint = "Use ctx.skein only while its attempt runs, and do not keep it for the next one.";
@@ -181,7 +206,7 @@ export class SlotSkein {
   async #access(): Promise<
     AttemptAccess & Pick<Parent, "environment"> & { readonly bundle: string }
   > {
-    const { files } = this.#o;
+    const { files, stalls } = this.#o;
     const { url, token, bundle = "", environment } = await files.ask({ kind: "pass" });
     return {
       url,
@@ -190,8 +215,9 @@ export class SlotSkein {
       environment,
       over: this.#over.signal,
       onGivenUp: (error) => void (this.#givenUp ??= error),
-      // If the worker refuses, only the silence timeout goes on.
-      onWaits: () => void files.ask({ kind: "wait" }).catch(() => {}),
+      patience: stalls,
+      hasPut: (hash) => files.hasPut(hash),
+      readPut: (file) => files.readPut(file),
     };
   }
 
@@ -212,7 +238,6 @@ export class SlotSkein {
       },
       definedEnvironment: foundByName(name)[0]?.policy?.environment,
       makeFile: files.makeFile,
-      hasPut: (hash) => files.hasPut(hash),
     });
   }
 

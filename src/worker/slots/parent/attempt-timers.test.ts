@@ -3,6 +3,7 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { jobOf } from "../../agent/agent.fixture.ts";
+import { stallNoticeMs } from "../shared/file-questions.ts";
 import { phase } from "../shared/rows.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import { AttemptTimers } from "./attempt-timers.ts";
@@ -49,4 +50,32 @@ test("the run timeout goes on while an attempt sleeps", () => {
   expect(expired).toEqual([]);
   clock.pass(2);
   expect(expired).toEqual(["run_timeout"]);
+});
+
+test.each([
+  ["run_timeout", 1_000, 0],
+  ["silence_timeout", 0, 1_000],
+])("a stall does not count toward the %s, from its very start", (name, runMs, silenceMs) => {
+  const { clock, expired, timers, entry } = running(runMs, silenceMs);
+  clock.pass(900);
+  timers.stalled(entry, 200);
+  clock.pass(60_000);
+  timers.stalled(entry, undefined);
+  // A wait that overlaps the last one is not credited twice.
+  clock.pass(100);
+  timers.stalled(entry, 200);
+  timers.stalled(entry, undefined);
+  clock.pass(299);
+  expect(expired).toEqual([]);
+  clock.pass(2);
+  expect(expired).toEqual([name]);
+});
+
+test("a stall that begins just before the timeout is still credited", () => {
+  const { clock, expired, timers, entry } = running(1_000, 0);
+  entry.hasPass = true;
+  clock.pass(990 + stallNoticeMs);
+  timers.stalled(entry, stallNoticeMs);
+  clock.pass(60_000);
+  expect(expired).toEqual([]);
 });

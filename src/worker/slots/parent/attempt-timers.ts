@@ -1,14 +1,17 @@
 // The timeouts of a slot's running attempt. The worker keeps them, so a busy loop in the slot cannot delay
 // them (T2). Loading the module and setup() do not count as run time and have separate limits.
+// Neither does the time in which the attempt is stalled (T5).
 
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
-import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReasons } from "../../../protocol/model.ts";
+import { stallNoticeMs } from "../shared/file-questions.ts";
 import { phase } from "../shared/rows.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 
 const loadMs = 120_000;
 const setupMs = 600_000;
+/** The timeouts of an attempt that calls the cluster wait this long for the notice of a stall that has just begun. */
+const slackMs = 1.5 * stallNoticeMs;
 
 export interface TimersOptions {
   readonly clock: Clock;
@@ -16,7 +19,7 @@ export interface TimersOptions {
   readonly onExpired: (entry: SentAttempt, verdict: Verdict) => void;
 }
 
-export type Wait = "data" | "child";
+export type Wait = "data" | "child" | "cluster";
 
 export class AttemptTimers {
   readonly #options: TimersOptions;
@@ -27,6 +30,10 @@ export class AttemptTimers {
   #waiter: SentAttempt | undefined;
   readonly #waitsFor = new Set<Wait>();
   #waitsSince = 0;
+  /** When the current stall began, when the last one ended, and how long all have lasted in this phase. */
+  #stalledSince = 0;
+  #resumedAt = -Infinity;
+  #stalledMs = 0;
   #cancel: CancelTimer | undefined;
 
   constructor(options: TimersOptions) {
@@ -40,6 +47,7 @@ export class AttemptTimers {
     this.#entry = entry;
     this.#phase = at;
     this.#since = now - forMs;
+    this.#stalledMs = 0;
     this.#arm();
   }
 
@@ -68,6 +76,21 @@ export class AttemptTimers {
     this.#arm();
   }
 
+  /** A stall is a wait that also pauses the run timeout. It has lasted for `forMs`, or is over if that is undefined. */
+  stalled(entry: SentAttempt, forMs: number | undefined): void {
+    const now = this.#options.clock.now();
+    if (forMs !== undefined) {
+      this.waiting(entry, "cluster", true);
+      this.#stalledSince = Math.max(now - forMs, this.#resumedAt);
+      this.#waitsSince = Math.min(this.#waitsSince, this.#stalledSince);
+      return;
+    }
+    this.#resumedAt = now;
+    this.#stalledMs += now - Math.max(this.#since, this.#stalledSince);
+    this.waiting(entry, "cluster", false);
+    this.#arm();
+  }
+
   ended(entry: SentAttempt): void {
     if (this.#entry === entry) this.stop();
   }
@@ -85,24 +108,24 @@ export class AttemptTimers {
     // An attempt with a verdict is already being ended.
     if (!entry || entry.verdict) return;
     const clock = this.#options.clock;
-    const due = this.#due(entry.job);
+    const due = this.#due(entry);
     if (due === undefined) return;
     this.#cancel = clock.after(Math.max(1, due.at - clock.now()), () => {
       // New output may have extended the silence deadline.
-      const now = this.#due(entry.job);
+      const now = this.#due(entry);
       if (now && now.at > clock.now()) this.#arm();
       else if (now && !entry.done && !entry.verdict) this.#options.onExpired(entry, now.verdict);
     });
   }
 
   /** The earliest deadline. */
-  #due(job: JobDescriptor): { at: number; verdict: Verdict } | undefined {
+  #due({ job, hasPass }: SentAttempt): { at: number; verdict: Verdict } | undefined {
     const waits = this.#waiter === this.#entry;
     if (this.#phase === phase.files || (waits && this.#phase === phase.setup)) return undefined;
-    const { runMs } = job.timeouts;
+    const runMs = waits && this.#waitsFor.has("cluster") ? 0 : job.timeouts.runMs;
     const silenceMs = waits ? 0 : job.timeouts.silenceMs;
     const due = (at: number, reason: { code: number }, text: string) => ({
-      at,
+      at: hasPass ? at + slackMs : at,
       verdict: { code: reason.code, reason: text, graceMs: job.killGraceMs, overSuccess: true },
     });
     if (this.#phase === phase.load) {
@@ -114,7 +137,7 @@ export class AttemptTimers {
       return due(this.#since + setupMs, endReasons.runTimeout, text);
     }
     const run = due(
-      this.#since + runMs,
+      this.#since + this.#stalledMs + runMs,
       endReasons.runTimeout,
       `it ran longer than its run timeout of ${runMs} ms`,
     );

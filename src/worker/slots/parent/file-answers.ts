@@ -12,7 +12,7 @@ import { sizeText } from "../../../protocol/text.ts";
 import { GoneError } from "../../payloads/master-http.ts";
 import { NoInputError, type TaskFiles } from "../../payloads/task-files.ts";
 import type { Answers, Question, Questions } from "../shared/file-questions.ts";
-import type { Refusal, SlotAnswer, SlotQuestion } from "../shared/file-questions.ts";
+import type { Refusal, SlotAnswer, SlotQuestion, Stall } from "../shared/file-questions.ts";
 import { toTaskError } from "../shared/task-errors.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { inputKey, type LocalInput } from "./local-inputs.ts";
@@ -27,6 +27,7 @@ export interface AnswerHandlers {
   readonly abort: (entry: SentAttempt, verdict: Verdict) => void;
   /** Called when an attempt starts or stops waiting for answers. */
   readonly onWaiting: (entry: SentAttempt, isWaiting: boolean) => void;
+  readonly onStall?: (entry: SentAttempt, stall: Stall | null) => void;
 }
 
 type HeldInputs = Map<string, Promise<LocalInput>>;
@@ -59,9 +60,11 @@ export class FileAnswers {
   /** Never rejects. */
   async answer(entry: SentAttempt | undefined, { id, question }: SlotQuestion): Promise<void> {
     if (typeof id !== "number") return;
-    const { send, abort } = this.#handlers;
+    const { send, abort, onStall } = this.#handlers;
     try {
       if (!entry || entry.done) throw new Error("the attempt has ended");
+      if (question.kind === "wait" && question.stall !== undefined)
+        return onStall?.(entry, question.stall);
       send({ kind: "answer", id, value: await this.#whileWaiting(entry, question) });
     } catch (error) {
       const verdict = entry && verdictOf(entry, error);
@@ -130,6 +133,7 @@ export class FileAnswers {
           return (await held.files.kept(String(question.name))) ?? null;
         case "pass":
           onUncacheable?.(entry.given, "skein");
+          entry.hasPass = true;
           return await this.#pass(entry);
         case "wait":
           return await this.#wait(entry, held, question);
@@ -170,21 +174,18 @@ export class FileAnswers {
   }
 
   /** A task that takes most of the disk is what fills it. If it waited, nothing would ever make room. */
-  async #wait(entry: SentAttempt, held: Held, { bytes }: Questions["wait"]): Promise<null> {
+  async #wait(entry: SentAttempt, held: Held, { bytes = 0 }: Questions["wait"]): Promise<null> {
     const { clock, onUnstored } = this.#support;
     const at = { job: entry.job.number, task: entry.given.task, attempt: entry.given.attempt };
-    if (bytes !== undefined) {
-      const { blocks, bsize } = await statfs(dirname(this.#folder));
-      const own = held.putBytes + bytes;
-      if (!(own <= (blocks * bsize) / 2)) {
-        const message = `The worker's disk is full, and this task's ${sizeText(own)} are more than half of it.`;
-        throw new SkeinError("no_room", message, { hint: "Use a worker with a larger disk." });
-      }
-      onUnstored(at, "its worker's disk is full");
+    const { blocks, bsize } = await statfs(dirname(this.#folder));
+    const own = held.putBytes + bytes;
+    if (!(own <= (blocks * bsize) / 2)) {
+      const message = `The worker's disk is full, and this task's ${sizeText(own)} are more than half of it.`;
+      throw new SkeinError("no_room", message, { hint: "Use a worker with a larger disk." });
     }
-    // The waits of a call that asks again must overlap.
+    onUnstored(at, "its worker's disk is full");
     await new Promise<void>((resolve) => clock.after(1.5 * waitsRetryMs, resolve));
-    if (bytes !== undefined) onUnstored(at, undefined);
+    onUnstored(at, undefined);
     return null;
   }
 

@@ -77,8 +77,9 @@ export class ProcessSlot implements Slot {
       onExit: (exit) => void this.#onExit(exit),
       abort: (entry, verdict) => this.#killer.abort(entry, verdict),
       onWaiting: (entry, isWaiting) => this.#timers.waiting(entry, "data", isWaiting),
+      onStalled: (entry, forMs) => this.#timers.stalled(entry, forMs),
     });
-    this.#killer = new SlotKiller(this.#process.child, this.#queue, job, support);
+    this.#killer = new SlotKiller(this.#process, this.#queue, job, support);
     if (this.pid === undefined) return;
     this.#process.record(this.pid);
     const memoryMiB = memoryLimitMiB(job);
@@ -322,6 +323,10 @@ export class ProcessSlot implements Slot {
       this.#leaving ??= "it was stopped by force";
       this.#killer.kill();
     } else this.#leaveIfIdle();
+  }
+
+  stopAfterRecording(): void {
+    this.#process.stalls.afterRecording(0, () => this.stop(true));
   }
 
   /** Retires the slot. Held attempts are dropped, sent attempts finish, and then the process exits. */

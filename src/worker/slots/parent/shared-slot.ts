@@ -88,6 +88,7 @@ export class SharedSlot implements Slot {
       onExit: (exit) => void this.#onExit(exit),
       abort: (entry, verdict) => this.#abort(entry, verdict),
       onWaiting: (entry, isWaiting) => this.#timeouts.waiting(entry, "data", isWaiting),
+      onStalled: (entry, forMs) => this.#timeouts.stalled(entry, forMs),
     });
     const { pid } = this;
     if (pid === undefined) return;
@@ -317,7 +318,7 @@ export class SharedSlot implements Slot {
       const { job, task } = entry.given;
       this.#retireSoon(`task ${job.id}/${task} (${job.task}) went on after it was aborted`);
     };
-    this.#graces.set(entry, this.#support.clock.after(Math.max(1, graceMs), onOverdue));
+    this.#graces.set(entry, this.#process.stalls.afterRecording(graceMs, onOverdue, entry));
   }
 
   #onBroken(seq: number, error: TaskError): void {
@@ -380,6 +381,10 @@ export class SharedSlot implements Slot {
     else this.#break("it was stopped");
   }
 
+  stopAfterRecording(): void {
+    this.#process.stalls.afterRecording(0, () => this.stop(true));
+  }
+
   #break(why: string): void {
     this.#isBroken = true;
     this.#retireSoon(why);
@@ -388,7 +393,7 @@ export class SharedSlot implements Slot {
   #retireSoon(why: string): void {
     if (this.#process.isGone) return;
     const message = `its process was replaced, and it did not end in time. The cause: ${why}`;
-    this.#deadline ??= this.#support.clock.after(limits.retireMs, () =>
+    this.#deadline ??= this.#process.stalls.afterRecording(limits.retireMs, () =>
       this.#kill({ reason: endReasons.slotDied, message }),
     );
     this.#retire(why);
@@ -409,12 +414,12 @@ export class SharedSlot implements Slot {
   }
 
   #leaveIfDone(): void {
-    const { child, isGone } = this.#process;
+    const { child, isGone, stalls } = this.#process;
     if (this.#retiring === undefined || isGone || this.#open.size > this.#overdue.size) return;
-    if (this.#overdue.size > 0) return child.kill();
     if (this.#stopTimer) return;
-    child.send({ kind: "stop" });
-    this.#stopTimer = this.#support.clock.after(stopMs, () => child.kill());
+    const isEmpty = this.#open.size === 0;
+    if (isEmpty) child.send({ kind: "stop" });
+    this.#stopTimer = stalls.afterRecording(isEmpty ? stopMs : 0, () => child.kill());
   }
 
   #kill(cause: ExitCause): void {

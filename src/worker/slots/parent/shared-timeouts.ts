@@ -94,6 +94,10 @@ export class SharedTimeouts {
     this.#timers.get(entry)?.waiting(entry, what, isWaiting);
   }
 
+  stalled(entry: SentAttempt, forMs: number | undefined): void {
+    this.#timers.get(entry)?.stalled(entry, forMs);
+  }
+
   ended(entry: SentAttempt): void {
     if (this.#timers.size === 0) return;
     this.#timers.get(entry)?.stop();

@@ -1,5 +1,6 @@
 // Ends a slot's attempts by force. An attempt that is cancelled or times out is asked to abort, and the slot
-// is killed after a grace period. Exceeding the memory limit gets no grace period.
+// is killed after a grace period, or once its finished step is recorded.
+// Exceeding the memory limit gets no grace period.
 
 import type { CancelTimer } from "../../../lib/clock.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
@@ -9,12 +10,14 @@ import type { AttemptQueue, SentAttempt, Verdict } from "./attempt-queue.ts";
 import type { WatchedSlot } from "./memory-watch.ts";
 import type { SlotChild } from "./slot-child.ts";
 import type { SlotSupport } from "./slot-support.ts";
+import type { SlotStalls } from "./stalls.ts";
 
 /** A command's group is killed by its slot; the worker waits this much longer before it kills the slot. */
 const commandGraceMs = 2_000;
 
 export class SlotKiller {
   readonly #child: SlotChild;
+  readonly #stalls: SlotStalls;
   readonly #queue: AttemptQueue;
   readonly #support: SlotSupport;
   readonly #runsCommands: boolean;
@@ -28,8 +31,14 @@ export class SlotKiller {
   #reportedGroup = 0;
   #foundGroup: number | undefined;
 
-  constructor(child: SlotChild, queue: AttemptQueue, job: JobDescriptor, support: SlotSupport) {
+  constructor(
+    { child, stalls }: { child: SlotChild; stalls: SlotStalls },
+    queue: AttemptQueue,
+    job: JobDescriptor,
+    support: SlotSupport,
+  ) {
     this.#child = child;
+    this.#stalls = stalls;
     this.#queue = queue;
     this.#support = support;
     this.#runsCommands = job.code.kind === "command";
@@ -74,7 +83,7 @@ export class SlotKiller {
 
   killAfter(ms: number): void {
     this.#cancelKill?.();
-    this.#cancelKill = this.#support.clock.after(Math.max(1, ms), () => this.kill());
+    this.#cancelKill = this.#stalls.afterRecording(ms, () => this.kill());
   }
 
   kill(): void {

@@ -3,7 +3,7 @@
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
-import type { JobDescriptor } from "../../../protocol/messages.ts";
+import type { JobDescriptor, UnstoredResult } from "../../../protocol/messages.ts";
 import type { Devices, Labels } from "../../../protocol/model.ts";
 import type { AttemptLogs } from "../../logs/attempt-logs.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
@@ -25,11 +25,8 @@ export type StoreResult = (
   wishes: StoreResultOptions,
 ) => Promise<{ hash: string; size: number }>;
 
-/** Reports why an attempt's result is not stored yet. An undefined `why` means that the wait is over. */
-export type OnUnstored = (
-  attempt: { readonly job: number; readonly task: number; readonly attempt: number },
-  why: string | undefined,
-) => void;
+/** Reports why an attempt or its result waits. An undefined `why` means that the wait is over. */
+export type OnUnstored = (attempt: Omit<UnstoredResult, "why">, why: string | undefined) => void;
 
 /** Releases payloads whose outcomes will not be reported after all. */
 export type ForgetResults = (hashes: readonly string[]) => void;

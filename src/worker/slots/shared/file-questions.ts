@@ -22,9 +22,25 @@ export interface Questions {
   readonly pass: object;
   /** Keeps the result out of the cache. Nobody waits for the answer. */
   readonly uncacheable: { readonly why: UnstoredReason };
-  /** A few seconds in which the attempt does not count as silent. With `bytes`, the disk has no room for them. */
-  readonly wait: { readonly bytes?: number };
+  /**
+   * With `bytes`, the disk has no room for them, and the answer comes after a pause. With `stall`, nobody waits for
+   * the answer. A worker of 0.7.0 reads either as a few seconds in which the attempt does not count as silent.
+   */
+  readonly wait: { readonly bytes?: number; readonly stall?: Stall | null };
 }
+
+/** An attempt waits for something that is not its own work. The slot repeats this, and sends null at the end. */
+export interface Stall {
+  /** How long the wait has lasted. */
+  readonly forMs: number;
+  /** A step may have finished, so killing the process would repeat it. */
+  readonly isRecording: boolean;
+  /** A clause for `skein why`. It is absent while the wait may be just a slow response. */
+  readonly why?: string | undefined;
+}
+
+/** A slot reports a wait once it has lasted this long, so that ordinary requests cost no message. */
+export const stallNoticeMs = 200;
 
 export interface Answers {
   /** `offset` is the position in the stored file of the first byte at `path`. */

@@ -34,6 +34,11 @@ export interface StepPort {
   submit(invocation: Invocation): Promise<string>;
   /** The results of a child that has ended. @throws SkeinError `task_failed` */
   results(child: string): Promise<readonly unknown[]>;
+  /**
+   * Call this before a step's function. It returns a promise only if the step may not be recordable now. That
+   * resolves when recording works again, and rejects if the attempt is aborted or over.
+   */
+  ready?(): Promise<void> | undefined;
 }
 
 export interface StepTimers {

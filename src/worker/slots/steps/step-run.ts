@@ -93,6 +93,7 @@ export class StepRun {
           "Write ctx.step(name, () => …).",
         );
       checkRoom(this.#log.used);
+      await this.#host.port.ready?.();
       const scope: { run: StepRun | undefined; name: string } = { run: this, name };
       let value: unknown;
       this.#runningSteps++;

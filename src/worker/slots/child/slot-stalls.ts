@@ -1,0 +1,98 @@
+// Tells the worker when an attempt is stalled: it waits for the cluster, and not for its own code (T5).
+//
+// - A wait that ends quickly costs one timer and no message. A longer one is credited from its start.
+// - The notice is repeated. A process whose event loop is blocked thus cannot keep its timeouts paused.
+
+import { performance } from "node:perf_hooks";
+import { clearTimeout, setTimeout } from "node:timers";
+import { waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
+import { stallNoticeMs, type Stall } from "../shared/file-questions.ts";
+
+export interface StallsPorts {
+  /** Returns false if the attempt has ended. */
+  readonly tell: (stall: Stall | null) => boolean;
+  /** Writes a line to the attempt's log. */
+  readonly log: (line: string) => void;
+}
+
+interface Wait {
+  readonly what: string;
+  readonly isRecording: boolean;
+  readonly since: number;
+  isNoticed: boolean;
+  cause: string | undefined;
+}
+
+/** A wait without an error counts as more than a slow response after this long. */
+const overdueMs = 1_000;
+
+/** The noticed waits of all attempts of this process that record steps. */
+const recording = new Set<Wait>();
+
+/** Whether some attempt of this process cannot record its steps. */
+export function isRecordingStalled(): boolean {
+  return recording.size > 0 && [...recording].some(isOverdue);
+}
+
+export class AttemptStalls {
+  readonly #ports: StallsPorts;
+  /** The oldest comes first. */
+  readonly #waits = new Set<Wait>();
+  #repeat: NodeJS.Timeout | undefined;
+  #hasLogged = false;
+
+  constructor(ports: StallsPorts) {
+    this.#ports = ports;
+  }
+
+  /** `what` is a clause such as "a call to the cluster waits". Returns a function that ends the wait. */
+  begin(what: string, { isRecording = false } = {}): () => void {
+    const since = performance.now();
+    const wait: Wait = { what, isRecording, since, isNoticed: false, cause: undefined };
+    const notice = setTimeout(() => {
+      wait.isNoticed = true;
+      if (isRecording) recording.add(wait);
+      this.#tell();
+    }, stallNoticeMs);
+    this.#waits.add(wait);
+    return () => {
+      clearTimeout(notice);
+      if (!this.#waits.delete(wait) || !wait.isNoticed) return;
+      recording.delete(wait);
+      this.#tell();
+    };
+  }
+
+  during<T>(promise: Promise<T>, what = "a call to the cluster waits", isRecording = false) {
+    return promise.finally(this.begin(what, { isRecording }));
+  }
+
+  /** Names the cause of the open waits. */
+  failed(error: Pick<SkeinError, "code" | "message">): void {
+    // The address in this message is that of the worker's tunnel, which means nothing to a user.
+    const cause = error.code === "unreachable" ? "No leader answers." : error.message;
+    const changed = [...this.#waits].filter((wait) => wait.cause !== cause);
+    for (const wait of changed) wait.cause = cause;
+    if (changed.some(({ isNoticed }) => isNoticed)) this.#tell();
+  }
+
+  #tell(): void {
+    clearTimeout(this.#repeat);
+    const noticed = [...this.#waits].filter(({ isNoticed }) => isNoticed);
+    const [oldest] = noticed;
+    if (!oldest) return void this.#ports.tell(null);
+    const shown = noticed.find(({ isRecording }) => isRecording) ?? oldest;
+    const { what, cause, isRecording } = shown;
+    const text = cause === undefined ? what : `${what}. ${cause.replace(/\.$/, "")}`;
+    const why = isOverdue(shown) ? text : undefined;
+    if (!this.#ports.tell({ forMs: performance.now() - oldest.since, isRecording, why })) return;
+    this.#repeat = setTimeout(() => this.#tell(), waitsRetryMs).unref();
+    if (cause === undefined || this.#hasLogged) return;
+    this.#hasLogged = true;
+    this.#ports.log(`[skein] ${text.charAt(0).toUpperCase()}${text.slice(1)}.`);
+  }
+}
+
+function isOverdue({ cause, since }: Wait): boolean {
+  return cause !== undefined || performance.now() - since >= overdueMs;
+}

@@ -1,0 +1,92 @@
+// The attempts of one slot that wait for the cluster (../child/slot-stalls.ts). Their timeouts are paused, and the
+// slot is not killed while a step waits to be recorded, because that step would run again (Q13).
+
+import type { CancelTimer } from "../../../lib/clock.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Stall } from "../shared/file-questions.ts";
+import type { SentAttempt } from "./attempt-queue.ts";
+import type { SlotSupport } from "./slot-support.ts";
+
+/** `forMs` is how long the attempt has been stalled, or undefined if it no longer is. */
+export type OnStalled = (entry: SentAttempt, forMs: number | undefined) => void;
+
+interface Stalled {
+  /** Ends the stall of a process that has stopped repeating it. Undefined once the stall is over. */
+  lapse: CancelTimer | undefined;
+  why: string | undefined;
+  /** The slot is not killed before this time. */
+  sparedUntil: number;
+}
+
+/** A stored value is recorded by a second request, and the attempt needs a moment to end after that. */
+const afterRecordingMs = 1_000;
+const lookMs = 250;
+
+export class SlotStalls {
+  readonly #support: Pick<SlotSupport, "clock" | "log" | "onUnstored">;
+  readonly #onStalled: OnStalled;
+  readonly #all = new Map<SentAttempt, Stalled>();
+  #hasLogged = false;
+
+  constructor(support: Pick<SlotSupport, "clock" | "log" | "onUnstored">, onStalled: OnStalled) {
+    this.#support = support;
+    this.#onStalled = onStalled;
+  }
+
+  /** A task can write to the pipe too, so the fields are not trusted. */
+  note(entry: SentAttempt, stall: Stall | null): void {
+    const { clock } = this.#support;
+    const known = this.#all.get(entry) ?? { lapse: undefined, why: undefined, sparedUntil: 0 };
+    this.#all.set(entry, known);
+    const wasStalled = known.lapse !== undefined;
+    known.lapse?.();
+    known.lapse = stall ? clock.after(limits.retireMs, () => this.note(entry, null)) : undefined;
+    known.sparedUntil = stall?.isRecording
+      ? Infinity
+      : Math.min(known.sparedUntil, clock.now() + afterRecordingMs);
+    this.#report(entry, known, typeof stall?.why === "string" ? stall.why : undefined);
+    if (stall && !wasStalled) this.#onStalled(entry, Math.max(0, Number(stall.forMs) || 0));
+    if (!stall && wasStalled) this.#onStalled(entry, undefined);
+  }
+
+  ended(entry: SentAttempt): void {
+    const known = this.#all.size > 0 ? this.#all.get(entry) : undefined;
+    if (!known) return;
+    this.#all.delete(entry);
+    known.lapse?.();
+    this.#report(entry, known, undefined);
+  }
+
+  #report({ job, given }: SentAttempt, known: Stalled, why: string | undefined): void {
+    if (why === known.why) return;
+    known.why = why;
+    // An older master would say that the attempt has ended, and that its result waits.
+    if (job.stepsVersion !== 2) return;
+    const { task, attempt } = given;
+    this.#support.onUnstored({ job: job.number, task, attempt, isRunning: true }, why);
+  }
+
+  /** Calls `kill` after `ms`, or later if a step then waits to be recorded. With `only`, other attempts do not count. */
+  afterRecording(ms: number, kill: () => void, only?: SentAttempt): CancelTimer {
+    const { clock } = this.#support;
+    const look = (): void => {
+      if (this.#isSpared(only)) cancel = clock.after(lookMs, look);
+      else kill();
+    };
+    let cancel = clock.after(Math.max(1, ms), look);
+    return () => cancel();
+  }
+
+  #isSpared(only: SentAttempt | undefined): boolean {
+    const { clock, log } = this.#support;
+    for (const [entry, { sparedUntil, why }] of this.#all) {
+      if (sparedUntil <= clock.now() || (only && entry !== only)) continue;
+      if (!this.#hasLogged) {
+        const task = `${entry.job.id}/${entry.given.task}`;
+        log.warn("a slot is not stopped until its finished step is recorded", { task, why });
+      }
+      return (this.#hasLogged = true);
+    }
+    return (this.#hasLogged = false);
+  }
+}

@@ -1,0 +1,148 @@
+// Real slots whose leader cannot record their steps for a while.
+
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { silentLog } from "../../lib/log.ts";
+import { formatToken } from "../../protocol/access/token.ts";
+import { SkeinError, toProblem } from "../../protocol/errors.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import { endReasons, type StepRecord } from "../../protocol/model.ts";
+import { evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
+
+const away = new SkeinError("outcome_unknown", "The database is away.");
+const charge = (value = "1") =>
+  `await ctx.step("charge", async () => (console.log("charged"), ${value}));`;
+
+/** Keeps the records of one task, and the payloads that they name. */
+class Leader {
+  readonly records: StepRecord[] = [];
+  readonly payloads = new Set<string>();
+  /** Refuses the requests that record or upload. */
+  outage: SkeinError | undefined;
+  blocked: string | undefined;
+
+  answer(path: string, body: string): unknown {
+    const [, hash] = /^\/v1\/payloads\/(\w{64})/.exec(path) ?? [];
+    if (!hash && !path.startsWith("/v1/attempt/steps")) return {};
+    const { after = 0, add = [] }: { after?: number; add?: StepRecord[] } = hash
+      ? {}
+      : JSON.parse(body);
+    if (this.outage && (hash || add.length > 0)) return this.outage;
+    if (hash) return (this.payloads.add(hash), { hash, size: body.length });
+    const named = JSON.stringify(add).match(/\b[0-9a-f]{64}\b/g) ?? [];
+    if (named.some((one) => !this.payloads.has(one)))
+      return new SkeinError("payload_missing", "No.");
+    this.records.push(...add);
+    return { records: this.records.slice(after), holdsUp: false, blocked: this.blocked };
+  }
+}
+
+async function started(job: Partial<JobDescriptor>) {
+  const leader = new Leader();
+  const server = createServer((request, response) => {
+    const respond = (body: string) => {
+      const answer = leader.answer(request.url ?? "", body);
+      const problem = answer instanceof SkeinError ? toProblem(answer) : undefined;
+      response.writeHead(problem?.status ?? 200).end(JSON.stringify(problem ?? answer));
+    };
+    text(request).then(respond, () => response.destroy());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const SKEIN_URL = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const said = { why: undefined as string | undefined, warnings: [] as string[] };
+  const trial = filesTrial(new FakeStore(), {
+    ...evaluating(),
+    job: { passes: true, stepsVersion: 2, ...job },
+    executor: {
+      log: { ...silentLog, warn: (message) => said.warnings.push(message) },
+      onUnstored: (_at, why) => (said.why = why),
+      issuePass: async (pass) => {
+        const SKEIN_TOKEN = formatToken({ secret: new Uint8Array(32), pin: undefined, pass });
+        return { SKEIN_URL, SKEIN_TOKEN };
+      },
+    },
+  });
+  onTestFinished(async () => {
+    await trial[Symbol.asyncDispose]();
+    server.close().closeAllConnections();
+  });
+  await trial.until(() => trial.ready);
+  const values = () => leader.records.filter(({ type }) => type === "value");
+  return { leader, trial, said, values };
+}
+
+describe.each([
+  ["an exclusive slot", {}],
+  ["a shared slot", { perSlot: 10 }],
+])("%s", (_name, kind) => {
+  test("lets a finished step outwait its timeouts, and says why", async () => {
+    const timeouts = { queuedMs: 0, runMs: 2_000, silenceMs: 2_000 };
+    const { leader, trial, said } = await started({ ...kind, timeouts });
+    leader.outage = away;
+    trial.give({ code: charge() });
+    await expect.poll(() => said.why).toBe("a step waits to be recorded. The database is away");
+    await sleep(timeouts.runMs + 500);
+    leader.outage = undefined;
+    await trial.until(() => trial.ends.length > 0);
+    expect([trial.ends[0]?.reason, said.why]).toEqual(["succeeded", undefined]);
+    expect(await trial.output(0)).toBe("charged\n");
+    expect(await trial.output(0, "stderr")).toBe(
+      "[skein] A step waits to be recorded. The database is away.\n",
+    );
+  });
+
+  test.each([
+    ["a drain's deadline", "1"],
+    [
+      "a drain's deadline",
+      `{ text: "x".repeat(100_000), file: await ctx.put(Buffer.from("receipt")) }`,
+    ],
+    ["a reload's deadline", "1"],
+  ])("outlives %s until it has recorded %s", async (deadline, value) => {
+    const { leader, trial, said, values } = await started(kind);
+    leader.outage = away;
+    trial.give({ code: `${charge(value)} await new Promise(() => {});` });
+    await expect.poll(() => said.why).toContain("The database is away");
+    if (deadline.includes("drain")) trial.cancel(0, endReasons.drained.code, 1);
+    else trial.slot.stopAfterRecording();
+    await expect.poll(() => said.warnings).toEqual([expect.stringContaining("is not stopped")]);
+    leader.outage = undefined;
+    await trial.until(() => trial.ends.length > 0);
+    expect([trial.ends[0]?.reason, values().length]).toEqual(["drained", 1]);
+  });
+
+  test("is still stopped by force", async () => {
+    const { leader, trial, said } = await started(kind);
+    leader.outage = away;
+    trial.give({ code: charge() });
+    await expect.poll(() => said.why).toBeDefined();
+    trial.slot.stop(true);
+    await trial.until(() => trial.exit !== undefined);
+    expect(said.why).toBeUndefined();
+  });
+});
+
+test("a step does not begin while the leader has no room", async () => {
+  const { leader, trial, said, values } = await started({});
+  leader.blocked = "The database is full.";
+  trial.give({ code: charge() });
+  await expect
+    .poll(() => said.why)
+    .toBe("its next step waits until it can be recorded. The database is full");
+  expect(values()).toEqual([]);
+  leader.blocked = undefined;
+  await trial.until(() => trial.ends.length > 0);
+  expect(values()).toHaveLength(1);
+});
+
+test("a value is uploaded again if the leader has lost it before it was recorded", async () => {
+  const { leader, trial, values } = await started({});
+  const add = leader.payloads.add.bind(leader.payloads);
+  leader.payloads.add = () => ((leader.payloads.add = add), leader.payloads);
+  await trial.one({ code: charge(`"x".repeat(20_000)`) });
+  expect(values()).toHaveLength(1);
+});
