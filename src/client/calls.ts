@@ -8,7 +8,7 @@
 // - No try starts after `retryMs`. The last error is then thrown, with the time spent.
 // - An abort throws the signal's reason immediately.
 // - A client with a `lifetime` waits for a leader until that signal is aborted. Then all its calls fail.
-//   With `patience`, it also waits for the journal and the store (Q13).
+//   With `patience`, it also waits for the journal and the store (T6).
 // - A refusal with `waits` is asked again without a limit, unless the call has its own `retryMs` (D12).
 // - Monotonic reads: with several masters, each read sends `atLeast` with the highest index seen. A lagging
 //   master therefore never shows an older state or misses this client's own writes.

@@ -1,5 +1,5 @@
 // The attempts of one slot that wait for the cluster (../child/slot-stalls.ts). Their timeouts are paused, and the
-// slot is not killed while a step waits to be recorded, because that step would run again (Q13).
+// slot is not killed while a step waits to be recorded, because that step would run again (T6).
 
 import type { CancelTimer } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
