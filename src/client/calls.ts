@@ -181,7 +181,7 @@ export class Caller {
       }
       if (tried.isTold && !resumes(request)) continue;
       const { error } = tried;
-      if (isOutage(error)) this.#patience?.failed(error);
+      if (isOutage(error)) this.#patience?.failed(outageText(error));
       if (error.details.waits && options.retryMs === undefined) {
         await this.#backOff(waitsRetryMs, error, signal);
         [begin, tries] = [performance.now(), 0];
@@ -207,7 +207,7 @@ export class Caller {
   #backOff(ms: number, error: SkeinError, signal: AbortSignal | undefined): Promise<void> {
     if (!this.#patience || !isOutage(error)) return pause(ms, signal);
     const paused = this.#patience.during(pause(ms, signal));
-    this.#patience.failed(error);
+    this.#patience.failed(outageText(error));
     return paused;
   }
 
@@ -385,6 +385,12 @@ export function isForProxy(token: string | undefined, masters: readonly string[]
 /** Whether the request resumes from an earlier position, which a restore may have erased. */
 function resumes({ path }: CallRequest): boolean {
   return /[?&]after=/.test(path);
+}
+
+/** For a task, the address in the message of `unreachable` is only that of its worker's tunnel. */
+function outageText({ code, message, cause }: SkeinError): string {
+  if (code !== "unreachable") return message;
+  return isSilence(cause) ? "The leader has not answered in time." : "No leader can be reached.";
 }
 
 function isLongPoll({ path }: CallRequest): boolean {

@@ -6,8 +6,8 @@ import type { SkeinError } from "../protocol/errors.ts";
 export interface Patience {
   /** Settles like the promise, which waits for the cluster. */
   during<T>(wait: Promise<T>): Promise<T>;
-  /** Called with each error that is due to an outage. */
-  failed(error: SkeinError): void;
+  /** Called with a sentence each time that a request fails due to an outage. */
+  failed(cause: string): void;
 }
 
 /** Resolves after `ms`; rejects with the signal's reason as soon as it is aborted. */

@@ -24,7 +24,8 @@ export function namedJobsOf(client: Added<Requesting>, task?: InTask): NamedJobs
   // A task waits out an outage. Its `callTimeout` limits only how long other refusals, such as `queue_full`, are retried.
   const retries: Retries = (error, { begin, ms }) => {
     if (!isOutage(error)) return error.kind.retryable && performance.now() < begin + ms;
-    patience.failed(error);
+    // The client names the cause when a whole request fails, but it does not see the refusal of one job.
+    if (error.code !== "unreachable") patience.failed(error.message);
     return true;
   };
   return new NamedJobs(

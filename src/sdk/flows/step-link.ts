@@ -33,7 +33,7 @@ export class StepLink {
     // The slot times these requests itself, because it knows what each is for.
     const patience: CallerOptions["patience"] = {
       during: (wait) => wait,
-      failed: (error) => access.patience?.failed(error),
+      failed: (cause) => access.patience?.failed(cause),
     };
     this.#options = { ...options, patience };
     this.#calls = stepCalls(makeAsk(new Caller(this.#options)));
@@ -65,7 +65,7 @@ export class StepLink {
     for (;;) {
       const { blocked } = await this.#send({ after: Number.MAX_SAFE_INTEGER });
       if (blocked === undefined) return;
-      this.#access.patience?.failed(new SkeinError("stalled", blocked));
+      this.#access.patience?.failed(blocked);
       await pause(waitsRetryMs, this.#access.over);
     }
   }

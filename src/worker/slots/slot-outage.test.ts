@@ -10,7 +10,7 @@ import { silentLog } from "../../lib/log.ts";
 import { formatToken } from "../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
-import { endReasons, type StepRecord } from "../../protocol/model.ts";
+import { endReason, endReasons, type StepRecord } from "../../protocol/model.ts";
 import { evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
 
 const away = new SkeinError("outcome_unknown", "The database is away.");
@@ -26,6 +26,7 @@ class Leader {
   blocked: string | undefined;
 
   answer(path: string, body: string): unknown {
+    if (path === "/v1/enqueue") return this.outage ?? { items: [{ created: true }] };
     const [, hash] = /^\/v1\/payloads\/(\w{64})/.exec(path) ?? [];
     if (!hash && !path.startsWith("/v1/attempt/steps")) return {};
     const { after = 0, add = [] }: { after?: number; add?: StepRecord[] } = hash
@@ -95,24 +96,24 @@ describe.each([
     );
   });
 
+  const large = `{ text: "x".repeat(100_000), file: await ctx.put(Buffer.from("receipt")) }`;
   test.each([
-    ["a drain's deadline", "1"],
-    [
-      "a drain's deadline",
-      `{ text: "x".repeat(100_000), file: await ctx.put(Buffer.from("receipt")) }`,
-    ],
-    ["a reload's deadline", "1"],
-  ])("outlives %s until it has recorded %s", async (deadline, value) => {
+    ["a cancel", "a value", "1"],
+    ["a cancel", "a large value with a file", large],
+    ["a drain's deadline", "an enqueue", `await ctx.skein.enqueue("mail")`],
+    ["a reload's deadline", "a value", "1"],
+  ])("outlives %s until it has recorded the step of %s", async (end, _what, value) => {
     const { leader, trial, said, values } = await started(kind);
+    const { code } = end === "a cancel" ? endReasons.cancelled : endReasons.drained;
     leader.outage = away;
     trial.give({ code: `${charge(value)} await new Promise(() => {});` });
     await expect.poll(() => said.why).toContain("The database is away");
-    if (deadline.includes("drain")) trial.cancel(0, endReasons.drained.code, 1);
-    else trial.slot.stopAfterRecording();
+    if (end.includes("reload")) trial.slot.stopAfterRecording();
+    else trial.cancel(0, code, 1);
     await expect.poll(() => said.warnings).toEqual([expect.stringContaining("is not stopped")]);
     leader.outage = undefined;
     await trial.until(() => trial.ends.length > 0);
-    expect([trial.ends[0]?.reason, values().length]).toEqual(["drained", 1]);
+    expect([trial.ends[0]?.reason, values().length]).toEqual([endReason(code).name, 1]);
   });
 
   test("is still stopped by force", async () => {

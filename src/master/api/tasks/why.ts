@@ -78,7 +78,8 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         .find((one) => one.job === found.number && one.task === task);
       const [ailing, wall] = [conditions.ailing(state), context.clock.wall()];
       const known = explain(state, found, task, time, {
-        started: running,
+        // Only the leader hears which attempts have started.
+        ...(master.loop.leads && { started: running }),
         timeText: sentenceTime,
         ailing,
         wall,

@@ -132,6 +132,7 @@ function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
       host.outbox.send({ kind: "question", id: 0, seq: attempt.seq, question });
       return true;
     },
+    isStepRunning: () => attempt.steps?.isStepRunning === true,
     log: (line) => host.within(attempt, () => console.error(line)),
   }));
 }

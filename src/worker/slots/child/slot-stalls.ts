@@ -5,12 +5,13 @@
 
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
-import { waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
+import { waitsRetryMs } from "../../../protocol/errors.ts";
 import { stallNoticeMs, type Stall } from "../shared/file-questions.ts";
 
 export interface StallsPorts {
   /** Returns false if the attempt has ended. */
   readonly tell: (stall: Stall | null) => boolean;
+  readonly isStepRunning: () => boolean;
   /** Writes a line to the attempt's log. */
   readonly log: (line: string) => void;
 }
@@ -67,10 +68,8 @@ export class AttemptStalls {
     return promise.finally(this.begin(what, { isRecording }));
   }
 
-  /** Names the cause of the open waits. */
-  failed(error: Pick<SkeinError, "code" | "message">): void {
-    // The address in this message is that of the worker's tunnel, which means nothing to a user.
-    const cause = error.code === "unreachable" ? "No leader answers." : error.message;
+  /** Names the cause of the open waits, as a sentence. */
+  failed(cause: string): void {
     const changed = [...this.#waits].filter((wait) => wait.cause !== cause);
     for (const wait of changed) wait.cause = cause;
     if (changed.some(({ isNoticed }) => isNoticed)) this.#tell();
@@ -85,7 +84,8 @@ export class AttemptStalls {
     const { what, cause, isRecording } = shown;
     const text = cause === undefined ? what : `${what}. ${cause.replace(/\.$/, "")}`;
     const why = isOverdue(shown) ? text : undefined;
-    if (!this.#ports.tell({ forMs: performance.now() - oldest.since, isRecording, why })) return;
+    const isInStep = isRecording || this.#ports.isStepRunning();
+    if (!this.#ports.tell({ forMs: performance.now() - oldest.since, isInStep, why })) return;
     this.#repeat = setTimeout(() => this.#tell(), waitsRetryMs).unref();
     if (cause === undefined || this.#hasLogged) return;
     this.#hasLogged = true;

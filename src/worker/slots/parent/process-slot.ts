@@ -308,8 +308,9 @@ export class ProcessSlot implements Slot {
       return queueMicrotask(() => this.#handlers.onOutcomes([unstartedItem(given, code)]));
     }
     const entry = this.#queue.findSent(given);
-    if (entry) this.#killer.abort(entry, cancelVerdict(code, graceMs));
-    else this.#process.uploads.cancel(given, code);
+    if (!entry) return this.#process.uploads.cancel(given, code);
+    const verdict = cancelVerdict(code, graceMs);
+    this.#process.stalls.whenDue(entry, verdict, () => this.#killer.abort(entry, verdict));
   }
 
   // ── 5. stop ────────────────────────────────────────────────────────────────────────────

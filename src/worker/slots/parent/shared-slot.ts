@@ -300,8 +300,9 @@ export class SharedSlot implements Slot {
 
   cancel(given: SlotAttempt, code: number, graceMs: number): void {
     const entry = this.#entries.get(given);
-    if (entry) this.#abort(entry, cancelVerdict(code, graceMs));
-    else this.#process.uploads.cancel(given, code);
+    if (!entry) return this.#process.uploads.cancel(given, code);
+    const verdict = cancelVerdict(code, graceMs);
+    this.#process.stalls.whenDue(entry, verdict, () => this.#abort(entry, verdict));
   }
 
   /** The first verdict stands, but a later one may shorten the grace period. */

@@ -6,7 +6,7 @@ import { jobOf } from "../../agent/agent.fixture.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import { SlotStalls } from "./stalls.ts";
 
-const recording = { forMs: 200, isRecording: true };
+const recording = { forMs: 200, isInStep: true };
 
 function slot() {
   const clock = new HandClock();
@@ -33,9 +33,9 @@ test("a slot that has stored a step's value gets the time to record it", () => {
   expect(events.at(-1)).toBe("killed");
 });
 
-test("a stall that records nothing does not delay a kill", () => {
+test("a stall outside steps does not delay a kill", () => {
   const { clock, events, stalls, entry } = slot();
-  stalls.note(entry, { forMs: 200, isRecording: false });
+  stalls.note(entry, { forMs: 200, isInStep: false });
   clock.pass(1_000);
   expect(events).toEqual(["stalled", "killed"]);
 });

@@ -1,10 +1,11 @@
 // The attempts of one slot that wait for the cluster (../child/slot-stalls.ts). Their timeouts are paused, and the
-// slot is not killed while a step waits to be recorded, because that step would run again (T6).
+// slot is not killed while a step waits for the cluster or to be recorded, because that step would run again (T6).
 
 import type { CancelTimer } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { endReasons } from "../../../protocol/model.ts";
 import type { Stall } from "../shared/file-questions.ts";
-import type { SentAttempt } from "./attempt-queue.ts";
+import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import type { SlotSupport } from "./slot-support.ts";
 
 /** `forMs` is how long the attempt has been stalled, or undefined if it no longer is. */
@@ -41,7 +42,7 @@ export class SlotStalls {
     const wasStalled = known.lapse !== undefined;
     known.lapse?.();
     known.lapse = stall ? clock.after(limits.retireMs, () => this.note(entry, null)) : undefined;
-    known.sparedUntil = stall?.isRecording
+    known.sparedUntil = stall?.isInStep
       ? Infinity
       : Math.min(known.sparedUntil, clock.now() + afterRecordingMs);
     this.#report(entry, known, typeof stall?.why === "string" ? stall.why : undefined);
@@ -77,13 +78,24 @@ export class SlotStalls {
     return () => cancel();
   }
 
+  /** Calls `abort`, but not for a drain's deadline while a step is stalled: the abort would cut off the step's call. */
+  whenDue(entry: SentAttempt, { code, graceMs }: Verdict, abort: () => void): void {
+    // A forced stop has no grace period.
+    const isDeadline = code === endReasons.drained.code && graceMs > 0;
+    if (isDeadline && this.#isSpared(entry)) this.afterRecording(0, abort, entry);
+    else abort();
+  }
+
   #isSpared(only: SentAttempt | undefined): boolean {
     const { clock, log } = this.#support;
     for (const [entry, { sparedUntil, why }] of this.#all) {
       if (sparedUntil <= clock.now() || (only && entry !== only)) continue;
       if (!this.#hasLogged) {
         const task = `${entry.job.id}/${entry.given.task}`;
-        log.warn("a slot is not stopped until its finished step is recorded", { task, why });
+        log.warn(
+          "a slot is not stopped while a step waits for the cluster, because the step would run again",
+          { task, why },
+        );
       }
       return (this.#hasLogged = true);
     }

@@ -33,8 +33,8 @@ export interface Questions {
 export interface Stall {
   /** How long the wait has lasted. */
   readonly forMs: number;
-  /** A step may have finished, so killing the process would repeat it. */
-  readonly isRecording: boolean;
+  /** A step is running or waits to be recorded, so ending the attempt would repeat it. */
+  readonly isInStep: boolean;
   /** A clause for `skein why`. It is absent while the wait may be just a slow response. */
   readonly why?: string | undefined;
 }

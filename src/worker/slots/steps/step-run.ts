@@ -84,6 +84,10 @@ export class StepRun {
     this.#log = new StepLog(host.port);
   }
 
+  get isStepRunning(): boolean {
+    return this.#runningSteps > 0;
+  }
+
   step(name: string, act: unknown): Promise<unknown> {
     return this.#call("step", name, async (call) => {
       if (this.#log.finished(name)) return true;
