@@ -11,6 +11,8 @@ export interface Target {
   readonly cluster: ProcessCluster;
   readonly client: Client;
   readonly random: Random;
+  /** Gets the pid of each worker or slot that is killed. */
+  readonly killed?: Set<number>;
 }
 
 // The master m1 and the worker w1 are never killed, because a restart would hide a leak. m1 still leads at times.
@@ -28,13 +30,14 @@ export const faults: Readonly<Record<string, (target: Target) => Promise<void>>>
     });
     await leader.restart();
   },
-  async "worker killed"({ cluster, random }) {
+  async "worker killed"({ cluster, random, killed }) {
     const id = random.pick(workers.slice(1));
+    killed?.add(cluster.worker(id).pid ?? 0);
     await cluster.killWorker(id);
     cluster.startWorker(id);
     await cluster.workersActive(workers.length);
   },
-  async "shared slot killed"({ cluster, random }) {
+  async "shared slot killed"({ cluster, random, killed }) {
     const sharedOn = (ids: readonly string[]) =>
       ids
         .flatMap((id) => descendantsOf(cluster.worker(id).pid ?? 0))
@@ -42,17 +45,20 @@ export const faults: Readonly<Record<string, (target: Target) => Promise<void>>>
     await until(() => {
       // Placement may keep all shared jobs on w1. Otherwise its slots are spared too.
       const slots = [workers.slice(1), workers].map(sharedOn).find(({ length }) => length > 0);
-      if (slots) tryKill(random.pick(slots));
-      return slots !== undefined;
+      if (!slots) return false;
+      const pid = random.pick(slots);
+      killed?.add(pid);
+      tryKill(pid);
+      return true;
     });
   },
 };
 
 /** Returns a function that picks the next fault. Every fault has its turn before any is repeated. */
-export function faultsInTurns(random: Random): () => string {
+export function faultsInTurns(random: Random, names = Object.keys(faults)): () => string {
   let left: string[] = [];
   return () => {
-    const name = random.pick(left.length > 0 ? left : (left = Object.keys(faults)));
+    const name = random.pick(left.length > 0 ? left : (left = names));
     left = left.filter((other) => other !== name);
     return name;
   };

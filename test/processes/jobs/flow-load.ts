@@ -1,33 +1,44 @@
 /** Enqueues named jobs and flows at a steady rate, and follows each to its end as its caller would. */
+import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SkeinError } from "skein";
 import { createProducer, type Producer } from "skein/producer";
 import type { Random } from "../../simulator/random.ts";
 import type { ProcessCluster } from "../process-cluster.ts";
-import { is, napMs, patienceMs } from "./flow-tasks.ts";
+import { approvalOf, is, napMs, patienceMs, taskOf } from "./flow-tasks.ts";
 
 /** What the caller of a job was told. */
 export interface Told {
   readonly jobId: string;
+  /** Set if the job was declined, and then retried. */
+  readonly retryId?: string | undefined;
   /** Whether the job has its event. */
   readonly isPaid: boolean;
 }
 
-const stalledMs = 120_000;
+export interface LoadOptions {
+  readonly rate: number;
+  readonly random: Random;
+  /** The file of the ledger. */
+  readonly notes: string;
+  /** A job that has not ended after this long counts as lost. */
+  readonly stalledMs: number;
+}
 
 export class FlowLoad {
   /** The jobs that have ended, by their numbers. */
   readonly told = new Map<number, Told>();
   readonly wrong: string[] = [];
   readonly #producers: readonly [Producer, Producer];
-  readonly #random: Random;
+  readonly #o: LoadOptions;
   readonly #open = new Map<number, Promise<unknown>>();
   readonly #timer: NodeJS.Timeout;
 
-  constructor({ urls, token }: ProcessCluster, rate: number, random: Random) {
+  constructor({ urls, token }: ProcessCluster, options: LoadOptions) {
+    const { rate, stalledMs } = options;
     const producer = () => createProducer({ url: urls.join(), token, callTimeout: stalledMs });
     this.#producers = [producer(), producer()];
-    this.#random = random;
+    this.#o = options;
     let sent = 0;
     this.#timer = setInterval(() => {
       // A cluster that falls behind gets no more, so that only a lost job can look like one.
@@ -51,32 +62,47 @@ export class FlowLoad {
   }
 
   async #follow(n: number): Promise<void> {
-    const [task, id] = [is("plain", n) ? "mail" : "order", String(n)];
+    const [task, id] = [taskOf(n), String(n)];
     const [one, other] = this.#producers;
     const enqueue = (by: Producer) => by.enqueue(task, n, { id });
     const [first, second] = await Promise.all([enqueue(one), enqueue(other)]);
     if (first.created && second.created) throw new Error("both enqueues have created it");
-    const isPaid = task === "order" && !is("unpaid", n) && (await this.#pay(n));
-    const end = await one
-      .job(task, id)
-      .result({ timeout: stalledMs })
+    const isPaid = task !== "mail" && !is("unpaid", n) && (await this.#pay(n));
+    const isDeclined = task !== "mail" && (is("declined", n) || is("childDeclined", n));
+    const retryId = isDeclined ? await this.#approve(n) : undefined;
+    const end = await this.#endOf(n);
+    const right = is("failing", n) ? `order ${n} was declined` : n;
+    if (end !== right) throw new Error(`it ended with "${String(end)}"`);
+    const third = await enqueue(other);
+    if (third.created || second.jobId !== first.jobId || third.jobId !== (retryId ?? first.jobId))
+      throw new Error(`its id gave ${first.jobId}, ${second.jobId} and ${third.jobId}`);
+    this.told.set(n, { jobId: first.jobId, retryId, isPaid });
+  }
+
+  /** The job's result, or the message of its error. */
+  #endOf(n: number): Promise<unknown> {
+    return this.#producers[0]
+      .job(taskOf(n), String(n))
+      .result({ timeout: this.#o.stalledMs })
       .catch((error: unknown) => {
         const isOfTask = error instanceof SkeinError && error.code === "task_failed";
         if (isOfTask && error.cause instanceof Error) return error.cause.message;
         throw error;
       });
-    const right = is("failing", n) ? `order ${n} was declined` : n;
-    if (end !== right) throw new Error(`it ended with "${String(end)}"`);
-    const third = await enqueue(other);
-    if (third.created || second.jobId !== first.jobId || third.jobId !== first.jobId)
-      throw new Error(`its id gave ${first.jobId}, ${second.jobId} and ${third.jobId}`);
-    this.told.set(n, { jobId: first.jobId, isPaid });
+  }
+
+  /** Waits until the job has failed, removes the cause, and returns the id of its retry. */
+  async #approve(n: number): Promise<string> {
+    const end = String(await this.#endOf(n));
+    if (!end.includes("it is not approved")) throw new Error(`it first ended with "${end}"`);
+    writeFileSync(approvalOf(this.#o.notes, n), "");
+    return (await this.#producers[0].job(taskOf(n), String(n)).retry()).id;
   }
 
   /** Sends the event twice, before, during or after the wait. Returns whether the job has it. */
   async #pay(n: number): Promise<boolean> {
-    await sleep(this.#random.between(0, 2 * (napMs + patienceMs)));
-    const send = (by: Producer) => by.job("order", String(n)).send("paid", n);
+    await sleep(this.#o.random.between(0, 2 * (napMs + patienceMs)));
+    const send = (by: Producer) => by.job(taskOf(n), String(n)).send("paid", n);
     const outcomes = (await Promise.all(this.#producers.map(send))).toSorted().join(" and ");
     if (outcomes === "late and late" && is("racing", n)) return false;
     // After a lost answer, the sender that was first also gets `duplicate`.

@@ -1,0 +1,94 @@
+/** The deploys and outages of the soak of flows. None of them is a crash, so none may repeat a step. */
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { away, type Fault } from "../../tools/bucket-proxy.ts";
+import type { Postgres } from "../../tools/postgres.ts";
+import { hasEnded, until } from "../tools.ts";
+import { workers, type Target } from "./faults.ts";
+
+export interface FlowTarget extends Target {
+  /** The module that the workers watch. */
+  readonly app: string;
+  /** Absent on SQLite. */
+  readonly cloud: Cloud | undefined;
+  /** The longest that a worker or a master may take to stop or to start. */
+  readonly boundMs: number;
+}
+
+export interface Cloud {
+  readonly postgres: Postgres;
+  readonly bucket: { fault: Fault | undefined };
+  /** Returns the length of the next outage. */
+  readonly outageMs: () => number;
+}
+
+/** Returns details for the soak's output. */
+type Act = (target: FlowTarget) => Promise<string>;
+
+async function deployWorker({ cluster, cloud, random, boundMs }: FlowTarget): Promise<string> {
+  const id = random.pick(workers);
+  const old = cluster.worker(id);
+  old.kill("SIGTERM");
+  await until(() => hasEnded(old), boundMs);
+  if (old.exitCode !== 0) throw new Error(`${id} exited with ${old.exitCode ?? old.signalCode}`);
+  // Its successor must then get large values from the bucket or from other workers.
+  if (cloud) rmSync(cluster.workerDir(id), { recursive: true });
+  cluster.startWorker(id);
+  return id;
+}
+
+async function reloadApp({ app }: FlowTarget): Promise<string> {
+  writeFileSync(`${app}.new`, `${readFileSync(app, "utf8")}// a new version\n`);
+  renameSync(`${app}.new`, app);
+  // The workers notice the change a moment later.
+  await sleep(1_000);
+  return "";
+}
+
+async function stopDatabase({ random }: Target, { postgres }: Cloud, ms: number): Promise<string> {
+  const how = random.pick(["stopped", "crashed", "read-only"]);
+  const setReadOnly = (value: string) => postgres.set("default_transaction_read_only", value);
+  if (how === "read-only") await setReadOnly("on");
+  else await (how === "stopped" ? postgres.stop() : postgres.crash());
+  await sleep(ms);
+  await (how === "read-only" ? setReadOnly("off") : postgres.restart());
+  return `PostgreSQL ${how} for ${Math.round(ms / 1_000)} s`;
+}
+
+async function cutBucket({ bucket }: Cloud, ms: number): Promise<string> {
+  bucket.fault = away;
+  await sleep(ms);
+  bucket.fault = undefined;
+  return `bucket away for ${Math.round(ms / 1_000)} s`;
+}
+
+/** The other faults begin at random times in the first half of the database's outage. */
+async function allAtOnce(target: FlowTarget, cloud: Cloud): Promise<string> {
+  const { cluster, random, boundMs } = target;
+  const [leader, ms] = [await cluster.leader(), cloud.outageMs()];
+  const later = (act: () => Promise<string>) => sleep(random.between(0, ms / 2)).then(act);
+  const details = await Promise.all([
+    stopDatabase(target, cloud, ms),
+    later(() => cutBucket(cloud, ms)),
+    later(async () => `${await deployWorker(target)} deployed`),
+    later(() => reloadApp(target).then(() => "app reloaded")),
+    later(async () => {
+      await leader.kill();
+      leader.spawn();
+      await until(async () => (await leader.status()) !== undefined, boundMs);
+      return `${leader.id} killed`;
+    }),
+  ]);
+  return details.join(", ");
+}
+
+export function orderlyFaults(cloud: Cloud | undefined): Record<string, Act> {
+  const deploys = { "worker deployed": deployWorker, "app reloaded": reloadApp };
+  if (!cloud) return deploys;
+  return {
+    ...deploys,
+    "database outage": (target) => stopDatabase(target, cloud, cloud.outageMs()),
+    "bucket outage": () => cutBucket(cloud, cloud.outageMs()),
+    "all at once": (target) => allAtOnce(target, cloud),
+  };
+}

@@ -1,0 +1,143 @@
+/** Runs the soak of flows: a cluster, a steady load, one fault after the other, and the audit. */
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { JobView } from "skein";
+import type { Client } from "skein/client";
+import { total } from "../../../bench/application.ts";
+import { builtApp } from "../../../bench/built-app.ts";
+import { readNotes } from "../../../bench/task-notes.ts";
+import { Random } from "../../simulator/random.ts";
+import { bucketProxy } from "../../tools/bucket-proxy.ts";
+import { Postgres } from "../../tools/postgres.ts";
+import { bucketKeys, Seaweed } from "../../tools/seaweed.ts";
+import { ProcessCluster, until } from "../process-cluster.ts";
+import { checkAllLive, faults as kills, faultsInTurns, workers } from "./faults.ts";
+import { auditFlows, countEffects, type Accounts } from "./flow-audit.ts";
+import { orderlyFaults, type FlowTarget } from "./flow-faults.ts";
+import { FlowLoad } from "./flow-load.ts";
+
+export interface SoakOptions {
+  readonly faults: number;
+  /** The longest outage. With 0, there is none, and the journal is in SQLite. */
+  readonly outageMs: number;
+  /** Also kills workers and shared slots. */
+  readonly crashes: boolean;
+  /** Jobs per second. */
+  readonly rate: number;
+  readonly seed: string;
+  readonly print: (line: string) => void;
+}
+
+/** With fewer faults, the kills may well hit no attempt. */
+const judgedFaults = 30;
+
+/** Returns what is wrong. */
+export async function soakFlows(options: SoakOptions): Promise<string[]> {
+  const { outageMs: longestMs, rate, seed } = options;
+  await using postgres = longestMs > 0 ? await Postgres.start() : undefined;
+  await using seaweed = postgres && (await Seaweed.start());
+  using bucket = seaweed && (await bucketProxy(seaweed.port));
+  const store = seaweed && bucket && { SKEIN_STORE: seaweed.storeUrl(bucket), ...bucketKeys };
+  const app = builtApp(new URL("./flow-tasks.ts", import.meta.url));
+  await using cluster = await ProcessCluster.start({
+    masters: 3,
+    workers: workers.length,
+    machines: true,
+    cpus: 2,
+    ...(postgres && { journal: postgres.journalUrl() }),
+    workerArgs: ["--app", app, "--watch"],
+    env: (dir) => ({ TEST_NOTES: join(dir, "notes"), SKEIN_SNAPSHOT_BATCHES: "2000", ...store }),
+  });
+  await using skein = await cluster.connect();
+  const { client } = skein;
+  await client.setHook("refund", { on: ["job.failed"], task: "refund" });
+  const [random, boundMs] = [new Random(seed), 180_000 + 2 * longestMs];
+  let outages = 0;
+  // One outage in four is the longest. Three kinds of faults take turns, so each gets some of those.
+  const outageMs = () => (outages++ % 4 === 0 ? longestMs : random.between(1_000, longestMs / 2));
+  const cloud = postgres && bucket && { postgres, bucket, outageMs };
+  const target = { cluster, client, random, app, cloud, boundMs, killed: new Set<number>() };
+  const notes = join(cluster.dir, "notes");
+  const load = new FlowLoad(cluster, {
+    rate,
+    random: new Random(`load ${seed}`),
+    notes,
+    stalledMs: boundMs,
+  });
+  await strike(target, load, options).catch((error: unknown) =>
+    load.wrong.push(String(error), cluster.stderr.slice(-2_000)),
+  );
+  await load.stop();
+  if (load.wrong.length > 0) return [...load.wrong, ...cluster.errors];
+  await until(async () => {
+    const { waiting } = await client.hook("refund");
+    return waiting === 0 && (await client.jobs({ filter: "state:unfinished" })).total === 0;
+  });
+  checkAllLive(cluster);
+  const { told } = load;
+  const accounts = {
+    told,
+    notes: readNotes(notes),
+    jobs: await allJobs(client),
+    killed: target.killed,
+  };
+  const missed = await summarize(client, accounts, options);
+  return [...auditFlows(accounts), ...cluster.errors, ...missed];
+}
+
+async function strike(target: FlowTarget, load: FlowLoad, options: SoakOptions): Promise<void> {
+  const { cluster, random, cloud } = target;
+  const orderly = orderlyFaults(cloud);
+  const killing = options.crashes ? Object.keys(kills) : ["leader killed"];
+  const next = faultsInTurns(random, [...Object.keys(orderly), ...killing]);
+  await until(() => load.told.size > 0 || load.wrong.length > 0);
+  for (let n = 1; n <= options.faults && load.wrong.length === 0; n++) {
+    await sleep(random.between(200, 2_000));
+    checkAllLive(cluster);
+    const name = next();
+    const details = await (orderly[name] ?? kills[name])?.(target);
+    // A task that loses three workers fails as poison (W9). Wait, so that no task meets many faults.
+    await load.passed();
+    await cluster.workersActive(workers.length);
+    const what = details ? `${name} (${details})` : name;
+    options.print(`${n} of ${options.faults}: ${what}, ${load.told.size} jobs have ended`);
+  }
+}
+
+/** Prints the totals. Returns a complaint if the faults have proved nothing. */
+async function summarize(client: Client, { told, notes, jobs }: Accounts, options: SoakOptions) {
+  const { print, crashes, faults } = options;
+  const names = [...new Set(jobs.map(({ task }) => task))].toSorted();
+  const counts = names.map(
+    (name) => `${jobs.filter(({ task }) => task === name).length} × ${name}`,
+  );
+  const retries = [...told.values()].filter(({ retryId }) => retryId).length;
+  const { distinct, repeats } = countEffects(notes);
+  print(`audited: ${counts.join(", ")}. ${told.size} ids were sent three times.`);
+  print(`${retries} jobs were retried. ${distinct} effects happened, and ${repeats} repeats.`);
+  if (!crashes) return [];
+  const [lost, died] = [total(jobs.map((job) => job.attemptsLost)), await slotDeaths(client, jobs)];
+  print(`${lost} attempts died with a worker, and ${died} with a shared slot.`);
+  const hasMissed = faults >= judgedFaults && Math.min(lost, died, repeats) === 0;
+  return hasMissed ? ["the kills of workers or of shared slots hit no attempt, or no step"] : [];
+}
+
+async function allJobs(client: Client): Promise<JobView[]> {
+  const jobs: JobView[] = [];
+  let cursor: string | null | undefined;
+  do {
+    const page = await client.jobs({ sort: "created", limit: 1_000, ...(cursor && { cursor }) });
+    jobs.push(...page.items);
+    cursor = page.nextCursor;
+  } while (cursor);
+  return jobs;
+}
+
+async function slotDeaths(client: Client, jobs: readonly JobView[]): Promise<number> {
+  let died = 0;
+  for (const { id } of jobs.filter(({ attempts }) => attempts > 1)) {
+    const { items } = await client.jobAttempts(id);
+    died += items.filter(({ reason }) => reason === "slot_died").length;
+  }
+  return died;
+}
