@@ -318,6 +318,7 @@ class WorkerProcess implements Life {
         this.#unstored.set(at, why);
         this.agent.loadChanged();
       },
+      onFollowUps: (followUps) => this.agent.followUp(followUps),
       forgetResults: (hashes) => this.#data.results.forget(hashes),
       isLeaving: () => this.agent.draining,
     });
@@ -381,6 +382,7 @@ class WorkerProcess implements Life {
       {
         clock: systemClock,
         executor: withCache(this.#health, { http: this.#http, data: this.#data, support }),
+        stepping: this.#executor,
         app: this.#app,
         devices: this.#devices,
         spool,
