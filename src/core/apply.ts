@@ -13,7 +13,7 @@ import { applyLeading } from "./masters/lead.ts";
 import { applyWorkerLost } from "./workers/lose-worker.ts";
 import { applyMoved } from "./masters/move-journal.ts";
 import { applyNameSet } from "./data/names.ts";
-import { applyForgotten, applyPayloadsFreed } from "./data/payloads.ts";
+import { applyForgotten, applyKeptLonger, applyPayloadsFreed } from "./data/payloads.ts";
 import { applyQueueSet } from "./jobs/queue.ts";
 import { applyWorkerRegistered } from "./workers/register.ts";
 import { applyAttemptFailed, applyOutcomes, applyReleased, applyReported } from "./jobs/report.ts";
@@ -39,7 +39,7 @@ import { applyAppSet } from "./apps/records.ts";
 import { applyJobRetried } from "./ids/enqueue.ts";
 import { applyJobChanged } from "./ids/change.ts";
 import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
-import { applyJobsDeleted } from "./deletion/deleted.ts";
+import { applyJobsDeleted } from "./deletion/delete.ts";
 import { applyHookChanged } from "./hooks/change.ts";
 import { applyHookFired } from "./hooks/fire.ts";
 import { applyStepsAdded } from "./steps/append.ts";
@@ -47,6 +47,7 @@ import { applyStore } from "./store/change.ts";
 import { applyMemoryRaised } from "./memory/raise.ts";
 import { applyUnassigned } from "./jobs/give-back.ts";
 import { applySuspensionsSet } from "./steps/suspensions.ts";
+import { applyUndosWaived } from "./undos/waive.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -78,6 +79,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyRetired(state, entry, effects);
     case "forgotten":
       return applyForgotten(state, entry, effects);
+    case "keptLonger":
+      return applyKeptLonger(state, entry);
     case "jobsDeleted":
       return applyJobsDeleted(state, entry, effects);
     case "assigned":
@@ -174,6 +177,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyStepsAdded(state, entry, effects);
     case "suspensionsSet":
       return applySuspensionsSet(state, entry);
+    case "undosWaived":
+      return applyUndosWaived(state, entry);
     case "troubleSet":
       return applyTroubleSet(state, entry, effects);
     case "elected":

@@ -21,7 +21,7 @@ import type { TroubleSet } from "./troubles/trouble.ts";
 import type { AppSet } from "./apps/app.ts";
 import type { JobChanged, JobRetried } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
-import type { StepsAdded, SuspensionsSet } from "./steps/steps.ts";
+import type { StepsAdded, SuspensionsSet, UndosWaived } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
 
@@ -187,6 +187,12 @@ export interface Retired {
   readonly v: 1;
   readonly job: JobNumber;
 }
+/** The stored payloads of these retired jobs stay as if the jobs had ended now. */
+export interface KeptLonger {
+  readonly kind: "keptLonger";
+  readonly v: 1;
+  readonly jobs: readonly JobNumber[];
+}
 /** The archive no longer keeps these retired jobs, so their stored payloads are released. */
 export interface Forgotten {
   readonly kind: "forgotten";
@@ -261,7 +267,8 @@ export interface KeyResumed {
 /** Attempts that outlived their tasks are over, and their amounts are free. */
 export interface Released {
   readonly kind: "released";
-  readonly v: 1;
+  /** Version 2 also says that none of them had started. */
+  readonly v: 1 | 2;
   readonly job: JobNumber;
   readonly worker: WorkerNumber;
   readonly tasks: readonly number[];
@@ -550,6 +557,7 @@ export type Entry =
   | DelayEnded
   | Retired
   | Forgotten
+  | KeptLonger
   | JobsDeleted
   | Assigned
   | Outcomes
@@ -579,6 +587,7 @@ export type Entry =
   | StepSaved
   | StepsAdded
   | SuspensionsSet
+  | UndosWaived
   | ServiceSet
   | ReplicaChanged
   | ScheduleChanged<RequestKey>

@@ -252,6 +252,10 @@ export interface JobSpec {
   readonly environment?: JobEnvironment | undefined;
   /** A task reuses the result of an equal one that was computed at most `ageMs` ago. */
   readonly cache?: { readonly ageMs: number } | undefined;
+  /** The task in the bundle has an `undo`. For a named job, the current definition says so. */
+  readonly undo?: boolean | undefined;
+  /** The task that this job undoes. Only the core sets this. */
+  readonly undoOf?: { readonly job: JobId; readonly task: number } | undefined;
   /** The leader sets this for a retry and for an invoked child. Any other job's seed is its id. */
   readonly origin?: Origin | undefined;
 }
@@ -313,7 +317,8 @@ type PolicyField =
   | "fenced"
   | "scratch"
   | "gang"
-  | "perSlot";
+  | "perSlot"
+  | "undo";
 
 // ── hooks ────────────────────────────────────────────────────────────────────────────────
 
@@ -349,6 +354,7 @@ export const firstStepTypes = ["value", "error", "event", ...waitTypes, "over"] 
 
 export const stepTypes = [
   ...firstStepTypes,
+  "began",
   "failed",
   "exhausted",
   "reset",
@@ -357,6 +363,8 @@ export const stepTypes = [
   "woken",
   "skipped",
   "defaults",
+  "invoked",
+  "undo",
 ] as const;
 export type StepType = (typeof stepTypes)[number];
 
@@ -369,12 +377,16 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `value` and `event`: JSON, or a reference line (see lines.ts). It is empty for undefined.
  * - `failed` is a try of a step that will be retried, and `exhausted` is its last one. `error` follows that once
  *   the function has continued past it. All three have the error as JSON. `reset` forgets the other two.
+ * - `began` is a step that was still running when the function continued, as after a race. It is empty.
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
  * - `over` ends a wait without an event, and has the type of that wait.
  * - `received` is a `waitFor` whose event was there already, and `stopped` is a `stopWaiting`. Both are empty.
  * - `woken` ends a provisional suspension, and has a `WakeCause`. Its name is that of the late call, or empty.
- * - `skipped` names a recorded call that a replay did not reach. It is empty.
+ * - `skipped` names a recorded call that a replay continued without, and has a `SkipCause`. Its outcome now stands
+ *   just behind the record `call.after`.
  * - `defaults` has the values that the task's schema added to its input.
+ * - `invoked` has the id of an invoke's first child, so that a retry finds it (Q14). Attempts ignore it.
+ * - `undo` has the id of the job that undoes the task. Each retry of that job adds another. Its name is empty.
  */
 export interface StepRecord {
   readonly type: StepType;
@@ -392,8 +404,8 @@ export interface CallFacts {
   readonly after: number;
   /** The call whose outcome led to this one at once. It is empty for the function's start, and absent after a read. */
   readonly cause?: string | undefined;
-  /** Its cause led to no other call. */
-  readonly isOnly?: true | undefined;
+  /** Another call was open beside it. */
+  readonly isConcurrent?: true | undefined;
   /** The step that it is nested in. */
   readonly parent?: string | undefined;
   /** With `failed` and `exhausted`: how often the step has thrown, this time included. */
@@ -405,10 +417,14 @@ export interface CallFacts {
 /** The abandoned function has made a late call, or its process has not confirmed that it was idle. */
 export type WakeCause = "late" | "unconfirmed";
 
+/** The same code has not reached a call, or a deploy may have removed it. */
+export type SkipCause = "missed" | "deploy";
+
 export const valueAskTypes = [
   "value",
   "error",
   "child",
+  "began",
   "failed",
   "exhausted",
   "stopped",
@@ -670,6 +686,12 @@ const byCode = new Map<number, EndReason>(
 
 export function endReason(code: number): EndReason {
   return byCode.get(code) ?? endReasons.error;
+}
+
+/** The code for an attempt that is cancelled before it starts. If its task has ended, that spares it an undo (Q16). */
+export function unstartedCode(code: number): number {
+  const { state, retry } = endReason(code);
+  return state === "cancelled" && !retry ? endReasons.givenBack.code : code;
 }
 
 export function isFailedBuild(code: number): boolean {

@@ -68,8 +68,8 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
     result: (options = {}) =>
       resultOf(shared, read, `${path}/result`, options, line) as Promise<Output>,
     cancel: async (options = {}) => change("POST", "/cancel", {}, options),
-    retry: async (options = {}) =>
-      change("POST", "/retry", { fromStart: options.fromStart, again: options.again }, options),
+    retry: async ({ fromStart, again, from, later, ...options } = {}) =>
+      change("POST", "/retry", { fromStart, again, from, later }, options),
     change: async (wanted, options = {}) => {
       const json = { ...wanted, at: timeText(wanted.at) };
       checkPlain(json, "The change");

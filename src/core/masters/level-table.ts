@@ -29,7 +29,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 
   // Jobs. Each level in `specLevels` has a version of `jobCreated` or, from level 7 on, of `kindAdded`.
   jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5, 5: 7 },
-  kindAdded: { 1: 7 },
+  kindAdded: { 1: 7, 2: 8 },
   jobAdded: { 1: 7 },
   jobChanged: { 1: 7 },
   memoryRaised: { 1: 7 },
@@ -42,6 +42,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   delayEnded: { 1: 7 },
   retired: { 1: 1 },
   forgotten: { 1: 1 },
+  keptLonger: { 1: 8 },
   jobsDeleted: { 1: 7 },
   queueSet: { 1: 1, 2: 5, 3: 7 },
   keysForgotten: { 1: 1, 2: 5 },
@@ -52,12 +53,13 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   assigned: { 1: 1 },
   outcomes: { 1: 1, 2: 3, 3: 7 },
   attemptFailed: { 1: 1, 2: 3, 3: 7 },
-  released: { 1: 1 },
+  released: { 1: 1, 2: 8 },
   unassigned: { 1: 1 },
   reported: { 1: 1 },
   stepSaved: { 1: 5 },
   stepsAdded: { 1: 7, 2: 8 },
   suspensionsSet: { 1: 8 },
+  undosWaived: { 1: 8 },
 
   // Workers
   workerRegistered: { 1: 1 },
@@ -153,6 +155,8 @@ const specLevels = {
   tenant: 7,
   environment: 7,
   cache: 7,
+  undo: 8,
+  undoOf: 8,
   origin: 8,
 } satisfies Record<keyof JobSpec, number | ((spec: JobSettings) => number)>;
 
@@ -183,6 +187,7 @@ export function entryLevel(entry: Entry): number {
   if (entry.kind === "jobCreated" || entry.kind === "kindAdded")
     return Math.max(own, specLevel(entry.spec));
   if (entry.kind === "jobAdded" && entry.rare?.origin) return specLevels.origin;
+  if (entry.kind === "jobAdded" && entry.rare?.undoOf) return specLevels.undoOf;
   if (entry.kind === "tokenMade" && entry.role === "producer") return roleLevel(entry.role);
   if (entry.kind !== "scheduleChanged" || entry.change.kind !== "set") return own;
   return Math.max(own, scheduleLevel(entry.change.settings));

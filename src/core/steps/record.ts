@@ -22,6 +22,7 @@ import { noSteps } from "./hold.ts";
 import { stepsOf, type TaskSteps } from "./steps.ts";
 import { workerOf } from "../columns.ts";
 import { isCurrent, isHolding } from "../tasks.ts";
+import { isAwaited } from "../undos/status.ts";
 
 export interface RecordStepsRequest extends AttemptName, NamesBlobs {
   readonly kind: "recordSteps";
@@ -80,12 +81,17 @@ function abortedJob(state: State, request: RecordStepsRequest): Job | undefined 
   if (
     !job ||
     job.spec.serves ||
-    !asks.every(({ type, call }) => (type === "value" && call) || type === "defaults")
+    !asks.every(({ type, call }) => (type === "value" && call) || isCompanion(type))
   )
     return undefined;
   const worker = workerOf(job.tasks, task);
   const isAborted = job.stopping !== null && isCurrent(job, task, attempt, worker);
   return isAborted || isHolding(job, task, attempt, worker) ? job : undefined;
+}
+
+/** Such a record is only sent along with another one. */
+function isCompanion(type: StepRecord["type"]): boolean {
+  return type === "defaults" || type === "began";
 }
 
 function isOfVersion2({ type, call }: Pick<StepRecord, "type" | "call">): boolean {
@@ -195,7 +201,7 @@ export function checkRoom(
   const bytes = records.reduce((sum, { value }) => sum + value.length, steps.bytes);
   // A step's outcome is an effect that has happened. Its attempt begins no other step beyond the limit.
   const areOutcomes = records.every(
-    ({ type, call }) => (call && outcomeTypes.includes(type)) || type === "defaults",
+    ({ type, call }) => (call && outcomeTypes.includes(type)) || isCompanion(type),
   );
   if (bytes > limits.stepBytesMax && !areOutcomes) {
     const most = limits.stepBytesMax / 1_048_576;
@@ -217,7 +223,8 @@ function releaseChildren(turn: Turn, job: Job, task: number, records: readonly S
   const children: number[] = [];
   for (const [number, { body }] of family.children) {
     if (!bodies.has(body)) continue;
-    if (present(turn.state.jobs.get(number), "child").ended !== "") children.push(number);
+    const child = present(turn.state.jobs.get(number), "child");
+    if (child.ended !== "" && !isAwaited(turn.state, child)) children.push(number);
   }
   if (children.length === 0) return;
   emit(turn, { kind: "childrenLeft", v: 1, job: job.number, task, children });

@@ -18,6 +18,7 @@ import { requestKey } from "./idempotency-key.ts";
 import { listJobs, liveStates, matchingJobs, type Match } from "./list.ts";
 import { requireOwner } from "./owner.ts";
 import { retry, type KeyOf } from "./retry.ts";
+import { undoneName } from "../../../protocol/apps/undos.ts";
 
 /** The number of concurrent requests to the loop. Concurrent requests share batches. */
 const atOnce = 256;
@@ -62,7 +63,9 @@ export async function handleCancelJobs(
   });
   const now = await fittingJobs(context, actor, { filter: body.filter }, cancellable);
   const [newest] = fitting;
-  const later = newest ? now.fitting.filter(({ number }) => number > newest.number) : [];
+  // The cancel itself has started the undos, and they must not be cancelled in turn.
+  const submitted = now.fitting.filter(({ task }) => undoneName(task) === undefined);
+  const later = newest ? submitted.filter(({ number }) => number > newest.number) : [];
   return { ...changed(items), note: joined(note, stillComing(later)) };
 }
 
@@ -130,7 +133,8 @@ export async function fittingJobs(
       if (job.number <= upTo && !(skipsRetried && job.retriedBy)) found.set(job.number, job);
     }
   }
-  const fitting = [...found.values()];
+  const all = [...found.values()];
+  const fitting = eligible === retriable ? withoutInvoked(all) : all;
   checkCount(fitting.length, expectedCount);
   const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));
   const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
@@ -138,6 +142,12 @@ export async function fittingJobs(
   const others =
     own.length === 0 ? 0 : (await listJobs(context, { filter, limit: 1 }, states, ofOthers)).total;
   return { fitting, note: joined(leftAlone(versions), leftToOwners(others)) };
+}
+
+/** The retry of a parent retries its invoked children, and would be refused while their own retries run (Q14). */
+function withoutInvoked(jobs: readonly Match[]): Match[] {
+  const ids = new Set(jobs.map(({ id }) => id));
+  return jobs.filter(({ invokedBy = "" }) => !ids.has(invokedBy));
 }
 
 export function joined(...notes: (string | undefined)[]): string | undefined {

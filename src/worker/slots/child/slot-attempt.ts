@@ -132,6 +132,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     traceparent,
     files: host.filesOf(attempt),
     stalls: stallsOf(host, attempt),
+    mayBeRetry: attempt.origin !== undefined,
     successor() {
       if (!isLeftBehind(host, attempt)) return skeinOf(host, attempt);
       attempt.abandoned?.acted();

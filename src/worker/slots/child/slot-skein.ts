@@ -33,6 +33,8 @@ export interface SlotSkeinOptions {
   readonly stalls?: AttemptStalls;
   /** A replica has no result that could keep a file, so its `put` goes to the cluster. */
   readonly isReplica?: boolean;
+  /** Only a retry has invoked children that are retries. Finding that out costs a request for each. */
+  readonly mayBeRetry?: boolean;
   /** After a suspension, returns the connection that takes this one's place, if the caller may go on. */
   readonly successor?: () => SlotSkein | undefined;
 }
@@ -93,13 +95,13 @@ export class SlotSkein {
     const { files } = this.#o;
     return {
       exchange: (request) => {
-        const answer = this.#link().then((link) => link.exchange(request));
+        const answer = this.#onLink((link) => link.exchange(request));
         if (request.wait) return answer;
         if (request.add) return this.#stalled(answer, "a step waits to be recorded", true);
         return this.#stalled(answer, "it waits for the records of its steps");
       },
       store: (json, name) => {
-        const line = this.#link().then((link) => link.store(json, name));
+        const line = this.#onLink((link) => link.store(json, name));
         return this.#stalled(line, "the value of a step waits to be stored", true);
       },
       load: (line) => {
@@ -113,12 +115,15 @@ export class SlotSkein {
           return submitInvoked(skein, invocation);
         }),
       results: (child) => {
-        const results = this.#use((skein) => skein.job(child).results());
+        const results = this.#use(async (skein) => {
+          if (!this.#o.mayBeRetry) return skein.job(child).results();
+          return (await import("../../../sdk/flows/invoke.ts")).mergedResults(skein, child);
+        });
         return this.#stalled(results, "it waits for the results of a child that has ended");
       },
       ready: () => {
         if (!this.#stepLink?.isBlocked && !isRecordingStalled()) return undefined;
-        const ready = this.#link().then((link) => link.ready());
+        const ready = this.#onLink((link) => link.ready());
         return this.#stalled(ready, "its next step waits until it can be recorded");
       },
     };
@@ -128,7 +133,12 @@ export class SlotSkein {
     return this.#o.stalls?.during(wait, what, isRecording) ?? wait;
   }
 
-  async #link(): Promise<StepLink> {
+  /** Once the link is open, a request needs no further promise. */
+  #onLink<T>(act: (link: StepLink) => Promise<T>): Promise<T> {
+    return this.#stepLink ? act(this.#stepLink) : this.#openLink().then(act);
+  }
+
+  async #openLink(): Promise<StepLink> {
     this.#closed.signal.throwIfAborted();
     this.#linking ??= Promise.all([this.#access(), import("../../../sdk/flows/step-link.ts")]).then(
       ([access, { StepLink }]) => StepLink.open(access, this.#closed.signal),

@@ -1,0 +1,115 @@
+// Discards a call and what followed it, so that a retry runs them again (Q15).
+
+import type { StepRecord, StepType } from "../../protocol/model.ts";
+import { listed, nearest } from "../../protocol/text.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import { recordsForRetry, rewritten } from "./copy.ts";
+
+export interface Rewind {
+  /** The name of the call. */
+  readonly from: string;
+  readonly later?: "keep" | "repeat" | undefined;
+}
+
+/** These are never discarded. So an invoke that has no value keeps its child. */
+const lastingTypes: readonly StepType[] = ["event", "defaults", "invoked"];
+const endingTypes: readonly StepType[] = ["value", "exhausted", "error", "over", "received"];
+const waitingTypes: readonly StepType[] = ["sleep", "wait", "received", "stopped"];
+const namesShown = 20;
+
+export function rewind(
+  all: readonly StepRecord[],
+  { from, later }: Rewind,
+): Answer<{ records: StepRecord[]; renew: string[] }> {
+  const unknown = checkName(all, from);
+  if (unknown) return unknown;
+  const copy = recordsForRetry(all);
+  const own = withNested(all, from);
+  // Only a call that ended after this one's outcome can depend on it.
+  const cut = endOf(copy, from) ?? copy.length;
+  const names = new Set(copy.map(({ name }) => name));
+  const following = new Set([...names].filter((name) => (endOf(copy, name) ?? 0) > cut));
+  const values = copy.filter(({ type }) => type === "value");
+  const successes = values.filter(({ name }) => following.has(name) && !own.has(name));
+  const refusal = checkLater(all, successes, { from, later });
+  if (refusal) return refusal;
+  const kept = new Set(later === "keep" ? successes : []);
+  const isDiscarded = ({ type, name }: StepRecord) =>
+    !lastingTypes.includes(type) && (own.has(name) || following.has(name));
+  const records = rewritten(copy, (record, index) => {
+    if (kept.has(record)) return [unordered(record)];
+    const isLaterWait = index > cut && waitingTypes.includes(record.type);
+    return isLaterWait || isDiscarded(record) ? [] : [record];
+  });
+  const renewed = values.filter((one) => isDiscarded(one) && !kept.has(one));
+  return { ok: true, records, renew: renewed.map(({ name }) => name) };
+}
+
+function checkName(all: readonly StepRecord[], from: string): Refusal | undefined {
+  const calls = all.filter(({ type }) => !["defaults", "reset", "woken"].includes(type));
+  const names = [...new Set(calls.map(({ name }) => name))];
+  if (names.includes(from)) return undefined;
+  const message = `The job has no step or wait ${JSON.stringify(from)}.`;
+  if (names.length === 0) {
+    return refuse("invalid", `${message} It has recorded none.`, {
+      hint: "Retry it without --from.",
+    });
+  }
+  const closest = nearest(from, names);
+  return refuse("invalid", `${message} It has: ${quoted(names)}.`, {
+    hint: closest ? `Did you mean ${JSON.stringify(closest)}?` : "Give --from one of these names.",
+  });
+}
+
+/** The call and the steps inside it, at any depth. */
+function withNested(all: readonly StepRecord[], name: string): Set<string> {
+  const names = new Set([name]);
+  // The loop also visits the names that it adds.
+  for (const outer of names) {
+    for (const record of all) if (record.call?.parent === outer) names.add(record.name);
+  }
+  return names;
+}
+
+/** The index of the call's outcome, if it has one. */
+function endOf(records: readonly StepRecord[], name: string): number | undefined {
+  const own = records.filter((one) => one.name === name);
+  const end =
+    own.find(({ type }) => endingTypes.includes(type)) ?? own.find(({ type }) => type === "event");
+  return end && records.indexOf(end);
+}
+
+function checkLater(
+  all: readonly StepRecord[],
+  successes: readonly StepRecord[],
+  { from, later }: Rewind,
+): Refusal | undefined {
+  if (successes.length === 0 || later === "repeat") return undefined;
+  const names = successes.map(({ name }) => name);
+  const shown = JSON.stringify(from);
+  if (later === undefined) {
+    return refuse("conflict", `These steps succeeded after ${shown}: ${quoted(names)}.`, {
+      hint: "Add `--later keep` to reuse their values, or `--later repeat` to run them again with new keys.",
+    });
+  }
+  const outer = names.find((name) => withNested(all, name).has(from));
+  if (outer === undefined) return undefined;
+  const message = `${shown} would not run, because it is inside the step ${JSON.stringify(outer)}, which would be kept.`;
+  return refuse("conflict", message, {
+    hint: "Use `--later repeat`, or retry from the outer step.",
+  });
+}
+
+/** A replay never waits for a record without `call`, and the new run may not reach this one. */
+function unordered(record: StepRecord): StepRecord {
+  const { type, name, value, call } = record;
+  // Without that mark, the step would seem to have returned nothing.
+  return call?.unusable === undefined ? { type, name, value } : record;
+}
+
+function quoted(names: readonly string[]): string {
+  return listed(
+    names.map((name) => JSON.stringify(name)),
+    namesShown,
+  );
+}
