@@ -93,7 +93,8 @@ test("requests that never end are cut, and hold up nobody meanwhile", async () =
   const never = Array.from({ length: 50 }, () => raw(cluster.url, half, 30_000));
   const job = await cluster.skein.map(square, [1, 2, 3]);
   expect(await job.results()).toEqual([1, 4, 9]);
-  for (const answer of await Promise.all(never)) expect(answer).toContain("HTTP/1.1 408");
+  for (const answer of await Promise.all(never))
+    expect(answer).toMatch(/HTTP\/1.1 408.*"retryable":true/s);
 });
 
 test("readers that never read keep nobody from working, nor the master's memory", async () => {

@@ -49,7 +49,12 @@ export function clientErrorHandler(
   }
   const [line, why] = notHttp(error.code);
   const status = Number(line.slice(0, 3));
-  const problem = { ...toProblem(new SkeinError("bad_request", why)), status };
+  // A pooled connection that was never used may time out just as a client sends on it, so that client must retry.
+  const refusal =
+    status === 408
+      ? new SkeinError("unreachable", why, { hint: "Send it again." })
+      : new SkeinError("bad_request", why);
+  const problem = { ...toProblem(refusal), status };
   const body = JSON.stringify(problem);
   const head = `HTTP/1.1 ${line}\r\nconnection: close\r\ncontent-type: ${problemType}\r\n`;
   socket.end(`${head}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`);
