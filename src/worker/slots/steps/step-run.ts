@@ -227,7 +227,10 @@ export class StepRun {
       if (await this.#work.begin(call)) {
         call.state = "open";
         this.#calls.add(call);
-      } else this.#dropRejected(call);
+      } else {
+        this.#calls.delete(call);
+        this.#settled++;
+      }
     } catch (error) {
       this.#broke(error);
     }
@@ -238,11 +241,6 @@ export class StepRun {
     if (!this.#doom || this.isHalted) return;
     this.#calls.delete(call);
     call.reject(this.#doom.error);
-  }
-
-  #dropRejected(call: Call): void {
-    this.#calls.delete(call);
-    this.#settled++;
   }
 
   /** A replay could take another branch than an attempt that has caught an irreplaceable error, so that one stays. */
