@@ -9,6 +9,7 @@ import { jobsOf } from "../shared/wire.ts";
 import type { AttemptFiles, SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { SlotSkein } from "./slot-skein.ts";
+import { AttemptStalls } from "./slot-stalls.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
 import { isWrapOf } from "./slot-wrap.ts";
 import type { Default } from "../steps/input-defaults.ts";
@@ -48,6 +49,7 @@ export interface RunnerAttempt {
   skein: SlotSkein | undefined;
   /** The `skein` that a suspension has ended. What the function has left behind gets no other. */
   suspended?: SlotSkein | undefined;
+  stalls?: AttemptStalls;
   /** Set once the task has asked for a step or a wait. */
   steps?: StepRun;
   /** What the task's schema has added to the input. */
@@ -129,6 +131,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     name: attempt.job.name,
     traceparent,
     files: host.filesOf(attempt),
+    stalls: stallsOf(host, attempt),
     mayBeRetry: attempt.origin !== undefined,
     successor() {
       if (!isLeftBehind(host, attempt)) return skeinOf(host, attempt);
@@ -138,6 +141,27 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
   });
   if (attempt.abort || !host.isRunning(attempt)) skein.end(attempt.abort?.reason);
   return (attempt.skein = skein);
+}
+
+/**
+ * Pauses the attempt's run and idle timeouts until the returned function is called. `why` is a clause for
+ * `skein why`, such as "its replay waits for a step".
+ */
+export function pauseTimeouts(host: AttemptHost, attempt: RunnerAttempt, why: string): () => void {
+  return stallsOf(host, attempt).begin(why);
+}
+
+function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
+  return (attempt.stalls ??= new AttemptStalls({
+    tell(stall) {
+      if (!host.isRunning(attempt)) return false;
+      const question = { kind: "wait", stall } as const;
+      host.outbox.send({ kind: "question", id: 0, seq: attempt.seq, question });
+      return true;
+    },
+    isStepRunning: () => attempt.steps?.isStepRunning === true,
+    log: (line) => host.within(attempt, () => console.error(line)),
+  }));
 }
 
 /** Whether a suspension has left behind the code that is being executed. A `wrap` goes on until the attempt ends. */
@@ -155,7 +179,7 @@ export function abortRunning(attempt: RunnerAttempt, message: SlotAbort, files: 
   attempt.abort = message;
   attempt.steps?.abort(abortError(message));
   // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
-  attempt.skein?.end(message.reason);
+  attempt.skein?.abort(message.reason);
   attempt.onAbort?.(message);
   attempt.member?.abort?.(abortError(message));
   files.aborted(message);

@@ -13,6 +13,7 @@ import {
   type AttemptHost,
   type ContextHandle,
   isLastAttempt,
+  pauseTimeouts,
   type RunnerAttempt,
   skeinOf,
 } from "./slot-attempt.ts";
@@ -46,6 +47,7 @@ export function beginSteps(
     isStarting: () => attempt.isStarting === true,
     isWrap: () => isWrapOf(attempt),
     warn: (text) => host.within(attempt, () => console.error(`[skein] ${text}`)),
+    pauseTimeouts: (why) => pauseTimeouts(host, attempt, why),
     onProgress: () => void (round ?? (attempt.failures = 0)),
     onHalt: (how) => void host.within(attempt, () => halt(host, attempt, how)),
     onLate: (name) => attempt.abandoned?.acted(name),

@@ -87,6 +87,10 @@ export class StepRun {
     return this.#call({ type: "child", name: invocation.name, invocation });
   }
 
+  get isStepRunning(): boolean {
+    return this.#work.running.size > 0;
+  }
+
   /** Whether an error of the running step would be its last. Undefined outside a step. */
   get isLastTry(): boolean | undefined {
     return this.#work.isLastTry;
@@ -223,7 +227,10 @@ export class StepRun {
       if (await this.#work.begin(call)) {
         call.state = "open";
         this.#calls.add(call);
-      } else this.#dropRejected(call);
+      } else {
+        this.#calls.delete(call);
+        this.#settled++;
+      }
     } catch (error) {
       this.#broke(error);
     }
@@ -234,11 +241,6 @@ export class StepRun {
     if (!this.#doom || this.isHalted) return;
     this.#calls.delete(call);
     call.reject(this.#doom.error);
-  }
-
-  #dropRejected(call: Call): void {
-    this.#calls.delete(call);
-    this.#settled++;
   }
 
   /** A replay could take another branch than an attempt that has caught an irreplaceable error, so that one stays. */
