@@ -77,8 +77,9 @@ export class ProcessSlot implements Slot {
       onExit: (exit) => void this.#onExit(exit),
       abort: (entry, verdict) => this.#killer.abort(entry, verdict),
       onWaiting: (entry, isWaiting) => this.#timers.waiting(entry, "data", isWaiting),
+      onStalled: (entry, forMs) => this.#timers.stalled(entry, forMs),
     });
-    this.#killer = new SlotKiller(this.#process.child, this.#queue, job, support);
+    this.#killer = new SlotKiller(this.#process, this.#queue, job, support);
     if (this.pid === undefined) return;
     this.#process.record(this.pid);
     const memoryMiB = memoryLimitMiB(job);
@@ -314,8 +315,9 @@ export class ProcessSlot implements Slot {
       return queueMicrotask(() => this.#handlers.onOutcomes([unstartedItem(given, code)]));
     }
     const entry = this.#queue.findSent(given);
-    if (entry) this.#killer.abort(entry, cancelVerdict(code, graceMs));
-    else this.#process.uploads.cancel(given, code);
+    if (!entry) return this.#process.uploads.cancel(given, code);
+    const verdict = cancelVerdict(code, graceMs);
+    this.#process.stalls.whenDue(entry, verdict, () => this.#killer.abort(entry, verdict));
   }
 
   // ── 5. stop ────────────────────────────────────────────────────────────────────────────
@@ -336,6 +338,10 @@ export class ProcessSlot implements Slot {
     }
     if (this.#queue.openCount > 0) this.#process.handOver(true);
     this.#leaveIfIdle();
+  }
+
+  stopAfterRecording(): void {
+    this.#process.stalls.afterRecording(0, () => this.stop(true));
   }
 
   /** Retires the slot. Held attempts are dropped, sent attempts finish, and then the process exits. */

@@ -88,6 +88,7 @@ export class SharedSlot implements Slot {
       onExit: (exit) => void this.#onExit(exit),
       abort: (entry, verdict) => this.#abort(entry, verdict),
       onWaiting: (entry, isWaiting) => this.#timeouts.waiting(entry, "data", isWaiting),
+      onStalled: (entry, forMs) => this.#timeouts.stalled(entry, forMs),
     });
     const { pid } = this;
     if (pid === undefined) return;
@@ -306,8 +307,9 @@ export class SharedSlot implements Slot {
 
   cancel(given: SlotAttempt, code: number, graceMs: number): void {
     const entry = this.#entries.get(given);
-    if (entry) this.#abort(entry, cancelVerdict(code, graceMs));
-    else this.#process.uploads.cancel(given, code);
+    if (!entry) return this.#process.uploads.cancel(given, code);
+    const verdict = cancelVerdict(code, graceMs);
+    this.#process.stalls.whenDue(entry, verdict, () => this.#abort(entry, verdict));
   }
 
   /** The first verdict stands, but a later one may shorten the grace period. */
@@ -324,7 +326,7 @@ export class SharedSlot implements Slot {
       const { job, task } = entry.given;
       this.#retireSoon(`task ${job.id}/${task} (${job.task}) went on after it was aborted`);
     };
-    this.#graces.set(entry, this.#support.clock.after(Math.max(1, graceMs), onOverdue));
+    this.#graces.set(entry, this.#process.stalls.afterRecording(graceMs, onOverdue, entry));
   }
 
   #onBroken(seq: number, error: TaskError): void {
@@ -391,6 +393,10 @@ export class SharedSlot implements Slot {
     else this.#break("it was stopped");
   }
 
+  stopAfterRecording(): void {
+    this.#process.stalls.afterRecording(0, () => this.stop(true));
+  }
+
   #break(why: string): void {
     this.#isBroken = true;
     this.#retireSoon(why);
@@ -399,7 +405,7 @@ export class SharedSlot implements Slot {
   #retireSoon(why: string): void {
     if (this.#process.isGone) return;
     const message = `its process was replaced, and it did not end in time. The cause: ${why}`;
-    this.#deadline ??= this.#support.clock.after(limits.retireMs, () =>
+    this.#deadline ??= this.#process.stalls.afterRecording(limits.retireMs, () =>
       this.#kill({ reason: endReasons.slotDied, message }),
     );
     if (this.#open.size > 0) this.#process.handOver(true);
@@ -421,12 +427,12 @@ export class SharedSlot implements Slot {
   }
 
   #leaveIfDone(): void {
-    const { child, isGone } = this.#process;
+    const { child, isGone, stalls } = this.#process;
     if (this.#retiring === undefined || isGone || this.#open.size > this.#overdue.size) return;
-    if (this.#overdue.size > 0) return child.kill();
     if (this.#stopTimer) return;
-    child.send({ kind: "stop" });
-    this.#stopTimer = this.#support.clock.after(stopMs, () => child.kill());
+    const isEmpty = this.#open.size === 0;
+    if (isEmpty) child.send({ kind: "stop" });
+    this.#stopTimer = stalls.afterRecording(isEmpty ? stopMs : 0, () => child.kill());
   }
 
   #kill(cause: ExitCause): void {
