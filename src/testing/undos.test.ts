@@ -102,7 +102,7 @@ test("of a cancelled map, only the tasks that had started are undone", async () 
   await expect.poll(async () => new Set(await states())).toEqual(new Set(["succeeded"]));
   const namesOf = (effect: string) =>
     effects().flatMap((one) => (one.startsWith(effect) ? one.slice(effect.length) : []));
-  expect(namesOf("release").toSorted()).toEqual(namesOf("start").toSorted());
+  expect(namesOf("release W").toSorted()).toEqual(namesOf("start W").toSorted());
 });
 
 test("the children of a cancelled task are undone before it is", async () => {

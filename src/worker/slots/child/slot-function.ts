@@ -113,7 +113,7 @@ export class FunctionRunner {
     try {
       const skein = skeinOf(runner, attempt);
       const codec = task[codecMark];
-      const work = await (await skein.client()).undoWork();
+      const work = await skein.undoWork();
       const undone = await undoneTask(work, {
         port: skein.stepPort(),
         decode: (json) => codec?.decode(json, runner.files.makeFile),

@@ -91,6 +91,11 @@ export class SlotSkein {
     });
   }
 
+  undoWork(): ReturnType<Skein["client"]["undoWork"]> {
+    const work = this.#use(({ client }) => client.undoWork());
+    return this.#stalled(work, "it waits for the steps of the task that it undoes");
+  }
+
   stepPort(): StepPort {
     const { files } = this.#o;
     return {
