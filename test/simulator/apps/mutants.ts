@@ -16,7 +16,7 @@ export const appMutants: readonly Mutant[] = [
     "src/master/api/jobs/retry-named.ts",
     "if (retriedBy === undefined) return",
     "if (true) return",
-    6_000_002,
+    6_000_008,
   ),
   one(
     "retry: the new job lacks the steps and events of the old one",
@@ -30,7 +30,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/steps/origin.ts",
     "seed: job.spec.origin?.seed ?? job.id,",
     "seed: `${job.id}+`,",
-    6_000_005,
+    6_000_003,
   ),
   one(
     "event: one that comes after its timeout is accepted",
