@@ -92,7 +92,8 @@ test("a race keeps its winner in later attempts", async () => {
   expect(winners).toEqual(["fast", "fast", "fast"]);
 });
 
-test("changed code finds its steps by name", async () => {
+test("a replay finds its steps by name, and warns of one that it has not reached", async () => {
+  using warn = vi.spyOn(console, "warn").mockReturnValue();
   const { result } = await ran(async (ctx) => {
     const added = ctx.attempt > 1 && (await ctx.step("added", () => "new"));
     if (ctx.attempt === 1) await ctx.step("removed", () => 0);
@@ -101,6 +102,7 @@ test("changed code finds its steps by name", async () => {
     return [added, kept];
   });
   expect(result).toEqual(["new", 1]);
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('called "removed"'));
 });
 
 describe("the error of a step", () => {

@@ -49,12 +49,12 @@ export async function planChild(master: Master, last: Run, step: string): Promis
     return planRetry(master, last, await failedTasks(master.archive, last.number), {
       kind: "invoked",
     });
-  const goesOn = await readState(master, ({ jobs }) => {
+  const isRunning = await readState(master, ({ jobs }) => {
     const job = jobs.get(last.number);
     return job?.ended === "" && job.stopping === null;
   });
   // A child is cancelled soon after its parent's task has ended (F3).
-  if (!goesOn || last.spec.childOf) throw new StillStopping(last.id);
+  if (!isRunning || last.spec.childOf) throw new StillStopping(last.id);
   const message = `Job ${last.id} retries the child of the step ${JSON.stringify(step)}, and has not ended.`;
   throw new SkeinError("conflict", message, {
     hint: "Wait for it to end, or cancel it. The parent's retry then uses what it has finished.",
