@@ -162,7 +162,7 @@ describe("registration", () => {
     expect(endsIn(world.reports())).toEqual(["1/1#1 65"]);
     world.slots[0]?.finish();
     world.turn();
-    expect(endsIn(world.reports())).toEqual(["1/1#1 35", "1/0#1 35"]);
+    expect(endsIn(world.reports())).toEqual(["1/1#1 65", "1/0#1 35"]);
   });
 
   test("reports beyond one frame follow it, and their attempts are named as held", () => {
