@@ -3,6 +3,7 @@
 import { protocolVersion } from "../../src/protocol/messages.ts";
 import { runProtocol } from "../../src/protocol/run-message.ts";
 import type { MasterMessage, WorkerMessage, WorkerReport } from "../../src/protocol/messages.ts";
+import { stepsLabel } from "../../src/protocol/model.ts";
 import type { JournalPosition, WorkerInfo } from "../../src/protocol/model.ts";
 import { Agent } from "../../src/worker/agent/agent.ts";
 import type { AppSlots } from "../../src/worker/apps/app-slots.ts";
@@ -260,7 +261,7 @@ function infoOf(worker: SimWorker, life: number, incarnation: string): WorkerInf
     platform: "simulated",
     address: worker.addressOf(life),
     amounts,
-    labels,
+    labels: { ...labels, [stepsLabel.name]: stepsLabel.value },
     pool: "default",
     namespace: "default",
     by: "sim",

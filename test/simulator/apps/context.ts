@@ -95,6 +95,7 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
     task: (job, task) => read((archive) => archive.task(job, task)),
     steps: (job, task, after) => read((archive) => archive.steps(job, task, after)),
     steppedTasks: (job) => read((archive) => archive.steppedTasks(job)),
+    endedTasks: (job, query) => read((archive) => archive.endedTasks(job, query)),
     inputs: (job, first, count) => read((archive) => archive.inputs(job, first, count)),
     timelineAfter: (after, limit) => now().timelineAfter(after, limit),
     async callerJobs(callers) {

@@ -34,6 +34,8 @@ interface Flow {
   seen: number;
   /** The seed that a retry has taken over. */
   seed?: string | undefined;
+  /** A retry has taken over its steps. */
+  isCopied?: boolean;
 }
 
 /** What belongs to the attempts and children of one job, and must not reach its retry. */
@@ -87,6 +89,7 @@ export class StepChecker {
         isCurrent,
         `Q2: attempt ${entry.attempt} of job ${entry.job} is over, and records`,
       );
+      this.#check(!flow.isCopied, `Q9: job ${entry.job} records a step after its retry was made`);
       // The attempt's own end charges the try that has just failed.
       const tries = entry.records.findLast(({ call }) => call?.tries)?.call?.tries;
       if (tries !== undefined) flow.failures = tries - 1;
@@ -176,6 +179,7 @@ export class StepChecker {
     const flow = this.#flowOf(to);
     flow.seed = shadow.jobs.get(to)?.spec.origin?.seed;
     const keepsKeys = !isAnew && shadow.featureLevel >= stepsLevel;
+    this.#flowOf(from).isCopied = keepsKeys;
     this.#check(flow.seed === (keepsKeys ? seed : undefined), `Q13: job ${to} has the wrong seed`);
     this.#copies.push(() => {
       const stale = [...flow.records.values()].find(({ type }) => forgottenTypes.includes(type));
