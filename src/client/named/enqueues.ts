@@ -141,12 +141,11 @@ export class Enqueues {
   }
 
   async #failed(members: readonly Member[], error: unknown, stop: AbortSignal): Promise<void> {
-    const retried = members.filter(({ limit }) => isRetried(error, limit));
-    if (error instanceof SkeinError && retried.length > 0) {
-      for (const one of members) if (!retried.includes(one)) settle(one, error);
+    // The newest call decides, so that none gives up before its time.
+    if (isRetried(error, members.at(-1)?.limit)) {
       this.#last = error;
-      const waitMs = Math.min(...retried.map((one) => noteFailure(one, error)));
-      this.#waiting.unshift(...retried);
+      const waitMs = Math.min(...members.map((one) => noteFailure(one, error)));
+      this.#waiting.unshift(...members);
       // An abort only ends the pause.
       return pause(waitMs, stop).catch(() => {});
     }

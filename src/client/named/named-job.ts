@@ -9,16 +9,8 @@ import { abortReason, pause } from "../wait.ts";
 import { producerPaths } from "../paths.ts";
 import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
 import { sharedMsMax, type Ending, type SharedResults } from "./shared-results.ts";
-import {
-  atLimit,
-  isRetried,
-  limitOf,
-  randomId,
-  waitMsAfter,
-  whyOver,
-  withoutWait,
-} from "./tries.ts";
-import type { Limit, NamedRequest, Retries, Send } from "./tries.ts";
+import { atLimit, isRetried, randomId, waitMsAfter, whyOver, withoutWait } from "./tries.ts";
+import type { Limit, NamedRequest, Send } from "./tries.ts";
 import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
 
 export interface Line {
@@ -26,7 +18,8 @@ export interface Line {
   readonly results: SharedResults;
   /** Inside a task, this delays the attempt's success until the change is made. A failure must show as a rejection. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
-  readonly retries: Retries | undefined;
+  /** Inside a task, a call has another limit than its options say. */
+  readonly limitOf: (options: NamedCallOptions) => Limit;
 }
 
 /** Proxies commonly end a request that is silent for 30 s or more. */
@@ -35,26 +28,23 @@ const pollMs = 20_000;
 const strong = "?strong=true";
 
 export function namedJob<Output>(line: Line, task: string, id: string): NamedJob<Output> {
+  const { limitOf } = line;
   const path = producerPaths.namedJob
     .replace(":task", segment(task, "A task's name"))
     .replace(":id", segment(id, "A job's id"));
-  const limitFor = (options: NamedCallOptions) => limitOf(options, line.retries);
   const read = <T>(request: NamedRequest, limit: Limit) => resend<T>(line.send, request, limit, id);
   const change = <T>(method: string, to: string, json: object, options: NamedCallOptions) => {
     const request = { method, path: path + to, body: JSON.stringify(json), key: randomId() };
-    return line.track(read<T>(request, limitFor(options)));
+    return line.track(read<T>(request, limitOf(options)));
   };
   const remove = async (options: NamedCallOptions) => {
-    const limit = limitFor(options);
+    const [limit, begin] = [limitOf(options), performance.now()];
     // A request that comes late then spares a newer job with this id.
     const job = await read<JobView>({ method: "GET", path: path + strong }, limit).catch(
       unlessMissing,
     );
     if (!job) return false;
-    const left = {
-      ...limit,
-      ms: Math.max(1, Math.round(limit.ms - performance.now() + limit.begin)),
-    };
+    const left = { ...limit, ms: Math.max(1, Math.round(limit.ms - performance.now() + begin)) };
     const own = producerPaths.deleteJob.replace(":job", job.id);
     await read({ method: "DELETE", path: own }, left).catch(unlessMissing);
     return true;
@@ -63,10 +53,10 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
   return {
     task,
     id,
-    view: async (options = {}) => read({ method: "GET", path: path + strong }, limitFor(options)),
+    view: async (options = {}) => read({ method: "GET", path: path + strong }, limitOf(options)),
     // Types do not cross the wire, so trust the task's definition.
     result: (options = {}) =>
-      resultOf(shared, read, `${path}/result`, options, line) as Promise<Output>,
+      resultOf(shared, read, `${path}/result`, options, limitOf) as Promise<Output>,
     cancel: async (options = {}) => change("POST", "/cancel", {}, options),
     retry: async ({ fromStart, again, from, later, ...options } = {}) =>
       change("POST", "/retry", { fromStart, again, from, later }, options),
@@ -149,12 +139,12 @@ async function resultOf(
   read: (request: NamedRequest, limit: Limit) => Promise<Ending>,
   path: string,
   options: NamedResultOptions,
-  { retries }: Line,
+  limitOf: Line["limitOf"],
 ): Promise<unknown> {
   const { timeout } = options;
   const timeoutMs = timeout === undefined ? Infinity : parseDuration(timeout, "timeout");
   const end = performance.now() + timeoutMs;
-  const limit = limitOf(options, retries);
+  const limit = limitOf(options);
   const known = timeoutMs >= sharedMsMax ? await shared(limit.signal) : undefined;
   for (;;) {
     if (limit.signal?.aborted) throw abortReason(limit.signal);

@@ -8,7 +8,7 @@ import { Enqueues, fitting, requestJobsMax, type EncodedJob } from "./enqueues.t
 import { namedJob, type Line } from "./named-job.ts";
 import { checkedJob } from "./plain-json.ts";
 import { SharedResults } from "./shared-results.ts";
-import { limitOf, randomId } from "./tries.ts";
+import { isRetried, limitOf as usualLimitOf, randomId } from "./tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "./types.ts";
 import type { NamedCallOptions, NamedJob } from "./types.ts";
 
@@ -21,13 +21,13 @@ export class NamedJobs {
   constructor(
     send: Line["send"],
     track: Line["track"] = (change) => change,
-    retries?: Line["retries"],
+    limitOf = usualLimitOf,
   ) {
     this.#line = {
       send: (request, signal) => send(request, signal).catch(explainOlder),
       results: new SharedResults(send),
       track,
-      retries,
+      limitOf,
     };
     this.#enqueues = new Enqueues(this.#line.send);
   }
@@ -47,7 +47,7 @@ export class NamedJobs {
   async #one(task: string, input: unknown, options: EnqueueOptions): Promise<Enqueued> {
     const { callTimeout: _time, signal: _signal, ...settings } = options;
     const job = encode(Object.assign(settings, { task, input }));
-    const [answer] = await this.#enqueues.add([job], limitOf(options, this.#line.retries));
+    const [answer] = await this.#enqueues.add([job], this.#line.limitOf(options));
     if (answer === undefined || answer instanceof Error) throw answer;
     return answer;
   }
@@ -63,16 +63,14 @@ export class NamedJobs {
 
   /** Each part has the whole time limit, so any number of jobs can be sent. A part that runs out of it is the last. */
   async #sendInParts(all: readonly EncodedJob[], options: NamedCallOptions) {
-    const limit = limitOf(options, this.#line.retries);
     const answers: (Enqueued | Error)[] = [];
-    while (answers.length < all.length && !limit.signal?.aborted) {
+    while (answers.length < all.length) {
+      const limit = this.#line.limitOf(options);
       const next = all.slice(answers.length, answers.length + requestJobsMax);
-      const part = await this.#enqueues.add(next.slice(0, fitting(next)), {
-        ...limit,
-        begin: performance.now(),
-      });
+      const part = await this.#enqueues.add(next.slice(0, fitting(next)), limit);
       answers.push(...part);
-      if (part.some((one) => one instanceof SkeinError && one.kind.retryable)) break;
+      if (limit.signal?.aborted) break;
+      if (part.some((one) => isRetried(one))) break;
     }
     return answers;
   }
@@ -99,9 +97,7 @@ function partly(
 ): Error {
   const errors = answers.filter((one) => one instanceof Error);
   // The jobs that were not sent share the error that ended the call.
-  const end = signal?.aborted
-    ? abortReason(signal)
-    : errors.findLast((one) => one instanceof SkeinError && one.kind.retryable);
+  const end = signal?.aborted ? abortReason(signal) : errors.findLast((one) => isRetried(one));
   const failed = all.flatMap(({ id }, index) => {
     const error = answers[index] ?? end;
     return error instanceof Error ? [{ index, id, error }] : [];

@@ -24,42 +24,29 @@ export function withoutWait({ method, path, body }: NamedRequest): NamedRequest 
 /** Sends a request once, and returns the JSON of the answer. After a failure it chooses the next master. */
 export type Send = (request: NamedRequest, signal: AbortSignal) => Promise<unknown>;
 
-/** Decides in place of a timer whether a call tries again. It is called with each error. */
-export type Retries = (error: SkeinError, limit: Limit) => boolean;
-
 export interface Limit {
   readonly ms: number;
   readonly signal: AbortSignal | undefined;
-  readonly retries?: Retries | undefined;
-  /** When the call began, by `performance.now()`. */
-  readonly begin: number;
+  /** Decides whether the call is retried after an error. By default, every retryable error is. */
+  readonly retries?: (error: SkeinError) => boolean;
 }
 
 /** A timer of more than this fires at once. */
 const timerMsMax = 2 ** 31 - 1;
 
 /** @throws SkeinError `invalid`, or the reason of a signal that is aborted already */
-export function limitOf(
-  { callTimeout = 5_000, signal }: NamedCallOptions,
-  retries?: Retries,
-): Limit {
+export function limitOf({ callTimeout = 5_000, signal }: NamedCallOptions): Limit {
   signal?.throwIfAborted();
   const ms = parseDuration(callTimeout, "callTimeout");
-  if (ms > 0) return { ms, signal, retries, begin: performance.now() };
+  if (ms > 0) return { ms, signal };
   throw new SkeinError("invalid", "callTimeout is 0, so no call could be answered.", {
     hint: 'Give a time such as "2s".',
   });
 }
 
 /** Calls `end` when the time is over or the signal aborts. Call the returned function to prevent that. */
-export function atLimit(
-  { ms, signal, retries }: Omit<Limit, "begin">,
-  end: () => void,
-): () => void {
-  const isTimed = signal?.aborted || !retries;
-  const timer = isTimed
-    ? setTimeout(end, signal?.aborted ? 0 : Math.min(ms, timerMsMax))
-    : undefined;
+export function atLimit({ ms, signal }: Limit, end: () => void): () => void {
+  const timer = setTimeout(end, signal?.aborted ? 0 : Math.min(ms, timerMsMax));
   const forget = signal && onAbort(signal, end);
   return () => {
     clearTimeout(timer);
@@ -67,8 +54,8 @@ export function atLimit(
   };
 }
 
-export function isRetried(error: unknown, limit: Limit): error is SkeinError {
-  return error instanceof SkeinError && (limit.retries?.(error, limit) ?? error.kind.retryable);
+export function isRetried(error: unknown, limit?: Limit): error is SkeinError {
+  return error instanceof SkeinError && (limit?.retries?.(error) ?? error.kind.retryable);
 }
 
 export function waitMsAfter({ code, details }: SkeinError, tries: number): number {
