@@ -69,7 +69,9 @@ export class Passes {
     if (!timingSafeEqual(secret, signed)) return attemptOver();
     const name = running.job.spec.by;
     if (!this.#isVouchedFor(state, running.job))
-      return this.#ports.held.hold(state, pass, personGone(name));
+      return running.isAborted
+        ? attemptOver()
+        : this.#ports.held.hold(state, pass, personGone(name));
     return {
       hash: undefined,
       name,
