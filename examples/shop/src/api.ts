@@ -38,7 +38,11 @@ api.put("/orders/:id", async (c) => {
 
 // The order's `undo` refunds a payment that it has accepted. A later payment is late.
 api.delete("/orders/:id", async (c) => {
-  await jobs.job("order", c.req.param("id")).cancel();
+  const order = await findOrder(Number(c.req.param("id")));
+  if (!order) return c.notFound();
+  // A job that has not started gets no undo, although it may have accepted a payment.
+  if (order.state === "new") return c.json({ error: "The order has not started. Try again." }, 409);
+  await jobs.job("order", String(order.id)).cancel();
   return c.json({});
 });
 
