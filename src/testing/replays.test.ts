@@ -162,6 +162,44 @@ describe("a caught error", () => {
   test("lacks an undeclared class even in the first run, once any are declared", async () => {
     await ran(branching, { errors: [] });
     expect(effects).toEqual(["close"]);
+    expect(warnings).toContainEqual(expect.stringMatching(/the class CardError.*"charge"/));
+  });
+
+  test("causes no warning if the function only passes it on", async () => {
+    const flow = ran((ctx) => ctx.step("charge", fail(new CardError("declined"))), { errors: [] });
+    await expect(flow).rejects.toThrow("declined");
+    expect(warnings).toEqual([]);
+  });
+
+  const mark = Symbol.for("provider.error");
+  const asking = (thrown: unknown, isCard: (error: Error) => boolean) =>
+    ran(async (ctx) => {
+      await ctx.step("charge", fail(thrown)).catch((error: Error) => {
+        const branch = isCard(error) ? "remind" : "close";
+        return ctx.step(branch, effect(branch));
+      });
+      await ctx.sleep("night", "1d");
+    });
+
+  test("keeps the symbol by which its library knows it", async () => {
+    await asking(Object.assign(new CardError(), { [mark]: true }), (error) => mark in error);
+    expect([effects, warnings]).toEqual([["remind"], []]);
+  });
+
+  class MarkedError extends Error {
+    get [mark]() {
+      return true;
+    }
+  }
+  const texts = Array.from({ length: 10 }, () => "x".repeat(1_000));
+
+  test.each<[string, Error, (error: Error) => boolean]>([
+    ["its constructor", new CardError(), (error) => error.constructor.name === "CardError"],
+    ["a symbol of its class", new MarkedError(), (error) => mark in error],
+    ["a very large one", Object.assign(new CardError(), texts), (one) => one instanceof CardError],
+  ])("takes no second branch if the function tests %s", async (_, thrown, isCard) => {
+    await expect(asking(thrown, isCard)).rejects.toMatchObject({ code: "replay_diverged" });
+    expect(effects).toEqual(["remind"]);
   });
 });
 

@@ -11,6 +11,7 @@
 import { nextTick } from "node:process";
 import type { CallFacts, StepRecord } from "../../../protocol/model.ts";
 import { isSameCode } from "./code-digest.ts";
+import type { Gap } from "./step-errors.ts";
 import type { CallType, StepLog } from "./step-log.ts";
 
 /** The calls that the function makes without yielding to the event loop. */
@@ -33,6 +34,11 @@ export interface RecordedCall {
   readonly facts: CallFacts;
 }
 
+/** A call that the first run made after it had got an error, of which a replay lacks a part. */
+export interface RequiredCall extends RecordedCall {
+  readonly gap: Gap;
+}
+
 /** The names of calls. */
 export type Rivals = Record<"awaited" | "passed", string[]>;
 
@@ -52,6 +58,7 @@ export class CallOrder {
   readonly #unreached = new Map<string, RecordedCall>();
   /** By key, the recorded calls that its outcome led to. */
   readonly #followers = new Map<string, string[]>();
+  readonly #required = new Map<string, RequiredCall>();
   #burst: Burst | undefined;
   #delivered = 0;
   #isLoaded = false;
@@ -77,6 +84,7 @@ export class CallOrder {
   reach(key: string, how: "nested" | "first" | "alone" | "beside"): Burst | undefined {
     this.#reached.add(key);
     this.#unreached.delete(key);
+    this.#required.delete(key);
     if (how === "nested") return undefined;
     const burst =
       this.#burst ?? this.#beginBurst(how === "first" ? "" : undefined, how === "beside");
@@ -134,15 +142,22 @@ export class CallOrder {
     return this.#expected(Infinity).filter((call) => this.#isOfThisCode(call));
   }
 
-  /** The unreached calls that the function made after it had got the outcome at record `n`. */
-  followersOf(key: string, n: number): RecordedCall[] {
+  /** Call this when the function looks for what a replayed error lacks. It must then make the calls that it made before. */
+  requireCallsAfter(gap: Gap): void {
     this.#load();
-    const later = [...this.#recorded.values()].filter(({ facts }) => facts.after >= n);
-    // A deploy may have changed any step, so only the first one of the branch counts.
-    const first = later.find(({ facts }) => facts.cause === key) ?? later[0];
-    const counts = (call: RecordedCall) =>
-      call === first || isSameCode(call.facts.code, this.#code);
-    return later.filter((call) => counts(call) && !this.#reached.has(call.key));
+    const later = [...this.#recorded.values()].filter(({ facts }) => facts.after >= gap.n);
+    // A deploy may have changed any step, so of other code only the function's next call counts.
+    const ahead = later.filter(({ facts }) => facts.after >= this.#delivered);
+    const next = ahead.find(({ facts }) => facts.cause === this.#burst?.cause) ?? ahead[0];
+    for (const call of later) {
+      const counts = call === next || isSameCode(call.facts.code, this.#code);
+      if (counts && !this.#reached.has(call.key)) this.#required.set(call.key, { ...call, gap });
+    }
+  }
+
+  /** The required calls that the function has not reached. Until it has, no new call may begin. */
+  get required(): RequiredCall[] {
+    return [...this.#required.values()];
   }
 
   /** The first call of this code that the function has certainly left out. It is returned once in the life of the task. */
@@ -158,9 +173,8 @@ export class CallOrder {
   /** The first unreached call of this code, unless the function has ever had two calls open, of which one may lose a race. */
   missedBySequence(): RecordedCall | undefined {
     const [missed] = this.awaitedBySuspension();
-    return missed && [...this.#recorded.values()].some(({ facts }) => facts.isConcurrent)
-      ? undefined
-      : missed;
+    const mayHaveRaced = [...this.#recorded.values()].some(({ facts }) => facts.isConcurrent);
+    return mayHaveRaced ? undefined : missed;
   }
 
   /** Whether the function has made a call that followed this one, or another call in its place. */
@@ -257,6 +271,7 @@ export class CallOrder {
   }
 }
 
+/** How far beyond the last delivered outcome a replay looks for a call that was left out. */
 const nearRecords = 8;
 
 const callTypes: Partial<Record<StepRecord["type"], CallType>> = {

@@ -22,6 +22,8 @@ interface ObjectShape {
   readonly classes: readonly string[];
   readonly own: readonly (readonly [name: string, value: Shape, isEnumerable: boolean])[];
   readonly dropped: readonly string[];
+  /** Its own `Symbol.for` keys with the value true. Some libraries recognize their errors by these. */
+  readonly marks?: readonly string[];
 }
 
 export type ErrorClass = abstract new (...parameters: never[]) => unknown;
@@ -48,13 +50,13 @@ const builtIn: readonly ErrorClass[] = [
   SkeinError,
 ];
 
-/** Keeps as many levels as fit. Returns undefined if not even the first does. */
+/** Keeps as many levels as fit, and at least the first. Returns undefined for what cannot be kept. */
 export function shapeOf(thrown: unknown): Shape | undefined {
   for (let depth = depthMax; depth > 0; depth--) {
     const room = { bytes: bytesMax };
     try {
       const shape = copy(thrown, depth, room);
-      if (room.bytes >= 0) return shape;
+      if (room.bytes >= 0 || depth === 1) return shape;
     } catch {
       // A proxy or a getter has thrown, and fewer levels may avoid it.
     }
@@ -72,7 +74,7 @@ function copy(value: unknown, depth: number, room: Room): Shape | undefined {
   if (typeof value === "string") {
     if (value.length > textCharsMax) return undefined;
     room.bytes -= Buffer.byteLength(JSON.stringify(value));
-    return value;
+    return room.bytes < 0 ? undefined : value;
   }
   if (value === null || typeof value === "boolean") return value;
   if (value === undefined) return { is: "undefined" };
@@ -110,8 +112,16 @@ function copyObject(value: object, depth: number, room: Room): ObjectShape | und
     if (shape === undefined) dropped.push(name);
     else own.push([name, shape, Object.prototype.propertyIsEnumerable.call(value, name)]);
   }
-  room.bytes -= classes.join().length + 48;
-  return { is: isError ? "error" : "object", classes, own, dropped };
+  const marks = marksOf(value);
+  room.bytes -= [...classes, ...marks].join().length + 48;
+  const is = isError ? "error" : "object";
+  return { is, classes, own, dropped, ...(marks.length > 0 && { marks }) };
+}
+
+function marksOf(value: object): string[] {
+  return Object.getOwnPropertySymbols(value)
+    .filter((key) => Object.getOwnPropertyDescriptor(value, key)?.value === true)
+    .flatMap((key) => Symbol.keyFor(key) ?? []);
 }
 
 function mayKeep(name: string, value: unknown): boolean {
@@ -184,6 +194,8 @@ function rebuildObject(shape: ObjectShape, how: Rebuilding): object {
     const value = fields.get(name);
     Object.defineProperty(made, name, { value, enumerable, writable: true, configurable: true });
   }
+  for (const mark of shape.marks ?? [])
+    Object.defineProperty(made, Symbol.for(mark), { value: true });
   const lost = lostClass(shape, how.declared);
   if (how.onGap && (lost !== undefined || shape.dropped.length > 0))
     watchGaps(made, { lost, dropped: shape.dropped }, how.onGap);
@@ -208,9 +220,11 @@ function watchGaps(
   // `Object.create` is declared to return any.
   const above = Object.create(Reflect.getPrototypeOf(made)) as object;
   const look = (name: string | symbol) => {
-    if (typeof name === "symbol" || name === "then") return;
-    if (dropped.includes(name)) onGap(`the field ${name}`);
-    else if (lost !== undefined && !(name in above)) onGap(`the class ${lost}`);
+    // `await` and the language's own conversions look for these.
+    if (typeof name === "symbol" ? Symbol.keyFor(name) === undefined : name === "then") return;
+    const isOfClass = name === "constructor" || !(name in above);
+    if (typeof name === "string" && dropped.includes(name)) onGap(`the field ${name}`);
+    else if (lost !== undefined && isOfClass) onGap(`the class ${lost}`);
   };
   const traps: ProxyHandler<object> = {
     get(target, name, receiver): unknown {

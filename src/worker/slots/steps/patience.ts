@@ -2,14 +2,17 @@
 // cut off (Q11). Only a task that was woken for such a read ever waits.
 
 import type { Known, StepLog } from "./step-log.ts";
+import type { Call } from "./step-work.ts";
 
 /** After this many wakes without a named call, only a quiet minute ends the attempt. So no task is woken forever. */
 const blindWakesMax = 3;
+/** The same holds after this many unconfirmed suspensions in a row. */
 const unconfirmedMax = 2;
 
 export class Patience {
   readonly #log: StepLog;
   readonly #hasReached: (name: string) => boolean;
+  /** What the attempt waits for before it suspends: a quiet minute, a call after a read, or nothing. */
   #until: "quiet" | "call" | "none" | undefined;
   #lateCalls: readonly Known[] = [];
   #hasWaited = false;
@@ -51,4 +54,14 @@ export class Patience {
     else if (!latest.some(isBlind)) this.#until = "none";
     else this.#until = wakes.filter(isBlind).length >= blindWakesMax ? "quiet" : "call";
   }
+}
+
+/**
+ * Whether the function seems to do nothing but wait for these calls, of which none will end soon. After a race it
+ * may be busy with other work, which a suspension would repeat. `settled` counts the calls that have had their outcome.
+ */
+export function isBlocked(calls: readonly Call[], settled: number): boolean {
+  const awaited = calls.filter(({ settledBefore }) => settledBefore === settled);
+  if (awaited.some(({ child }) => child === "heldUp")) return true;
+  return awaited.length > 0 && !calls.some(({ child }) => child === "quick");
 }

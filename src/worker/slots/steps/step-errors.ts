@@ -1,6 +1,6 @@
 // The errors that an attempt's calls end with. The function must see the same error in every attempt, or its `catch`
 // takes two branches. With `errors` in its definition, even the first run gets the rebuilt error. Without, the first
-// run gets the live one, and a replay that looks into a gap of its copy is held to the calls that followed (Q3).
+// run gets the live one. A replay that looks for something that its copy lacks must make the same calls as before (Q3).
 
 import { types } from "node:util";
 import type { TaskError } from "../../../protocol/model.ts";
@@ -23,12 +23,14 @@ interface RecordedError extends TaskError {
   readonly wasLive?: true;
 }
 
-/** A replayed error has lacked something that the function looked for. */
+/** A rebuilt error lacks something that the function has looked for. */
 export interface Gap {
   readonly step: string;
   /** The record at which the step ended. */
   readonly n: number;
   readonly what: string;
+  /** The first run got the error itself, so it may have taken another branch. */
+  readonly wasLive: boolean;
 }
 
 const retriedMessageChars = 200;
@@ -47,7 +49,6 @@ export class StepErrors {
   #unmarked: { readonly name: string; readonly value: string }[] = [];
   /** The function holds an error that a replay could not give it again. */
   isIrreplaceable = false;
-  gap: Gap | undefined;
 
   constructor(declared: readonly ErrorClass[] | undefined, onGap: (gap: Gap) => void) {
     this.#declared = declared;
@@ -77,11 +78,8 @@ export class StepErrors {
   }
 
   #rebuilt(step: string, line: string, n: number): unknown {
-    const onGap = (what: string) => {
-      if (this.gap) return;
-      this.gap = { step, n, what };
-      this.#onGap(this.gap);
-    };
+    const wasLive = recordedIn(line).wasLive === true;
+    const onGap = (what: string) => this.#onGap({ step, n, what, wasLive });
     return thrownOfLine(line, { declared: this.#declared ?? [], onGap });
   }
 
@@ -132,10 +130,10 @@ function errorLine(thrown: unknown, wasLive: boolean): string {
   });
 }
 
-export function thrownOfLine(line: string, { declared, onGap }: Rebuilding): unknown {
+export function thrownOfLine(line: string, how: Rebuilding): unknown {
   const recorded = recordedIn(line);
   if (recorded.thrown === undefined) return finalErrorOf(recorded);
-  const thrown = rebuild(recorded.thrown, { declared, onGap: recorded.wasLive && onGap });
+  const thrown = rebuild(recorded.thrown, how);
   if (!types.isNativeError(thrown)) return thrown;
   // A long message is not part of the shape.
   const long = Object.hasOwn(thrown, "message") ? {} : { message: recorded.message };

@@ -105,19 +105,19 @@ export class Suspended extends Error {
     this.#onUncaught = onUncaught;
   }
 
-  /** Call this if nothing has handled the error. It has then ended a read in a branch that nobody awaits yet. */
+  /** Call this if the error is unhandled, which means that it has aborted a read in a branch that nobody awaits yet. */
   wasUncaught(): void {
     this.#onUncaught?.();
   }
 }
 
-/** Node's own functions wrap the reason of a signal. */
+/** The suspension that has caused this error, if any. Node's own functions put a signal's reason into `cause`. */
 export function suspensionBehind(error: unknown): Suspended | undefined {
   const reasons = [error, error instanceof Error && error.cause];
   return reasons.find((reason) => reason instanceof Suspended);
 }
 
-/** Each is a new promise, so that those who wait for it can be collected. */
+/** A promise that never settles. Each is a new one, so that whatever awaits it can be garbage collected. */
 export function never(): Promise<never> {
   return new Promise(() => {});
 }

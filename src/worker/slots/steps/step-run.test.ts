@@ -13,7 +13,7 @@ const hour = 3_600_000;
 
 function attempt(
   records: StepRecord[] = [],
-  { lingerMs = hour, refusal = undefined as Error | undefined } = {},
+  { lingerMs = hour, refusal = undefined as Error | undefined, code = "v1" } = {},
 ) {
   const requests: StepRequest[] = [];
   let wake = () => {};
@@ -38,7 +38,7 @@ function attempt(
   };
   const codec = { encode: JSON.stringify, decode: (json: string) => decodeValue(json, String) };
   const tries = { finalErrors: [], attemptsMax: 3, isLast: () => false, onProgress() {} };
-  const rest = { code: "v1", quietMs: hour, warn() {}, onLate() {} };
+  const rest = { code, quietMs: hour, warn() {}, onLate() {} };
   const run = new StepRun({ port, ...codec, ...tries, ...rest, lingerMs, onHalt });
   const happen = async (record: StepRecord) => {
     await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
@@ -145,4 +145,38 @@ test("a long whole number in an event arrives as a bigint, as one in an input do
   const slow = run.step("slow", async () => String(await paid));
   await happen({ type: "event", name: "paid", value: "12345678901234567891" });
   expect(await slow).toBe("12345678901234567891");
+});
+
+class CardError extends Error {}
+const declined = (run: StepRun, name: string) =>
+  run.step(name, () => Promise.reject(Object.assign(new CardError(), { final: true })));
+
+test.each<[string, (run: StepRun) => Promise<unknown>]>([
+  [
+    "after another step",
+    async (run) => {
+      const error = await declined(run, "charge").catch((caught: unknown) => caught);
+      await run.step("log", () => {});
+      return error;
+    },
+  ],
+  [
+    "after that of another error",
+    async (run) => {
+      await declined(run, "sync").catch((caught: unknown) => caught instanceof Error);
+      await run.step("log", () => {});
+      return declined(run, "charge").catch((caught: unknown) => caught);
+    },
+  ],
+])("a lost class takes no second branch across a deploy if it is tested %s", async (_, errorOf) => {
+  const records: StepRecord[] = [];
+  const effects: string[] = [];
+  const flow = async (code: string) => {
+    const { run } = attempt(records, { code });
+    const branch = (await errorOf(run)) instanceof CardError ? "remind" : "close";
+    await run.step(branch, () => effects.push(branch));
+  };
+  await flow("v1");
+  await expect(flow("v2")).rejects.toMatchObject({ code: "replay_diverged" });
+  expect(effects).toEqual(["remind"]);
 });

@@ -6,16 +6,16 @@
 // - A retryable error or an abort dooms the attempt. Every later call throws it, no step begins, and the attempt
 //   fails with it whatever the function does (Q3, Q12).
 // - The attempt ends, is suspended or is handed over only while no step runs. A halt settles nothing, ever (Q5).
-// - Nothing waits for what cannot come. A step that outlives the function loses the waits that it may await, and
-//   an app's `wrap` loses its calls when it continues after the function.
+// - No call hangs once the function has ended. If a step is still running, the open waits reject, because it may
+//   await one. So do the open calls of an app's `wrap`.
 
 import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SkipCause } from "../../../protocol/model.ts";
 import { CallOrder, keyOf } from "./call-order.ts";
-import { Patience } from "./patience.ts";
-import { StepErrors } from "./step-errors.ts";
+import { isBlocked, Patience } from "./patience.ts";
+import { StepErrors, type Gap } from "./step-errors.ts";
 import { StepLog } from "./step-log.ts";
 import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
 import { never, nodeTimers, suspensionBehind } from "./step-port.ts";
@@ -38,6 +38,8 @@ export class StepRun {
   readonly #calls = new Set<Call>();
   /** Each rejects a call of the app's `wrap`. */
   readonly #refusalsOfWrap: (() => void)[] = [];
+  /** The steps whose errors have caused a warning. */
+  readonly #warned = new Set<string>();
   #doom: { readonly error: unknown } | undefined;
   /** Running steps, and requests that record. */
   #busy = 0;
@@ -50,7 +52,7 @@ export class StepRun {
   #isAborted = false;
   /** The function has done nothing for `quietMs`, so no read of it is under way. */
   #isQuiet = false;
-  #stopWaiting: (() => void) | undefined;
+  #cancelTimer: (() => void) | undefined;
   /** Set once the function has returned or thrown. */
   #onIdle: (() => void) | undefined;
   #isOver = false;
@@ -62,9 +64,7 @@ export class StepRun {
     const log = (this.#log = new StepLog(host.port, host.code !== undefined));
     const order = (this.#order = new CallOrder(log, host.code ?? ""));
     this.#patience = new Patience(log, (name) => order.hasReached(name));
-    const errors = (this.#errors = new StepErrors(host.errors, (gap) => {
-      if (!this.#onIdle) host.warn(texts.gapWarning(gap));
-    }));
+    const errors = (this.#errors = new StepErrors(host.errors, (gap) => this.#onGap(gap)));
     const doom = { error: () => this.#doom, condemn: (error: unknown) => this.#condemn(error) };
     const state = { isAborted: () => this.#isAborted, openCalls: () => this.#openCalls() };
     this.#work = new StepWork({ host, log, order, errors, doom, ...state });
@@ -185,8 +185,10 @@ export class StepRun {
     if (this.#order.reached >= limits.stepsMax) throw texts.tooManySteps();
     if (parent && type !== "step") throw texts.waitInsideStep(name, parent.name);
     const others = parent ? [] : this.#openCalls();
-    const burst = this.#order.reach(key, parent ? "nested" : this.#companyAmong(others));
     const settledBefore = this.#settled;
+    const company = others.some((one) => one.settledBefore === settledBefore) ? "beside" : "alone";
+    const how = parent ? "nested" : this.#host.isStarting?.() ? "first" : company;
+    const burst = this.#order.reach(key, how);
     const call: Call = { name, key, request, parent, burst, settledBefore, state: "new", ...ends };
     if (parent) parent.hasNested = true;
     if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
@@ -207,18 +209,13 @@ export class StepRun {
     return [...this.#calls, ...this.#work.unrecorded].filter(({ parent }) => !parent);
   }
 
-  #companyAmong(others: readonly Call[]): "first" | "alone" | "beside" {
-    if (this.#host.isStarting?.()) return "first";
-    return others.some(({ settledBefore }) => settledBefore === this.#settled) ? "beside" : "alone";
-  }
-
   async #begin(call: Call): Promise<void> {
     const isStep = call.request.type === "step";
     const ready = isStep && !this.#doom ? this.#host.port.ready?.() : undefined;
     if (ready) await ready;
     // Nothing is awaited from here to the step's function, so an abort cannot come in between.
     if (this.#doom || this.isHalted) return;
-    if (!call.parent && (this.#isHandingOver || this.#missingAfterGap().length > 0)) {
+    if (!call.parent && (this.#isHandingOver || this.#order.required.length > 0)) {
       call.state = "held";
       return;
     }
@@ -276,28 +273,29 @@ export class StepRun {
     this.#marking = this.#whileBusy(() => marks);
   }
 
-  /** The calls that followed a replayed error in the first run, if the function has looked into a gap of that error. */
-  #missingAfterGap() {
-    const { gap } = this.#errors;
-    return gap ? this.#order.followersOf(gap.step, gap.n) : [];
+  #onGap(gap: Gap): void {
+    if (this.#onIdle) return;
+    if (gap.wasLive) this.#order.requireCallsAfter(gap);
+    if (!this.#warned.has(gap.step)) this.#host.warn(texts.gapWarning(gap));
+    this.#warned.add(gap.step);
   }
 
   #checkEnd(end: FunctionEnd): void {
     // Any other error may be that of a read, which the next attempt does not meet.
     const mayBeGap =
-      "value" in end || end.error instanceof TypeError || this.#errors.isOutcome(end.error);
+      "value" in end || this.#errors.isOutcome(end.error) || end.error instanceof TypeError;
     if (mayBeGap && this.#diverge()) return;
     const missed = "value" in end && !this.#doom && this.#order.missedBySequence();
     if (missed) this.#host.warn(texts.skippedWarning(missed.name));
   }
 
   #diverge(): boolean {
-    const [missing] = this.#missingAfterGap();
-    if (missing && this.#errors.gap) this.#broke(texts.diverged(this.#errors.gap, missing.name));
+    const [missing] = this.#order.required;
+    if (missing) this.#broke(texts.diverged(missing.gap, missing.name));
     return missing !== undefined;
   }
 
-  /** Handles an error that is not the user's function's. */
+  /** Handles an error that Skein has raised, and not the function. */
   #broke(error: unknown): void {
     if (!(error instanceof SkeinError && error.code === "archive_gone"))
       return this.#condemn(finalIfLasting(error));
@@ -317,7 +315,7 @@ export class StepRun {
 
   /** Each turn is a task of the event loop, so the function has reacted to one value before it gets the next. */
   #turnSoon(): void {
-    this.#stopWaiting?.();
+    this.#cancelTimer?.();
     if (this.#isTurnDue) return;
     this.#isTurnDue = true;
     this.#timers.soon(() => {
@@ -335,7 +333,7 @@ export class StepRun {
     }
     if (this.#isSettling || this.#doom) return;
     const diverged = this.#order.takeDivergence();
-    if (diverged && !this.#errors.gap) this.#skip([diverged.name], "missed", 0);
+    if (diverged && this.#order.required.length === 0) this.#skip([diverged.name], "missed", 0);
     if (this.#isSettling) return;
     this.#releaseHeld();
     const awaited = this.#settleNext();
@@ -351,7 +349,7 @@ export class StepRun {
   #releaseHeld(): void {
     const held = [...this.#calls].filter(({ state }) => state === "held");
     if (held.length === 0 || this.#isHandingOver || this.#onIdle) return;
-    const missing = this.#missingAfterGap();
+    const missing = this.#order.required;
     if (missing.some((call) => this.#order.isLeftOut(call))) this.#diverge();
     for (const call of missing.length === 0 ? held : []) {
       call.state = "new";
@@ -415,15 +413,8 @@ export class StepRun {
     const mustWait = this.#patience.mustWait() || calls.some(({ state }) => state === "held");
     if (unreached.length > 0 || (mustWait && !this.#isQuiet))
       return this.#awaitReads([...unreached, ...this.#patience.lateNames]);
-    if (this.#isQuiet || this.#isBlocked(calls)) return this.#suspend();
-    this.#waitFor(this.#host.lingerMs, () => this.#suspend());
-  }
-
-  /** After a race, the function may be busy with other work, which a suspension would make it begin again. */
-  #isBlocked(calls: readonly Call[]): boolean {
-    const surely = calls.filter(({ settledBefore }) => settledBefore === this.#settled);
-    if (surely.some(({ child }) => child === "heldUp")) return true;
-    return surely.length > 0 && !calls.some(({ child }) => child === "quick");
+    if (this.#isQuiet || isBlocked(calls, this.#settled)) return this.#suspend();
+    this.#setTimer(this.#host.lingerMs, () => this.#suspend());
   }
 
   /** Gives the function time to end its reads, and then gives up on the calls that it has not reached. */
@@ -434,7 +425,7 @@ export class StepRun {
       this.#skip(names, "missed", this.#firstEnded(false)?.n ?? this.#log.count);
       this.#turnSoon();
     };
-    this.#waitFor(this.#host.quietMs, giveUp, texts.awaitedText(names));
+    this.#setTimer(this.#host.quietMs, giveUp, texts.awaitedText(names));
   }
 
   /** Puts calls behind the outcome at `position`. Nothing is settled until that is durable. */
@@ -450,16 +441,16 @@ export class StepRun {
   }
 
   /** Calls `fire` unless something happens first. With `why`, the time does not count toward the attempt's timeouts. */
-  #waitFor(ms: number, fire: () => void, why?: string): void {
+  #setTimer(ms: number, fire: () => void, why?: string): void {
     this.#poll();
-    if (this.#stopWaiting) return;
+    if (this.#cancelTimer) return;
     const resume = why === undefined ? undefined : this.#host.pauseTimeouts?.(why);
     const cancel = this.#timers.after(ms, () => {
-      this.#stopWaiting?.();
+      this.#cancelTimer?.();
       fire();
     });
-    this.#stopWaiting = () => {
-      this.#stopWaiting = undefined;
+    this.#cancelTimer = () => {
+      this.#cancelTimer = undefined;
       cancel();
       resume?.();
     };
@@ -492,7 +483,7 @@ export class StepRun {
   #halt(halt: Halt): void {
     if (this.isHalted || this.#isOver) return;
     this.isHalted = true;
-    this.#stopWaiting?.();
+    this.#cancelTimer?.();
     // Nothing here may keep the abandoned function in memory.
     this.#calls.clear();
     this.#host.onHalt(halt);

@@ -103,7 +103,7 @@ export function awaitedText(names: readonly string[]): string {
   return `it is replaying, and waits for the function to reach ${next}`;
 }
 
-/** What a suspended attempt has left behind is nobody's failure. */
+/** An abandoned function's error does not fail the task, so it is only logged. */
 export function lateError(error: unknown): string {
   const { name, message } = toTaskError(error);
   return `An error after the task was suspended is ignored: ${name}: ${message}`;
