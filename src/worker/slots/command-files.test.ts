@@ -115,7 +115,7 @@ test("the wait for files is not run time, and a cancel ends it", async () => {
   });
   clock.pass(120_000);
   trial.cancel(task, endReasons.cancelled.code, 1_000);
-  expect(await ending).toMatchObject({ reason: "cancelled", logBytes: 0 });
+  expect(await ending).toMatchObject({ reason: "given_back", logBytes: 0 });
   open();
   expect(await printed("cat {}", clip)).toBe("one");
 });

@@ -466,7 +466,7 @@ describe("recall and cancel", () => {
     await trial.until(() => trial.started.length === 1);
     trial.cancel(1, 32, 1_000);
     await trial.until(() => trial.ends.length === 1);
-    expect(trial.ends[0]).toMatchObject({ task: 1, reason: "cancelled", micros: 0 });
+    expect(trial.ends[0]).toMatchObject({ task: 1, reason: "given_back", micros: 0 });
   });
 
   test("a cancelled attempt that runs sees its signal and has time to end", async () => {
