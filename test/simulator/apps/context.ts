@@ -36,6 +36,7 @@ export function serve(apps: SimApps, taker: Taker): Serving {
     leadership,
     hub,
     settings: { strictQueues: false },
+    journal: { failure: undefined },
     usage: () => ({ share: 0 }),
     metrics: { enqueued: ignore, lookedUpIds: ignore },
   };
