@@ -56,7 +56,7 @@ export class SimUndos {
   began({ given: { job }, input }: FlowOptions): SimInput {
     this.checker.began(job.number);
     if (undoneName(job.task) === undefined) return input;
-    return { ...input, flow: `undo ${input.flow ?? job.id}`, isChild: true };
+    return { ...input, flow: `undo ${JSON.stringify(input)}`, isChild: true };
   }
 
   unsettled(): string[] {
