@@ -4,6 +4,7 @@
 import { setImmediate, setTimeout } from "node:timers/promises";
 import type { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts";
 import { collectGarbage } from "../worker/slots/child/memory-room.ts";
+import { suspensionBehind } from "../worker/slots/steps/step-port.ts";
 
 /** How long a read beside an open wait may take in a test. */
 export const quietMs = 3_000;
@@ -22,7 +23,7 @@ export async function lateCallOf(
   abandoned: AbandonedFunction,
   before: readonly string[],
 ): Promise<string | undefined> {
-  await setImmediate();
+  await catchAbortedReads();
   for (let waitMs = pollMs, left = quietMs; left > 0; left -= waitMs, waitMs *= 2) {
     if (abandoned.late !== undefined || !mayBeReading(before)) break;
     // A collection takes milliseconds, so it comes second.
@@ -31,6 +32,30 @@ export async function lateCallOf(
     await setTimeout(Math.min(waitMs, left));
   }
   return abandoned.late;
+}
+
+let catching: Promise<void> | undefined;
+
+/**
+ * The suspension has just aborted `ctx.signal`, so a read in a branch that nobody awaits yet is about to reject. A slot
+ * takes that for a late call. The test runner would fail the test, so for one turn it gets only other rejections.
+ */
+function catchAbortedReads(): Promise<void> {
+  if (catching) return catching.then(() => setImmediate());
+  const others = process.listeners("unhandledRejection");
+  process.removeAllListeners("unhandledRejection");
+  const filter = (error: unknown, promise: Promise<unknown>) => {
+    const suspension = suspensionBehind(error);
+    if (suspension) return suspension.wasUncaught();
+    if (others.length === 0) throw error;
+    for (const listener of others) listener(error, promise);
+  };
+  process.on("unhandledRejection", filter);
+  return (catching = setImmediate().then(() => {
+    catching = undefined;
+    process.off("unhandledRejection", filter);
+    for (const listener of others) process.on("unhandledRejection", listener);
+  }));
 }
 
 function mayBeReading(before: readonly string[]): boolean {

@@ -53,6 +53,17 @@ describe("a read beside an open wait", () => {
     },
   );
 
+  test("that the signal ends in a side branch is no unhandled rejection", async () => {
+    const { result } = await ran(async (ctx) => {
+      const read = pause(20, null, { signal: ctx.signal });
+      const asked = read.then(() => ctx.step("ask", effect("ask")));
+      await ctx.waitFor("approved", { timeout: "3d" });
+      effects.push("timed out");
+      return asked;
+    });
+    expect([result, effects]).toEqual([null, ["ask", "timed out"]]);
+  });
+
   test("may end the function without another call", async () => {
     const { elapsedMs } = await ran(async (ctx) => {
       void ctx.waitFor("stop", { timeout: "3d" });
@@ -236,6 +247,21 @@ describe("the tries of a step", () => {
     );
     await expect(flow).rejects.toThrow("503");
     expect(effects).toEqual(["ship", "ship"]);
+  });
+
+  test("continue in the next attempt if a loop catches every error", async () => {
+    const poll = () => (effects.push("poll") === 1 ? Promise.reject(new Error("503")) : "ready");
+    let rounds = 0;
+    const flow = ran(
+      async (ctx) => {
+        while (++rounds < 10_000) {
+          const state = await ctx.step(`poll ${ctx.attempt} ${rounds}`, poll).catch(() => "down");
+          if (state === "ready") break;
+        }
+      },
+      { attempts: 2 },
+    );
+    expect([(await flow).attempts, effects]).toEqual([2, ["poll", "poll"]]);
   });
 
   test("are renewed for the code between steps when a wait ends", async () => {

@@ -262,12 +262,13 @@ function attempt(
       isStarting: () => isStarting,
       warn: (text) => console.error(`[skein] ${text}`),
       onProgress() {},
+      onFail: reject,
       onLate: (name) => abandoned?.acted(name),
       onHalt(halt) {
         // Only the function and its promise refer to `run`.
         abandoned = halt.isProvisional ? new AbandonedFunction(number, run, undefined) : undefined;
         trial.abandoned = abandoned;
-        const abort = () => suspension.abort(new Suspended());
+        const abort = () => suspension.abort(new Suspended(() => abandoned?.acted()));
         if (abandoned) abandoned.abort(abort);
         else abort();
         resolve(halt);

@@ -81,10 +81,7 @@ export class Attempt {
       )
       .then(
         (value) => this.#end(0, JSON.stringify(value ?? null)),
-        (error: unknown) => {
-          const { code } = isFinalError(error, []) ? endReasons.finalError : endReasons.error;
-          this.#end(code, JSON.stringify({ name: "Error", message: String(error) }));
-        },
+        (error: unknown) => this.#fail(error),
       );
     this.#isStarting = false;
   }
@@ -119,6 +116,11 @@ export class Attempt {
     if (isNoticed) this.#followUp("unconfirmed");
     this.#end(endReasons.drained.code, "{}");
     this.#isDead = true;
+  }
+
+  #fail(error: unknown): void {
+    const { code } = isFinalError(error, []) ? endReasons.finalError : endReasons.error;
+    this.#end(code, JSON.stringify({ name: "Error", message: String(error) }));
   }
 
   #end(code: number, json: string): void {
@@ -243,6 +245,7 @@ export class Attempt {
       // Version 0.7.0 has this name for it.
       onFinished: onProgress,
       onHalt: (halt: Halt) => this.#halted(halt),
+      onFail: (error: unknown) => this.#fail(error),
       onLate: (name: string) => this.#followUp("late", name),
     };
     return host;

@@ -70,6 +70,7 @@ export class SimFlow {
       lingerMs: limits.stepLingerMs,
       quietMs: limits.stepQuietMs,
       warn: (text) => apps.world.fail(`a function that keeps the rules is warned: ${text}`),
+      onFail: (error) => apps.world.fail(`a function keeps calling after ${String(error)}`),
       onLate: (name) => this.#followUp("late", name),
       isLast: () => failures + 1 >= (job.attemptsMax ?? Infinity),
       onProgress: () => void (failures = 0),

@@ -3,14 +3,11 @@
 
 import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
-import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
-import { endReasons, hookInputStart, type TaskError } from "../../../protocol/model.ts";
-import { errorFields } from "../shared/error-fields.ts";
+import { endReasons, hookInputStart } from "../../../protocol/model.ts";
 import { phase } from "../shared/rows.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {
-  hintForTask,
   loadTask,
   ModuleProblem,
   slotApp,
@@ -19,11 +16,11 @@ import {
 } from "./slot-module.ts";
 import { asWrapOf, runWrapped } from "./slot-wrap.ts";
 import { traceAttempt } from "./slot-trace.ts";
-import { endTooLarge, endWithText, serialise } from "./slot-result.ts";
+import { endTooLarge, endWithText, type Failure, failureOf, serialise } from "./slot-result.ts";
 import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
 import { Unanswered } from "./slot-files.ts";
 import type { AttemptPerformer, Runner } from "./slot-runner.ts";
-import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
+import { errorJson, toTaskError } from "../shared/task-errors.ts";
 import type { SlotJob } from "../shared/wire.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { issuesText } from "../shared/input-issues.ts";
@@ -301,18 +298,6 @@ function runTask(
   if (!wrap) return task.run?.(input, context);
   const run = () => untilHalt(attempt, () => task.run?.(input, context));
   return asWrapOf(attempt, () => runWrapped(wrap, context, run));
-}
-
-export interface Failure {
-  readonly code: number;
-  readonly error: TaskError;
-}
-
-export function failureOf(thrown: unknown, { finalErrors }: SlotJob): Failure {
-  const usual = isFinalError(thrown, finalErrors) ? endReasons.finalError : endReasons.error;
-  const { code } = isRetryAfter(thrown) ? endReasons.retryLater : usual;
-  const hint = hintForTask(thrown);
-  return { code, error: { ...(hint && { hint }), ...toTaskError(thrown), ...errorFields(thrown) } };
 }
 
 export function loadFailureOf(thrown: unknown): Failure {

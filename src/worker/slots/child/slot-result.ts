@@ -4,16 +4,19 @@ import { writeFileSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { codecMark } from "../../../protocol/data/codec.ts";
+import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
-import { endReasons } from "../../../protocol/model.ts";
+import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import { mayPass, whenRoom } from "./disk-room.ts";
 import { slotFolder } from "./own-folder.ts";
-import type { TaskDefinition } from "./slot-module.ts";
+import { hintForTask, type TaskDefinition } from "./slot-module.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
-import { errorJson, toTaskError } from "../shared/task-errors.ts";
+import { errorFields } from "../shared/error-fields.ts";
+import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
+import type { SlotJob } from "../shared/wire.ts";
 import { pipeBytesMax, type SlotValue } from "../shared/wire.ts";
 
 /** No File tag is shorter, so most results need no search. */
@@ -112,4 +115,16 @@ export function serialise(result: unknown): string {
   const text = JSON.stringify(result) as string | undefined;
   if (text === undefined) throw new TypeError(`it is a ${typeof result}`);
   return text;
+}
+
+export interface Failure {
+  readonly code: number;
+  readonly error: TaskError;
+}
+
+export function failureOf(thrown: unknown, { finalErrors }: SlotJob): Failure {
+  const usual = isFinalError(thrown, finalErrors) ? endReasons.finalError : endReasons.error;
+  const { code } = isRetryAfter(thrown) ? endReasons.retryLater : usual;
+  const hint = hintForTask(thrown);
+  return { code, error: { ...(hint && { hint }), ...toTaskError(thrown), ...errorFields(thrown) } };
 }

@@ -3,8 +3,9 @@
 import { basename } from "node:path";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { errorJson } from "../shared/task-errors.ts";
 import { codeDigest } from "../steps/code-digest.ts";
-import type { Halt } from "../steps/step-halts.ts";
+import { Halt } from "../steps/step-halts.ts";
 import { Suspended } from "../steps/step-port.ts";
 import { StepRun } from "../steps/step-run.ts";
 import { AbandonedFunction } from "./abandoned-functions.ts";
@@ -18,7 +19,7 @@ import {
   skeinOf,
 } from "./slot-attempt.ts";
 import { slotApp, type TaskDefinition } from "./slot-module.ts";
-import { serialise } from "./slot-result.ts";
+import { failureOf, serialise } from "./slot-result.ts";
 import { isWrapOf, outsideWrap } from "./slot-wrap.ts";
 
 export function beginSteps(
@@ -50,6 +51,10 @@ export function beginSteps(
     pauseTimeouts: (why) => pauseTimeouts(host, attempt, why),
     onProgress: () => void (round ?? (attempt.failures = 0)),
     onHalt: (how) => void host.within(attempt, () => halt(host, attempt, how)),
+    onFail(thrown) {
+      const { code, error } = failureOf(thrown, job);
+      void host.within(attempt, () => halt(host, attempt, new Halt(code, errorJson(error))));
+    },
     onLate: (name) => attempt.abandoned?.acted(name),
   });
   if (attempt.abort) steps.abort(abortError(attempt.abort));

@@ -91,6 +91,8 @@ export interface StepHost {
   readonly onProgress: () => void;
   /** Called at most once. The function's promise then never counts. */
   readonly onHalt: (halt: Halt) => void;
+  /** Called if the attempt must fail with this error although the function will never end. */
+  readonly onFail: (error: unknown) => void;
   /** Called when the function still acts after a halt. `name` is that of a call which a replay can wait for, or empty. */
   readonly onLate: (name: string) => void;
 }

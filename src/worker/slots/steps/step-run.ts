@@ -41,6 +41,7 @@ export class StepRun {
   /** The steps whose errors have caused a warning. */
   readonly #warned = new Set<string>();
   #doom: { readonly error: unknown } | undefined;
+  #refusals = 0;
   /** Running steps, and requests that record. */
   #busy = 0;
   #marking: Promise<unknown> | undefined;
@@ -150,6 +151,8 @@ export class StepRun {
     const { type, name } = request;
     const isOfWrap = this.#host.isWrap?.() === true;
     if (this.isHalted && !isOfWrap) return this.#late(type === "stop" ? "" : name);
+    const mayRefuse = !isOfWrap && (this.#doom ?? this.#onIdle) !== undefined;
+    if (mayRefuse && ++this.#refusals > limits.stepsMax) return this.#endLoop();
     const promise = new Promise((resolve, reject) => {
       if (this.#doom) return reject(this.#doom.error);
       if (isOfWrap) {
@@ -271,6 +274,12 @@ export class StepRun {
     if (!this.#errors.hasUnmarked || this.#doom) return;
     const marks = this.#work.markErrors();
     this.#marking = this.#whileBusy(() => marks);
+  }
+
+  /** A loop that catches every error would repeat its calls forever, and block the whole process. */
+  #endLoop(): Promise<never> {
+    if (!this.#onIdle) this.finish({ error: this.#doom?.error }).catch(this.#host.onFail);
+    return never();
   }
 
   #onGap(gap: Gap): void {
