@@ -2,7 +2,10 @@
 // call, but a test must continue at once if the function only awaits its wait.
 
 import { setImmediate, setTimeout } from "node:timers/promises";
-import type { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts";
+import {
+  takeForAbortedRead,
+  type AbandonedFunction,
+} from "../worker/slots/child/abandoned-functions.ts";
 import { collectGarbage } from "../worker/slots/child/memory-room.ts";
 import { suspensionBehind } from "../worker/slots/steps/step-port.ts";
 
@@ -47,6 +50,7 @@ function catchAbortedReads(): Promise<void> {
   const filter = (error: unknown, promise: Promise<unknown>) => {
     const suspension = suspensionBehind(error);
     if (suspension) return suspension.wasUncaught();
+    if (takeForAbortedRead(error)) return;
     if (others.length === 0) throw error;
     for (const listener of others) listener(error, promise);
   };

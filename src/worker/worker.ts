@@ -321,6 +321,7 @@ class WorkerProcess implements Life {
       onFollowUps: (followUps) => this.agent.followUp(followUps),
       forgetResults: (hashes) => this.#data.results.forget(hashes),
       isLeaving: () => this.agent.draining,
+      graceMs: () => this.agent.drainLeftMs ?? this.#o.app?.graceMs,
     });
   }
 

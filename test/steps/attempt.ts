@@ -91,7 +91,7 @@ export class Attempt {
   /** Its process exits once the attempt is over. It can confirm a suspension only if no read refers to the function. */
   drain(): void {
     this.#isDraining = true;
-    if (!this.isOver) return this.#run.drain?.(true);
+    if (!this.isOver) return this.#run.setDrain?.({ isUrgent: () => false });
     if (this.#reads === 0) this.#followUp("idle");
     this.kill(true);
   }

@@ -77,7 +77,7 @@ export const stepMutants: readonly Mutant[] = [
     2,
   ),
   one("an abort dooms nothing", run, "this.#isAborted = true;\n    this.#condemn(error);", "", 33),
-  one("a drain holds no step", run, "this.#isDraining = on;", "", 2),
+  one("a drain holds no step", run, "this.#drain = drain;", "", 2),
   one("a cancelled task records no value", record, "abortedJob(state, request) ?? ", "", 12),
   one("steps share the task's failures", work, "attemptsMax === undefined ?", "true ?", 100),
   one(

@@ -406,6 +406,10 @@ export class Agent {
     this.#hints.loadChanged();
   }
 
+  get drainLeftMs(): number | undefined {
+    return this.#leaving.timeLeftMs;
+  }
+
   get draining(): boolean {
     return this.#leaving.draining;
   }

@@ -1,9 +1,8 @@
 // Drains the worker and decides when it may exit.
 //
 // A drain returns unstarted attempts, and lets the rest finish or hands them over between two steps.
-// The leader can start a drain and cancel it. A
-// drain that the worker starts itself (on a signal) cannot be cancelled. An ailing worker also returns
-// unstarted attempts until it recovers, but it does not exit.
+// The leader can start a drain and cancel it. A drain that the worker starts itself (on a signal) cannot be
+// cancelled. An ailing worker also returns unstarted attempts until it recovers, but it does not exit.
 //
 // Running replicas stay until the leader has started others and cancels them, or until the deadline.
 
@@ -93,8 +92,13 @@ export class Leaving {
   /** The worker's own drain with its remaining time, as reported to the leader. */
   get own(): { readonly deadlineMs: number } | undefined {
     if (this.#wish?.own !== true) return undefined;
-    const left = Math.ceil(this.#until - this.#o.clock.now());
-    return { deadlineMs: this.#deadline ? Math.max(1, left) : 0 };
+    return { deadlineMs: this.timeLeftMs ?? 0 };
+  }
+
+  /** Undefined without a drain or a deadline. */
+  get timeLeftMs(): number | undefined {
+    if (!this.#wish || !this.#deadline) return undefined;
+    return Math.max(1, Math.ceil(this.#until - this.#o.clock.now()));
   }
 
   begin(wish: DrainRequest): void {

@@ -35,6 +35,8 @@ import { cell, phase, RowBuffer } from "./shared/rows.ts";
 import { errorJson, toTaskError } from "./shared/task-errors.ts";
 import type { SlotJob, ToSlot } from "./shared/wire.ts";
 import { suspensionBehind } from "./steps/step-port.ts";
+import { takeForAbortedRead } from "./child/abandoned-functions.ts";
+import { drainWithin } from "./child/slot-steps.ts";
 
 const mib = 1_048_576;
 const isShared = process.argv.at(-1) === "shared";
@@ -104,7 +106,7 @@ function take(message: ToSlot): void {
     case "answer":
       return runner.files.answered(message);
     case "drain":
-      runner.drain(message.on);
+      runner.setDrain(message.on ? drainWithin(message.graceMs) : undefined);
       return message.on ? runner.abandoned.settle() : undefined;
     case "stop":
       return leave("stopped");
@@ -140,6 +142,7 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   // And for whatever was given the signal of a suspended attempt.
   const suspension = suspensionBehind(error);
   if (suspension) return suspension.wasUncaught();
+  if (origin === "unhandledRejection" && takeForAbortedRead(error)) return;
   const what = origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
   const problem = toTaskError(error);
   const message = `${what}: ${problem.message}`;

@@ -25,6 +25,26 @@ export const approval = task("approval", async (ctx, note, until) => {
   return answer;
 });
 
+export const wrapped = task("wrapped", async (ctx, note, until) => {
+  note("in " + process.pid);
+  const read = new Promise((resolve, reject) => {
+    ctx.signal.addEventListener("abort", () => reject(new Error("canceled")));
+    until("read").then(resolve);
+  });
+  const asked = read.then(() => ctx.step("ask", () => note("ask")));
+  await ctx.waitFor("approved", { timeout: "1d" });
+  await asked;
+});
+
+class Declined extends Error { final = true; }
+
+export const refunds = task("refunds", async (ctx, note) => {
+  await ctx.step("charge", () => Promise.reject(new Declined())).catch(() => {});
+  for (let i = 0; i < 20; i++) {
+    await ctx.step("refund " + i, () => (note(i + " by " + ctx.worker), pause(200, null, { signal: ctx.signal })));
+  }
+});
+
 export const returning = task("returning", async (ctx, note, until) => {
   void ctx.waitFor("stop", { timeout: "1d" });
   await until("read");
@@ -71,10 +91,11 @@ let skein: Skein;
 let workers = 0;
 let jobs = 0;
 
-async function startWorker(steps: readonly string[]): Promise<void> {
+async function startWorker(steps: readonly string[], grace = "1m"): Promise<void> {
   const id = `w${++workers}`;
   await writeFile(join(cluster.dir, "jobs.mjs"), app(steps));
-  cluster.startWorker(id, ["--app", join(cluster.dir, "jobs.mjs"), "--app-dir", cluster.dir]);
+  const flags = ["--app", join(cluster.dir, "jobs.mjs"), "--app-dir", cluster.dir];
+  cluster.startWorker(id, [...flags, "--grace", grace]);
   await until(async () => (await stateOf(id)) === "active");
 }
 
@@ -159,6 +180,28 @@ describe.each([1, 10])("with perSlot %i", (perSlot) => {
     await deploy(["a"], () => touch("sent"));
     await job.result();
     expect(await ledger()).toEqual(["first", `second by w${workers}`]);
+  });
+
+  test("a task that has caught an error of its own class is handed over before the grace period ends", async () => {
+    await endProcess(cluster.worker(`w${workers}`), "SIGTERM");
+    await startWorker(["a"], "3s");
+    const { job, ledger } = await enqueue("refunds");
+    await expect.poll(ledger).not.toEqual([]);
+    await deploy(["a"]);
+    await job.result();
+    expect((await ledger()).map((line) => parseInt(line))).toEqual([...Array(20).keys()]);
+  });
+
+  test("a read that rejects with its own error at the suspension leads to its step, and fails nothing", async () => {
+    const { job, ledger, touch } = await enqueue("wrapped");
+    await expect.poll(async () => (await ledger()).length).toBeGreaterThan(1);
+    await touch("read");
+    await expect.poll(ledger).toContain("ask");
+    await job.send("approved");
+    await job.result();
+    const pids = new Set((await ledger()).flatMap((line) => line.match(/\d+/) ?? []));
+    // The worker keeps a process that is not broken.
+    for (const pid of pids) expect(process.kill(Number(pid), 0)).toBe(true);
   });
 
   test("a cancel begins no step, and keeps the value of the one that was running", async () => {

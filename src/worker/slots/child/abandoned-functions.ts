@@ -8,6 +8,7 @@ import { setImmediate } from "node:timers";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SlotFollowUps } from "../shared/wire.ts";
+import { lateError } from "../steps/step-texts.ts";
 import { collectGarbage } from "./memory-room.ts";
 
 const tickMs = 1_000;
@@ -15,10 +16,24 @@ const tickMs = 1_000;
 /** A function that can still return or throw keeps its witness alive, even if it no longer uses its context. */
 const witnesses = new WeakMap<object, object>();
 
+/** The functions whose signals were aborted in this turn of the event loop. */
+const justAborted = new Set<AbandonedFunction>();
+
+/**
+ * Takes an unhandled rejection for that of a read which a suspension has just aborted, if there is such a suspension.
+ * Only the time can tell, because libraries such as axios reject with an error that does not refer to the signal's reason.
+ */
+export function takeForAbortedRead(error: unknown): boolean {
+  if (justAborted.size === 0) return false;
+  console.error(`[skein] ${lateError(error)}`);
+  for (const abandoned of justAborted) abandoned.acted();
+  return true;
+}
+
 export class AbandonedFunction {
   readonly seq: number;
   readonly #witness: WeakRef<object>;
-  #phase: "left" | "aborting" | "aborted" = "left";
+  #isAborting = false;
   /** The name of its first late call. */
   late: string | undefined;
   onLate: (() => void) | undefined;
@@ -36,17 +51,18 @@ export class AbandonedFunction {
 
   /** Aborts the function's signal by calling `abort`. */
   abort(abort: () => void): void {
-    this.#phase = "aborting";
+    this.#isAborting = true;
     abort();
-    this.#phase = "aborted";
-    setImmediate(() => (this.#phase = "left"));
+    this.#isAborting = false;
+    justAborted.add(this);
+    setImmediate(() => justAborted.delete(this));
   }
 
   acted(name = ""): void {
     // A listener of the signal only cleans up.
-    if (this.late !== undefined || this.#phase === "aborting") return;
+    if (this.late !== undefined || this.#isAborting) return;
     // The `catch` of a read that the signal has ended makes a call that no replay should wait for.
-    this.late = this.#phase === "aborted" ? "" : name;
+    this.late = justAborted.has(this) ? "" : name;
     this.onLate?.();
   }
 }

@@ -14,7 +14,7 @@ import type { AttemptTrace } from "./slot-trace.ts";
 import { isWrapOf } from "./slot-wrap.ts";
 import type { Default } from "../steps/input-defaults.ts";
 import type { Halt } from "../steps/step-halts.ts";
-import type { Suspended } from "../steps/step-port.ts";
+import type { Drain, Suspended } from "../steps/step-port.ts";
 import type { AbandonedFunction, AbandonedFunctions } from "./abandoned-functions.ts";
 import type { RangeOrigin } from "../../../protocol/model.ts";
 import type { StepRun } from "../steps/step-run.ts";
@@ -77,8 +77,7 @@ export interface AttemptHost {
   readonly outbox: SlotOutbox;
   readonly files: SlotFiles;
   readonly abandoned: AbandonedFunctions;
-  /** The worker wants attempts to end between two steps. */
-  readonly isDraining: boolean;
+  readonly drain: Drain | undefined;
   isRunning(attempt: RunnerAttempt): boolean;
   /** Runs `act` so that what it prints belongs to the attempt. */
   within<T>(attempt: RunnerAttempt, act: () => T): T;

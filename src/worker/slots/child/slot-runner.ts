@@ -28,6 +28,7 @@ import type {
 import { UseMeter } from "./use-meter.ts";
 import { AbandonedFunctions } from "./abandoned-functions.ts";
 import { drainSteps } from "./slot-steps.ts";
+import type { Drain } from "../steps/step-port.ts";
 
 const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
@@ -50,7 +51,7 @@ export class Runner implements AttemptHost {
   readonly outbox: SlotOutbox;
   readonly files: SlotFiles = new SlotFiles(this);
   readonly abandoned = new AbandonedFunctions((message) => this.outbox.send(message));
-  isDraining = false;
+  drain: Drain | undefined;
   readonly #rows: RowBuffer;
   readonly #cells: Int32Array;
   readonly #meter: UseMeter;
@@ -144,9 +145,9 @@ export class Runner implements AttemptHost {
     this.outbox.send({ kind: "dropped", seqs: dropped.map((attempt) => attempt.seq) });
   }
 
-  drain(on: boolean): void {
-    this.isDraining = on;
-    if (this.#running) drainSteps(this.#running, on);
+  setDrain(drain: Drain | undefined): void {
+    this.drain = drain;
+    if (this.#running) drainSteps(this.#running, drain);
   }
 
   abort(message: SlotAbort): void {

@@ -1,12 +1,13 @@
 // Connects the steps of an attempt to its slot, and ends an attempt that they have halted.
 
 import { basename } from "node:path";
+import { systemClock } from "../../../lib/clock.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { errorJson } from "../shared/task-errors.ts";
 import { codeDigest } from "../steps/code-digest.ts";
 import { Halt } from "../steps/step-halts.ts";
-import { Suspended } from "../steps/step-port.ts";
+import { Suspended, type Drain } from "../steps/step-port.ts";
 import { StepRun } from "../steps/step-run.ts";
 import { AbandonedFunction } from "./abandoned-functions.ts";
 import {
@@ -59,13 +60,19 @@ export function beginSteps(
   });
   if (attempt.abort) steps.abort(abortError(attempt.abort));
   attempt.steps = steps;
-  if (host.isDraining) drainSteps(attempt, true);
+  if (host.drain) drainSteps(attempt, host.drain);
   return steps;
 }
 
 /** The members of a gang restart together, so none is handed over by itself. */
-export function drainSteps({ steps, round }: RunnerAttempt, on: boolean): void {
-  if (!round) steps?.drain(on);
+export function drainSteps({ steps, round }: RunnerAttempt, drain: Drain | undefined): void {
+  if (!round) steps?.setDrain(drain);
+}
+
+/** The second half of the grace period is left for the step that is running by then. */
+export function drainWithin(graceMs: number): Drain {
+  const urgentAt = systemClock.now() + graceMs / 2;
+  return { isUrgent: () => systemClock.now() >= urgentAt };
 }
 
 let bundleCode: string | undefined;

@@ -58,6 +58,7 @@ export interface ExecutorOptions {
   readonly environmentOf?: SlotSupport["environmentOf"];
   /** Whether the worker is draining. Tasks hit by the same signal are then not at fault. */
   readonly isLeaving?: () => boolean;
+  readonly graceMs?: SlotSupport["graceMs"];
   /** Attempts after which a slot is replaced. */
   readonly recycleAfter?: number;
   /** A younger slot is not replaced for its number of attempts. */
@@ -139,6 +140,7 @@ class ProcessExecutor implements SlotExecutor {
       recycleAfter: options.recycleAfter ?? recycleAfterDefault,
       recycleAgeMs: options.recycleAgeMs ?? recycleAgeMsDefault,
       isLeaving: options.isLeaving ?? (() => false),
+      graceMs: options.graceMs,
       codeOf: (job, folder) => this.#codeOf(job, folder),
     };
     const { retentionClock } = options;

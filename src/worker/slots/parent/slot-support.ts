@@ -59,6 +59,8 @@ export interface SlotSupport {
   readonly recycleAgeMs: number;
   /** Whether the worker is draining. */
   readonly isLeaving: () => boolean;
+  /** How long attempts have to end if their slot is drained or reloaded now. */
+  readonly graceMs?: (() => number | undefined) | undefined;
   readonly storeResult: StoreResult;
   readonly forgetResults: ForgetResults;
   readonly onUnstored: OnUnstored;

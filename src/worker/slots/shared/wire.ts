@@ -148,6 +148,8 @@ export interface SlotAbort {
 export interface SlotDrain {
   readonly kind: "drain";
   readonly on: boolean;
+  /** The attempts may be aborted after this time. */
+  readonly graceMs: number;
 }
 
 /** Tells the slot to exit. */

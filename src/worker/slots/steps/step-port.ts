@@ -97,6 +97,12 @@ export interface StepHost {
   readonly onLate: (name: string) => void;
 }
 
+/** The worker wants attempts to end between two steps. */
+export interface Drain {
+  /** Whether even an attempt that has a reason to stay must end now. */
+  isUrgent(): boolean;
+}
+
 /** The reason of `ctx.signal` when the attempt is suspended. */
 export class Suspended extends Error {
   override readonly name = "AbortError";

@@ -19,7 +19,7 @@ import { StepErrors, type Gap } from "./step-errors.ts";
 import { StepLog } from "./step-log.ts";
 import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
 import { never, nodeTimers, suspensionBehind } from "./step-port.ts";
-import type { Invocation, StepHost, StepTimers } from "./step-port.ts";
+import type { Drain, Invocation, StepHost, StepTimers } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { finalIfLasting } from "./step-values.ts";
 import { StepWork, type Call, type CallRequest } from "./step-work.ts";
@@ -49,7 +49,7 @@ export class StepRun {
   #isTurnDue = false;
   #isSettling = false;
   #isPolling = false;
-  #isDraining = false;
+  #drain: Drain | undefined;
   #isAborted = false;
   /** The function has done nothing for `quietMs`, so no read of it is under way. */
   #isQuiet = false;
@@ -111,8 +111,8 @@ export class StepRun {
   }
 
   /** While the worker drains, no new call begins. The attempt ends as soon as it would need one. */
-  drain(on: boolean): void {
-    this.#isDraining = on;
+  setDrain(drain: Drain | undefined): void {
+    this.#drain = drain;
     this.#turnSoon();
   }
 
@@ -243,9 +243,9 @@ export class StepRun {
     call.reject(this.#doom.error);
   }
 
-  /** A replay could take another branch than an attempt that has caught an irreplaceable error, so that one stays. */
+  /** A replay could take another branch than an attempt that has caught an irreplaceable error, so that one stays while it can. */
   get #isHandingOver(): boolean {
-    return this.#isDraining && !this.#errors.isIrreplaceable;
+    return this.#drain !== undefined && (!this.#errors.isIrreplaceable || this.#drain.isUrgent());
   }
 
   /** Never rejects. */
