@@ -129,7 +129,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/status.ts",
     'return undosIn(job, "due") + undosIn(job, "running") > 0;',
     "return false;",
-    6_500_003,
+    6_500_005,
   ),
   one(
     "undo: a task that never started gets one",

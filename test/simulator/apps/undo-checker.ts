@@ -39,7 +39,8 @@ export class UndoChecker {
 
   after(entry: Entry): void {
     if (entry.kind === "jobAdded") this.#added(this.#live(entry.job));
-    else if (entry.kind === "attemptFailed") this.#seen(entry.job).isInDoubt = true;
+    else if (entry.kind === "attemptFailed" || (entry.kind === "released" && entry.v === 1))
+      this.#seen(entry.job).isInDoubt = true;
     else if (entry.kind === "jobStopping" && entry.said === "it was deleted")
       this.#seen(entry.job).isDeleted = true;
     else if (
@@ -47,8 +48,8 @@ export class UndoChecker {
       entry.records.some(({ type }) => type !== "event" && type !== "undo")
     )
       this.began(entry.job);
-    else if (["workerLost", "workerChanged", "workerRegistered"].includes(entry.kind)) {
-      // A worker that is lost, drained or registers again does not say which attempts it had started.
+    else if (entry.kind === "workerLost" || entry.kind === "workerChanged") {
+      // A worker that is lost or drained does not say which attempts it had started.
       for (const seen of this.#jobs.values()) {
         const { run } = this.#apps.world.checker.shadow.jobs.get(seen.number)?.tasks ?? {};
         seen.isInDoubt ||= (run?.attempt[0] ?? 0) > 0;
