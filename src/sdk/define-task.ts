@@ -11,7 +11,7 @@ import { taskMark, withModule, type Task } from "./task.ts";
 import { withCodec } from "./values/task-codec.ts";
 import type { CommandResult, Json } from "./values/types.ts";
 import { parseCores, type Cores } from "../protocol/policy/units.ts";
-import { undoFault } from "../protocol/apps/undos.ts";
+import { skeinCheckFlowOptions } from "./flow-options.ts";
 import type { UndoneTask } from "./undone-task.ts";
 
 /** The options of `defineTask`. That function also takes `input`: a schema, such as one of zod, that checks each input. */
@@ -100,9 +100,9 @@ export function defineTask(
     run: runWithAliases(run),
     setup,
     ...(undo !== undefined && { undo }),
-    ...(errors !== undefined && { errors: checkErrors(name, errors) }),
+    ...(errors !== undefined && { errors }),
   };
-  if (undo !== undefined) checkUndo(task, undo);
+  skeinCheckFlowOptions(task, options);
   const defined = withModule(withCodec(task), module ?? callerUrl(defineTask));
   // A slot notes the definitions of its bundle, so that it finds a child that is not exported.
   const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as SlotRegistry | undefined;
@@ -155,17 +155,8 @@ export function defineCommand<Input = unknown, Name extends string = string>(
     input,
     command,
   };
-  if ("undo" in options) checkUndo(task, options.undo);
+  skeinCheckFlowOptions(task, options);
   return task;
-}
-
-function checkUndo({ kind, name, policy }: Task<never, unknown>, undo: unknown): void {
-  const fault = undoFault({ code: { kind }, gang: policy.gang });
-  if (fault) throw new SkeinError("invalid", `${name}: ${fault.message}`, { hint: fault.hint });
-  if (typeof undo === "function") return;
-  throw new SkeinError("invalid", `${name}: undo is not a function.`, {
-    hint: "Write undo: async (input, ctx, { values, keyOf }) => { … }.",
-  });
 }
 
 /** Programs read `task.policy.needs.cpu` as a number. */
@@ -183,22 +174,6 @@ function checkName(name: string): string {
   throw new SkeinError("invalid", `${JSON.stringify(name)} is not a valid task name.`, {
     hint: "Use letters, digits and _ . : @ # -, at most 128, beginning with a letter or digit.",
   });
-}
-
-function checkErrors(
-  task: string,
-  errors: NonNullable<TaskOptions<never, never, never>["errors"]>,
-) {
-  const isList = Array.isArray(errors) && errors.every((one) => typeof one === "function");
-  if (isList && new Set(errors.map(({ name }) => name)).size === new Set(errors).size)
-    return errors;
-  throw new SkeinError(
-    "invalid",
-    `The errors of ${task} must be a list of classes with different names.`,
-    {
-      hint: "Write errors: [CardError]. A recorded error finds its class by the name.",
-    },
-  );
 }
 
 /** The URL of the file that called `callee`, taken from the call stack. */

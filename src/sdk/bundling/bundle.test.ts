@@ -63,6 +63,15 @@ describe("a bundle", () => {
     expect(await evaluate(file, 'm.square[Symbol.for("skein.task")]')).toBe("true");
   });
 
+  it("has no more names at its top level than 0.7.0 had, because one could rename a user's own", async () => {
+    const { bytes } = await bundleFile(await source("square.ts", square));
+    const text = Buffer.from(bytes).toString();
+    const names = [...text.matchAll(/^(?:var|function) (\w+)/gm)].map(([, name]) => name);
+    expect(names.join(" ")).toMatchInlineSnapshot(
+      `"kind errorKinds SkeinError durationUnits unitNames parseDuration msOfWords msOfClock adviceFor checkMs notA amountOf parseCores hashPattern namePattern workerIdPattern taskMark moduleMark withModule JsonNumber isRounded isWhole digitsOf replaceNumbers eachToken stringEnd isNumber defineTask withCoresAsNumber checkName callerUrl square"`,
+    );
+  });
+
   it("is the same bytes from the same sources, wherever they lie", async () => {
     const other = join(folder, "elsewhere", "deep");
     await mkdir(other, { recursive: true });

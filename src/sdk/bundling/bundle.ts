@@ -303,13 +303,15 @@ async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
     write: false,
     format: "esm",
     target: "node20",
+    // Every bundle carries this code. Names and line breaks stay, for stack traces and for `withValuesEnclosed`.
+    minifySyntax: true,
     absWorkingDir: dirname(ours("in-task")),
   });
   return withValuesEnclosed(outputFiles[0]?.text ?? "");
 }
 
 /**
- * Moves the code for values, files and aliases into a scope of its own. esbuild renames a user's `read` or `tag` if
+ * Moves the code that came after 0.1.0 into a scope of its own. esbuild renames a user's `read` or `tag` if
  * Skein's part has that name at its top level. The user's code would then differ from what an older version
  * bundled, and a program that is run again with its key would not find its job (same-code.ts).
  */
@@ -317,10 +319,11 @@ function withValuesEnclosed(source: string): string {
   // esbuild starts each module with a comment that holds its path.
   const modules = source.split(/^(?=\/\/ )/m);
   const isEnclosed = (text: string) =>
-    /^\/\/ (?:\S*\/)?(?:aliases|older-names|stored-file|task-codec|codec|encode|decode|binary|values)\.[jt]s\n/.test(
+    /^\/\/ (?:\S*\/)?(?:aliases|flow-options|undos|older-names|stored-file|task-codec|codec|encode|decode|binary|values)\.[jt]s\n/.test(
       text,
     );
-  const names = "{ withCodec, StoredFile, withOlderNames, runWithAliases, skeinWithAliases }";
+  const names =
+    "{ withCodec, StoredFile, withOlderNames, runWithAliases, skeinWithAliases, skeinCheckFlowOptions }";
   const enclosed = `(() => {\n${modules.filter(isEnclosed).join("")}return ${names};\n})()`;
   return `${modules.filter((text) => !isEnclosed(text)).join("")}var ${names} = ${enclosed};\n`;
 }
