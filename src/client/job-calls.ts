@@ -1,5 +1,6 @@
 // The calls that submit jobs, and that read and change jobs and their tasks.
 
+import type { Added } from "../protocol/added.ts";
 import type { JobLine } from "../protocol/job-lines.ts";
 import type { SubmitInput } from "../protocol/job-spec.ts";
 import type { FoundRecord } from "../protocol/log-record.ts";
@@ -446,7 +447,7 @@ export function namedCalls(ask: AskRoute, keys: IdempotencyKeys) {
 /** Without `add`, the leader holds the request for `wait` milliseconds, or until there is a new record. */
 export type AttemptStepsBody = RouteBody<"attemptSteps"> & { readonly wait?: number | undefined };
 
-export interface StepClient {
+export interface StepClient extends Added<LaterStepCalls> {
   /** The steps, waits and events of a job's task, which is task 0 by default. */
   steps(
     job: string,
@@ -468,6 +469,10 @@ export interface StepClient {
   ): Promise<{ readonly outcome: EventOutcome }>;
   /** Records and reads the steps of the task whose pass this client has. */
   attemptSteps(body: AttemptStepsBody, options?: CallOptions): Promise<Answer<"attemptSteps">>;
+}
+
+/** A mock that was written for 0.7.0 lacks these. */
+interface LaterStepCalls {
   /** A slot calls this with the pass of an undo's job, before it runs the undo. */
   undoWork(options?: CallOptions): Promise<Answer<"undoWork">>;
 }

@@ -87,6 +87,9 @@ test.for(releases)("a type of %s can be read and written as it was", async (rele
   for (const [age, files] of ages) {
     await write(join(project.folder, age), files);
     const full = new Map(files).set("protocol/added.d.ts", asRead(then));
+    // `Required` would also require the members that a program of the release cannot know.
+    for (const [path, text] of full)
+      full.set(path, text.replace("Required<TaskContext<unknown>>", "TaskContext<unknown>"));
     await write(join(project.folder, `${age}Full`), full);
   }
 

@@ -80,6 +80,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/jobs/:job/events/:name": "SOAC",
   "GET /v1/jobs/:job/steps": people,
   "POST /v1/attempt/steps": "",
+  "GET /v1/attempt/undo": "",
   "PATCH /v1/jobs/:job": "SOAC",
   "POST /v1/jobs:wait": people,
   "PUT /v1/jobs/:job/parts/:part": "SOAC",
