@@ -35,7 +35,6 @@ test.skipIf(whimsLibrary() === undefined)(
   },
 );
 
-// With CI=true findEtcd throws instead.
 test.skipIf(findEtcd() === undefined)(
   "etcd members and leaders killed, stopped, moved and cut off: every promise holds (P1 to P5; skipped without etcd)",
   async () => {

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { skipBecause } from "../tools/run-mode.ts";
 
 const source = fileURLToPath(new URL("./whims.c", import.meta.url));
 const cache = fileURLToPath(new URL("../../.cache/whims", import.meta.url));
@@ -22,6 +23,7 @@ function compile(): string | undefined {
     renameSync(made, target);
     return target;
   } catch (error) {
+    skipBecause("there is no working cc");
     console.warn(`no slow disks and no wrong clocks here: cc made no library (${String(error)})`);
     return undefined;
   }

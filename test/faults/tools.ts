@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { hasEnded } from "../processes/tools.ts";
 import { cli, descendantsOf, describeProcess, until } from "../processes/process-cluster.ts";
 import type { ProcessCluster } from "../processes/process-cluster.ts";
+import { skipBecause } from "../tools/run-mode.ts";
 
 /** A child process, by default the CLI, with its output so far. */
 export class Said {
@@ -148,5 +149,5 @@ export class SmallDisk implements AsyncDisposable {
 export const mayMount: boolean = await (async () => {
   const disk = smallDisk(1);
   await disk?.[Symbol.asyncDispose]();
-  return disk !== undefined;
+  return disk !== undefined || skipBecause("mounting a tmpfs needs root");
 })();

@@ -12,8 +12,9 @@ import type { Said } from "../faults/tools.ts";
 import { mayNetwork, Network, type Host } from "../tools/hosts.ts";
 import { certify, launchOn, resolveOn, type Certified } from "./browser-host.ts";
 import { eventually, invite } from "./fleet.ts";
+import { forbidsSkips } from "../tools/run-mode.ts";
 
-const hasCertutil = process.env["CI"] === "true" || !spawnSync("certutil", ["-H"]).error;
+const hasCertutil = forbidsSkips || !spawnSync("certutil", ["-H"]).error;
 const mayRun = mayNetwork && chromiumFound !== undefined && hasCertutil;
 const origins = ["https://one.test:7420", "https://two.test:7422", "https://three.test:7423"];
 const proxy = "https://proxy.test";

@@ -5,9 +5,10 @@ import { mayNetwork, Network } from "../tools/hosts.ts";
 import { behindNat, changeAddress, delayWire, mayDelay, onlyIpv6 } from "../tools/wires.ts";
 import { eventually, invite, joinAsWorker, listenOn } from "./fleet.ts";
 import { doctor, expectTransfer, HeldTask, listenPatiently, noWorkers } from "./network-tools.ts";
+import { forbidsSkips } from "../tools/run-mode.ts";
 
 const faketime = spawnSync("faketime", ["now", "printenv", "LD_PRELOAD"], { encoding: "utf8" });
-const mayFakeTime = faketime.status === 0 || process.env["CI"] === "true";
+const mayFakeTime = faketime.status === 0 || forbidsSkips;
 
 describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
   test.concurrent("go on when a router forgets the connections of a worker and a waiting client", async () => {

@@ -5,8 +5,9 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { registryEnv, unlessCi } from "../tools/frameworks.ts";
+import { registryEnv } from "../tools/frameworks.ts";
 import { Desk, listeningCluster } from "./desk.ts";
+import { skipBecause } from "../tools/run-mode.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 
@@ -34,7 +35,7 @@ test("the two lines make a worker of a machine without Skein", async (t) => {
   const { home, options, sh } = newMachine();
   const isInstalled = await sh(install).catch((error: Error) => {
     if (!existsSync(join(home, "skein.tgz"))) throw error;
-    return unlessCi(error.message);
+    return skipBecause(error.message);
   });
   if (!isInstalled) t.skip("the npm registry does not answer");
   const installed = join(home, "lib", "node_modules", "skein");

@@ -14,11 +14,12 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { at, skein } from "../faults/tools.ts";
 import { cli, ProcessCluster } from "./process-cluster.ts";
+import { forbidsSkips } from "../tools/run-mode.ts";
 
 const root = join(import.meta.dirname, "../..");
 const deploy = join(root, "deploy/systemd");
 const hasSystemd =
-  process.env["CI"] === "true" || spawnSync("systemd-analyze", ["--version"]).status === 0;
+  forbidsSkips || spawnSync("systemd-analyze", ["--version"]).status === 0;
 const old = ["2020-01-01", "2020-01-02", "2020-01-03"].map((day) => `skein-${day}T033000Z.backup`);
 
 let cluster: ProcessCluster;

@@ -11,14 +11,14 @@ import { chromium } from "playwright-core";
 import { Client, request } from "undici";
 import { afterAll, expect, test } from "vitest";
 import { findLightChromium } from "../tools/find-chromium.ts";
-import { unlessCi } from "../tools/frameworks.ts";
 import { startGatewayProcess } from "./gateway-process.ts";
 import { ProcessCluster } from "./process-cluster.ts";
+import { skipBecause } from "../tools/run-mode.ts";
 
 const run = async (program: string, ...args: string[]) =>
   promisify(execFile)(program, args, { env: { ...process.env, no_proxy: "*" } });
 const withTool = (check: string) =>
-  test.skipIf(!(spawnSync("sh", ["-c", check]).status === 0 || unlessCi(`${check} fails`)));
+  test.skipIf(!(spawnSync("sh", ["-c", check]).status === 0 || skipBecause(`${check} fails`)));
 const browserPath = findLightChromium();
 
 const cluster = await ProcessCluster.start({ workers: 1 });

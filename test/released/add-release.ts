@@ -1,14 +1,15 @@
 // Stores what the tests need of a release. First add its version to `releases`, and then run
 //
-//     npm run add-release -- VERSION PACKAGE.tgz DATA.tar.xz [FILE…]
+//     npm run add-release -- VERSION PACKAGE.tgz DATA.tar [FILE…]
 //
-// PACKAGE.tgz is from `npm pack`. DATA.tar.xz is a data directory with unfinished work, whose processes were killed.
+// PACKAGE.tgz is from `npm pack`. DATA.tar is a data directory with unfinished work, whose processes were killed.
 // Further files are stored under their own names, such as a dump of PostgreSQL and the app that made the data.
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { brotliCompressSync, constants } from "node:zlib";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { askAll, type Recorded } from "./ask.ts";
 import {
@@ -25,21 +26,31 @@ const [version, packed, data, ...more] = process.argv.slice(2);
 const release = releases.find((one) => one === version);
 if (!release || !packed || !data) throw new Error("Give a listed version, a package and its data.");
 mkdirSync(fileOf(release, ""), { recursive: true });
-storePackage(packed, fileOf(release, "package.tar.xz"));
-writeFileSync(fileOf(release, "data.tar.xz"), readFileSync(data));
-for (const file of more) writeFileSync(fileOf(release, basename(file)), readFileSync(file));
+compress(trimmedPackage(packed), fileOf(release, "package.tar"));
+compress(readFileSync(data), fileOf(release, "data.tar"));
+for (const file of more) {
+  const to = fileOf(release, basename(file));
+  if (file.endsWith(".sql")) compress(readFileSync(file), to);
+  else writeFileSync(to, readFileSync(file));
+}
 writeFileSync(fileOf(release, "answers.json"), linesOf(await record(release)));
 
 /** Keeps the code and the public types. Sources, maps, bundles and the dashboard would make it five times as large. */
-function storePackage(from: string, to: string): void {
+function trimmedPackage(from: string): Buffer {
   const folder = mkdtempSync(join(tmpdir(), "skein-package-"));
   execFileSync("tar", ["xf", from, "--strip-components=1", "-C", folder]);
   const all = readdirSync(folder, { recursive: true, encoding: "utf8" });
   const code = all.filter((path) => /^dist\/(?!dashboard\/).*\.js$/.test(path));
   const types = publicTypesOf(folder).map((path) => join("dist", path));
   const files = ["package.json", ...code.toSorted(), ...types.toSorted()];
-  execFileSync("tar", ["cJf", to, "-C", folder, ...files], { env: { XZ_OPT: "-9e" } });
+  const tar = execFileSync("tar", ["cf", "-", "-C", folder, ...files], { maxBuffer: Infinity });
   rmSync(folder, { recursive: true });
+  return tar;
+}
+
+function compress(bytes: Buffer, path: string): void {
+  const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS };
+  writeFileSync(`${path}.br`, brotliCompressSync(bytes, { params }));
 }
 
 /** Asks the release's own master about its data. */

@@ -12,6 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
+import { brotliDecompressSync } from "node:zlib";
 import { openJournal, type StoredBatch } from "skein/journal";
 
 export const releases = ["0.1.0", "0.6.0", "0.7.0"] as const;
@@ -31,12 +32,21 @@ export function fileOf(release: Release, name: string): string {
   return join(import.meta.dirname, release, name);
 }
 
+/** The contents of a file that is stored with Brotli, which Node reads without another program. */
+export function storedFile(release: Release, name: string): Buffer {
+  return brotliDecompressSync(readFileSync(fileOf(release, `${name}.br`)));
+}
+
+function unpack(tar: Buffer, folder: string): void {
+  execFileSync("tar", ["xf", "-", "--no-same-owner", "-C", folder], { input: tar });
+}
+
 /** Installs the release's compiled code and its types in a temporary project, with today's dependencies. */
 export function installRelease(release: Release): Installed {
   const project = mkdtempSync(join(tmpdir(), "skein-release-"));
   const folder = join(project, "node_modules", "skein");
   mkdirSync(folder, { recursive: true });
-  execFileSync("tar", ["xf", fileOf(release, "package.tar.xz"), "-C", folder]);
+  unpack(storedFile(release, "package.tar"), folder);
   symlinkSync(join(import.meta.dirname, "..", "..", "node_modules"), join(folder, "node_modules"));
   writeFileSync(join(project, "package.json"), '{ "type": "module" }');
   return {
@@ -50,7 +60,7 @@ export function installRelease(release: Release): Installed {
 /** Unpacks the data directory that the release left when all its processes were killed, and returns its path. */
 export function unpackData(release: Release, parent = tmpdir()): string {
   const dir = mkdtempSync(join(parent, "skein-released-"));
-  execFileSync("tar", ["xf", fileOf(release, "data.tar.xz"), "--no-same-owner", "-C", dir]);
+  unpack(storedFile(release, "data.tar"), dir);
   return dir;
 }
 

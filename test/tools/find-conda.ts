@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
-import { unlessCi } from "./frameworks.ts";
+import { skipBecause } from "./run-mode.ts";
 
 const cache = process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache");
 
@@ -18,7 +18,7 @@ export interface CondaProgram {
   readonly whySkipped: string;
 }
 
-/** Looks in the cache, and then on PATH. With CI=true, a missing program is an error. */
+/** Looks in the cache, and then on PATH. */
 export function findConda(program: string, condaPackage = program): CondaProgram {
   const prefix = join(cache, "skein-tests", condaPackage);
   const path = [join(prefix, "bin"), ...(process.env["PATH"] ?? "").split(delimiter)]
@@ -26,6 +26,6 @@ export function findConda(program: string, condaPackage = program): CondaProgram
     .find((file) => existsSync(file));
   if (path !== undefined) return { path, whySkipped: "" };
   const why = `${program} is missing; run \`micromamba create -p ${prefix} -c conda-forge ${condaPackage}\``;
-  unlessCi(why);
+  skipBecause(why);
   return { path, whySkipped: ` (skipped: ${why})` };
 }

@@ -4,6 +4,7 @@ import { cp, mkdir, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Terminal } from "./terminal.ts";
+import { skipBecause } from "./run-mode.ts";
 
 /** Gives npm back the certificates that vitest.config.ts takes from all other processes. */
 export const registryEnv = {
@@ -24,7 +25,7 @@ export async function installFrom(terminal: Terminal, app: string): Promise<bool
   await cp(app, terminal.project, { recursive: true, filter });
   const flags = "--prefer-offline --ignore-scripts --no-audit --no-fund --fetch-retries 1";
   const { code, stderr } = await terminal.type(`npm ci ${flags}`, registryEnv);
-  return code === 0 || unlessCi(`the app ${app} cannot be installed: ${stderr}`);
+  return code === 0 || skipBecause(`the app ${app} cannot be installed: ${stderr}`);
 }
 
 /** Lets the programs in a folder import this build of Skein. */
@@ -35,11 +36,5 @@ export async function linkSkein(folder: string): Promise<void> {
 
 export function hasUvicorn(): boolean {
   const found = spawnSync("uvicorn", ["--version"], { stdio: "ignore" }).status === 0;
-  return found || unlessCi("there is no uvicorn on PATH");
-}
-
-/** With CI=true it throws, so that skipped tests cannot look like a pass. */
-export function unlessCi(problem: string): false {
-  if (process.env["CI"] === "true") throw new Error(problem);
-  return false;
+  return found || skipBecause("there is no uvicorn on PATH");
 }

@@ -20,6 +20,7 @@ import { createClient, type Client, type Transport } from "../../src/client/inde
 import { Said } from "../faults/tools.ts";
 import { startRelay } from "./host-transport.ts";
 import { Machine, mayBoot, tsx } from "./machine.ts";
+import { skipBecause } from "./run-mode.ts";
 
 type Env = Readonly<Record<string, string>>;
 
@@ -191,8 +192,5 @@ export function shellOn(machine: Machine, script: string): string {
 export const mayNetwork: boolean = (() => {
   const probe = ["--net", "nft", "add table bridge probe"];
   const works = mayBoot && spawnSync("unshare", probe).status === 0;
-  if (!works && process.env["CI"] === "true") {
-    throw new Error("hosts need root and nftables: `apt-get install nftables`");
-  }
-  return works;
+  return works || skipBecause("hosts need root and nftables: `apt-get install nftables`");
 })();

@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../processes/tools.ts";
+import { skipBecause } from "./run-mode.ts";
 
 /** EXT4_IOC_SHUTDOWN with NOLOGFLUSH stops all writes, including those to the file system's own log. */
 const shutDown =
@@ -84,9 +85,6 @@ export const mayPlugIn: boolean = await (async () => {
     await using disk = LoopDisk.make(16);
     return disk.path !== "";
   } catch (error) {
-    if (process.env["CI"] !== "true") return false;
-    throw new Error("disks for tests need root, loop devices, mkfs.ext4 and perl", {
-      cause: error,
-    });
+    return skipBecause(`disks need root, loop devices, mkfs.ext4 and perl (${String(error)})`);
   }
 })();

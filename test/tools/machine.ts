@@ -13,6 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Said } from "../faults/tools.ts";
 import { descendantsOf, hasEnded, until } from "../processes/tools.ts";
+import { skipBecause } from "./run-mode.ts";
 
 export interface MachineOptions {
   /** The host name. The default is "box". */
@@ -119,8 +120,5 @@ export class Machine implements AsyncDisposable {
 export const mayBoot: boolean = (() => {
   const args = [...namespaces, "--fork", "--mount-proc", "ip", "link", "set", "lo", "up"];
   const works = process.platform === "linux" && spawnSync("unshare", args).status === 0;
-  if (!works && process.env["CI"] === "true") {
-    throw new Error("machines need root, util-linux and iproute2: `apt-get install iproute2`");
-  }
-  return works;
+  return works || skipBecause("machines need root, util-linux and iproute2: `apt-get install iproute2`");
 })();

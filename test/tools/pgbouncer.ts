@@ -5,8 +5,8 @@ import { writeFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { endProcess, hasEnded, until } from "../processes/tools.ts";
 import { freePorts } from "./etcd.ts";
-import { unlessCi } from "./frameworks.ts";
 import { nobody, postgresPassword, type Postgres } from "./postgres.ts";
+import { skipBecause } from "./run-mode.ts";
 
 function findProgram(): string | undefined {
   return [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"]
@@ -15,7 +15,7 @@ function findProgram(): string | undefined {
 }
 
 export function hasPgBouncer(): boolean {
-  return findProgram() !== undefined || unlessCi("PgBouncer is not installed");
+  return findProgram() !== undefined || skipBecause("PgBouncer is not installed");
 }
 
 /** Pass its `port` to `Postgres.journalUrl`. */

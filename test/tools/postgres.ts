@@ -7,7 +7,7 @@ import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { descendantsOf, endProcess, hasEnded, until } from "../processes/tools.ts";
 import { freePorts } from "./etcd.ts";
-import { unlessCi } from "./frameworks.ts";
+import { skipBecause } from "./run-mode.ts";
 
 const run = promisify(execFile);
 /** PostgreSQL and PgBouncer refuse to run as root. */
@@ -25,7 +25,7 @@ function findPrograms(): string | undefined {
 }
 
 export function hasPostgres(): boolean {
-  return findPrograms() !== undefined || unlessCi("PostgreSQL is not installed");
+  return findPrograms() !== undefined || skipBecause("PostgreSQL is not installed");
 }
 
 /** The password of the superuser `test`. Tests search output for it. */

@@ -5,6 +5,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { mayNetwork, shellOn, type Host, type Network } from "./hosts.ts";
+import { skipBecause } from "./run-mode.ts";
 
 export interface Nat {
   /** The other hosts see this host's address. */
@@ -103,8 +104,5 @@ export function delayWire({ hub }: Network, host: Host, oneWayMs: number): void 
 export function mayDelay(): boolean {
   const probe = "command -v vde_switch && command -v wirefilter && test -c /dev/net/tun";
   const works = mayNetwork && spawnSync("sh", ["-c", probe]).status === 0;
-  if (!works && process.env["CI"] === "true") {
-    throw new Error("delays need VDE: `apt-get install vde-switch vde-wirefilter`");
-  }
-  return works;
+  return works || skipBecause("delays need VDE: `apt-get install vde-switch vde-wirefilter`");
 }

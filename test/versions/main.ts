@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findNode, nodeMajors } from "../tools/find-node.ts";
+import { forbidsSkips } from "../tools/run-mode.ts";
 
 const stepMs = 15 * 60_000;
 /** The layers that depend most directly on Node. */
@@ -111,7 +112,7 @@ function main(): number {
   }
   const nodes = findNodes();
   const missing = nodeMajors.filter((major) => !nodes.has(major));
-  let failed = missing.length > 0 && process.env["CI"] === "true" ? 1 : 0;
+  let failed = missing.length > 0 && forbidsSkips ? 1 : 0;
   for (const step of steps.filter(({ name }) => chosen.length === 0 || chosen.includes(name))) {
     if (step.on === "once") {
       // This step needs every version.

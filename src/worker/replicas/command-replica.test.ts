@@ -166,7 +166,7 @@ describe("a command as a replica", () => {
     expect((await free.get("/")).status).toBe(200);
   });
 
-  const hasSandbox = existsSync("/usr/bin/bwrap") || process.env["CI"] === "true";
+  const hasSandbox = existsSync("/usr/bin/bwrap") || process.env["SKEIN_TEST_NO_SKIPS"] === "1";
   it.runIf(hasSandbox)("in a sandbox cannot see the worker's folder (needs bwrap)", async () => {
     const argv = node(server('require("fs").existsSync(req.url)'));
     await using trial = await ReplicaTrial.ready({ argv, executor: { sandbox: { hidden: [] } } });

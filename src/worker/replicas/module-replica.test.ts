@@ -139,7 +139,7 @@ describe("a module that exports fetch", () => {
     expect(await spinning).toBe("broken");
   });
 
-  const hasSandbox = existsSync("/usr/bin/bwrap") || process.env["CI"] === "true";
+  const hasSandbox = existsSync("/usr/bin/bwrap") || process.env["SKEIN_TEST_NO_SKIPS"] === "1";
   it.runIf(hasSandbox)("is reached in a sandbox, too (needs bwrap)", async () => {
     await using trial = await ReplicaTrial.ready({
       module: web,

@@ -4,4 +4,4 @@ import { spawnSync } from "node:child_process";
 
 const probe = ["--dev-bind", "/", "/", "--unshare-pid", "--proc", "/proc", "true"];
 export const maySandbox: boolean =
-  process.env["CI"] === "true" || spawnSync("bwrap", probe).status === 0;
+  process.env["SKEIN_TEST_NO_SKIPS"] === "1" || spawnSync("bwrap", probe).status === 0;

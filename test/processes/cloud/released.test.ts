@@ -1,12 +1,11 @@
 // What 0.7.0 stored in PostgreSQL, and the SQL that its programs send. test/released has the rest of that release.
 
-import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import pg from "pg";
 import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Closer } from "../../../src/lib/closer.ts";
-import { fileOf, installRelease } from "../../released/releases.ts";
+import { installRelease, storedFile } from "../../released/releases.ts";
 import { expectShopToContinue, startShopWorker } from "../../released/shop.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
@@ -25,7 +24,7 @@ const schemas = [
 describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => {
   beforeAll(async () => {
     postgres = open.use(await Postgres.start());
-    const dump = execFileSync("xz", ["-dc", fileOf("0.7.0", "postgres.sql.xz")]);
+    const dump = storedFile("0.7.0", "postgres.sql");
     await postgres.restore(dump.toString());
     db = new pg.Client(postgres.tcpUrl());
     await db.connect();

@@ -6,13 +6,13 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { maySandbox } from "../../../src/worker/slots/sandbox.fixture.ts";
-import { linkSkein, registryEnv, unlessCi } from "../../tools/frameworks.ts";
+import { linkSkein, registryEnv } from "../../tools/frameworks.ts";
 import { registryToken, startRegistry } from "../../tools/npm-registry.ts";
 import { Terminal } from "../../tools/terminal.ts";
 import { endProcess } from "../tools.ts";
 
 const mayHide =
-  spawnSync("unshare", ["-rm", "true"]).status === 0 || unlessCi("unshare is refused");
+  spawnSync("unshare", ["-rm", "true"]).status === 0 || skipBecause("unshare is refused");
 /** The machine's registry, and one download cache for all. */
 const shared = {
   npm_config_userconfig: process.env["npm_config_userconfig"] ?? join(homedir(), ".npmrc"),
@@ -21,6 +21,7 @@ const shared = {
 };
 const thumb = `import sharp from "sharp";
 import { defineTask } from "skein";
+import { skipBecause } from "../../tools/run-mode.ts";
 export const thumb = defineTask({
   name: "thumb",
   run: async (photo, ctx) => {
