@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { withSection } from "./document.ts";
 import type { Report } from "./failover/report.ts";
-import { mainShapes, shapes } from "./jobs/shapes.ts";
+import { shapes } from "./jobs/shapes.ts";
 import { figure, type Row } from "./rows.ts";
 import type { Saved } from "./suite.ts";
 
@@ -28,35 +28,21 @@ export function withFigures(page: string): string {
   return Object.entries(tables).reduce((text, [name, one]) => withSection(text, name, one), page);
 }
 
-/** The README has the main rows of small jobs, and every other one that Skein loses. */
+/** The README measures the API that it recommends, `enqueue` and steps, including rows that Skein loses. */
 export function withSpeed(readme: string): string {
-  const shown = jobRows().filter(({ name, row }) => mainShapes.includes(name) || isLost(row));
-  const ofJobs = shown.map(({ cells }) => [...cells.slice(0, 3), "`npm run bench -- jobs`"]);
-  const others = [...taskLines().slice(0, 2), ...failoverLines().slice(0, 1)];
+  const named = (what: string, row: RegExp) => [
+    what,
+    ...sides("named-jobs", row).map(({ text }) => text),
+  ];
   const lines = [
-    ["on one machine with 2 cores", "Skein on SQLite", "BullMQ on Redis", "command"],
-    ["---", "---:", "---:", "---"],
-    ...ofJobs,
-    ...others.map(([what, own, peer]) => [what, own.text, peer?.text ?? "", "`npm run bench`"]),
-    ["time that a gateway adds to a call, p50", addedTime().text, "", "`npm run bench -- calls`"],
-    [
-      "512 MiB to 16 workers, as a multiple of one transfer",
-      toMany().text,
-      "",
-      "`npm run bench -- data`",
-    ],
-    [
-      "time to send, convert and return 100 videos ÷ GNU parallel over SSH",
-      find("compute", /with --trc/).text,
-      "",
-      "`npm run bench -- compute`",
-    ],
+    ["on one machine with 2 cores", "Skein on SQLite", "BullMQ on Redis"],
+    ["---", "---:", "---:"],
+    named("64 concurrent callers, fire-and-forget", /each and go on/),
+    named("64 concurrent callers, awaiting each result", /^64 callers wait/),
+    named("enqueuing 50,000 delayed jobs", /delayed jobs ÷/),
+    ["latency of a durable step, p99", find("apps", /^a step, p99/).text, ""],
   ];
   return withSection(readme, "speed", markdownOf(lines));
-}
-
-function isLost({ sides, value, goal }: Row): boolean {
-  return sides !== undefined && (goal && "atMost" in goal ? value > 1 : value < 1);
 }
 
 function jobsTable(): string {
@@ -83,7 +69,7 @@ function jobRows() {
       const [own = `${figure(row.value)} ${row.unit}`, bullmq = "", graphile = ""] =
         row.cells ?? rates ?? [];
       const cells = [row.what.replace(" ÷ BullMQ", ""), own, bullmq, graphile];
-      return { name, row, cells, when: whenOf(date, version) };
+      return { row, cells, when: whenOf(date, version) };
     });
   });
 }

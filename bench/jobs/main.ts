@@ -4,7 +4,7 @@
  * Many small jobs as a web application sends them, beside BullMQ and graphile-worker. All sync every commit to disk.
  * A peer is left out if its server is not installed.
  *
- * - `--main --seconds 6` measures the six rows that lead the README in about 15 minutes.
+ * - `--main --seconds 6` measures the six main rows in about 15 minutes.
  * - `--only archive` first fills an archive with ten million jobs, so it runs only when it is named.
  * - `--named` enqueues the jobs by name and with ids, for a worker with `--app`. It leaves out graphile-worker, and
  *   has results of its own.

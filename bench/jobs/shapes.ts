@@ -74,7 +74,7 @@ export const shapes = {
   },
 } as const satisfies Record<string, Shape>;
 
-/** The rows that the README always shows. */
+/** The shapes that `--main` measures. */
 export const mainShapes: readonly string[] = [
   "stream",
   "slow-disk",

@@ -1,4 +1,4 @@
-// Someone who follows the README sees a running job in the dashboard within a minute.
+// Someone who follows the README sees their first job in the dashboard within a minute.
 
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { spawn } from "node:child_process";
@@ -8,13 +8,15 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { chromiumFound, launchBrowser } from "../browser/dashboard.fixture.ts";
 import { hasEnded, until } from "../processes/process-cluster.ts";
+import { commandsIn } from "../tools/document-programs.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 test.skipIf(chromiumFound === undefined)(
-  "the first commands of the README, typed as they stand there, end in a dashboard with a running job (skipped without Chromium)",
+  "the first commands of the README, typed as they stand there, end in a dashboard that lists the job (skipped without Chromium)",
   async () => {
-    const [up = "", ...typed] = await commandsOf("Sixty seconds");
+    const readme = await readFile(join(root, "README.md"), "utf8");
+    const [up = "", ...typed] = commandsIn(readme, "Your first job");
     const upTo = typed.findIndex((line) => /\bskein ui\b/.test(line)) + 1;
     expect(up).toMatch(/\bskein up\b/);
     expect(upTo).toBeGreaterThan(1);
@@ -27,7 +29,7 @@ test.skipIf(chromiumFound === undefined)(
       cluster.interrupt();
       await until(() => hasEnded(cluster.child));
     });
-    await until(() => cluster.said().includes("skein ui"));
+    await until(() => cluster.said().includes("First job"));
     let said = "";
     for (const line of typed.slice(0, upTo)) {
       const { child, stdout } = type(line, home);
@@ -35,26 +37,18 @@ test.skipIf(chromiumFound === undefined)(
       expect([line, child.exitCode]).toEqual([line, 0]);
       said += stdout();
     }
-    const [job = "", url = ""] = said.split("\n");
+    const [result = "", url = ""] = said.split("\n");
+    expect(result).toBe('"Ada is on board"');
     await using browser = await launchBrowser();
     const page = await browser.newPage();
     await page.goto(url);
-    const running = page.getByRole("region", { name: "Running jobs" });
-    await running.getByText(job.slice(0, 8)).waitFor();
+    await page.getByRole("link", { name: "Jobs", exact: true }).first().click();
+    await page.getByText("welcome").first().waitFor();
     console.log(
       `from the first command to the job in the page: ${Math.round(performance.now() - began)} ms`,
     );
   },
 );
-
-/** Returns the command lines of a README section, without their comments. */
-async function commandsOf(section: string): Promise<readonly string[]> {
-  const text = await readFile(join(root, "README.md"), "utf8");
-  const [, part = ""] = text.split(`\n## ${section}\n`);
-  const [own = ""] = part.split("\n## ");
-  const lines = own.split("\n").filter((line) => line.startsWith("    "));
-  return lines.map((line) => line.replace(/\s+# .*$/, "").trim());
-}
 
 /** Runs a command line in the clean environment of a first-time user. */
 function type(line: string, home: string) {

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -13,6 +13,14 @@ export function programsIn(document: string): ReadonlyMap<string, string> {
   const pieces = blocks.flatMap((block) => block.split(/^\/\/ (\S+\.ts)\n/m).slice(1));
   const names = pieces.filter((_, i) => i % 2 === 0);
   return new Map(names.map((name, i) => [name, pieces[i * 2 + 1] ?? ""]));
+}
+
+/** Returns the indented command lines of a document's section, without their comments. */
+export function commandsIn(document: string, section: string): readonly string[] {
+  const [, rest = ""] = document.split(`\n## ${section}\n`);
+  const [own = ""] = rest.replaceAll(/```.*?```/gs, "").split("\n## ");
+  const lines = own.split("\n").filter((line) => line.startsWith("    "));
+  return lines.map((line) => line.replace(/\s+# .*$/, "").trim());
 }
 
 export interface Project extends AsyncDisposable {
@@ -32,7 +40,10 @@ export async function projectOf(
   await mkdir(join(folder, "node_modules"));
   await symlink(skein, join(folder, "node_modules", "skein"));
   await writeFile(join(folder, "package.json"), '{ "type": "module" }');
-  for (const [name, text] of files) await writeFile(join(folder, name), text);
+  for (const [name, text] of files) {
+    await mkdir(dirname(join(folder, name)), { recursive: true });
+    await writeFile(join(folder, name), text);
+  }
   const compilerOptions = {
     target: "es2023",
     lib: ["es2023", "esnext.disposable"],
