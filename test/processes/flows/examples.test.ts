@@ -42,9 +42,17 @@ test("the hook of the nightly report runs after a success and after a failure", 
   ]);
 });
 
-test("the program in docs/flows.md runs as it stands there", async () => {
+test("the tasks in docs/flows.md run as they stand there", async () => {
   const page = await readFile(new URL("../../../docs/flows.md", import.meta.url), "utf8");
-  await using project = await projectOf(programsIn(page));
+  const main = `import { connect } from "skein";
+import { book } from "./book.ts";
+import { lenient } from "./lenient.ts";
+
+await using skein = await connect();
+console.log(await skein.run(book, ["three little geese", "one swan"]));
+console.log(await skein.run(lenient, ["three little geese", "", "one swan"]));
+`;
+  await using project = await projectOf(new Map([...programsIn(page), ["main.ts", main]]));
   expect(await project.compile()).toBe("");
-  expect(await project.run("main.ts", variables())).toBe("5\n");
+  expect(await project.run("main.ts", variables())).toBe("5\n5\n");
 });
