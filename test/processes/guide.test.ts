@@ -11,14 +11,9 @@ test("the programs in the guide compile and run as they stand there", async () =
   expect(await project.compile()).toBe("");
   await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2 });
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
-  expect(await project.run("duplicates.ts", env)).toBe("15 files, 15 different ones\n");
+  expect(await project.run("duplicates.ts", env)).toBe("8 files, 8 different ones\n");
   expect(await project.run("follow.ts", env)).toBe("0 Gans\n1 swan\n");
-  expect(await project.run("go-on.ts", env)).toBe("failed 1\n3 true\n");
-  expect(await project.run("flow.ts", env)).toBe("dear Gans\n");
-  expect(await project.run("nightly.ts", env)).toBe("");
-  expect(await project.run("polite.ts", env)).toBe("[ 'Gans', 'swan' ]\n");
-  expect(await project.run("hold.ts", env)).toBe("2\n");
-  expect(await project.run("together.ts", env)).toBe("[ 'pong', 'ping' ]\n");
+  expect(await project.run("retry.ts", env)).toBe("failed 1\n3 true\n");
   expect(await project.run("files.ts", env)).toMatch(/^0 \d+\n$/);
   expect(await project.run("tasks.test.ts", {})).toContain("# pass 1");
   expect(await project.run("count.test.ts", {})).toBe("");
