@@ -1,4 +1,4 @@
-// Each command in docs/commands.md prints the output shown below it.
+// Each command in docs/commands.md and docs/reference/run-and-map.md prints the output shown below it.
 
 import { execFile } from "node:child_process";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
@@ -10,9 +10,11 @@ import { startTestCluster } from "../../src/testing/cluster.ts";
 
 const main = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const mark = "── ";
+const read = (page: string) => readFile(new URL(`../../docs/${page}`, import.meta.url), "utf8");
 
 test("what docs/commands.md shows is what one sees", async () => {
-  const document = await readFile(new URL("../../docs/commands.md", import.meta.url), "utf8");
+  // The reference's examples use files that the first page's examples create.
+  const document = (await read("commands.md")) + (await read("reference/run-and-map.md"));
   const shown = [...document.matchAll(/```console\n(.*?)```/gs)].map(([, block = ""]) => block);
   const commands = shown.join("").match(/^\$ .*$/gm) ?? [];
   expect(commands.length).toBeGreaterThan(20);
