@@ -1,5 +1,5 @@
-// What the gateway does with each kind of request and response: the tables in docs/gateway.md and
-// docs/internals/gateway.md.
+// What the gateway does with each kind of request and response: the tables in
+// docs/reference/services.md and docs/internals/gateway.md.
 
 import { once } from "node:events";
 import { describe, expect, it } from "vitest";
