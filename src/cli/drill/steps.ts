@@ -1,5 +1,5 @@
 // The steps of a drill. Each causes something, watches what follows, and holds it against a promise of
-// docs/reliability.md (X27).
+// docs/reference/deployment.md (X27).
 
 import { statFields } from "../../lib/proc.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
