@@ -93,7 +93,7 @@ test("a race keeps its winner in later attempts", async () => {
 });
 
 test("a replay finds its steps by name, and warns of one that it has not reached", async () => {
-  using warn = vi.spyOn(console, "warn").mockReturnValue();
+  using warn = vi.spyOn(console, "error").mockReturnValue();
   const { result } = await ran(async (ctx) => {
     const added = ctx.attempt > 1 && (await ctx.step("added", () => "new"));
     if (ctx.attempt === 1) await ctx.step("removed", () => 0);

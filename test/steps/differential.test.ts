@@ -28,7 +28,7 @@ test("the steps of 0.7.0 have wrong effects even without a fault", async () => {
   using release = installRelease("0.7.0");
   const file = join(release.folder, "dist/worker/slots/steps/step-run.js");
   const { StepRun } = await import(pathToFileURL(file).href);
-  using _ = vi.spyOn(console, "warn").mockReturnValue();
+  using _ = vi.spyOn(console, "error").mockReturnValue();
   const needlessEffect = / late ran 1 times, and not 0$/;
   const wrong: string[] = [];
   for (let seed = 1; seed <= 800 && !wrong.some((one) => needlessEffect.test(one)); seed++) {

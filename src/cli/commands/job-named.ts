@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { JobView, Client } from "../../client/index.ts";
-import { fromNow, shortId, plural } from "../../protocol/text.ts";
+import { fromNow, shortId, plural, stepNotes } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
@@ -24,7 +24,6 @@ import type { Step } from "../text/wrap.ts";
 import type { DeletedView } from "../../protocol/apps/deleted-view.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { bulkOptions } from "../invocation/lists.ts";
-import { stepNotes } from "../../protocol/apps/step-notes.ts";
 
 interface ChangeOptions extends ClusterOptions {
   readonly at?: string;

@@ -1,10 +1,9 @@
 // The steps, waits and events of a task, in the order in which they were recorded.
 
 import { Link } from "@tanstack/react-router";
-import { stepNotes } from "../../../../src/protocol/apps/step-notes.ts";
 import type { StepView } from "../../../../src/protocol/apps/step-views.ts";
 import { shownInput } from "../../../../src/protocol/data/decode.ts";
-import { count, shortId, sizeText } from "../../../../src/protocol/text.ts";
+import { count, shortId, sizeText, stepNotes } from "../../../../src/protocol/text.ts";
 import { useSteps } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Ago, Card, Name, Trouble } from "../../ui/parts.tsx";
