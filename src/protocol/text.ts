@@ -1,8 +1,6 @@
 // Writes counts, sizes, durations, ids and lists, so that they read the same in every part of Skein.
 // The core uses this file, so nothing here may depend on a clock or a locale.
 
-import type { StepView } from "./apps/step-views.ts";
-
 /** "4 ms", "0.4 s", "12 s", "2m 10s", "3h", "2d 4h". */
 export function duration(ms: number): string {
   if (ms < 99.5) return `${Math.max(0, Math.round(ms))} ms`;
@@ -145,8 +143,15 @@ export function cacheText(counts: Record<"reused" | "computed" | "unstored", num
   return counts.unstored > 0 ? `${text} (${count(counts.unstored)} of them not cached)` : text;
 }
 
+interface NotedStep {
+  readonly state: string;
+  readonly failures?: number | undefined;
+  readonly stopped?: boolean | undefined;
+  readonly skipped?: boolean | undefined;
+}
+
 /** The words that the command line and the dashboard add to the state of a step. */
-export function stepNotes({ state, failures = 0, stopped, skipped }: StepView): string[] {
+export function stepNotes({ state, failures = 0, stopped, skipped }: NotedStep): string[] {
   // One failure is all that the state `failed` says by itself.
   const hasFailures = failures > (state === "failed" ? 1 : 0);
   return [
