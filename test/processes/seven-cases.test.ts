@@ -1,4 +1,4 @@
-// The table "you have / you type" of docs/services.md, typed as it stands there, with the real frameworks.
+// The table of commands in docs/services.md, typed as it stands there, with the real frameworks.
 // The Next.js app is in test/operations/long-next.test.ts.
 
 import { readFile } from "node:fs/promises";
