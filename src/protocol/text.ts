@@ -142,3 +142,21 @@ export function cacheText(counts: Record<"reused" | "computed" | "unstored", num
   const text = `${count(counts.reused)} reused, ${count(counts.computed)} computed`;
   return counts.unstored > 0 ? `${text} (${count(counts.unstored)} of them not cached)` : text;
 }
+
+interface NotedStep {
+  readonly state: string;
+  readonly failures?: number | undefined;
+  readonly stopped?: boolean | undefined;
+  readonly skipped?: boolean | undefined;
+}
+
+/** The words that the command line and the dashboard add to the state of a step. */
+export function stepNotes({ state, failures = 0, stopped, skipped }: NotedStep): string[] {
+  // One failure is all that the state `failed` says by itself.
+  const hasFailures = failures > (state === "failed" ? 1 : 0);
+  return [
+    ...(hasFailures ? [plural(failures, "failure")] : []),
+    ...(stopped ? ["stopped by the task"] : []),
+    ...(skipped ? ["skipped in a replay"] : []),
+  ];
+}
